@@ -4,7 +4,7 @@
  */
 import { type Chain, slotOf } from '#core/admission/chain.ts'
 import type { HostId, PublicKey, ViolinId, WallTime } from '#core/base/ids.ts'
-import type { HostBody, LocalOwnerKey } from '#core/records/bodies.ts'
+import type { HostBody, LocalOwnerKey } from '#core/records/format/bodies.ts'
 import { holdersOf, wantsRecord } from '#core/records/holders.ts'
 import { type RecordDraft, type SignedRecord, maxLifetimeMs, signRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'

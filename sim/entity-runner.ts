@@ -16,7 +16,7 @@ import {
 } from '#core/run/claims.ts'
 import type { MacOwner } from '#core/election/ports.ts'
 import type { HostId, HostKey, Instant, Mac, ViolinId, WallTime } from '#core/base/ids.ts'
-import type { RunState, RunsBody } from '#core/records/bodies.ts'
+import type { RunState, RunsBody } from '#core/records/format/bodies.ts'
 import { maxLifetimeMs, type RunsRecord } from '#core/records/record.ts'
 import { clockToleranceMs } from '#core/records/set.ts'
 import { isUpToDate } from '#core/records/republish.ts'

@@ -1,7 +1,7 @@
 /**
  * The trunk between two hosts: a session agreed by daemons and main threads, and a path that is up while both
  * ends answer directly or through a relay. The times are those of the slice's worker
- * (slice/forwarder/underlay-paths.ts).
+ * (slice/forwarder/paths/underlay-paths.ts).
  */
 import type { Host } from './host.ts'
 import { Datagram } from './network.ts'

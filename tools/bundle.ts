@@ -7,6 +7,7 @@ import { execFileSync } from 'node:child_process'
 import { cp, glob, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { build, type BuildOptions, type Plugin } from 'esbuild'
+import { nativeModules } from '#process/native-modules.ts'
 import { thirdPartyOf } from './third-party.ts'
 
 const root = resolve(import.meta.dirname, '..')
@@ -17,15 +18,12 @@ const programs = {
   violin: 'src/cli/main.ts',
   daemon: 'src/daemon/main.ts',
   slice: 'src/slice/main.ts',
-  'port-mapper': 'src/daemon/membership/port-mapper.ts',
-  'relay-worker': 'src/daemon/runtime/relay-worker.ts',
+  'port-mapper': 'src/daemon/nat/port-mapper.ts',
+  'relay-worker': 'src/daemon/relay/relay-worker.ts',
   'forwarder-worker': 'src/slice/forwarder/worker.ts',
   'console-worker': 'src/slice/vhost/console-worker.ts',
   lab: 'src/lab/main.ts'
 } as const
-
-/** Packages with machine code, loaded from node_modules at run time. */
-const native = ['koffi', 'classic-level']
 
 /** Loads Node's module `http` without its fetch library. */
 const http = join(root, 'tools/node-http.cjs')
@@ -59,7 +57,7 @@ const options: BuildOptions = {
   minifyIdentifiers: false,
   keepNames: false,
   legalComments: 'none',
-  external: native,
+  external: [...nativeModules],
   alias: { 'node:http': http, http },
   plugins: [ssdpVersion],
   banner: { js: banner },

@@ -3,11 +3,11 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { generateHelpTextForAllCommands, type CommandContext, type Application } from '@stricli/core'
 import { buildApp } from '#cli/app.ts'
-import { version } from '#cli/version.ts'
+import { version } from '#cli/base/version.ts'
 
 /** Returns the pages of section 1 by file name: one for each command, and one that lists them. */
-export function manualPages(): ReadonlyMap<string, string> {
-  const app: Application<CommandContext> = buildApp(() => 1) as never
+export async function manualPages(): Promise<ReadonlyMap<string, string>> {
+  const app: Application<CommandContext> = (await buildApp(() => 1)) as never
   const commands = generateHelpTextForAllCommands(app).map(([route, help]) => parseHelp(route, help))
   return new Map([
     ['violin.1', overviewPage(commands)],
@@ -107,5 +107,5 @@ function escape(text: string): string {
 const folder = process.argv[2]
 if (folder !== undefined) {
   await mkdir(folder, { recursive: true })
-  for (const [name, page] of manualPages()) await writeFile(join(folder, name), page)
+  for (const [name, page] of await manualPages()) await writeFile(join(folder, name), page)
 }

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { stringify } from 'yaml'
 import * as z from 'zod'
 import { type Method, methods, methodPath } from '#api/methods.ts'
+import { requests } from '#api/requests.ts'
 import { errorCodes } from '#core/base/errors.ts'
 import packageFile from '../package.json' with { type: 'json' }
 
@@ -71,9 +72,9 @@ function operationOf(
   documented: Documented | undefined,
   shared: Record<string, object>
 ): object {
-  const { request, stream } = methods[method]
+  const stream = methods[method] === 'stream'
   if (documented === undefined) throw new Error(`src/api/contract.ts has no method ${method}`)
-  const { $schema: _, $defs = {}, ...schema } = z.toJSONSchema(request, { io: 'input' })
+  const { $schema: _, $defs = {}, ...schema } = z.toJSONSchema(requests[method], { io: 'input' })
   for (const [name, { id: __, ...definition }] of Object.entries($defs)) shared[name] = definition
   const { comment, answer } = documented
   const value = { description: `\`${answer}\`` }

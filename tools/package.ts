@@ -5,11 +5,14 @@
  */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
+import { globSync } from 'node:fs'
 import { chmod, cp, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { isRuntimeFile } from '#process/native-modules.ts'
+import { isRuntimeFile, nativeModules } from '#process/native-modules.ts'
+import { installSystem } from './guest-system/install.ts'
+import lock from '../package-lock.json' with { type: 'json' }
 import manifest from '../package.json' with { type: 'json' }
 
 const root = resolve(import.meta.dirname, '..')
@@ -28,7 +31,9 @@ const nodeIntegrity: Readonly<Record<string, string>> = {
 /** Paths in the package, by paths in the checkout. */
 const files: Readonly<Record<string, string>> = {
   'config/violin.service': 'usr/lib/systemd/system/violin.service',
-  'config/violin.path': 'usr/lib/systemd/system/violin.path',
+  'config/05-violin.network': 'usr/lib/systemd/network/05-violin.network',
+  'config/violin-networkmanager.conf': 'usr/lib/NetworkManager/conf.d/violin.conf',
+  'config/violin.apparmor': 'usr/share/violin/violin.apparmor',
   'config/settings.json': 'usr/share/violin/settings.json',
   'config/grafana-dashboard.json': 'usr/share/violin/grafana-dashboard.json',
   'config/completions/violin.bash': 'usr/share/bash-completion/completions/violin',
@@ -42,8 +47,24 @@ function run(program: string, args: readonly string[], cwd: string = root): stri
 
 /** Returns the path of the npm package. */
 async function packNpm(): Promise<string> {
-  const printed = run('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', out])
-  return join(out, printed.trim())
+  const folder = await mkdtemp(join(tmpdir(), 'violin-package-'))
+  try {
+    for (const path of globSync([...manifest.files, 'README.md', 'LICENSE'], { cwd: root }))
+      await cp(join(root, path), join(folder, path), { recursive: true, verbatimSymlinks: true })
+    await writeFile(join(folder, 'package.json'), packedManifest())
+    return join(out, run('npm', ['pack', '--silent', '--pack-destination', out], folder).trim())
+  } finally {
+    await rm(folder, { recursive: true, force: true })
+  }
+}
+
+/** Returns the package.json of the packages. It depends only on the libraries that are not in the bundle. */
+function packedManifest(): string {
+  const { scripts: _scripts, devDependencies: _tools, imports: _imports, ...kept } = manifest
+  const dependencies = Object.fromEntries(
+    nativeModules.map((name) => [name, lock.packages[`node_modules/${name}`].version])
+  )
+  return `${JSON.stringify({ ...kept, dependencies }, null, 2)}\n`
 }
 
 /** Returns the path of the Debian package that has the content of the npm package and the Node that runs it. */
@@ -57,13 +78,14 @@ async function packDebian(tarball: string, arch: string): Promise<string> {
     const program = join(tree, programFolder)
     await mkdir(program, { recursive: true })
     run('tar', ['-xzf', tarball, '--strip-components=1', '-C', program])
+    await rm(join(program, 'guest-system', nodeArch === 'x64' ? 'arm64' : 'x64'), { recursive: true })
     await addModules(program, work, nodeArch)
     await addNode(program, work, nodeArch)
     await addSystemFiles(tree)
     await addControl(tree, arch)
     const path = join(out, `violin_${manifest.version}_${arch}.deb`)
-    // The lowest compression level: the default takes minutes for Node and saves only a tenth.
-    run('dpkg-deb', ['--root-owner-group', '-Zxz', '-z0', '--build', tree, path])
+    // xz takes minutes to pack Node, and on a slow machine also to unpack it.
+    run('dpkg-deb', ['--root-owner-group', '-Zzstd', '-z6', '--build', tree, path])
     return path
   } finally {
     await rm(work, { recursive: true, force: true })
@@ -74,7 +96,8 @@ async function packDebian(tarball: string, arch: string): Promise<string> {
 async function addModules(program: string, work: string, nodeArch: string): Promise<void> {
   const folder = join(work, 'modules')
   await mkdir(folder)
-  for (const name of ['package.json', 'package-lock.json']) await cp(join(root, name), join(folder, name))
+  await writeFile(join(folder, 'package.json'), packedManifest())
+  await cp(join(root, 'package-lock.json'), join(folder, 'package-lock.json'))
   const platform = [`--cpu=${nodeArch}`, '--os=linux', '--libc=glibc']
   run('npm', ['ci', '--omit=dev', '--ignore-scripts', '--no-audit', '--silent', ...platform], folder)
   const source = join(folder, 'node_modules')
@@ -116,7 +139,11 @@ async function addSystemFiles(tree: string): Promise<void> {
   for (const name of ['README.md', 'CHANGELOG.md']) await cp(join(program, name), join(doc, name))
   await symlink('../../../lib/violin/examples', join(doc, 'examples'))
   const node = `Node.js (${programFolder}/node_modules/.bin/node): https://github.com/nodejs/node/blob/v${nodeVersion}/LICENSE`
-  await writeFile(join(doc, 'copyright'), `${await readFile(join(root, 'LICENSE'), 'utf8')}\n${node}\n`)
+  const guests = `Linux, BusyBox, GNU C Library (GPL, LGPL), and their source: /${programFolder}/guest-system/*/NOTICE`
+  await writeFile(
+    join(doc, 'copyright'),
+    `${await readFile(join(root, 'LICENSE'), 'utf8')}\n${node}\n${guests}\n`
+  )
   for (const name of ['dist/man', 'docs', 'config', 'README.md', 'CHANGELOG.md', 'LICENSE'])
     await rm(join(program, name), { recursive: true })
 }
@@ -128,8 +155,6 @@ async function addControl(tree: string, arch: string): Promise<void> {
     .replace('@VERSION@', manifest.version)
     .replace('@ARCH@', arch)
     .replace('@SIZE@', run('du', ['-sk', '--apparent-size', tree]).split('\t')[0] as string)
-    // Debian has no User-Mode Linux for other processors.
-    .replace(/^Recommends:.*\n/m, (line) => (arch === 'amd64' ? line : ''))
   await writeFile(join(folder, 'control'), control)
 }
 
@@ -143,6 +168,7 @@ const own = Object.entries(architectures).flatMap(([arch, name]) => (name === pr
 await mkdir(out, { recursive: true })
 // `violin_*.deb` in docs/install.md and the Dockerfile must name one version.
 for (const name of await readdir(out)) if (!name.includes(manifest.version)) await rm(join(out, name))
+for (const processor of ['x64', 'arm64'] as const) await installSystem(processor)
 const tarball = await packNpm()
 await report(tarball)
 for (const arch of named.length > 0 ? named.filter((one) => one !== 'npm') : own)

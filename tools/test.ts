@@ -3,8 +3,7 @@
  * all, with the counts at the end. `--unit`: only tests that start no daemon and no machine.
  * `--net`: only attacks and chaos, which take minutes and are excluded otherwise. File names select tests, also those
  * that need an image which takes minutes to build.
- * `--failed`: only the files that failed in the last run, one by one. Those that pass now are not broken, but
- * depend on the load.
+ * `--failed`: only the files that failed in the last run, one by one. A test that passes only then has a race.
  */
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -27,7 +26,8 @@ interface Phase {
 /** Folders of tests that start no other processes. */
 const unit = /^test\/(core|frame|topology|store|contracts|syscalls|api|cli|picture|sim|examples)\//
 /** Tests that measure time, so they run without load. */
-const alone = /^test\/(e2e\/(failover|restart)\.|ui\/)|\/failover\.test\.ts$/
+const alone =
+  /^test\/(e2e\/(entities|failover|restart|revocation|ring|sites)\.|net\/nat\.|ui\/)|\/failover\.test\.ts$/
 /** Attacks and chaos on whole hosts. */
 const net = /^test\/net\//
 /** Tests that need the image `host`, or a build of an earlier release. */
@@ -35,6 +35,8 @@ const byName = /^test\/(recursion|upgrade)\//
 const endToEnd = /^test\/(e2e|lab)\//
 /** List of the files that failed in the last run. */
 const failedPath = '.scratch/failed-tests'
+/** Seconds that each file took in the last run, the slowest first. */
+const timesPath = '.scratch/test-times'
 
 function phases(files: readonly string[]): Phase[] {
   if (values.failed) return [{ files, concurrency: 1 }]
@@ -61,6 +63,11 @@ async function* events(
     )) {
       const { type, data } = event
       if (type === 'test:fail') failed.add(relative('.', String(data['file'])))
+      if (type === 'test:complete' && data['name'] === data['file'])
+        times.set(
+          relative('.', String(data['file'])),
+          (data['details'] as { duration_ms: number }).duration_ms
+        )
       const counted = type === 'test:diagnostic' && data['nesting'] === 0 ? countIn(data['message']) : null
       if (counted !== null) counts.set(counted.what, (counts.get(counted.what) ?? 0) + counted.count)
       else if (type !== 'test:summary' || data['file'] !== undefined) yield event
@@ -95,9 +102,14 @@ const chosen = found.filter(
 )
 const counts = new Map<string, number>()
 const failed = new Set<string>()
+const times = new Map<string, number>()
+// Each test process would otherwise strip the types of the same sources again.
+process.env['NODE_COMPILE_CACHE'] = resolve('.scratch/compile-cache')
 const report = Readable.from(events(phases(chosen), counts, failed)).compose(spec)
 for await (const chunk of report) process.stdout.write(chunk)
 mkdirSync('.scratch', { recursive: true })
 writeFileSync(failedPath, [...failed].join('\n'))
+const slowest = [...times].toSorted(([, a], [, b]) => b - a)
+writeFileSync(timesPath, slowest.map(([file, ms]) => `${(ms / 1_000).toFixed(1)} ${file}\n`).join(''))
 const broken = (counts.get('fail') ?? 0) + (counts.get('cancelled') ?? 0)
 process.exitCode = broken > 0 || (counts.get('tests') ?? 0) === 0 ? 1 : 0

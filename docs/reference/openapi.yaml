@@ -1,7 +1,7 @@
 openapi: 3.1.0
 info:
   title: VIOLIN
-  version: 0.2.0
+  version: 0.3.0
   description: |-
     Requests to the daemon of a host, which listens on the socket `api.sock` in the folder of the host:
 
@@ -300,6 +300,8 @@ paths:
               properties:
                 topology:
                   $ref: "#/components/schemas/Topology"
+                update:
+                  type: boolean
               required:
                 - topology
               additionalProperties: false
@@ -321,7 +323,8 @@ paths:
     post:
       operationId: apply
       summary: Creates or changes a VIOLIN to match a topology
-      description: Creates or changes a VIOLIN to match a topology.
+      description: Creates or changes a VIOLIN to match a topology. With `update`, unchanged machines of earlier
+        releases restart if this release gives them other values or images.
       requestBody:
         required: true
         content:
@@ -331,6 +334,8 @@ paths:
               properties:
                 topology:
                   $ref: "#/components/schemas/Topology"
+                update:
+                  type: boolean
                 wait:
                   type: boolean
                 timeoutMs:
@@ -703,7 +708,7 @@ paths:
     post:
       operationId: move
       summary: Moves an entity
-      description: "Moves an entity: it starts from its image on the new host, then stops on the old one."
+      description: "Moves an entity: it starts with its files on the new host, and stops on the old one."
       requestBody:
         required: true
         content:
@@ -1452,6 +1457,8 @@ paths:
                   maxLength: 256
                 on:
                   type: boolean
+                reset:
+                  type: boolean
                 timeoutMs:
                   type: integer
                   minimum: 0
@@ -1534,6 +1541,10 @@ paths:
                       type: integer
                       minimum: 0
                       maximum: 4096
+                    seed:
+                      type: integer
+                      minimum: 0
+                      maximum: 4294967295
                   additionalProperties: false
                 down:
                   type: boolean
@@ -1902,6 +1913,8 @@ components:
                 type: integer
                 minimum: 1
                 maximum: 1048576
+              limitsPrograms:
+                type: boolean
               on:
                 type: string
                 minLength: 1
@@ -1912,6 +1925,9 @@ components:
                   - failover
                   - on-failure
                   - never
+              keep:
+                type: boolean
+                const: true
               snapshotSeconds:
                 type: integer
                 minimum: 10
@@ -1990,6 +2006,10 @@ components:
                           type: integer
                           minimum: 0
                           maximum: 4096
+                        seed:
+                          type: integer
+                          minimum: 0
+                          maximum: 4294967295
                         down:
                           type: boolean
                           const: true
@@ -2033,6 +2053,41 @@ components:
               run:
                 type: string
                 maxLength: 65536
+              written:
+                type: object
+                properties:
+                  files:
+                    maxItems: 256
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        path:
+                          type: string
+                          maxLength: 4096
+                        mode:
+                          type: integer
+                          minimum: 0
+                          maximum: 4095
+                        data:
+                          type: string
+                          maxLength: 1048576
+                          format: base64
+                          contentEncoding: base64
+                          pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                      required:
+                        - path
+                        - mode
+                        - data
+                      additionalProperties: false
+                  run:
+                    type: string
+                    maxLength: 65536
+                  memoryMiB:
+                    type: integer
+                    minimum: 1
+                    maximum: 1048576
+                additionalProperties: false
               container:
                 type: object
                 properties:

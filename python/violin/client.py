@@ -5,8 +5,10 @@ from __future__ import annotations
 import csv
 import json
 import os
+import re
 import shlex
 import subprocess
+import warnings
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Sequence, Union
@@ -81,10 +83,16 @@ def run(scenario: str, output: str, **variables: Union[str, int, float]) -> Any:
     """Runs an experiment into the folder ``output``, which it replaces, and returns its values.
 
     For an experiment with ``matrix:`` or ``repeat:``, these are the rows of ``runs.csv``: a pandas frame if pandas is
-    installed, else a list. For a single run, the result of ``violin run --json``.
+    installed, else a list. For a single run, the result of ``violin run --json``. A failed step has no values; it
+    causes a ``RuntimeWarning``, as does every other missing value.
     """
     flags = [word for name, value in variables.items() for word in ("--set", f"{name}={value}")]
     result = _json(["run", scenario, "--output", output, "--force", *flags], statuses=(0, 1))
+    for failure in result["failed"]:
+        where = f" in run {failure['run']}" if "run" in failure else ""
+        warnings.warn(f"{failure['step']} failed{where}: {failure['reason']}", RuntimeWarning, stacklevel=2)
+    for warning in result.get("warnings", []):
+        warnings.warn(warning, RuntimeWarning, stacklevel=2)
     values = Path(output) / "runs.csv"
     if "runs" not in result:
         return result
@@ -98,7 +106,8 @@ def _number(text: str) -> Union[str, int, float]:
             return convert(text)
         except ValueError:
             continue
-    return text
+    # For spreadsheets, the file has an apostrophe before a text that looks like a formula.
+    return re.sub(r"^'(?='*[=+\-@\t\r])", "", text)
 
 
 def _frame(rows: list[dict[str, Any]]) -> Any:

@@ -16,6 +16,9 @@ export const noFalseTakeover: Invariant = {
       const quiet = [a, b].every((host) => host.running && !host.threads.worker.stalled)
       return quiet && world.trunk(a, b)?.stableFor(stableMs) === true
     }
+    /** Votes also arrive through a relay, and on a path that has just come up. */
+    const canVote = (voter: Host, candidate: Host): boolean =>
+      voter.running && world.trunk(voter, candidate)?.isLinked === true
     return {
       onEvent(event) {
         if (event.kind !== 'effect' || event.effect.kind !== 'role') return
@@ -39,8 +42,8 @@ export const noFalseTakeover: Invariant = {
         if (left.threads.worker.stalled || left.slice.lans.get(event.lan)?.role.kind !== 'active') return
         const others = plan.hosts
           .map((index) => world.host(index))
-          .filter((other) => other !== host && other !== left && isStable(host, other))
-        const reaching = others.filter((other) => isStable(other, left))
+          .filter((other) => other !== host && other !== left && canVote(other, host))
+        const reaching = others.filter((other) => isStable(other, host) && isStable(other, left))
         if (others.length < 2 || 2 * reaching.length <= others.length) return
         world.violate(
           'no-false-takeover',

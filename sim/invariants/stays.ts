@@ -1,6 +1,6 @@
 import { generationOf, maxClaimOf } from '#core/run/claims.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { RunState } from '#core/records/bodies.ts'
+import type { RunsBody, RunState } from '#core/records/format/bodies.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { WorldEvent } from '../events.ts'
 import type { Host } from '../host.ts'
@@ -46,6 +46,8 @@ class ClaimHistory {
   readonly #informed = new Map<string, Set<HostId>>()
   /** Hosts that lost records, or published false ones. */
   readonly #unreliable = new Set<number>()
+  /** By `violin name host`: the host has received a stop since it last started the entity. */
+  readonly #sawStop = new Set<string>()
 
   constructor(world: World) {
     this.#world = world
@@ -62,6 +64,7 @@ class ClaimHistory {
         // The order of the list decides between equal claims.
         const isReordered = this.#last.get(key)?.hosts.join() !== hosts.join()
         if (stopped === true || isReordered) this.#last.delete(key)
+        if (stopped === true) this.#sawStop.add(`${key} ${event.host}`)
       }
     } else if (record.kind === 'runs') {
       for (const { name, claim } of record.body.entities) {
@@ -71,6 +74,11 @@ class ClaimHistory {
           this.#informed.get(key)?.add(this.#world.host(event.host).id)
       }
     }
+  }
+
+  /** Returns whether this start follows a stop. The host may then not have withdrawn its own claim yet. */
+  takeStop(violin: ViolinId, name: string, host: Host): boolean {
+    return this.#sawStop.delete(`${violin} ${name} ${host.index}`)
   }
 
   last(violin: ViolinId, name: string): Claimed | undefined {
@@ -111,8 +119,10 @@ function checkStart(
   const state = host.entityRunner?.stateOf(violin, name)?.state ?? 'failed'
   // A running machine may change its claim.
   if (state === 'failed') {
+    const runs = new Map(host.daemon.view.runs.get(violin))
+    if (history.takeStop(violin, name, host)) runs.delete(host.id)
     const objection =
-      objectionByRecords(world, host, violin, entity, claim) ?? history.objection(violin, host, entity)
+      objectionByRecords(world, host, runs, entity, claim) ?? history.objection(violin, host, entity)
     if (objection !== null) return world.violate('stays', `host ${index} starts ${name} ${objection}`)
   }
   history.add(violin, entity, { host: host.id, claim })
@@ -144,13 +154,13 @@ function checkEnd(world: World, history: ClaimHistory, violin: ViolinId, entity:
 function objectionByRecords(
   world: World,
   host: Host,
-  violin: ViolinId,
+  runs: ReadonlyMap<HostId, { readonly body: RunsBody }>,
   { name, hosts, generation, restart }: SpecEntity,
   claim: number
 ): string | null {
   if (generationOf(claim) !== generation) return 'under a claim of another generation'
   let last: (Claimed & { readonly state: RunState }) | null = null
-  for (const [by, { body }] of host.daemon.view.runs.get(violin) ?? []) {
+  for (const [by, { body }] of runs) {
     const row = body.entities.find((one) => one.name === name)
     if (row === undefined || !hosts.includes(by) || generationOf(row.claim) !== generation) continue
     if (last === null || isAbove({ host: by, claim: row.claim }, last, hosts))

@@ -198,7 +198,8 @@ function schemaError(issues: readonly z.core.$ZodIssue[], value: unknown): Scena
     return new ScenarioError(path, `is above the maximum of ${issue.maximum}`, 'write a lower value')
   if (issue.code === 'too_small')
     return new ScenarioError(path, `is below the minimum of ${issue.minimum}`, 'write a higher value')
-  if (issue.code === 'invalid_union') return new ScenarioError(path, issue.message, 'see docs/simulation.md')
+  if (issue.code === 'invalid_union')
+    return new ScenarioError(path, issue.message, 'see docs/design/simulation.md')
   const expected = issue.code === 'invalid_type' ? `is not a valid ${issue.expected}` : issue.message
   return new ScenarioError(path, expected, 'see sim/scenario.ts and sim/faults.ts for the format')
 }

@@ -1,5 +1,6 @@
 /** Client of the daemon's local API: implements {@link Service} over its socket. */
 import { request as httpRequest, type IncomingMessage } from 'node:http'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Duplex } from 'node:stream'
 import { text } from 'node:stream/consumers'
@@ -33,10 +34,25 @@ interface Envelope {
 /** Opens a new connection for each call, because a reused connection may lead to a daemon that has stopped. */
 const ownConnection = { agent: false } as const
 
+/** What errors tell the user to do about a daemon. */
+export interface DaemonRemedies {
+  /** The remedy if none runs. */
+  readonly start: string
+  /** The command that restarts it. */
+  readonly restart: string
+}
+
+/** Remedies for a daemon that the user starts, not a service manager. */
+export const ownDaemonRemedies: DaemonRemedies = {
+  start: 'start it with `violin daemon`',
+  restart: 'violin daemon'
+}
+
 /** The socket of a daemon, and how long to wait for it. */
 interface Daemon {
   readonly path: string
   readonly patience: ResponseTimeouts
+  readonly remedies: () => DaemonRemedies
   /** Called once for each request that the daemon leaves unanswered. */
   readonly onSilent: (text: string) => void
 }
@@ -48,11 +64,12 @@ interface Daemon {
 export function connectApi(
   path: string,
   onSilent: (text: string) => void = () => undefined,
-  patience: ResponseTimeouts = defaultTimeouts
+  patience: ResponseTimeouts = defaultTimeouts,
+  remedies: () => DaemonRemedies = () => ownDaemonRemedies
 ): Service {
-  const daemon = { path, onSilent, patience }
+  const daemon = { path, onSilent, patience, remedies }
   const call = (method: Method) =>
-    methods[method].stream
+    methods[method] === 'stream'
       ? (request: unknown) => stream(daemon, method, request)
       : (request: unknown) => unary(daemon, method, request)
   const entries = (Object.keys(methods) as Method[]).map((method) => [method, call(method)] as const)
@@ -65,11 +82,11 @@ export function connectApi(
 async function unary(daemon: Daemon, method: Method, request: unknown): Promise<unknown> {
   const response = await post(daemon, method, request)
   const answer = await text(response).catch((error: unknown) => {
-    throw connectionLost(error)
+    throw connectionLost(daemon, error)
   })
   const { ok } = unwrap(parse(answer))
-  const { answer: schema } = methods[method]
-  return schema === undefined ? ok : schema.parse(ok)
+  // Only a topology contains bytes, which its schema decodes.
+  return method === 'topology' ? (await import('./requests.ts')).topology.parse(ok) : ok
 }
 
 function stream(daemon: Daemon, method: Method, request: unknown): AsyncIterableIterator<unknown> {
@@ -89,20 +106,20 @@ async function* rowsOf(
       if (envelope.row === undefined) return
       yield envelope.row
     }
-    if (!signal.aborted) throw connectionLost(null)
+    if (!signal.aborted) throw connectionLost(daemon, null)
   } catch (error: unknown) {
     if (signal.aborted) return
-    throw error instanceof ViolinError ? error : connectionLost(error)
+    throw error instanceof ViolinError ? error : connectionLost(daemon, error)
   } finally {
     response.destroy()
   }
 }
 
-function connectionLost(cause: unknown): ViolinError {
+function connectionLost({ remedies }: Daemon, cause: unknown): ViolinError {
   return new ViolinError(
     'not-running',
     'the daemon stopped before it answered',
-    'check its log, then restart it with `violin daemon`',
+    `check its log, then restart it with \`${remedies().restart}\``,
     { cause }
   )
 }
@@ -117,8 +134,8 @@ function post(daemon: Daemon, method: Method, request: unknown): Promise<Incomin
       { ...ownConnection, socketPath: path, path: methodPath(method), method: 'POST', headers },
       resolve
     )
-    outgoing.once('error', (error) => reject(unreachable(path, error)))
-    watchResponse(path, outgoing, daemon.patience, daemon.onSilent)
+    outgoing.once('error', (error) => reject(unreachable(daemon, error)))
+    watchResponse(path, outgoing, daemon.patience, daemon.onSilent, () => daemon.remedies().restart)
     outgoing.end(body)
   })
 }
@@ -135,7 +152,7 @@ function openSession(daemon: Daemon, request: SessionRequest | CaptureRequest): 
     const headers = { connection: 'Upgrade', upgrade: sessionUpgrade }
     const { path } = daemon
     const outgoing = httpRequest({ ...ownConnection, socketPath: path, path: '/session', headers })
-    outgoing.once('error', (error) => reject(unreachable(path, error)))
+    outgoing.once('error', (error) => reject(unreachable(daemon, error)))
     outgoing.once('response', () =>
       reject(
         new ViolinError(
@@ -150,12 +167,12 @@ function openSession(daemon: Daemon, request: SessionRequest | CaptureRequest): 
       socket.write(encodeSessionFrame(sessionFrameType.open, opening))
       resolve(socket)
     })
-    watchResponse(path, outgoing, daemon.patience, daemon.onSilent)
+    watchResponse(path, outgoing, daemon.patience, daemon.onSilent, () => daemon.remedies().restart)
     outgoing.end()
   })
 }
 
-function unreachable(path: string, error: NodeJS.ErrnoException): ViolinError {
+function unreachable({ path, remedies }: Daemon, error: NodeJS.ErrnoException): ViolinError {
   if (error instanceof ViolinError) return error
   if (error.code === 'EACCES') {
     return new ViolinError(
@@ -166,14 +183,14 @@ function unreachable(path: string, error: NodeJS.ErrnoException): ViolinError {
     )
   }
   if (error.code === 'ENOENT' || error.code === 'ECONNREFUSED') {
-    return new ViolinError('not-running', `no daemon is running (${path})`, 'start it with `violin daemon`', {
+    return new ViolinError('not-running', `no daemon is running (${path})`, remedies().start, {
       cause: error
     })
   }
   return new ViolinError(
     'not-running',
     `the daemon does not answer: ${error.message}`,
-    'check its log, then restart it with `violin daemon`',
+    `check its log, then restart it with \`${remedies().restart}\``,
     { cause: error }
   )
 }
@@ -191,4 +208,14 @@ function parse(line: string): Envelope {
 function unwrap(envelope: Envelope): Envelope {
   if (envelope.error !== undefined) throw errorFrom(envelope.error)
   return envelope
+}
+
+/** Returns whether the daemon of a folder answers. */
+export function isServing(dir: string): Promise<boolean> {
+  return connectApi(join(dir, 'api.sock'))
+    .about({})
+    .then(
+      () => true,
+      () => false
+    )
 }

@@ -79,10 +79,14 @@ export interface Service {
     readonly everywhere?: boolean
   }): Promise<{ readonly owner: string; readonly text: string }>
   /** Returns what `apply` would change. */
-  plan(request: { readonly topology: Topology }): Promise<Plan>
-  /** Creates or changes a VIOLIN to match a topology. */
+  plan(request: { readonly topology: Topology; readonly update?: boolean }): Promise<Plan>
+  /**
+   * Creates or changes a VIOLIN to match a topology. With `update`, unchanged machines of earlier releases restart if this
+   * release gives them other values or images.
+   */
   apply(request: {
     readonly topology: Topology
+    readonly update?: boolean
     readonly wait: boolean
     readonly timeoutMs: number
   }): AsyncIterable<Progress>
@@ -112,7 +116,7 @@ export interface Service {
     readonly lan: string
     readonly to?: string
   }): Promise<{ readonly active: string; readonly term: number }>
-  /** Moves an entity: it starts from its image on the new host, then stops on the old one. */
+  /** Moves an entity: it starts with its files on the new host, and stops on the old one. */
   move(request: {
     readonly violin: string
     readonly entity: string
@@ -182,6 +186,8 @@ export interface Service {
     readonly violin: string
     readonly entity: string
     readonly on: boolean
+    /** Also deletes the files that the entity keeps. */
+    readonly reset?: boolean
     readonly timeoutMs: number
   }): Promise<{ readonly version: number }>
   /**

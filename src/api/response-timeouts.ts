@@ -1,10 +1,13 @@
 /**
  * Detects a daemon that is suspended or hangs: it accepts a request but never answers. While a request is pending,
  * the client sends it a cheap probe from time to time. If the probes fail too, the user is notified, and the request
- * fails in the end. A request that merely takes long continues.
+ * fails in the end. A request that merely takes long continues, and so does one to a daemon that is busy or gets too little
+ * processor time.
  */
 import { type ClientRequest, request as httpRequest } from 'node:http'
 import { ViolinError } from '#core/base/errors.ts'
+import { listeningProcess } from '#process/socket-owner.ts'
+import { type StallTimer, stallTimer } from '#process/stall.ts'
 import { encodeBody } from './methods.ts'
 
 export interface ResponseTimeouts {
@@ -12,7 +15,7 @@ export interface ResponseTimeouts {
   readonly quietMs: number
   /** Timeout of a probe; generous, because the machine may be under load. */
   readonly probeMs: number
-  /** Time since the daemon's last answer after which the request fails. */
+  /** Time since the daemon's last answer after which the request fails, unless the daemon makes progress. */
   readonly giveUpMs: number
   /** Pause between two probes. */
   readonly retryMs: number
@@ -30,12 +33,15 @@ export function watchResponse(
   path: string,
   pending: ClientRequest,
   { quietMs, probeMs, giveUpMs, retryMs }: ResponseTimeouts,
-  onSilent: (text: string) => void
+  onSilent: (text: string) => void,
+  restartCommand: () => string
 ): void {
   let lastAnswerAt = performance.now()
   let wasReported = false
   let probe: ClientRequest | null = null
   let timer = setTimeout(sendProbe, quietMs)
+  let giveUp: StallTimer | null = null
+  let daemonPid: number | undefined
 
   function sendProbe(): void {
     const body = encodeBody({})
@@ -44,6 +50,8 @@ export function watchResponse(
     probe.once('response', (response) => {
       response.resume()
       lastAnswerAt = performance.now()
+      giveUp?.cancel()
+      giveUp = null
       clearTimeout(timer)
       timer = setTimeout(sendProbe, retryMs)
     })
@@ -55,22 +63,30 @@ export function watchResponse(
 
   function handleProbeTimeout(): void {
     probe?.destroy()
-    if (!wasReported) onSilent('the daemon does not answer: it is suspended or overloaded; still waiting')
+    if (!wasReported) {
+      onSilent('the daemon does not answer: it is suspended or overloaded; still waiting')
+      daemonPid = listeningProcess(path)
+    }
     wasReported = true
-    const remaining = giveUpMs - (performance.now() - lastAnswerAt)
-    if (remaining > 0) timer = setTimeout(sendProbe, Math.min(retryMs, remaining))
-    else
-      pending.destroy(
-        new ViolinError(
-          'not-running',
-          `the daemon has not answered for ${Math.round(giveUpMs / 1_000)} s (${path})`,
-          'check with ps whether it is suspended, then restart it: violin daemon'
-        )
+    const remainingMs = Math.max(retryMs, giveUpMs - (performance.now() - lastAnswerAt))
+    giveUp ??= stallTimer(remainingMs, () => [daemonPid], fail)
+    timer = setTimeout(sendProbe, retryMs)
+  }
+
+  function fail(): void {
+    const seconds = Math.round((performance.now() - lastAnswerAt) / 1_000)
+    pending.destroy(
+      new ViolinError(
+        'not-running',
+        `the daemon has not answered for ${seconds} s (${path})`,
+        `check with ps whether it is suspended, then restart it: ${restartCommand()}`
       )
+    )
   }
 
   const finish = (): void => {
     clearTimeout(timer)
+    giveUp?.cancel()
     probe?.destroy()
   }
   for (const event of ['response', 'upgrade', 'close'] as const) pending.once(event, finish)

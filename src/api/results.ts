@@ -82,6 +82,8 @@ export interface PlanStep {
     readonly from: string | null
     readonly to: string | null
   }[]
+  /** What a restart or removal does to the files of an entity that has had `keep:`. */
+  readonly keptFiles?: 'kept' | 'deleted'
 }
 
 export interface Plan {
@@ -94,6 +96,8 @@ export interface Plan {
   readonly placement?: { readonly costMs: number; readonly boundMs: number }
   /** Hosts that run nothing because of their release, each as a sentence; absent: none. */
   readonly skipped?: readonly string[]
+  /** Remarks on entities, such as converted line ends, each as a sentence; absent: none. */
+  readonly notes?: readonly string[]
   /** Set if a host would refuse an entity because of its limits; `apply` would then fail with this error. */
   readonly refused?: { readonly message: string; readonly remedy: string }
 }
@@ -130,6 +134,8 @@ export interface NetworkRow {
   readonly subnet: string | null
   /** Address of this host; null: this host is not a member. */
   readonly address: string | null
+  /** Why this member is not attached, so that its address does not work; null: it is attached, or no member. */
+  readonly detached: string | null
   /** Number of members; null: unknown, because this host is not a member. */
   readonly members: number | null
   /** Whether this host can join by itself. */
@@ -202,6 +208,8 @@ export interface ShowEntity {
   /** Hosts that may run it, in order. */
   readonly hosts: readonly string[]
   readonly restart: RestartPolicy
+  /** Its files are stored on the disk of its host; absent: they are in memory. */
+  readonly keep?: true
   /** Host of the other owner, if the entity is on an offered vLAN. */
   readonly by: string | null
   readonly state: 'pending' | 'booting' | 'running' | 'stopped' | 'failed' | 'refused' | 'unreachable'
@@ -285,7 +293,7 @@ export interface ShowPath {
   readonly rate?: number | null
 }
 
-/** Frames dropped on one host for one of the reasons in docs/troubleshooting.md. */
+/** Frames dropped on one host for one of the reasons in docs/guides/troubleshooting.md. */
 export interface ShowDrops {
   readonly host: string
   readonly reason: string
@@ -331,7 +339,7 @@ export interface Traffic {
 }
 
 export interface DroppedFrames {
-  /** One of the reasons in docs/troubleshooting.md. */
+  /** One of the reasons in docs/guides/troubleshooting.md. */
   readonly reason: string
   readonly frames: number
 }

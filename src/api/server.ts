@@ -11,6 +11,7 @@ import { Readable, type Duplex } from 'node:stream'
 import fastify, { type FastifyError, type FastifyInstance, type FastifyReply } from 'fastify'
 import { type ErrorData, ViolinError, errorCodes, errorData } from '#core/base/errors.ts'
 import { SessionDecoder, encodeSessionFrame, sessionFrameType } from '#core/base/session.ts'
+import { parseJson } from '#core/base/json.ts'
 import type { Service } from './contract.ts'
 import {
   type Method,
@@ -18,10 +19,10 @@ import {
   maxBodyBytes,
   methods,
   methodPath,
-  sessionRequest,
   sessionUpgrade,
   tooLarge
 } from './methods.ts'
+import { requests, sessionRequest } from './requests.ts'
 import { encodeRows } from './rows.ts'
 import { splice } from './splice.ts'
 
@@ -115,9 +116,9 @@ async function isServed(path: string): Promise<boolean> {
 }
 
 function route(app: FastifyInstance, method: Method, service: Service, streams: Set<Readable>): void {
-  const { request: schema, stream } = methods[method]
+  const stream = methods[method] === 'stream'
   app.post(methodPath(method), async (request, reply) => {
-    const parsed = schema.safeParse(request.body)
+    const parsed = requests[method].safeParse(request.body)
     if (!parsed.success) {
       const where = parsed.error.issues[0]
       const what = `${method}: ${where?.path.join('.') ?? ''} ${where?.message ?? 'is not valid'}`
@@ -192,13 +193,5 @@ async function firstFrame(socket: Duplex, signal: AbortSignal): Promise<string> 
     const text = Buffer.from(frame.payload).toString('utf8')
     if (rest.length > 0) socket.unshift(rest)
     return text
-  }
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return null
   }
 }

@@ -1,101 +1,79 @@
 /** Defines the command line; each command has a file in `verbs/`. */
-import { type Application, buildApplication, buildRouteMap, text_en } from '@stricli/core'
-import type { Context } from './context.ts'
-import { unknownVerbText, usageErrorText } from './usage-errors.ts'
-import { describeBuild, version } from './version.ts'
-import { apply } from './verbs/apply.ts'
-import { attach, detach } from './verbs/attach.ts'
-import { bugreport } from './verbs/bugreport.ts'
-import { capture } from './verbs/capture.ts'
-import { consoleVerb } from './verbs/console.ts'
-import { cp } from './verbs/cp.ts'
-import { daemon } from './verbs/daemon.ts'
-import { deleteVerb } from './verbs/delete.ts'
-import { demo, lab } from './verbs/demo.ts'
-import { doctor } from './verbs/doctor.ts'
-import { drain } from './verbs/drain.ts'
-import { events } from './verbs/events.ts'
-import { exec } from './verbs/exec.ts'
-import { graph } from './verbs/graph.ts'
-import { hosts } from './verbs/hosts.ts'
-import { image } from './verbs/image.ts'
-import { importVerb } from './verbs/import.ts'
-import { init } from './verbs/init.ts'
-import { invite } from './verbs/invite.ts'
-import { jetway } from './verbs/jetway.ts'
-import { join } from './verbs/join.ts'
-import { kernel } from './verbs/kernel.ts'
-import { leave } from './verbs/leave.ts'
-import { link } from './verbs/link.ts'
-import { list } from './verbs/list.ts'
-import { offer } from './verbs/offer.ts'
-import { migrate } from './verbs/migrate.ts'
-import { network } from './verbs/network.ts'
-import { nic } from './verbs/nic.ts'
-import { ping } from './verbs/ping.ts'
-import { plan } from './verbs/plan.ts'
-import { restart, start, stop } from './verbs/power.ts'
-import { refuse } from './verbs/refuse.ts'
-import { revoke } from './verbs/revoke.ts'
-import { run } from './verbs/run.ts'
-import { save } from './verbs/save.ts'
-import { show } from './verbs/show.ts'
-import { top } from './verbs/top.ts'
-import { ui } from './verbs/ui.ts'
-import { upgrade } from './verbs/upgrade.ts'
-import { wait } from './verbs/wait.ts'
+import {
+  type Application,
+  buildApplication,
+  buildRouteMap,
+  type Command,
+  type RouteMap,
+  text_en
+} from '@stricli/core'
+import type { Context } from './base/context.ts'
+import { unknownVerbText, usageErrorText } from './base/usage-errors.ts'
+import { describeBuild, version } from './base/version.ts'
 
-/** Every verb, in the order of the help text. */
-const routes = {
-  init,
-  join,
-  daemon,
-  invite,
-  hosts,
-  ping,
-  revoke,
-  refuse,
-  drain,
-  leave,
-  doctor,
-  bugreport,
-  network,
-  apply,
-  plan,
-  import: importVerb,
-  list,
-  show,
-  top,
-  ui,
-  graph,
-  wait,
-  upgrade,
-  exec,
-  console: consoleVerb,
-  cp,
-  capture,
-  migrate,
-  jetway,
-  offer,
-  attach,
-  detach,
-  stop,
-  start,
-  restart,
-  link,
-  events,
-  image,
-  kernel,
-  run,
-  save,
-  nic,
-  delete: deleteVerb,
-  demo,
-  lab
+type Verb = Command<Context> | RouteMap<Context>
+
+/** Every verb, in the order of the help text. Each is loaded only when it is needed, so that commands start quickly. */
+const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
+  init: async () => (await import('./verbs/init.ts')).init,
+  join: async () => (await import('./verbs/join.ts')).join,
+  daemon: async () => (await import('./verbs/daemon.ts')).daemon,
+  invite: async () => (await import('./verbs/invite.ts')).invite,
+  hosts: async () => (await import('./verbs/hosts.ts')).hosts,
+  ping: async () => (await import('./verbs/ping.ts')).ping,
+  revoke: async () => (await import('./verbs/revoke.ts')).revoke,
+  refuse: async () => (await import('./verbs/refuse.ts')).refuse,
+  drain: async () => (await import('./verbs/drain.ts')).drain,
+  leave: async () => (await import('./verbs/leave.ts')).leave,
+  doctor: async () => (await import('./verbs/doctor.ts')).doctor,
+  bugreport: async () => (await import('./verbs/bugreport.ts')).bugreport,
+  network: async () => (await import('./verbs/network.ts')).network,
+  apply: async () => (await import('./verbs/apply.ts')).apply,
+  plan: async () => (await import('./verbs/plan.ts')).plan,
+  import: async () => (await import('./verbs/import.ts')).importVerb,
+  list: async () => (await import('./verbs/list.ts')).list,
+  show: async () => (await import('./verbs/show.ts')).show,
+  top: async () => (await import('./verbs/top.ts')).top,
+  ui: async () => (await import('./verbs/ui.ts')).ui,
+  graph: async () => (await import('./verbs/graph.ts')).graph,
+  wait: async () => (await import('./verbs/wait.ts')).wait,
+  upgrade: async () => (await import('./verbs/upgrade.ts')).upgrade,
+  exec: async () => (await import('./verbs/exec.ts')).exec,
+  console: async () => (await import('./verbs/console.ts')).consoleVerb,
+  cp: async () => (await import('./verbs/cp.ts')).cp,
+  capture: async () => (await import('./verbs/capture.ts')).capture,
+  migrate: async () => (await import('./verbs/migrate.ts')).migrate,
+  jetway: async () => (await import('./verbs/jetway.ts')).jetway,
+  offer: async () => (await import('./verbs/offer.ts')).offer,
+  attach: async () => (await import('./verbs/attach.ts')).attach,
+  detach: async () => (await import('./verbs/attach.ts')).detach,
+  stop: async () => (await import('./verbs/power.ts')).stop,
+  start: async () => (await import('./verbs/power.ts')).start,
+  restart: async () => (await import('./verbs/power.ts')).restart,
+  reset: async () => (await import('./verbs/power.ts')).reset,
+  link: async () => (await import('./verbs/link.ts')).link,
+  events: async () => (await import('./verbs/events.ts')).events,
+  image: async () => (await import('./verbs/image.ts')).image,
+  kernel: async () => (await import('./verbs/kernel.ts')).kernel,
+  run: async () => (await import('./verbs/run.ts')).run,
+  save: async () => (await import('./verbs/save.ts')).save,
+  nic: async () => (await import('./verbs/nic.ts')).nic,
+  delete: async () => (await import('./verbs/delete.ts')).deleteVerb,
+  demo: async () => (await import('./verbs/demo.ts')).demo,
+  lab: async () => (await import('./verbs/demo.ts')).lab
 }
 
-/** Builds the command line. `onError` reports an error of a command and returns the exit status. */
-export function buildApp(onError: (error: unknown) => number): Application<Context> {
+/**
+ * Builds the command line: only `verb` if that is one, else all of it. `onError` reports an error of a command and returns
+ * the exit status.
+ */
+export async function buildApp(
+  onError: (error: unknown) => number,
+  verb = ''
+): Promise<Application<Context>> {
+  const routes: Record<string, Verb> = {}
+  for (const [name, load] of Object.entries(verbs))
+    if (name === verb || !Object.hasOwn(verbs, verb)) routes[name] = await load()
   const root = buildRouteMap({
     routes,
     docs: {

@@ -1,7 +1,7 @@
 /** Shell completion, with names from the daemon. */
 import { type Application, proposeCompletions } from '@stricli/core'
 import { printLine } from '#terminal/print.ts'
-import type { Context } from './context.ts'
+import type { Context } from './base/context.ts'
 
 /** Prints one proposal per line for the last of `words`; nothing without a daemon. */
 export async function complete(

@@ -3,10 +3,10 @@ import { run } from '@stricli/core'
 import { exit, runProgram } from '#process/program.ts'
 import { buildApp } from './app.ts'
 import { complete } from './complete.ts'
-import { createContext, parseGlobalOptions, reportError } from './context.ts'
-import { helpText } from './help.ts'
+import { createContext, parseGlobalOptions, reportError } from './base/context.ts'
+import { helpText } from './base/help.ts'
 import { overview } from './overview.ts'
-import { helpCommandFor } from './usage-errors.ts'
+import { helpCommandFor } from './base/usage-errors.ts'
 import { print, reportLine } from '#terminal/print.ts'
 
 /** Arguments that print the overview. */
@@ -24,11 +24,8 @@ async function main(args: readonly string[]): Promise<number> {
   try {
     const options = parseGlobalOptions(args, process.env)
     debug = options.debug
-    const app = buildApp((error) => {
-      process.exitCode = reportError(error, debug)
-      return process.exitCode
-    })
     const [verb, ...others] = options.args
+    const app = await buildApp((error) => (process.exitCode = reportError(error, debug)), verb)
     if (verb === undefined || (overviewArguments.has(verb) && others.length === 0)) {
       print(overview(app))
       return 0

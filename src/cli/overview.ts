@@ -1,7 +1,7 @@
 /** The output of `violin` without arguments: all commands, in the order in which people need them. */
 import type { Application } from '@stricli/core'
 import { emphasis, line, lines, styled, type Styled } from '#terminal/print.ts'
-import type { Context } from './context.ts'
+import type { Context } from './base/context.ts'
 
 const groups: readonly { readonly title: string; readonly verbs: readonly string[] }[] = [
   {
@@ -41,6 +41,7 @@ const groups: readonly { readonly title: string; readonly verbs: readonly string
       'stop',
       'start',
       'restart',
+      'reset',
       'link',
       'save',
       'delete'
@@ -59,7 +60,7 @@ const outro = `
 Every command takes --help, --dir DIR (the host's folder; else $VIOLIN_DIR) and
 --debug; most take --json.
 Start with: violin demo, or on a host of your own:
-violin doctor; violin init; violin daemon
+violin doctor; violin init; violin daemon --detach
 `
 
 /** Returns the overview, styled if standard output is a terminal. */

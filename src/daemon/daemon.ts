@@ -4,12 +4,13 @@
  */
 import { join } from 'node:path'
 import { serveApi } from '#api/server.ts'
+import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { connectParts, type DaemonParts } from './connect-parts.ts'
-import { createHostMesh, type Log } from './control-plane.ts'
+import { createHostMesh } from './control-plane.ts'
 import { deleteIdentity, type Identity } from './local/identity.ts'
 import { startMaintenance } from './maintenance.ts'
-import { PortMappings } from './membership/port-mappings.ts'
+import { PortMappings } from './nat/port-mappings.ts'
 import { openHost } from './open-host.ts'
 import { withRedirectErrors } from './redirect-errors.ts'
 import { createService } from './service.ts'
@@ -19,8 +20,6 @@ export interface DaemonOptions {
   /** Addresses to announce instead of the stored ones; empty: announce the stored ones. */
   readonly announce?: readonly string[]
   readonly log: Log
-  /** Prints a warning on the terminal of the daemon. */
-  readonly warn: (text: string) => void
 }
 
 export interface Daemon {
@@ -40,7 +39,9 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
   await using cleanup = new AsyncDisposableStack()
   // When the host leaves, the API closes last, because it still has to answer the request to leave.
   const running = cleanup.use(new AsyncDisposableStack())
-  const open = await openHost(dir, options, running)
+  const open = await openHost(dir, options.log, running)
+  // Disposed after all parts that add events, and before the store, whose lock keeps other daemons from the file.
+  const storing = running.use(new AsyncDisposableStack())
   const { identity } = open.host
   const listen = options.listen.length > 0 ? options.listen : identity.listen
   const { announce = [] } = options
@@ -48,14 +49,13 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
   const mappings = new PortMappings({
     secret: identity.hostSeed,
     isEnabled: () => open.settings.mapPorts,
-    log: options.log
+    log: open.log
   })
   const mesh = running.adopt(
     await createHostMesh(open, {
       listen,
       announce: announce.length > 0 ? announce : identity.announce,
       mdns: true,
-      warn: options.warn,
       relays,
       forwarded: () => mappings.addresses
     }),
@@ -65,12 +65,16 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
   const onLeft = async (): Promise<void> => {
     await running.disposeAsync()
     await deleteIdentity(dir)
+    await parts.slices.removeGroups()
   }
   const parts = connectParts(open, mesh, { onLeft, shutdown: hasLeft.resolve }, running)
   await adoptSlices(parts)
   cleanup.adopt(await serve(parts), (api) => api.close())
   parts.records.attach(mesh)
   await startMaintenance({ ...parts, mappings }, running)
+  // Only now, because a service that fails to start every second would displace all earlier events.
+  storing.use(open.eventLog.store())
+  storing.defer(() => open.eventLog.add('daemon-stopped', null, 'the daemon stopped'))
   parts.reconciler.reconcile()
   void parts.attachments.removeStale()
   void parts.images.sweep(Date.now())

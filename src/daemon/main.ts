@@ -5,7 +5,6 @@
  */
 import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
-import pino from 'pino'
 import * as z from 'zod'
 import { ViolinError, errorCodes, errorData } from '#core/base/errors.ts'
 import { runProgram } from '#process/program.ts'
@@ -15,6 +14,10 @@ import { builtInImages } from '#images/container/import.ts'
 import { buildImage, buildKernelImage, importContainer, pullContainer, pullLabImages } from './local/build.ts'
 import { doctor } from './doctor.ts'
 import { foundMesh, parseEndpoints, prepareJoin, joinMesh } from './membership/founding.ts'
+import { logsToJournal, openDaemonLog } from './local/daemon-log.ts'
+
+/** `RestartPreventExitStatus=` of violin.service: another start would fail as well. */
+const noRestartStatus = 78
 
 const founding = z.strictObject({
   name: z.string().optional(),
@@ -41,16 +44,10 @@ async function run(
   dir: string,
   { listen, announce, debug }: { listen: readonly string[]; announce: readonly string[]; debug: boolean }
 ): Promise<number> {
-  const logger = pino(
-    { level: debug ? 'debug' : 'warn', base: null },
-    pino.destination({ dest: 2, sync: true })
-  )
-  const daemon = await startDaemon(dir, {
-    listen,
-    announce: parseEndpoints(announce),
-    log: (message, fields) => logger.debug(fields, message),
-    warn: (text) => void process.stderr.write(`violin: ${printable(text)}\n`)
-  })
+  // Standard output may be a file on a full disk.
+  process.stdout.on('error', () => undefined)
+  const log = openDaemonLog(dir, debug)
+  const daemon = await startDaemon(dir, { listen, announce: parseEndpoints(announce), log })
   const { name, id } = daemon.identity
   process.stdout.write(`${name} (${id}) is up at ${daemon.mesh.addresses().join(', ')}\n`)
   const stopRequested = new Promise<void>((resolve) => {
@@ -131,6 +128,6 @@ runProgram(() =>
     process.stderr.write(`violin: ${printable(`${data.message}; ${data.remedy}`)}\n`)
     if (process.argv.includes('--debug'))
       process.stderr.write(`${error instanceof Error ? (error.stack ?? '') : ''}\n`)
-    return errorCodes[data.code]
+    return data.code === 'store-damaged' && logsToJournal() ? noRestartStatus : errorCodes[data.code]
   })
 )

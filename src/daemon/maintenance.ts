@@ -3,9 +3,9 @@ import { errorData } from '#core/base/errors.ts'
 import type { DaemonParts } from './connect-parts.ts'
 import { watchDuplicateIdentity } from './membership/duplicate-identity.ts'
 import { listenPort } from './local/identity.ts'
-import { publishHostRecord } from './membership/host.ts'
+import { publishHostRecord } from './peers/host.ts'
 import { watchOwnRevocation } from './membership/own-revocation.ts'
-import type { Port, PortMappings } from './membership/port-mappings.ts'
+import type { Port, PortMappings } from './nat/port-mappings.ts'
 import { Renewal } from './membership/renewal.ts'
 import { SlotRecovery } from './membership/slot-recovery.ts'
 import { MetricsServer } from './metrics-server.ts'
@@ -22,7 +22,7 @@ export async function startMaintenance(
   parts: DaemonParts & { readonly mappings: PortMappings },
   cleanup: AsyncDisposableStack
 ): Promise<void> {
-  const { host, records, warn, warnAndLog, log } = parts
+  const { host, records, eventLog, log } = parts
   const publish = (): Promise<boolean> => announceHost(parts)
   await publish()
   const renewal = new Renewal({ ...parts, onMembershipChanged: publish })
@@ -33,37 +33,36 @@ export async function startMaintenance(
       await renewal.renewViolins()
     }
   })
-  cleanup.defer(watchOwnRevocation({ ...parts, warn }))
+  cleanup.defer(watchOwnRevocation(parts))
   cleanup.defer(
     watchDuplicateIdentity({
       self: host.identity.host.publicKey,
       records,
       publish,
-      warn: (text) => warnAndLog('key-twice', text),
+      warn: (text) => eventLog.add('key-twice', null, text),
       log
     })
   )
   const metrics = cleanup.adopt(new MetricsServer(parts), (one) => one.close())
   const updateMetrics = (): Promise<void> =>
-    metrics.update().catch((error: unknown) => warnAndLog('settings', errorData(error).message))
+    metrics.update().catch((error: unknown) => eventLog.add('settings', null, errorData(error).message))
   await updateMetrics()
   const adaptations = new Adaptations({ ...parts, self: host.identity.id })
-  const updateMappings = (): Promise<unknown> =>
-    parts.mappings
-      .update(forwardedPorts(parts))
-      .then((hasChanged) => hasChanged && publish())
-      .catch((error: unknown) => log('forwarded ports not updated', { reason: errorData(error).message }))
-  void updateMappings()
+  const publishMappings = (): void => {
+    publish().catch((error: unknown) =>
+      log.debug('forwarded ports not published', { reason: errorData(error).message })
+    )
+  }
+  cleanup.defer(parts.mappings.keep(() => forwardedPorts(parts), publishMappings))
   const timer = setInterval(() => {
     maintain(parts, publish, renewal, slotRecovery)
-    void updateMappings()
     void updateMetrics()
   }, maintenanceIntervalMs)
   cleanup.defer(() => clearInterval(timer))
   const pathTimer = setInterval(() => {
     adaptations
       .check(performance.now())
-      .catch((error: unknown) => log('paths not checked', { reason: errorData(error).message }))
+      .catch((error: unknown) => log.debug('paths not checked', { reason: errorData(error).message }))
   }, pathTimerMs)
   cleanup.defer(() => clearInterval(pathTimer))
 }
@@ -76,7 +75,7 @@ function maintain(
 ): void {
   const { reconciler, mesh, images, invites, joinTimes, slices, log } = parts
   const logFailure = (message: string) => (error: unknown) =>
-    log(message, { reason: errorData(error).message })
+    log.warn(message, { reason: errorData(error).message })
   reconciler.refresh()
   publish().catch(logFailure('host record not published'))
   void slotRecovery.check(mesh.members().length === 0)

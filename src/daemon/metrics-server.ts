@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import type { DaemonParts } from './connect-parts.ts'
-import { softwareVersion } from './membership/host.ts'
+import { softwareVersion } from './peers/host.ts'
 import { formatMetrics, type HostMetrics, type ViolinMetrics } from './metrics.ts'
 
 type Parts = Pick<DaemonParts, 'host' | 'records' | 'mesh' | 'peers' | 'reconciler' | 'slices' | 'settings'>

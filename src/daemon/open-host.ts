@@ -1,18 +1,17 @@
 /** Opens a host's folder: identity, store, settings, images and records. */
-import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { limitRepeats, type Log } from '#core/base/log.ts'
 import { ImageStore } from '#images/store.ts'
 import { buildTiny } from '#images/tiny.ts'
+import { makeFolder } from '#process/durable.ts'
 import type { Store } from '#store/contract.ts'
 import { openOrRepair } from '#store/level.ts'
-import type { Log } from './control-plane.ts'
 import { imageFolder } from './local/build.ts'
-import type { EventKind } from './local/event-kinds.ts'
 import { EventLog } from './local/event-log.ts'
 import { findReadableSecrets, loadIdentity } from './local/identity.ts'
 import { Settings } from './local/settings.ts'
 import { nextGeneration } from './local/start-counter.ts'
-import { type Host, loadHost } from './membership/host.ts'
+import { type Host, loadHost } from './peers/host.ts'
 import { renewExpiredMembership } from './membership/renewal.ts'
 import { Records } from './records/records.ts'
 import { copyPrograms, type Programs } from './slices/program-copy.ts'
@@ -30,10 +29,6 @@ export interface OpenHost {
   readonly log: Log
   /** Number of starts of this host's daemon. Slices obey the daemon with the highest number. */
   readonly generation: number
-  /** Prints a warning on the terminal of the daemon. */
-  readonly warn: (text: string) => void
-  /** Logs an event and prints it as a warning. */
-  readonly warnAndLog: (kind: EventKind, text: string) => void
 }
 
 /**
@@ -42,7 +37,7 @@ export interface OpenHost {
  */
 export async function openHost(
   dir: string,
-  { log, warn }: Pick<OpenHost, 'log' | 'warn'>,
+  daemonLog: Log,
   cleanup: AsyncDisposableStack
 ): Promise<OpenHost> {
   const identity = await loadIdentity(dir)
@@ -50,34 +45,37 @@ export async function openHost(
   const { store, repair } = await openOrRepair(join(dir, 'store'))
   cleanup.adopt(store, (one) => one.close())
   const generation = await nextGeneration(store, repair !== null)
-  const imageStore = await openImageStore(dir, host)
+  const imageStore = await openImageStore(dir)
   const programs = await copyPrograms(join(dir, 'programs'))
-  const eventLog = new EventLog()
+  const eventLog = openEventLog(dir, daemonLog)
+  const log = limitRepeats(daemonLog, () => performance.now())
   const settings = await Settings.load(dir, host.memoryMiB)
-  const warnAndLog = (kind: EventKind, text: string): void => {
-    eventLog.add(kind, null, text)
-    warn(text)
-  }
-  if (settings.notice !== null) warnAndLog('settings', settings.notice)
-  if (repair !== null) warnAndLog('store-mended', `${repair}; other members send the missing records`)
+  if (settings.notice !== null) eventLog.add('settings', null, settings.notice)
+  if (repair !== null) eventLog.add('store-mended', null, `${repair}; other members send the missing records`)
   const exposed = await findReadableSecrets(dir)
-  if (exposed !== null) warnAndLog('secrets-open', `${exposed.what}: ${exposed.remedy}`)
+  if (exposed !== null) eventLog.add('secrets-open', null, `${exposed.what}: ${exposed.remedy}`)
   const records = cleanup.adopt(
     new Records({ root: identity.mesh, self: identity.id, store, eventLog, log }),
     (one) => one.close()
   )
-  if (records.unread.notice !== null) warnAndLog('records-unread', records.unread.notice)
+  if (records.unread.notice !== null) eventLog.add('records-unread', null, records.unread.notice)
   await renewExpiredMembership(dir, host, records, store)
-  return {
-    ...{ dir, host, store, settings, imageStore, programs, records, eventLog },
-    ...{ log, generation, warn, warnAndLog }
-  }
+  return { dir, host, store, settings, imageStore, programs, records, eventLog, log, generation }
+}
+
+/** Continues the stored events, and marks the start of this daemon in them. */
+function openEventLog(dir: string, log: Log): EventLog {
+  const eventLog = new EventLog(log, dir)
+  const wasKilled = eventLog.last !== null && eventLog.last.kind !== 'daemon-stopped'
+  const text = `the daemon started${wasKilled ? '; the previous one was killed or lost power' : ''}`
+  eventLog.add('daemon-started', null, text)
+  return eventLog
 }
 
 /** Opens the image store and builds the image `tiny`, unless an earlier start did. */
-async function openImageStore(dir: string, { drivers }: Host): Promise<ImageStore> {
+async function openImageStore(dir: string): Promise<ImageStore> {
   const imageStore = new ImageStore(imageFolder(dir))
-  await mkdir(imageStore.folder, { recursive: true, mode: 0o755 })
-  if (drivers.includes('uml')) await buildTiny(join(imageStore.folder, 'tiny'))
+  await makeFolder(imageStore.folder, 0o755)
+  await buildTiny(join(imageStore.folder, 'tiny'))
   return imageStore
 }

@@ -20,7 +20,7 @@ export function withRedirectErrors(
         (request: { here?: boolean }) =>
           request.here === true ? callWithRedirect(call, request, findInMesh) : call(request)
       ] as const
-    const isStream = method !== 'session' && methods[method as keyof typeof methods].stream
+    const isStream = method !== 'session' && methods[method as keyof typeof methods] === 'stream'
     const wrapped: Call = isStream
       ? (request) =>
           streamWithRedirect(call as (request: unknown) => AsyncIterable<unknown>, request, findInMesh)

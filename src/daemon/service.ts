@@ -11,37 +11,37 @@ import type { Invites } from './membership/invites.ts'
 import type { Revocations } from './membership/revocations.ts'
 import type { Reconciler } from './runtime/reconciler.ts'
 import type { Settings } from './local/settings.ts'
-import type { Attachments } from './violins/attachments.ts'
+import type { Attachments } from './networks/attachments.ts'
 import type { EventLog } from './local/event-log.ts'
 import type { EntityChanges } from './violins/entity-changes.ts'
 import type { Jetways } from './violins/jetways.ts'
-import type { ViolinEvents } from './violins/violin-events.ts'
-import { type Host, type HostState, hostBody, localMembership, softwareVersion } from './membership/host.ts'
+import type { ViolinEvents } from './status/violin-events.ts'
+import { type Host, type HostState, hostBody, localMembership, softwareVersion } from './peers/host.ts'
 import type { Departure } from './violins/departure.ts'
-import type { Images } from './runtime/images.ts'
-import type { Loads } from './membership/loads.ts'
-import type { Reachability } from './membership/reachability.ts'
-import { pingHost } from './membership/ping.ts'
-import type { Peers } from './membership/peers.ts'
-import type { NetworkAdmission } from './violins/network-admission.ts'
-import type { NetworkMemberships } from './violins/network-memberships.ts'
-import { listNetworks, showNetwork } from './violins/network-show.ts'
-import type { Networks } from './violins/networks.ts'
-import type { PathRates } from './runtime/path-rates.ts'
-import { framePaths } from './violins/paths.ts'
-import type { Offers } from './violins/offers.ts'
+import type { Images } from './images/images.ts'
+import type { Loads } from './peers/loads.ts'
+import type { Reachability } from './nat/reachability.ts'
+import { pingHost } from './peers/ping.ts'
+import type { Peers } from './peers/peers.ts'
+import type { NetworkAdmission } from './networks/network-admission.ts'
+import type { NetworkMemberships } from './networks/network-memberships.ts'
+import { listNetworks, showNetwork } from './networks/network-show.ts'
+import type { Networks } from './networks/networks.ts'
+import type { PathRates } from './trunks/path-rates.ts'
+import { framePaths } from './status/paths.ts'
+import type { Offers } from './networks/offers.ts'
 import type { Records } from './records/records.ts'
-import type { Pointers } from './violins/pointers.ts'
+import type { Pointers } from './status/pointers.ts'
 import { setJetwayPermission, blockOwner } from './violins/owner-policy.ts'
 import type { Sessions } from './violins/sessions.ts'
-import type { Changes } from './violins/apply.ts'
+import type { ViolinEditor } from './violins/editor.ts'
 import type { Moves } from './violins/moves.ts'
-import type { StateWaiter } from './violins/state-waiter.ts'
+import type { StateWaiter } from './status/state-waiter.ts'
 import type { Slices } from './slices/slices.ts'
-import type { Statuses } from './violins/statuses.ts'
-import type { Violins } from './violins/violins.ts'
-import { watchViolin } from './violins/watch.ts'
-import { captureHosts } from './violins/capture-hosts.ts'
+import type { Statuses } from './status/statuses.ts'
+import type { Violins } from './status/violins.ts'
+import { watchViolin } from './status/watch.ts'
+import { captureHosts } from './status/capture-hosts.ts'
 
 export interface ServiceParts {
   readonly pointers: Pointers
@@ -57,7 +57,7 @@ export interface ServiceParts {
   readonly revocations: Revocations
   readonly violins: Violins
   readonly waiting: StateWaiter
-  readonly changes: Changes
+  readonly changes: ViolinEditor
   readonly moves: Moves
   readonly sessions: Sessions
   readonly jetways: Jetways
@@ -93,8 +93,8 @@ export function createService(parts: ServiceParts): Service {
     },
     revoke: ({ host, andBelow, dryRun }) => parts.revocations.revoke(host, andBelow, dryRun),
     refuse: ({ owner, undo = false, everywhere = false }) => blockOwner(parts, { owner, undo, everywhere }),
-    plan: ({ topology }) => changes.plan(topology),
-    apply: ({ topology, wait, timeoutMs }) => changes.apply(topology, wait, timeoutMs),
+    plan: ({ topology, update }) => changes.plan(topology, update),
+    apply: ({ topology, wait, timeoutMs, update }) => changes.apply(topology, wait, timeoutMs, update),
     topology: ({ name }) => Promise.resolve(violins.topology(name)),
     list: () => violins.list(),
     show: ({ name, here = false }) => (here ? violins.show(name) : show(parts, name)),

@@ -1,9 +1,9 @@
 /** Starts the page, and shows the chosen VIOLIN. */
 import { render, type VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { openWindow } from './api.ts'
+import { openWindow } from './state/api.ts'
 import { Dashboard } from './dashboard.tsx'
-import { useLive } from './live.ts'
+import { useLive } from './state/live.ts'
 
 function App(): VNode {
   const [chosenViolin, choose] = useState<string | null>(sessionStorage.getItem('violin'))

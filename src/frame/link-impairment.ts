@@ -1,8 +1,9 @@
 /**
  * Simulates one direction of a link: decides when each frame arrives, and which frames are lost, duplicated or
- * reordered. This code does not access the frames themselves; time and random numbers are inputs.
+ * reordered. Time and random numbers are inputs.
  */
 import { type DropCounters, type DropIndex, dropReason } from './drops.ts'
+import { LinkRandom } from './link-random.ts'
 
 /** Settings of a link, applied to each direction. */
 export interface LinkImpairment {
@@ -21,6 +22,8 @@ export interface LinkImpairment {
    * maxQueueFrames}.
    */
   readonly queueFrames: number
+  /** Seed of the random decisions; null: they are not repeatable. */
+  readonly seed: number | null
   /** Drops every frame. */
   readonly down: boolean
 }
@@ -34,6 +37,7 @@ export const noImpairment: LinkImpairment = {
   reorder: 0,
   rateBps: Infinity,
   queueFrames: 100,
+  seed: null,
   down: false
 }
 
@@ -44,7 +48,8 @@ export const maxQueueFrames = 4096
 export const lost = -1
 
 export class LinkDirection {
-  readonly #random: () => number
+  readonly #unseeded: () => number
+  #seeded: LinkRandom | null = null
   readonly #drops: DropCounters
   #settings: LinkImpairment = noImpairment
   /** Whether frames pass without any impairment. */
@@ -59,7 +64,7 @@ export class LinkDirection {
   #lastDue = 0
 
   constructor(random: () => number, drops: DropCounters) {
-    this.#random = random
+    this.#unseeded = random
     this.#drops = drops
   }
 
@@ -67,14 +72,23 @@ export class LinkDirection {
   set(settings: LinkImpairment): void {
     this.#settings = settings
     this.isTransparent = Object.entries(noImpairment).every(
-      ([setting, value]) => setting === 'queueFrames' || settings[setting as keyof LinkImpairment] === value
+      ([setting, value]) =>
+        setting === 'queueFrames' || setting === 'seed' || settings[setting as keyof LinkImpairment] === value
     )
+    // The sequences continue while the seed stays, so that a change does not repeat earlier decisions.
+    if (settings.seed !== this.#seeded?.seed)
+      this.#seeded = settings.seed === null ? null : new LinkRandom(settings.seed)
     const queue = Number.isFinite(settings.rateBps)
       ? Math.max(1, Math.min(settings.queueFrames, maxQueueFrames))
       : 0
     this.#leaves = new Float64Array(queue)
     this.#head = this.#waiting = 0
     this.#busyUntil = this.#lastDue = 0
+  }
+
+  /** Names the frame of the next decisions, which matters only with a seed. */
+  select(memory: Uint8Array, at: number, length: number): void {
+    this.#seeded?.select(memory, at, length)
   }
 
   /** Returns when a frame that is sent now arrives, ms, or {@link lost}. */
@@ -108,6 +122,10 @@ export class LinkDirection {
     this.#busyUntil = startsAt + takesMs
     if (startsAt > nowMs) leaves[(this.#head + this.#waiting++) % leaves.length] = startsAt
     return this.#busyUntil
+  }
+
+  #random(): number {
+    return this.#seeded === null ? this.#unseeded() : this.#seeded.next()
   }
 
   #drop(reason: DropIndex): typeof lost {

@@ -1,15 +1,13 @@
-/** The host's busybox, which provides the commands of guests. */
+/** The commands of the busybox that guests get. */
 import { ViolinError } from '#core/base/errors.ts'
+import { busyboxPath } from '#process/guest-system.ts'
 import { run } from '#process/spawn.ts'
-
-export const busyboxPath = '/usr/bin/busybox'
+import { systemRemedy } from './system.ts'
 
 /** Returns the sorted names of its commands. Throws ViolinError `tool-missing`. */
-export async function busyboxCommands(): Promise<string[]> {
-  const list = await run(busyboxPath, ['--list']).catch((error: unknown) => {
-    throw new ViolinError('tool-missing', `${busyboxPath} does not run`, 'apt-get install busybox-static', {
-      cause: error
-    })
+export async function busyboxCommands(busybox: string = busyboxPath): Promise<string[]> {
+  const list = await run(busybox, ['--list']).catch((error: unknown) => {
+    throw new ViolinError('tool-missing', `${busybox} does not run`, systemRemedy, { cause: error })
   })
   return list
     .split('\n')

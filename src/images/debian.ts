@@ -6,14 +6,17 @@ import { copyFile, mkdir, readdir, readFile, rm, symlink, writeFile } from 'node
 import { createInterface } from 'node:readline'
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
+import { busyboxPath } from '#process/guest-system.ts'
 import type { ImageHash } from '#core/spec/image.ts'
+import { programPath } from '#process/programs.ts'
 import { spawn, systemEnvironment } from '#process/spawn.ts'
 import { busyboxCommands } from './busybox.ts'
+import { aptProxyVariables } from './download/proxy.ts'
+import { addIptables } from './iptables.ts'
 import { toolsFolder } from './layout.ts'
 import { prepareServices } from './services.ts'
 import type { ImageStore } from './store.ts'
 
-const mmdebstrapPath = '/usr/bin/mmdebstrap'
 /** Hook that makes /bin, /lib and /sbin links into /usr, as in current Debian releases. */
 const mergeHook = '/usr/share/mmdebstrap/hooks/merged-usr/setup00.sh'
 
@@ -70,12 +73,6 @@ export async function buildDebian(
   store: ImageStore,
   report: (text: string) => void
 ): Promise<ImageHash> {
-  if (!existsSync(mmdebstrapPath))
-    throw new ViolinError(
-      'tool-missing',
-      `${mmdebstrapPath} is missing, which unpacks Debian packages`,
-      'apt-get install mmdebstrap'
-    )
   const staging = await store.staging()
   try {
     const root = join(staging, 'root')
@@ -96,6 +93,7 @@ async function unpack(
   packages: readonly string[],
   report: (text: string) => void
 ): Promise<void> {
+  const mmdebstrap = programPath('mmdebstrap')
   const suite = await hostSuite()
   report(`unpacking ${packages.length} packages of Debian ${suite} and their dependencies`)
   const argv = [
@@ -104,7 +102,7 @@ async function unpack(
     ...(existsSync(mergeHook) ? [`--setup-hook=${mergeHook} "$1"`] : []),
     ...[suite, root]
   ]
-  const child = spawn(mmdebstrapPath, argv, {
+  const child = spawn(mmdebstrap, argv, {
     stdio: ['ignore', 'ignore', 'pipe'],
     env: downloadEnvironment()
   })
@@ -129,8 +127,7 @@ async function unpack(
 
 /** Returns the environment of tools that download packages, with the user's proxy and temporary folder. */
 export function downloadEnvironment(): Record<string, string | undefined> {
-  const userSettings = Object.entries(process.env).filter(([name]) => /^(TMPDIR|\w+_proxy)$/i.test(name))
-  return { ...Object.fromEntries(userSettings), ...systemEnvironment }
+  return { TMPDIR: process.env['TMPDIR'], ...aptProxyVariables(process.env), ...systemEnvironment }
 }
 
 /** Returns the error for a failure of mmdebstrap, by its output. */
@@ -150,7 +147,7 @@ export function mmdebstrapError(status: number | null, output: readonly string[]
   )
 }
 
-/** Returns the host's Debian release, whose packages fit the kernel of its virtual machines. */
+/** Returns the host's Debian release, whose mirror and keys it has. */
 async function hostSuite(): Promise<string> {
   const text = await readFile('/etc/os-release', 'utf8').catch(() => '')
   return /^ID=debian$/m.test(text) ? (/^VERSION_CODENAME=([a-z]+)$/m.exec(text)?.[1] ?? 'stable') : 'stable'
@@ -163,9 +160,6 @@ async function configure(root: string): Promise<void> {
   const logFolders = logs.filter((entry) => entry.isDirectory()).map(({ name }) => `var/log/${name}`)
   for (const path of [...emptyFolders, ...logFolders]) await mkdir(join(root, path), { recursive: true })
   const links = { 'var/run': '/run', 'var/lock': '/run/lock', 'etc/mtab': '/proc/mounts' }
-  // Debian's UML kernel supports only these legacy variants. It supports nftables only on bridges.
-  const filters = ['iptables', 'ip6tables'].flatMap((name) => [name, `${name}-save`, `${name}-restore`])
-  for (const name of filters) await symlink('xtables-legacy-multi', join(root, 'usr/sbin', name))
   for (const [path, target] of Object.entries(links)) {
     await rm(join(root, path), { force: true })
     await symlink(target, join(root, path))
@@ -185,6 +179,7 @@ async function configure(root: string): Promise<void> {
     if (lstatSync(path, { throwIfNoEntry: false }) === undefined) await symlink(target, path)
   }
   await prepareServices(root)
+  await addIptables(root)
   await addBusybox(root)
 }
 
@@ -192,13 +187,13 @@ async function configure(root: string): Promise<void> {
  * Adds busybox: all its commands in a folder for the machine's scripts, and in /usr/bin those that no package provides.
  */
 async function addBusybox(root: string): Promise<void> {
-  const commands = await busyboxCommands()
   const present = new Set<string>()
   for (const folder of ['usr/bin', 'usr/sbin'])
     for (const name of await readdir(join(root, folder))) present.add(name)
   // In the image, Debian's package is unpacked to /usr/bin.
   const imageBusybox = join(root, 'usr/bin/busybox')
-  if (!existsSync(imageBusybox)) await copyFile('/usr/bin/busybox', imageBusybox)
+  if (!existsSync(imageBusybox)) await copyFile(busyboxPath, imageBusybox)
+  const commands = await busyboxCommands(imageBusybox)
   const tools = join(root, toolsFolder)
   await mkdir(tools, { recursive: true })
   for (const name of commands) {

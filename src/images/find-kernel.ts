@@ -1,15 +1,37 @@
-/** Finds the kernel that a host built or fetched (kernel.ts). Apart from the build, so that slices need not load it. */
+/** Finds the kernel that machines start. Apart from the builds (tiny.ts, kernel.ts), so that slices need not load them. */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isImageHash, kernelImageName } from '#core/spec/image.ts'
+import { systemFiles } from '#process/guest-system.ts'
+import { tinyNames } from './layout.ts'
+import { type KernelFiles, kernelFilesIn } from './system.ts'
 
 /** Name of the kernel's program in its image. */
-export const kernelProgram = 'linux.uml'
+export const kernelProgram: string = systemFiles.kernel
 
-/** Returns the path of the kernel in a host's folder of images; null: the host has none. */
+export interface MachineKernel extends KernelFiles {
+  /** Library that is loaded into the kernel's process (full-xstate.c). */
+  readonly preload: string
+  /** Whether the host's operator chose it: `violin kernel build`, `violin image pull kernel`. */
+  readonly isChosen: boolean
+}
+
+/** Returns the path of the kernel that a host built or pulled into its folder of images; null: the host has none. */
 export function findKernel(images: string): string | null {
   const name = join(images, 'names', kernelImageName)
   const hash = existsSync(name) ? readFileSync(name, 'utf8').trim() : ''
   const program = join(images, hash, 'root', kernelProgram)
   return isImageHash(hash) && existsSync(program) ? program : null
+}
+
+/** Returns the files of the kernel that a host built or pulled, or else of that in the image `tiny`. */
+export function machineKernel(images: string): MachineKernel {
+  const tiny = join(images, 'tiny', tinyNames.current)
+  const standard = { ...kernelFilesIn(tiny), preload: join(tiny, tinyNames.preload), isChosen: false }
+  const kernel = findKernel(images)
+  if (kernel === null) return standard
+  // The image has the C library of the host that built it, unless that ran release 0.2.0.
+  const own = kernelFilesIn(join(kernel, '..'))
+  const { loader, libc } = existsSync(own.libc) ? own : standard
+  return { ...standard, kernel, loader, libc, isChosen: true }
 }

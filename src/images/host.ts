@@ -7,7 +7,7 @@ import { copyFile, cp, mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ViolinError } from '#core/base/errors.ts'
-import { isRuntimeFile, moduleFolders } from '#process/native-modules.ts'
+import { isRuntimeFile, moduleFolders, nativeModules } from '#process/native-modules.ts'
 import type { DebianImage } from './debian.ts'
 import { routerImage } from './router.ts'
 
@@ -30,7 +30,7 @@ export const hostImage: DebianImage = {
     const bundle = bundleFolder()
     await cp(bundle, join(program, 'dist'), { recursive: true })
     await copyFile(join(dirname(bundle), 'package.json'), join(program, 'package.json'))
-    for (const [module, source] of moduleFolders('koffi', 'classic-level')) {
+    for (const [module, source] of moduleFolders(...nativeModules)) {
       await cp(source, join(program, 'node_modules', module), {
         recursive: true,
         filter: (path) => isRuntimeFile(path.slice(source.length))

@@ -1,20 +1,24 @@
 /**
  * Builds the kernel of virtual machines from the source package of Debian's kernel. It is stored as an image, so that
- * hosts share it. Machines of a host that has no such image start Debian's own kernel, which is slower.
+ * hosts share it. Machines of a host that has no such image start the kernel of the guest system, which is slower.
  */
 import { existsSync } from 'node:fs'
 import { copyFile, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { availableParallelism } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { ViolinError } from '#core/base/errors.ts'
 import { type ImageHash, kernelImageName } from '#core/spec/image.ts'
+import { programPath } from '#process/programs.ts'
+import { systemFiles } from '#process/guest-system.ts'
 import { run, spawn } from '#process/spawn.ts'
 import { downloadEnvironment } from './debian.ts'
 import { kernelProgram } from './find-kernel.ts'
+import { tinyNames } from './layout.ts'
 import { stagingPrefix } from './partial.ts'
 import type { ImageStore } from './store.ts'
+import { debianKernel } from './system.ts'
 import { buildTiny } from './tiny.ts'
 
 /**
@@ -70,6 +74,9 @@ export async function buildKernel(store: ImageStore, report: (text: string) => v
     const program = join(staging, 'root', kernelProgram)
     await copyFile(join(folder, 'build/linux'), program)
     await run('/usr/bin/strip', [program])
+    // The kernel may need a newer C library than other hosts have.
+    for (const part of ['loader', 'libc'] as const)
+      await copyFile(debianKernel[part], join(staging, 'root', systemFiles[part]))
     const hash = await store.seal(staging)
     await store.name(kernelImageName, hash)
     await rm(folder, { recursive: true, force: true })
@@ -79,12 +86,21 @@ export async function buildKernel(store: ImageStore, report: (text: string) => v
   }
 }
 
-/** Boots a kernel, which halts at once. Throws ViolinError `boot-failed`. */
+/** Boots a kernel with the initrd of the image `tiny`, and halts it at once. Throws ViolinError `boot-failed`. */
 export async function checkBoot(program: string, initrd: string): Promise<void> {
-  const limit = ['--signal=KILL', String(bootTimeoutSeconds), '/usr/bin/setarch', '-R']
+  const limit = ['--signal=KILL', String(bootTimeoutSeconds), programPath('setarch'), '-R']
   // The kernel needs a tmpfs with executable files, which /dev/shm is not on every host.
   const mounts = ['--ro-bind', '/', '/', '--proc', '/proc', '--dev', '/dev', '--tmpfs', '/dev/shm']
-  const jail = ['/usr/bin/bwrap', '--unshare-all', '--die-with-parent', ...mounts, '--', program]
+  const preload = ['--setenv', 'LD_PRELOAD', join(dirname(initrd), tinyNames.preload)]
+  const jail = [
+    programPath('bwrap'),
+    '--unshare-all',
+    '--die-with-parent',
+    ...mounts,
+    ...preload,
+    '--',
+    program
+  ]
   const machine = [
     'mem=64M',
     `initrd=${initrd}`,
@@ -95,7 +111,7 @@ export async function checkBoot(program: string, initrd: string): Promise<void> 
   ]
   const halt = ['quiet', 'panic=-1', 'seccomp=auto', 'root=', 'rdinit=/bin/busybox', '--', 'poweroff', '-f']
   try {
-    await run('/usr/bin/timeout', [...limit, ...jail, ...machine, ...halt])
+    await run(programPath('timeout'), [...limit, ...jail, ...machine, ...halt])
   } catch (error: unknown) {
     throw new ViolinError(
       'boot-failed',
@@ -128,7 +144,7 @@ async function unpackSource(folder: string, report: (text: string) => void): Pro
   const file = (await readdir(work)).find((one) => one.endsWith('.deb')) ?? ''
   report(`unpacking ${name}`)
   await step(work, '/usr/bin/dpkg-deb', ['--extract', file, '.'])
-  await step(work, '/usr/bin/tar', ['-xJf', `usr/src/${name}.tar.xz`])
+  await step(work, programPath('tar'), ['-xJf', `usr/src/${name}.tar.xz`])
   await rename(join(work, name), join(folder, 'source'))
   await rm(work, { recursive: true })
 }

@@ -3,6 +3,15 @@
  * or change the modes of its folders.
  */
 
+/** Names in the host's folder of the image `tiny`, beside the files of the guest system (tiny.ts). */
+export const tinyNames = {
+  /** Folder with all files. The initrd beside it belongs to running slices of release 0.2.0, which have another kernel. */
+  current: 'current',
+  initrd: 'initrd.img',
+  preload: 'full-xstate-x64.so',
+  version: 'version'
+} as const
+
 /** Folder of VIOLIN's own files, in images other than `tiny`. */
 export const ownFolder = 'usr/lib/violin'
 /** Folder with all commands of busybox for the machine's scripts. */

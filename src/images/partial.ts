@@ -3,7 +3,7 @@
  *
  *     FOLDER/.pull-HASH/manifest, content
  */
-import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { contentBytesOf, decodeManifest, type ImageHash, isImageHash } from '#core/spec/image.ts'
 import type { ImageStore } from './store.ts'
@@ -47,12 +47,7 @@ export async function listPartials(store: ImageStore): Promise<PartialImage[]> {
 
 /** Removes a partial image, if there is one. No pull of it may be running. */
 export async function removePartial(store: ImageStore, image: ImageHash): Promise<void> {
-  // Atomically, because a new pull may start meanwhile.
-  const staging = await store.staging()
-  await rename(folderOf(store, image), join(staging, 'old')).catch((error: unknown) => {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
-  })
-  await rm(staging, { recursive: true, force: true })
+  await store.discard(folderOf(store, image))
 }
 
 /**

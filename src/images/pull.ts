@@ -3,7 +3,7 @@
  * verified, also that of an interrupted pull (partial.ts).
  */
 import { createHash } from 'node:crypto'
-import { mkdir, open, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
+import { link, lutimes, mkdir, open, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import {
@@ -139,6 +139,7 @@ async function createTree(
     const path = join(root, entry.path)
     if (entry.kind === 'folder') await mkdir(path, { mode: 0o755 })
     else if (entry.kind === 'link') await symlink(entry.target, path)
+    else if (entry.kind === 'hard-link') await link(join(root, entry.target), path)
     else {
       await using file = await open(path, 'wx', fileMode(entry.executable))
       for (let done = 0; done < entry.bytes;) {
@@ -153,4 +154,7 @@ async function createTree(
       at += entry.bytes
     }
   }
+  // Times come last, because a new entry changes that of its folder.
+  for (const { path, modified } of entries)
+    if (modified !== undefined) await lutimes(join(root, path), modified, modified)
 }

@@ -1,21 +1,22 @@
 /**
  * The images of a host, stored once each:
  *
- *     FOLDER/tiny/…            the image `tiny`, built from the host's own Debian (tiny.ts)
+ *     FOLDER/tiny/current/…    the image `tiny`, with the kernel and busybox (tiny.ts)
  *     FOLDER/names/NAME        the hash of the image with this name
  *     FOLDER/HASH/manifest     the image's files and the hashes of its contents
  *     FOLDER/HASH/root/…       its root file system, read-only for slices and machines
  *     FOLDER/.new-…            an image during its build
  *     FOLDER/.pull-HASH/…      an image during a pull (partial.ts)
  */
-import { createHash, randomBytes } from 'node:crypto'
+import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { chmod, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import {
   contentBytesOf,
   decodeManifest,
+  type ImageFormat,
   type ImageHash,
   imageHashOf,
   type ImageManifest,
@@ -23,6 +24,9 @@ import {
   isImageHashStart
 } from '#core/spec/image.ts'
 import { isName } from '#core/base/name.ts'
+import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
+import type { ImageNeeds } from '#core/layout/image-needs.ts'
+import { imageArchitecture } from './architecture.ts'
 import { shareFiles } from './share.ts'
 import { sealTree } from './tree.ts'
 
@@ -48,6 +52,7 @@ export class ImageStore {
   readonly folder: string
   /** Sizes of images, which never change. Reading a manifest with 100,000 files takes 0.2 s. */
   readonly #sizes = new Map<ImageHash, Pick<StoredImage, 'bytes' | 'files'>>()
+  readonly #needs = new Map<ImageHash, ImageNeeds>()
 
   constructor(folder: string) {
     this.folder = folder
@@ -117,10 +122,22 @@ export class ImageStore {
     const read = await this.manifest(image)
     if (read === null) return null
     const { entries } = read.manifest
-    const files = entries.filter(({ kind }) => kind === 'file').length
+    const files = entries.filter(({ kind }) => kind === 'file' || kind === 'hard-link').length
     const size = { bytes: contentBytesOf(entries), files }
     this.#sizes.set(image, size)
     return size
+  }
+
+  /** Returns the needs of an image; undefined if the store does not have it. Throws `store-damaged`. */
+  async needsOf(image: ImageHash): Promise<ImageNeeds | undefined> {
+    const known = this.#needs.get(image)
+    if (known !== undefined) return known
+    const read = await this.manifest(image)
+    if (read === null) return undefined
+    const { format, entries } = read.manifest
+    const needs = { format, architecture: await imageArchitecture(this.rootOf(image), entries) }
+    this.#needs.set(image, needs)
+    return needs
   }
 
   /** Returns the names of an image, which this host's operator gave it. */
@@ -130,13 +147,13 @@ export class ImageStore {
 
   /** Creates a folder for a new image. The caller passes it to {@link seal} or {@link place}, or removes it. */
   async staging(): Promise<string> {
-    await mkdir(this.folder, { recursive: true, mode: 0o755 })
+    await makeFolder(this.folder, 0o755)
     return mkdtemp(join(this.folder, '.new-'))
   }
 
   /** Atomically adds the image with the root file system `STAGING/root`. Returns its hash. */
-  async seal(staging: string): Promise<ImageHash> {
-    const manifest = await sealTree(join(staging, 'root'))
+  async seal(staging: string, format: ImageFormat = 1): Promise<ImageHash> {
+    const manifest = await sealTree(join(staging, 'root'), format)
     const image = imageHashOf(manifest, hash)
     // Only images that this host's operator named, so that machines cannot find out what private images contain.
     const named = new Set(
@@ -144,7 +161,8 @@ export class ImageStore {
     )
     await shareFiles(
       join(staging, 'root'),
-      Array.from(named, (one) => this.rootOf(one as ImageHash))
+      Array.from(named, (one) => this.rootOf(one as ImageHash)),
+      format > 1
     )
     await writeFile(join(staging, 'manifest'), manifest, { mode: 0o444 })
     await this.place(staging, image)
@@ -155,7 +173,7 @@ export class ImageStore {
   async place(staging: string, image: ImageHash): Promise<void> {
     await chmod(staging, 0o755)
     try {
-      await rename(staging, join(this.folder, image))
+      await placeFolder(staging, join(this.folder, image))
     } catch (error: unknown) {
       if (!this.has(image)) throw error
       await rm(staging, { recursive: true, force: true })
@@ -164,18 +182,24 @@ export class ImageStore {
 
   /** Names an image. Another image with this name loses it. */
   async name(name: string, image: ImageHash): Promise<void> {
-    await mkdir(join(this.folder, 'names'), { recursive: true, mode: 0o755 })
-    const staging = `${this.#nameFile(name)}.${randomBytes(4).toString('hex')}`
-    await writeFile(staging, `${image}\n`, { mode: 0o644 })
-    await rename(staging, this.#nameFile(name))
+    await makeFolder(join(this.folder, 'names'), 0o755)
+    await replaceFile(this.#nameFile(name), `${image}\n`, 0o644)
   }
 
   /** Removes an image and its names. */
   async remove(image: ImageHash): Promise<void> {
-    for (const [name, named] of await this.#names()) if (named === image) await rm(this.#nameFile(name))
-    // Moves the folder first, so that an interruption leaves no incomplete image.
+    for (const [name, named] of await this.#names())
+      if (named === image) await removeFile(this.#nameFile(name))
+    await this.discard(join(this.folder, image))
+  }
+
+  /**
+   * Removes a folder of the store, if it exists. Moves it first, so that an interruption leaves no incomplete image, and
+   * a new pull can create the folder meanwhile.
+   */
+  async discard(folder: string): Promise<void> {
     const staging = await this.staging()
-    await rename(join(this.folder, image), join(staging, 'old'))
+    await renameDurably(folder, join(staging, 'old')).catch(nullIfMissing)
     await rm(staging, { recursive: true, force: true })
   }
 
@@ -200,7 +224,7 @@ export class ImageStore {
 }
 
 /** Returns null for a missing file, and throws other errors. */
-function nullIfMissing(error: unknown): null {
+export function nullIfMissing(error: unknown): null {
   if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null
   throw error
 }

@@ -1,152 +1,179 @@
 /**
- * Builds the base image `tiny`: an initial root file system with busybox, the kernel's virtio modules and the scripts
- * of src/guest. It needs no download, only Debian packages of this host.
+ * Builds the base image `tiny`: the host's own copy of the guest system (system.ts), and the initrd that is made from
+ * it. Each slice gets links to these files. So its machines can restart whatever replaces the installed files, or the
+ * image, meanwhile.
  */
 import { createHash } from 'node:crypto'
-import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
-import { existsSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import {
+  chmodSync,
+  constants,
+  copyFileSync,
+  existsSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  statSync,
+  writeFileSync
+} from 'node:fs'
+import { dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { ViolinError } from '#core/base/errors.ts'
-import { run } from '#process/spawn.ts'
-import { busyboxCommands, busyboxPath } from './busybox.ts'
-import { tinyFolders, tinyLinks } from './layout.ts'
-import { type ArchiveEntry, newcArchive } from './newc.ts'
+import { systemFiles } from '#process/guest-system.ts'
+import { tinyNames } from './layout.ts'
+import { findGuestSystem, type GuestSystem, systemRemedy } from './system.ts'
+import { tinyArchive } from './tiny-archive.ts'
 
-const umlPath = '/usr/bin/linux.uml'
-const modulesRoot = '/usr/lib/uml/modules'
-/**
- * Kernel modules in the image, with their dependencies. ipv6 is left out, because it needs 3 MB of a guest's memory.
- */
-const modules = [
-  { path: 'kernel/drivers/char/virtio_console.ko', needs: [] },
-  { path: 'kernel/net/core/failover.ko', needs: [] },
-  { path: 'kernel/drivers/net/net_failover.ko', needs: ['kernel/net/core/failover.ko'] },
-  {
-    path: 'kernel/drivers/net/virtio_net.ko',
-    needs: ['kernel/drivers/net/net_failover.ko', 'kernel/net/core/failover.ko']
-  }
-]
-/** Files of src/guest (`guest/` beside the bundle), with their paths and modes in the image. */
-const guestFiles = [
-  ...['agent', 'first', 'login', 'root', 'session', 'terminal'].map((name) => {
-    return { name, path: `lib/violin/${name}`, mode: 0o755 }
-  }),
-  ...['fstab', 'inittab'].map((name) => ({ name, path: `etc/${name}`, mode: 0o644 }))
-]
+const stagingPrefix = '.new-'
+/** Age at which a staging folder is taken for that of an interrupted build. */
+const abandonedMs = 600_000
 
 /** Files of the image. */
 export interface TinyImage {
-  /** Compressed archive of the initial root file system; an entity's archive is appended to a copy. */
+  /** Compressed archive of the initial root file system; an entity's archive is appended to a copy. Needs a kernel. */
   readonly initrd: string
 }
 
+/** A file of the guest system, and its path in the image. */
+interface Part {
+  readonly path: string
+  readonly source: string
+  readonly stats: Stats
+}
+
 /**
- * Builds the image in `folder`, unless it is up to date. The update is atomic, and concurrent calls are safe. Throws
- * ViolinError `tool-missing`, with the package to install.
+ * Builds the image in `folder`, unless it is up to date and complete. Concurrent calls are safe. Throws ViolinError
+ * `tool-missing`.
  */
-export async function buildTiny(folder: string): Promise<TinyImage> {
-  const initrd = join(folder, 'initrd.img')
-  const stamp = join(folder, 'initrd.sha256')
-  const archive = newcArchive(await tinyEntries())
-  const hash = createHash('sha256').update(archive).digest('hex')
-  if (existsSync(initrd) && (await readFile(stamp, 'utf8').catch(() => '')) === hash) return { initrd }
-  await mkdir(folder, { recursive: true, mode: 0o755 })
-  const staging = await mkdtemp(join(folder, '.new-'))
+export async function buildTiny(folder: string, system: GuestSystem = findGuestSystem()): Promise<TinyImage> {
+  const current = join(folder, tinyNames.current)
+  const image = { initrd: join(current, tinyNames.initrd) }
+  const parts = partsOf(system)
+  const archive = system.kernel === null ? null : await tinyArchive(system.busybox, system.kernel.modules)
+  const sources = createHash('sha256')
+    .update(archive ?? '')
+    // npm gives all files of all releases the same time of modification.
+    .update(
+      JSON.stringify(
+        parts.map(({ path, stats }) => [path, stats.size, stats.mtimeMs, stats.ino, stats.birthtimeMs])
+      )
+    )
+    .digest('hex')
+  // The sizes reveal files that a power cut left empty.
+  const versionOf = (root: string): string => {
+    const paths = [tinyNames.initrd, ...parts.map(({ path }) => path)]
+    const sizes = paths.map((path) => statSync(join(root, path), { throwIfNoEntry: false })?.size ?? 0)
+    return `${sources} ${sizes.reduce((sum, size) => sum + size)}\n`
+  }
+  const stamp = join(current, tinyNames.version)
+  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === versionOf(current)) return image
+  const staging = makeStaging(folder)
   try {
-    await writeFile(join(staging, 'initrd.img'), gzipSync(archive, { level: 9 }), { mode: 0o644 })
-    await writeFile(join(staging, 'initrd.sha256'), hash, { mode: 0o644 })
-    await rename(join(staging, 'initrd.img'), initrd)
-    // The hash is written last. After an interruption it does not match, and the next call builds the image again.
-    await rename(join(staging, 'initrd.sha256'), stamp)
+    const root = join(staging, 'new')
+    for (const part of parts) addPart(part, join(root, part.path))
+    if (archive !== null) addFile(join(root, tinyNames.initrd), gzipSync(archive))
+    addFile(join(root, tinyNames.version), versionOf(root))
+    replaceFolder(root, current, join(staging, 'old'))
   } finally {
-    await rm(staging, { recursive: true, force: true })
+    rmSync(staging, { recursive: true, force: true })
   }
-  return { initrd }
+  return image
 }
 
-/** Returns all entries of the image, in a fixed order, so that the archive is reproducible. */
-async function tinyEntries(): Promise<ArchiveEntry[]> {
-  const busybox = await required(busyboxPath, 'busybox-static')
-  const commands = await busyboxCommands()
+/**
+ * Links the files of the image in `folder` into `target`, which must be on the same file system. Returns `target`; null: the
+ * image was never built.
+ */
+export function linkTiny(folder: string, target: string): string | null {
+  const current = join(folder, tinyNames.current)
+  if (!existsSync(current)) return null
+  linkFolder(current, join(target, tinyNames.current))
+  return target
+}
+
+function linkFolder(source: string, target: string): void {
+  makeFolder(target)
+  for (const entry of readdirSync(source, { withFileTypes: true })) {
+    const add = entry.isDirectory() ? linkFolder : linkSync
+    add(join(source, entry.name), join(target, entry.name))
+  }
+}
+
+function partsOf({ busybox, kernel }: GuestSystem): Part[] {
+  if (!existsSync(busybox)) throw new ViolinError('tool-missing', `${busybox} is missing`, systemRemedy)
+  if (kernel === null) return partsAt(systemFiles.busybox, busybox)
   return [
-    ...Array.from(tinyFolders, ([path, mode]): ArchiveEntry => ({ kind: 'folder', path, mode })),
-    ...Array.from(tinyLinks, ([path, target]): ArchiveEntry => link(path, `/${target}`)),
-    { kind: 'character', path: 'dev/console', mode: 0o600, major: 5, minor: 1 },
-    { kind: 'character', path: 'dev/null', mode: 0o666, major: 1, minor: 3 },
-    { kind: 'file', path: 'bin/busybox', mode: 0o755, data: busybox },
-    ...commands.map((name) => link(`bin/${name}`, 'busybox')),
-    link('init', 'bin/busybox'),
-    link('etc/mtab', '/proc/mounts'),
-    ...textEntries(),
-    ...(await moduleEntries()),
-    ...(await guestEntries())
+    ...partsAt(systemFiles.busybox, busybox),
+    ...partsAt(tinyNames.preload, fileURLToPath(new URL(tinyNames.preload, import.meta.url))),
+    ...(['kernel', 'loader', 'libc', 'modules'] as const).flatMap((part) =>
+      partsAt(systemFiles[part], realpathSync(kernel[part]))
+    )
   ]
 }
 
-function link(path: string, target: string): ArchiveEntry {
-  return { kind: 'link', path, target }
+/** Returns a file, or the files of a folder. Debian's folders of modules can have links to the kernel's source. */
+function partsAt(path: string, source: string): Part[] {
+  const stats = statSync(source)
+  if (!stats.isDirectory()) return [{ path, source, stats }]
+  return readdirSync(source, { withFileTypes: true })
+    .filter((entry) => !entry.isSymbolicLink())
+    .map(({ name }) => name)
+    .toSorted()
+    .flatMap((name) => partsAt(join(path, name), join(source, name)))
 }
 
-async function guestEntries(): Promise<ArchiveEntry[]> {
-  const folder = import.meta.url.endsWith('.ts') ? '../guest' : './guest'
-  return Promise.all(
-    guestFiles.map(async ({ name, path, mode }): Promise<ArchiveEntry> => {
-      return { kind: 'file', path, mode, data: await readFile(new URL(`${folder}/${name}`, import.meta.url)) }
-    })
-  )
-}
-
-function textEntries(): ArchiveEntry[] {
-  const texts = {
-    'etc/passwd': 'root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/nonexistent:/bin/false\n',
-    'etc/group': 'root:x:0:\ntty:x:5:\nnogroup:x:65534:\n',
-    'etc/shells': '/bin/sh\n',
-    'etc/services': 'ssh\t22/tcp\ndomain\t53/udp\nhttp\t80/tcp\n',
-    'etc/nsswitch.conf': 'hosts: files dns\n',
-    'etc/profile': "PS1='\\u@\\h:\\w\\$ '\n"
+/** Links a file, so that the hosts of a lab share it, or else copies it. */
+function addPart({ path, source, stats }: Part, target: string): void {
+  if (!existsSync(dirname(target))) makeFolder(dirname(target))
+  const mode = path.startsWith(`${systemFiles.modules}/`) ? 0o644 : 0o755
+  // Root runs the installed busybox and C library, whose owner must not change with that of a host's folder.
+  const isShared = mode === 0o644 || path === systemFiles.kernel
+  try {
+    if (isShared && (stats.mode & mode) === mode) return linkSync(source, target)
+  } catch {
+    // It is on another file system, or belongs to another user.
   }
-  return Object.entries(texts).map(([path, text]) => {
-    return { kind: 'file', path, mode: 0o644, data: Buffer.from(text) }
-  })
+  copyFileSync(source, target, constants.COPYFILE_FICLONE)
+  chmodSync(target, mode)
 }
 
-async function moduleEntries(): Promise<ArchiveEntry[]> {
-  const version = await umlVersion()
-  const root = `lib/modules/${version}`
-  const files = await Promise.all(
-    modules.map(async ({ path }): Promise<ArchiveEntry> => {
-      const data = await required(join(modulesRoot, version, path), 'user-mode-linux')
-      return { kind: 'file', path: `${root}/${basename(path)}`, mode: 0o644, data }
-    })
-  )
-  const rows = modules.map(
-    ({ path, needs }) => `${basename(path)}: ${needs.map((need) => basename(need)).join(' ')}\n`
-  )
-  const dependencies = Buffer.from(rows.join(''))
-  return [
-    { kind: 'folder', path: root, mode: 0o755 },
-    ...files,
-    { kind: 'file', path: `${root}/modules.dep`, mode: 0o644, data: dependencies }
-  ]
+function addFile(path: string, content: Uint8Array | string): void {
+  writeFileSync(path, content)
+  chmodSync(path, 0o644)
 }
 
-/** Returns the kernel's version, which is the name of its modules' folder. */
-async function umlVersion(): Promise<string> {
-  const version = await run(umlPath, ['--version']).catch((error: unknown) => {
-    throw missing(umlPath, 'user-mode-linux', error)
-  })
-  return version.trim()
+/** Creates a folder and its missing parents. The users of slices must read them, whatever the umask. */
+function makeFolder(path: string): void {
+  if (!existsSync(dirname(path))) makeFolder(dirname(path))
+  mkdirSync(path, { recursive: true })
+  chmodSync(path, 0o755)
 }
 
-async function required(path: string, debianPackage: string): Promise<Uint8Array> {
-  return readFile(path).catch((error: unknown) => {
-    throw missing(path, debianPackage, error)
-  })
+function makeStaging(folder: string): string {
+  mkdirSync(folder, { recursive: true, mode: 0o755 })
+  for (const name of readdirSync(folder).filter((one) => one.startsWith(stagingPrefix))) {
+    const changed = statSync(join(folder, name), { throwIfNoEntry: false })?.mtimeMs ?? 0
+    if (Date.now() - changed > abandonedMs) rmSync(join(folder, name), { recursive: true, force: true })
+  }
+  return mkdtempSync(join(folder, stagingPrefix))
 }
 
-function missing(path: string, debianPackage: string, cause?: unknown): ViolinError {
-  return new ViolinError('tool-missing', `${path} is missing`, `apt-get install ${debianPackage}`, {
-    cause
-  })
+function replaceFolder(source: string, target: string, old: string): void {
+  for (const [from, to] of [
+    [target, old],
+    [source, target]
+  ] as const) {
+    try {
+      renameSync(from, to)
+    } catch (error: unknown) {
+      // There is no old image, or another process has just placed the same new one.
+      if (!['ENOENT', 'ENOTEMPTY'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+    }
+  }
 }

@@ -10,8 +10,7 @@ import { maxChainBytes } from '#core/admission/chain.ts'
 import { decodeCbor, MalformedDataError } from '#core/base/cbor.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { hostGroupName, sliceFolder } from '#core/run/control-groups.ts'
-import { groupsNamed, removeGroup } from '#process/control-groups.ts'
-import { run } from '#process/spawn.ts'
+import { groupsNamed, removeGroup, removeSliceUnit } from '#process/control-groups.ts'
 import type { HostPlan } from './plan.ts'
 
 /** Returns the folders of the groups that the daemon of a host created. */
@@ -24,7 +23,7 @@ export function controlGroupsOf({ folder }: Pick<HostPlan, 'folder'>): readonly 
 export async function removeControlGroup(folder: string): Promise<void> {
   const name = basename(folder)
   if (!name.endsWith('.slice')) return void (await removeGroup(folder))
-  for (const command of ['stop', 'revert']) await run('/usr/bin/systemctl', [command, name])
+  await removeSliceUnit(name)
 }
 
 /** Returns the id of the host whose folder this is; null: it has no identity. */

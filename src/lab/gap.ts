@@ -1,9 +1,14 @@
 /** Measures how long a vLAN was interrupted, by the longest gap in the replies to frequent pings from inside. */
-import type { LabHost } from './host.ts'
+import type { ChildProcess } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
+import type { LabHost } from './host.ts'
 
 const intervalMs = 10
+/** The ping ends after this many requests: about two minutes. */
+const maxPings = 12_000
+/** Replies after an event which show that the interruption is over. Earlier ones may still have been in a pipe. */
+const repliesAfter = 100
 
 export interface PingGap {
   /** Longest time between two answered pings; 10 ms if none was lost. */
@@ -12,81 +17,69 @@ export interface PingGap {
   readonly lost: number
 }
 
-/** A running ping with an interval of 10 ms. */
-export class RunningPing {
-  readonly #done: Promise<readonly Reply[]>
-  readonly #replies: Reply[] = []
-  readonly #waiting = new Set<() => void>()
-  #errorOutput = ''
-
-  /** Sends `count` pings to `address` from the entity `target` (`VIOLIN/ENTITY`), by a command on `host`. */
-  constructor(host: LabHost, target: string, address: string, count: number) {
-    const ping = ['ping', '-i', String(intervalMs / 1000), '-c', String(count), address]
-    const child = host.spawn(host.violinArgv('exec', target, '--', ...ping))
-    child.stdin?.end()
-    child.stderr?.on('data', (chunk: Buffer) => (this.#errorOutput += chunk.toString()))
-    const ended = Promise.withResolvers<readonly Reply[]>()
-    const lines = createInterface({ input: child.stdout as Readable })
-    lines.on('line', (line) => {
-      const seq = /seq=(\d+)/.exec(line)?.[1]
-      if (seq === undefined) return
-      this.#replies.push({ seq: Number(seq), at: performance.now() })
-      for (const notify of this.#waiting) notify()
-    })
-    lines.once('close', () => {
-      ended.resolve(this.#replies)
-      for (const notify of this.#waiting) notify()
-    })
-    this.#done = ended.promise
-    child.once('error', ended.reject)
-  }
-
-  /** Resolves after `count` replies. Throws if the ping ends earlier. */
-  async waitForReplies(count: number): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    const check = (): void => {
-      if (this.#replies.length >= count) resolve()
-    }
-    this.#waiting.add(check)
-    check()
-    await Promise.race([promise, this.#done])
-    this.#waiting.delete(check)
-    if (this.#replies.length < count) throw new Error(`only ${this.#replies.length} pings were answered`)
-  }
-
-  /**
-   * Waits for the end of the ping. Throws if the last pings were lost, because the interruption then still continues.
-   */
-  async longestGap(count: number): Promise<PingGap> {
-    const replies = await this.#done
-    try {
-      return longestGap(replies, count)
-    } catch (error: unknown) {
-      throw new Error(`${(error as Error).message} ${this.#errorOutput.trim()}`, { cause: error })
-    }
-  }
-}
-
 interface Reply {
   readonly seq: number
   /** Time of its arrival here, in ms. */
   readonly at: number
 }
 
-/** Returns the longest gap among the replies to pings 0 to `count` - 1. */
-export function longestGap(replies: readonly Reply[], count: number): PingGap {
-  const [first, last] = [replies[0], replies.at(-1)]
-  // The last replies may arrive after ping has ended.
-  if (first === undefined || last === undefined || last.seq < count - 5)
-    throw new Error(`no reply after ping ${last?.seq ?? 0} of ${count}`)
+/** A running ping with an interval of 10 ms. */
+export class RunningPing {
+  readonly #child: ChildProcess
+  readonly #replies: Reply[] = []
+  #hasEnded = false
+  #errorOutput = ''
+  #wake: () => void = () => undefined
+
+  /** Pings `address` from the entity `target` (`VIOLIN/ENTITY`), by a command on `host`. */
+  constructor(host: LabHost, target: string, address: string) {
+    const ping = ['ping', '-i', String(intervalMs / 1000), '-c', String(maxPings), address]
+    this.#child = host.spawn(host.violinArgv('exec', target, '--', ...ping))
+    this.#child.stdin?.end()
+    this.#child.stderr?.on('data', (chunk: Buffer) => (this.#errorOutput += chunk.toString()))
+    createInterface({ input: this.#child.stdout as Readable }).on('line', (line) => {
+      const seq = /seq=(\d+)/.exec(line)?.[1]
+      if (seq !== undefined) this.#replies.push({ seq: Number(seq), at: performance.now() })
+      this.#wake()
+    })
+    for (const event of ['close', 'error'])
+      this.#child.once(event, () => {
+        this.#hasEnded = true
+        this.#wake()
+      })
+  }
+
+  /** Resolves after `count` further replies. Throws if the ping ends earlier. */
+  async waitForReplies(count: number): Promise<void> {
+    const wanted = this.#replies.length + count
+    while (this.#replies.length < wanted) {
+      if (this.#hasEnded)
+        throw new Error(`no reply after ping ${this.#replies.at(-1)?.seq ?? 0} ${this.#errorOutput.trim()}`)
+      await new Promise<void>((resolve) => (this.#wake = resolve))
+    }
+  }
+
+  /** Waits until replies arrive again, ends the ping, and returns its longest gap. */
+  async finish(): Promise<PingGap> {
+    await this.waitForReplies(repliesAfter)
+    this.#child.kill()
+    return longestGap(this.#replies)
+  }
+}
+
+/** Returns the longest gap between the first reply and the last. */
+export function longestGap(arrivals: readonly Reply[]): PingGap {
+  const replies = arrivals.toSorted((a, b) => a.seq - b.seq)
+  const [first, last] = [replies[0], replies.at(-1)] as [Reply, Reply]
   // A busy guest pings less often than requested; the times of the replies show the real interval.
   const realMs = Math.max(intervalMs, (last.at - first.at) / Math.max(1, last.seq - first.seq))
   let longest = 1
   for (let index = 1; index < replies.length; index++)
     longest = Math.max(longest, (replies[index] as Reply).seq - (replies[index - 1] as Reply).seq)
+  const sent = last.seq + 1
   return {
     gapMs: Math.round(longest * realMs),
-    sent: count,
-    lost: count - new Set(replies.map(({ seq }) => seq)).size
+    sent,
+    lost: sent - new Set(replies.map(({ seq }) => seq)).size
   }
 }

@@ -6,7 +6,9 @@ import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { errorData } from '#core/base/errors.ts'
+import { programPath } from '#process/programs.ts'
 import { runSync, spawn, systemEnvironment } from '#process/spawn.ts'
+import { stallTimer } from '#process/stall.ts'
 import type { HostPlan, LabPlan } from './plan.ts'
 import { processScopeOf } from './plan.ts'
 import {
@@ -19,12 +21,19 @@ import {
   waitForExit
 } from './processes.ts'
 
-/** Time after which a command is killed. */
+/** Time after which a command is killed, unless the lab is busy. */
 const commandTimeoutMs = 120_000
-/** Time for a daemon to start. It needs about a second, and longer when five daemons start on two busy cores. */
+/** Time for a daemon to start. It needs about a second. */
 const daemonTimeoutMs = 60_000
 /** Maximum output of a command, for stdout and stderr each. */
 const maxOutputBytes = 8 * 2 ** 20
+
+const compileCache = process.env['NODE_COMPILE_CACHE']
+/** Programs of a lab share Node's cache of compiled code with their caller, if that has one. */
+const environment = {
+  ...systemEnvironment,
+  ...(compileCache === undefined ? {} : { NODE_COMPILE_CACHE: compileCache })
+}
 
 export interface Outcome {
   /** Exit status; 128 plus the signal's number if it was killed. */
@@ -73,12 +82,12 @@ export class LabHost {
 
   /** Starts a program in the host's namespace, in its own process group. The caller must end it. */
   spawn(argv: readonly string[], options: CommandOptions = {}): ChildProcess {
-    return spawn('/usr/bin/nsenter', [`--net=/run/netns/${this.namespace}`, '--', ...argv], {
+    return spawn(programPath('nsenter'), [`--net=/run/netns/${this.namespace}`, '--', ...argv], {
       detached: true,
       stdio: ['pipe', 'pipe', 'pipe'],
       cwd: options.cwd ?? '/',
       env: {
-        ...systemEnvironment,
+        ...environment,
         HOME: this.folder,
         VIOLIN_DIR: this.folder,
         ...options.env
@@ -89,12 +98,10 @@ export class LabHost {
   /** Runs a program in the host's namespace, and kills it after a time-out. */
   async run(argv: readonly string[], options: CommandOptions = {}): Promise<Outcome> {
     const child = this.spawn(argv, options)
-    const timer = setTimeout(() => killGroup(child), options.timeoutMs ?? commandTimeoutMs)
-    try {
-      return await outcomeOf(child, options.input ?? '')
-    } finally {
-      clearTimeout(timer)
-    }
+    // A command mostly waits for the daemons, slices and machines of the lab. A caller's own limit is not extended.
+    const workers = options.timeoutMs === undefined ? () => workersOf(this.#lab) : () => []
+    using _timer = stallTimer(options.timeoutMs ?? commandTimeoutMs, workers, () => killGroup(child))
+    return await outcomeOf(child, options.input ?? '')
   }
 
   /** Returns the arguments that run a `violin` command. */
@@ -133,11 +140,11 @@ export class LabHost {
       '--',
       ...this.violinArgv('daemon', '--dir', this.folder)
     ]
-    const child = spawn('/usr/bin/nsenter', argv, {
+    const child = spawn(programPath('nsenter'), argv, {
       detached: true,
       stdio: ['ignore', 'pipe', log],
       cwd: '/',
-      env: { ...systemEnvironment, HOME: this.folder }
+      env: { ...environment, HOME: this.folder }
     })
     closeSync(log)
     await waitUntilServing(child, `daemon of ${this.name}`).catch((error: unknown) => {
@@ -198,8 +205,13 @@ export class LabHost {
   }
 
   #ip(...args: string[]): void {
-    runSync('/usr/sbin/ip', ['-n', this.namespace, ...args])
+    runSync(programPath('ip'), ['-n', this.namespace, ...args])
   }
+}
+
+/** Returns the ids of the processes of all hosts of a lab. */
+function workersOf(lab: LabPlan): number[] {
+  return lab.hosts.flatMap((host) => processesIn(processScopeOf(lab, host)).map(({ pid }) => pid))
 }
 
 /** Returns the path of the `violin` program: in the folder of this bundle, or in dist/ if this runs from the source. */
@@ -244,9 +256,10 @@ function collect(stream: Readable): () => string {
 async function waitUntilServing(child: ChildProcess, name: string): Promise<void> {
   const stdout = child.stdout as Readable
   const { promise, resolve, reject } = Promise.withResolvers<void>()
-  const timer = setTimeout(
-    () => reject(new Error(`the ${name} did not start in ${daemonTimeoutMs} ms`)),
-    daemonTimeoutMs
+  using _timer = stallTimer(
+    daemonTimeoutMs,
+    () => [child.pid],
+    (ms) => reject(new Error(`the ${name} did not start in ${ms} ms`))
   )
   const lines = createInterface({ input: stdout })
   lines.once('line', () => resolve())
@@ -259,7 +272,6 @@ async function waitUntilServing(child: ChildProcess, name: string): Promise<void
     if (id !== null) kill(id, 'SIGKILL')
     throw error
   } finally {
-    clearTimeout(timer)
     lines.close()
     stdout.destroy()
     child.removeAllListeners('exit')

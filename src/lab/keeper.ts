@@ -12,9 +12,11 @@ import { rm } from 'node:fs/promises'
 import { createInterface } from 'node:readline'
 import { hostKeyOf, lanKeyOf } from '#core/base/derive.ts'
 import type { HostId, Mac } from '#core/base/ids.ts'
+import { programPath } from '#process/programs.ts'
 import { runSync } from '#process/spawn.ts'
-import type { Report } from '#slice/forwarder/contract.ts'
-import { type Forwarder, startForwarder } from '#slice/forwarder/forwarder.ts'
+import { stallTimer } from '#process/stall.ts'
+import type { Report } from '#slice/forwarder/base/contract.ts'
+import { type Forwarder, startForwarder } from '#slice/forwarder-client/forwarder.ts'
 import { toPortImpairment } from '#slice/port-impairment.ts'
 import { inNetworkNamespace } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
@@ -109,7 +111,7 @@ function createNamespace({ namespace, folder }: HostPlan): void {
 /** Applies the links in the lab's state. */
 function setLinks(underlay: Forwarder, { hosts, links = {} }: LabState): void {
   for (const [index, { name }] of hosts.entries())
-    underlay.post({ kind: 'port-link', port: index + 1, link: toPortImpairment(links[name] ?? null) })
+    underlay.post({ kind: 'port-link', port: index + 1, link: toPortImpairment(links[name] ?? null, name) })
 }
 
 /** Starts this project's forwarder as the underlay, with the hosts' delays at its ports. */
@@ -124,7 +126,11 @@ async function startUnderlay(plan: LabPlan, onWorkerFailed: () => void): Promise
     onWorkerFailed()
   }
   const forwarder = startForwarder({ self, udpFd: -1, onReport, onFailed })
-  const timer = setTimeout(() => reject(new Error('the underlay did not come up')), readyTimeoutMs)
+  using _timer = stallTimer(
+    readyTimeoutMs,
+    () => [process.pid],
+    () => reject(new Error('the underlay did not come up'))
+  )
   try {
     forwarder.post({ kind: 'lan', lan, candidates: [self], members: [self] })
     for (const [index, host] of plan.hosts.entries()) connect(forwarder, index + 1, host)
@@ -133,8 +139,6 @@ async function startUnderlay(plan: LabPlan, onWorkerFailed: () => void): Promise
   } catch (error: unknown) {
     await forwarder.stop()
     throw error
-  } finally {
-    clearTimeout(timer)
   }
 }
 
@@ -153,7 +157,7 @@ function connect(forwarder: Forwarder, port: number, host: HostPlan): void {
 }
 
 function ip(...args: string[]): void {
-  runSync('/usr/sbin/ip', args)
+  runSync(programPath('ip'), args)
 }
 
 function printLine(line: string): void {

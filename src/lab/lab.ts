@@ -10,6 +10,7 @@ import type { Readable, Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { ViolinError } from '#core/base/errors.ts'
 import { spawn } from '#process/spawn.ts'
+import { stallTimer } from '#process/stall.ts'
 import { controlGroupsOf } from './control-groups.ts'
 import { asRoot, LabHost } from './host.ts'
 import { removeLab } from './keeper.ts'
@@ -96,13 +97,17 @@ export class Lab implements AsyncDisposable {
 
   /** Resolves when the given hosts know all hosts. Throws after a time-out. */
   async waitUntilConverged(hosts: readonly LabHost[] = this.hosts): Promise<void> {
-    const endsAt = performance.now() + convergenceTimeoutMs
+    let hasStalled = false
+    const daemons = (): number[] => this.hosts.flatMap((host) => host.daemonProcesses().map(({ pid }) => pid))
+    using _timer = stallTimer(convergenceTimeoutMs, daemons, () => (hasStalled = true))
     const waiting = new Set(hosts)
     while (waiting.size > 0) {
       for (const host of waiting) {
         const rows = (await host.json('hosts')) as { readonly state: string }[]
-        if (rows.filter(({ state }) => state === 'alive').length >= this.hosts.length) waiting.delete(host)
-        else if (performance.now() > endsAt) throw new Error(`${host.name} knows only ${rows.length} hosts`)
+        const alive = rows.filter(({ state }) => state === 'alive').length
+        if (alive >= this.hosts.length) waiting.delete(host)
+        else if (hasStalled)
+          throw new Error(`${host.name} reaches only ${alive} of ${this.hosts.length} hosts`)
       }
     }
   }
@@ -139,7 +144,7 @@ export async function joinMesh(host: LabHost, token: string): Promise<void> {
 }
 
 /** Returns whether no running process needs the lab: it was created to stay, or its keeper has ended. */
-export function isAbandoned(state: LabState): boolean {
+export function isDetached(state: LabState): boolean {
   return state.lingers || !isAlive(state.keeper)
 }
 

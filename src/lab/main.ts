@@ -13,7 +13,7 @@ import { table } from '#terminal/table.ts'
 import { demo } from './demo.ts'
 import { runKeeper } from './keeper.ts'
 import { asRoot, violinCommand } from './host.ts'
-import { isAbandoned, Lab, removeLabs } from './lab.ts'
+import { isDetached, Lab, removeLabs } from './lab.ts'
 import { changeLink, linksOf } from './links.ts'
 import { type LabState, maxHosts, type HostSite, readStates, sites } from './plan.ts'
 
@@ -125,7 +125,7 @@ function findLab(name: string | undefined, usage: string): LabState | null {
     if (named !== undefined) return named
     throw new ViolinError('usage', `no lab ${name} on this machine`, `available: ${namesOf(labs)}`)
   }
-  const abandoned = labs.filter(isAbandoned)
+  const abandoned = labs.filter(isDetached)
   if (abandoned.length > 1)
     throw new ViolinError(
       'usage',

@@ -1,9 +1,9 @@
 /** Parses the multiaddrs of peers and selects those that other machines can dial. */
-import { networkInterfaces } from 'node:os'
 import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { isDoorInterface } from '#core/layout/firewall-conflicts.ts'
+import { maxOwnAddresses } from './bounds.ts'
+import type { MeshOptions } from './contract.ts'
 
 /** Parses a multiaddr. Throws ViolinError `usage`. */
 export function parseAddress(address: string): Multiaddr {
@@ -31,17 +31,26 @@ export function withoutPeer(address: Multiaddr): string {
   return address.toString().replace(/\/p2p\/[^/]+$/, '')
 }
 
-/** Returns the addresses that are not on interfaces which VIOLIN created (see {@link isDoorInterface}). */
-export function withoutDoorInterfaces(
-  addresses: readonly Multiaddr[],
-  interfaces: ReturnType<typeof networkInterfaces> = networkInterfaces()
-): Multiaddr[] {
-  const inside = new Set(
-    Object.entries(interfaces).flatMap(([name, assigned]) =>
-      isDoorInterface(name) ? (assigned ?? []).map(({ address }) => address) : []
-    )
-  )
-  return addresses.filter((address) => !inside.has(address.toString().split('/')[2] ?? ''))
+/** Returns the peer id at the end of an address; null: it has none. */
+export function peerOfAddress(address: string): string | null {
+  return /\/p2p\/([^/]+)$/.exec(address)?.[1] ?? null
+}
+
+/**
+ * Returns the addresses at which other hosts can dial this host: first the announced and forwarded ones, then those
+ * on which it listens, in the order of `ips`. The order matters, because an invite has room for only a few.
+ */
+export function ownAddresses(
+  { listen, announce = [], forwarded }: Pick<MeshOptions, 'listen' | 'announce' | 'forwarded'>,
+  listening: readonly string[],
+  ips: readonly string[]
+): string[] {
+  const ipOf = (address: string): string | undefined => address.split('/')[2]
+  const byIp = Map.groupBy(listening, ipOf)
+  // An address that the operator named counts even if no interface lists it, as for most of 127.0.0.0/8.
+  const local = [...ips, ...listen.map(ipOf)].flatMap((ip) => byIp.get(ip) ?? [])
+  const dialable = dialableAddresses([...announce, ...(forwarded?.() ?? []), ...local])
+  return [...new Set([...announce, ...dialable])].slice(0, maxOwnAddresses)
 }
 
 /** Returns whether a multiaddr is a loopback address. */

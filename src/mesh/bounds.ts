@@ -87,8 +87,16 @@ export const maxQueuedRequests = 256
 /** Maximum byte streams of one protocol on a connection, in each direction. */
 export const maxStreams = 128
 
-/** Maximum connections; a member watches eight hosts and talks to a few dozen. */
-export const maxConnections = 300
+/**
+ * Maximum connections. A member watches eight hosts and talks to a few dozen, but the only public member of a mesh has a
+ * connection to every other one.
+ */
+export const maxConnections = 1_024
+/**
+ * Time-out of libp2p's identify, which runs once on a connection. If it fails, gossip and the DHT never use the peer. So
+ * it is far above the time that a busy host needs; the pings detect a dead one.
+ */
+export const identifyMs = 120_000
 /**
  * Maximum new inbound connections per second from one address. Many hosts behind one NAT, or in one lab, may connect
  * at the same time.
@@ -128,6 +136,18 @@ export const relaySetupMs = 5_000
 export const maxRelaysTried = 8
 /** Time to wait for a direct connection before relays are tried too. */
 export const directHeadStartMs = 300
+
+/**
+ * Maximum addresses that a host publishes. A host record has room for 16, and libp2p drops an identify message above
+ * 8 KiB, after which gossip ignores the peer.
+ */
+export const maxOwnAddresses = 16
+/** Maximum addresses in one dial: those of a record, and former ones. */
+export const maxDialledAddresses = 32
+/** Time for which an address is dialled before the next one is added. */
+export const addressHeadStartMs = 250
+/** Time within which all addresses of a peer are dialled; with many addresses the head start is shorter. */
+export const dialSpreadMs = 2_000
 
 /** Time-out for closing a connection regularly. */
 export const hangUpMs = 1_000

@@ -6,6 +6,7 @@
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { HostId } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
 import type { Bounds } from './bounds.ts'
 
 export type Verdict = 'accept' | 'ignore' | 'reject'
@@ -53,7 +54,7 @@ export interface MeshOptions {
   readonly relays?: () => boolean
   /** Overrides of the default limits, for networks that are slower or faster than most. */
   readonly bounds?: Partial<Bounds>
-  readonly log: (message: string, fields: Record<string, unknown>) => void
+  readonly log: Log['debug']
 }
 
 export interface ServeOptions {
@@ -93,7 +94,8 @@ export interface Mesh {
   /** Pings these peers twice a second; all others get one ping a second. */
   pingFrequently(peers: readonly HostId[]): void
   /**
-   * Connects to a peer at one of the addresses. Resolves once connected (and verified, if both are members).
+   * Connects to a peer at the first address that answers. The addresses are dialled in parallel, and earlier ones get a
+   * head start. Resolves once connected (and verified, if both are members).
    */
   dial(addresses: readonly string[], signal: AbortSignal): Promise<HostId>
   /**

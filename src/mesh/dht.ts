@@ -8,11 +8,11 @@ import { fromString } from 'uint8arrays/from-string'
 import { toString } from 'uint8arrays/to-string'
 import { ViolinError } from '#core/base/errors.ts'
 import { maxDhtKeyBytes, maxDhtValueBytes } from './bounds.ts'
-import { BoundedDatastore } from './datastore.ts'
+import { BoundedDatastore } from './limits/datastore.ts'
 import type { PeerStore } from '@libp2p/interface'
 import type { KadDHT, KadDHTComponents } from '@libp2p/kad-dht'
 import type { Mesh } from './contract.ts'
-import type { MembersOnly } from './members-only.ts'
+import type { MembersOnly } from './membership/members-only.ts'
 
 type Validate = Parameters<Mesh['setDhtValidator']>[0]
 type Select = Parameters<Mesh['setDhtValidator']>[1]

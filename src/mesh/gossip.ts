@@ -25,8 +25,8 @@ import {
   penaltyDecay
 } from './bounds.ts'
 import { asError, hostIdOfPeer } from './peer.ts'
-import { TokenBuckets } from './token-bucket.ts'
-import { throttledRegistrar } from './throttle.ts'
+import { TokenBuckets } from './limits/token-bucket.ts'
+import { throttledRegistrar } from './limits/throttle.ts'
 import type {
   GossipSub,
   GossipSubComponents,
@@ -35,7 +35,7 @@ import type {
 } from '@chainsafe/libp2p-gossipsub'
 import type { HostId } from '#core/base/ids.ts'
 import type { Mesh, MeshOptions, Verdict } from './contract.ts'
-import type { MembersOnly } from './members-only.ts'
+import type { MembersOnly } from './membership/members-only.ts'
 
 type Validate = Parameters<Mesh['subscribe']>[1]
 

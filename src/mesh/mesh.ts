@@ -5,22 +5,23 @@ import assert from 'node:assert/strict'
 import { setMaxListeners } from 'node:events'
 import { ViolinError } from '#core/base/errors.ts'
 import { hangUpMs, maxFormerPeers, maxStreams, defaultBounds } from './bounds.ts'
-import { dialableAddresses, parseAddress, withoutPeer, withPeer } from './addresses.ts'
+import { dialableAddresses, withoutPeer, withPeer } from './addresses.ts'
 import { Dht } from './dht.ts'
-import { streamDuplex } from './duplex.ts'
-import { MembersOnly } from './members-only.ts'
+import { dialInParallel } from './connections/dial.ts'
+import { streamDuplex } from './streams/duplex.ts'
+import { MembersOnly } from './membership/members-only.ts'
 import { Gossip } from './gossip.ts'
-import { LastReceived } from './last-received.ts'
-import { Membership } from './membership.ts'
+import { LastReceived } from './connections/last-received.ts'
+import { Membership } from './membership/membership.ts'
 import { createNode, protocolPrefix, startNode } from './node.ts'
 import { asError, hostIdOfPeer, peerIdOf } from './peer.ts'
-import { mismatchError, PrivateNetwork } from './private-network.ts'
-import { PlainSockets } from './plain-sockets.ts'
-import { PingMonitor } from './ping-monitor.ts'
-import { Redial } from './redial.ts'
-import { Relay } from './relay.ts'
-import { newestConnection, RelayedConnections, relayOf } from './relayed-connections.ts'
-import { Requests, requestError } from './requests.ts'
+import { mismatchError, PrivateNetwork } from './connections/network-key.ts'
+import { PlainSockets } from './connections/plain-sockets.ts'
+import { PingMonitor } from './connections/ping-monitor.ts'
+import { Redial } from './connections/redial.ts'
+import { Relay } from './connections/relay.ts'
+import { newestConnection, RelayedConnections, relayOf } from './connections/relayed-connections.ts'
+import { Requests, requestError } from './streams/requests.ts'
 import { Traffic } from './traffic.ts'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
@@ -38,7 +39,10 @@ type Accept = Parameters<Mesh['serveStream']>[1]
 export async function createMesh(options: MeshOptions): Promise<Mesh> {
   const dht = new Dht()
   // The services are created before `mesh`, but they use its membership only later.
-  const membersOnly = new MembersOnly(() => mesh.membership)
+  const membersOnly = new MembersOnly(
+    () => mesh.membership,
+    (peer, signal) => mesh.connectionFor(peer, signal)
+  )
   const lastReceived = new LastReceived()
   const plainSockets = new PlainSockets(options.networkKey != null)
   const privateNetwork = new PrivateNetwork(options.networkKey ?? null, plainSockets, (mismatch) =>
@@ -161,10 +165,7 @@ class Libp2pMesh implements Mesh {
   }
 
   addresses(): readonly string[] {
-    const { announce = [], forwarded } = this.#options
-    const announced = withPeer(this.self, [...announce, ...(forwarded?.() ?? [])])
-    const all = dialableAddresses(this.#node.getMultiaddrs().map(String))
-    return [...new Set([...announced, ...all])]
+    return this.#node.getMultiaddrs().map(String)
   }
 
   members(): readonly HostId[] {
@@ -193,9 +194,8 @@ class Libp2pMesh implements Mesh {
   }
 
   async dial(addresses: readonly string[], signal: AbortSignal): Promise<HostId> {
-    const targets = addresses.map(parseAddress)
     const both = AbortSignal.any([signal, this.#closing.signal])
-    const connection = await this.#node.dial(targets, { signal: both }).catch((error: unknown) => {
+    const connection = await dialInParallel(this.#node, addresses, both).catch((error: unknown) => {
       signal.throwIfAborted()
       for (const address of addresses) {
         const mismatch = this.#privateNetwork.takeMismatch(address)
@@ -224,6 +224,17 @@ class Libp2pMesh implements Mesh {
     const direct =
       addresses.length === 0 ? Promise.reject(noAddressError) : this.dial(withPeer(peer, addresses), signal)
     await this.#relayed.connect(peer, direct, AbortSignal.any([signal, this.#closing.signal]))
+  }
+
+  /** Returns a connection for a service of libp2p, and dials the peer's known addresses if there is none. */
+  async connectionFor(peer: HostId, signal: AbortSignal): Promise<Connection> {
+    const existing = newestConnection(this.#node.getConnections(peerIdOf(peer)))
+    if (existing !== undefined) return existing
+    return dialInParallel(
+      this.#node,
+      await this.addressesOf(peer),
+      AbortSignal.any([signal, this.#closing.signal])
+    )
   }
 
   relayOf(peer: HostId): HostId | null {

@@ -11,6 +11,7 @@ import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { ViolinError } from '#core/base/errors.ts'
 import {
+  identifyMs,
   maxConnections,
   maxInboundPending,
   maxInboundPerSecond,
@@ -18,20 +19,30 @@ import {
   maxStreamWindowBytes,
   pingStreamMs
 } from './bounds.ts'
-import { withoutDoorInterfaces } from './addresses.ts'
-import { BoundedDatastore } from './datastore.ts'
+import { ownAddresses, parseAddress, withPeer } from './addresses.ts'
+import { BoundedDatastore } from './limits/datastore.ts'
 import { gossipService } from './gossip.ts'
-import { asError } from './peer.ts'
+import { localIps } from './interfaces.ts'
+import { asError, hostIdOfPeer } from './peer.ts'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
-import type { MultiaddrConnection, PeerDiscovery, Upgrader } from '@libp2p/interface'
+import type { Connection, MultiaddrConnection, PeerDiscovery, Upgrader } from '@libp2p/interface'
+import type { TransportManager } from '@libp2p/interface-internal'
 import type { KadDHT } from '@libp2p/kad-dht'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Libp2p } from 'libp2p'
 import type { MeshOptions } from './contract.ts'
 import type { Dht } from './dht.ts'
-import type { MembersOnly } from './members-only.ts'
-import type { LastReceived } from './last-received.ts'
-import type { PrivateNetwork } from './private-network.ts'
+import type { MembersOnly } from './membership/members-only.ts'
+import type { LastReceived } from './connections/last-received.ts'
+import type { PrivateNetwork } from './connections/network-key.ts'
 import type { Traffic } from './traffic.ts'
+
+/** Access to the transports below the address manager and the dial queue of libp2p. */
+export interface Transports {
+  /** Returns the addresses on which the node listens, one for each address of an interface. */
+  listening(): Multiaddr[]
+  open(address: Multiaddr, signal: AbortSignal): Promise<Connection>
+}
 
 export interface Services extends Record<string, unknown> {
   readonly gossip: GossipSub
@@ -39,6 +50,7 @@ export interface Services extends Record<string, unknown> {
   readonly ping: Ping
   /** Turns streams to a relay into connections. */
   readonly upgrader: Upgrader
+  readonly transports: Transports
   readonly mdns?: PeerDiscovery
 }
 
@@ -60,16 +72,22 @@ export async function createNode(
   traffic: Traffic
 ): Promise<Libp2p<Services>> {
   const name = options.meshId.slice(0, 16)
-  return createLibp2p<Services>({
+  const node: Libp2p<Services> = await createLibp2p<Services>({
     start: false,
     privateKey: await generateKeyPairFromSeed('Ed25519', options.hostSeed),
     nodeInfo: { name: 'violin', version: '1', userAgent: 'violin/1' },
     addresses: {
       listen: [...options.listen],
-      appendAnnounce: [...(options.announce ?? [])],
-      announceFilter: (addresses) => withoutDoorInterfaces(addresses)
+      // libp2p withholds a public listen address until AutoNAT confirms it. The first member has no peer to ask.
+      announceFilter: () => {
+        const own = ownAddresses(options, node.services.transports.listening().map(String), localIps())
+        return withPeer(hostIdOfPeer(node.peerId), own).map(parseAddress)
+      }
     },
     datastore: new BoundedDatastore(),
+    // By default, libp2p forgets the addresses of a connected peer after an hour, and the peer after six. It then does
+    // not notify gossip and the DHT when the peer disconnects. The size of the datastore limits the peers instead.
+    peerStore: { maxAddressAge: Infinity, maxPeerAge: Infinity },
     metrics: () => traffic.component(),
     transports: [
       tcp({ dialOpts: { noDelay: true, keepAlive: true }, listenOpts: { noDelay: true, keepAlive: true } })
@@ -102,14 +120,23 @@ export async function createNode(
       maxIncomingPendingConnections: maxInboundPending
     },
     services: {
-      identify: identify(),
+      identify: identify({ timeout: identifyMs }),
       ping: ping({ maxInboundStreams: 8, maxOutboundStreams: 8, timeout: pingStreamMs }),
       gossip: gossipService(membersOnly),
       dht: dht.service(`${protocolPrefix(options.meshId)}/kad/1`, membersOnly),
       upgrader: ({ upgrader }: { upgrader: Upgrader }) => upgrader,
+      transports: transportsOf,
       ...(options.mdns ? { mdns: mdns({ serviceTag: `_violin-${name}._udp.local` }) } : {})
-    } as never
+    }
   })
+  return node
+}
+
+function transportsOf({ transportManager }: { transportManager: TransportManager }): Transports {
+  return {
+    listening: () => transportManager.getAddrs(),
+    open: (address, signal) => transportManager.dial(address, { signal })
+  }
 }
 
 /** Tracks the transport of a new connection, which libp2p exposes only in this hook. Denies nothing. */

@@ -1,11 +1,16 @@
 /** Reads and removes control groups of the kernel (cgroups(7)). */
 import { existsSync, readdirSync, rmdirSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { programPath } from './programs.ts'
+import { run } from './spawn.ts'
 
 export const groupsRoot = '/sys/fs/cgroup'
 /** Time for the processes of a group to leave it after they were killed. */
 const emptyTimeoutMs = 2_000
 const pollMs = 10
+/** Folder in which `systemctl set-property --runtime` stores properties (systemd.unit(5)). */
+const runtimeProperties = '/run/systemd/system.control'
 
 /** Returns the folders of a group in all hierarchies of this machine. */
 export function groupsNamed(name: string): readonly string[] {
@@ -36,4 +41,11 @@ export function removeIfEmpty(folder: string): boolean {
     if (code === 'EBUSY' || code === 'ENOTEMPTY') return false
     throw error
   }
+}
+
+/** Stops a slice unit of systemd, which would stay active without processes, and removes its properties. */
+export async function removeSliceUnit(name: string): Promise<void> {
+  await run(programPath('systemctl'), ['stop', name])
+  // `systemctl revert` would also make systemd reload all units of the machine.
+  await rm(join(runtimeProperties, `${name}.d`), { recursive: true, force: true })
 }

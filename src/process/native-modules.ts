@@ -6,6 +6,9 @@ import { findPackageJSON } from 'node:module'
 import { dirname, extname } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
+/** Packages with machine code. They are not in the bundle, but loaded from node_modules. */
+export const nativeModules = ['classic-level', 'koffi'] as const
+
 /** Extensions of files that are needed at run time. */
 const runtimeExtensions: ReadonlySet<string> = new Set(['.js', '.cjs', '.mjs', '.json', '.node'])
 const excludedPaths = /musl|\/(deps|doc|vendor|test)(\/|$)/

@@ -2,6 +2,7 @@
  * Runs the main function of a program, and ends the process by a system call after its output is written. Node's own
  * exit can hang forever: it waits for compiler threads, which may wait for the main thread (nodejs/node#54918).
  */
+import { flushCompileCache } from 'node:module'
 import { inspect } from 'node:util'
 import { loadLibc } from './libc.ts'
 import { releaseMemory } from './release-memory.ts'
@@ -29,6 +30,8 @@ export function runProgram(main: () => Promise<number>): void {
 /** Ends this process after its output is written. Does not wait for other work. */
 export async function exit(status: number): Promise<never> {
   await Promise.all([process.stdout, process.stderr].map(flushed))
+  // Node would write the cache that NODE_COMPILE_CACHE asks for at its own exit.
+  flushCompileCache()
   const libc = loadLibc()
   const fcntl = libc.func('int fcntl(int fd, int command, int argument)')
   // Other programs share these pipes and terminals, and expect blocking mode.

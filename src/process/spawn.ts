@@ -7,17 +7,20 @@ import { execFile, execFileSync, spawn as spawnDirectly, type SpawnOptions } fro
 import { existsSync } from 'node:fs'
 import { isAbsolute } from 'node:path'
 import { promisify } from 'node:util'
+import { busyboxPath } from './guest-system.ts'
+import { systemFolders } from './programs.ts'
+import { stallTimer } from './stall.ts'
 
 /**
  * The environment of system tools. It does not contain the user's PATH, which may select other versions of the tools.
  */
 export const systemEnvironment: Readonly<Record<string, string>> = {
-  PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
+  PATH: systemFolders.join(':'),
   LANG: 'C.UTF-8'
 }
 
 /** Other shells, such as Debian's /bin/sh, cannot close descriptors above 9. */
-const shellPath = '/usr/bin/busybox'
+const shellPath = busyboxPath
 /**
  * Script with two arguments: the number of descriptors to keep, and the command. The script also resets a lowered OOM
  * score, which must protect only the daemon, and removes the shell's own variables.
@@ -48,6 +51,7 @@ export const spawn: typeof spawnDirectly = ((
 
 export interface RunOptions {
   readonly input?: string
+  /** Time after which a tool that makes no progress is ended; 0: none. */
   readonly timeoutMs?: number
 }
 
@@ -57,10 +61,19 @@ export async function run(
   args: readonly string[],
   { input = '', timeoutMs = 0 }: RunOptions = {}
 ): Promise<string> {
-  const options = { env: systemEnvironment, cwd: '/', timeout: timeoutMs, maxBuffer: maxOutputBytes }
+  const options = { env: systemEnvironment, cwd: '/', maxBuffer: maxOutputBytes }
   const running = promisify(execFile)(...launchCommand(program, args, 3), options)
-  running.child.stdin?.on('error', () => undefined)
-  running.child.stdin?.end(input)
+  const { child } = running
+  using _timer =
+    timeoutMs === 0
+      ? null
+      : stallTimer(
+          timeoutMs,
+          () => [child.pid],
+          () => child.kill()
+        )
+  child.stdin?.on('error', () => undefined)
+  child.stdin?.end(input)
   return (await running).stdout
 }
 

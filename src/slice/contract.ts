@@ -5,10 +5,12 @@
  *
  * Slices outlive daemons: all requests are idempotent, and `configure` always carries the whole desired state.
  */
+import type { FileHistory } from '#core/run/file-history.ts'
+import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
-import type { SpecEntity, SpecLan } from '#core/spec/spec.ts'
+import type { SpecLan } from '#core/spec/spec.ts'
 
 /** Version of this protocol; a slice refuses any other. */
 export const contractVersion = 1
@@ -41,9 +43,9 @@ export interface SliceStart {
   readonly threadSockets?: readonly ThreadSockets[]
   /**
    * Addresses of this socket at the start. Only daemons of release 0.1.0 use them; later daemons set their own
-   * addresses in each half.
+   * addresses in each key share.
    */
-  readonly candidates: TrunkHalf['candidates']
+  readonly candidates: KeyShare['candidates']
   /** Folder of the daemon's socket for descriptors; absent: the daemon provides no TAPs. */
   readonly daemon?: string
   /**
@@ -51,7 +53,9 @@ export interface SliceStart {
    * a daemon of an older release.
    */
   readonly moved?: string
-  /** Folder of guest images, read-only. The image `tiny` is `tiny/initrd.img`; other images are in `HASH/root`. */
+  /** Folder with the files of machines with `keep:`, by `keptName`. Absent: a daemon of an older release. */
+  readonly kept?: string
+  /** Folder of guest images, read-only. The image `tiny` is `tiny/current/…`; other images are in `HASH/root`. */
   readonly images: string
 }
 
@@ -69,14 +73,8 @@ export function movedMemoryName(entity: string): string {
 }
 
 /** An entity to run, under a claim of this host; its ports are closed while another host has a higher claim. */
-export interface SliceEntity extends SpecEntity {
+export interface SliceEntity extends MachineSpec {
   readonly claim: number
-  /** Shell script that starts its services, after its network and files are set up; absent: none. */
-  readonly start?: string
-  /** Paths of the `files` that the daemon generated from the topology; absent: none, or a daemon of release 0.1.0. */
-  readonly generated?: readonly string[]
-  /** The services that the topology requests (`Services.services`); absent: a daemon of release 0.1.0. */
-  readonly services?: readonly string[]
 }
 
 /** The desired state of this host's part of one VIOLIN. */
@@ -104,12 +102,16 @@ export interface SliceSpec {
   readonly entities: readonly SliceEntity[]
   /** Names and their addresses inside the VIOLIN, for /etc/hosts. */
   readonly names: readonly { readonly name: string; readonly ip: string }[]
+  /** The host's operator forbids relaying frames between other hosts; absent: it is permitted. */
+  readonly relays?: false
+  /** Most space for the files of a machine with `keep:` that starts from now on, MiB. */
+  readonly keptMiB?: number
   /** Hosts to which this host maintains trunks. */
   readonly peers: readonly HostId[]
 }
 
-/** One side's half of a trunk's key agreement; the daemons exchange and authenticate it. */
-export interface TrunkHalf {
+/** One side's key share of a trunk; the daemons exchange and authenticate it. */
+export interface KeyShare {
   /** Ephemeral X25519 public key, 64 hex digits. */
   readonly publicKey: string
   /** The receiver index in datagrams to this side, 1 to 2³²-1. */
@@ -117,7 +119,7 @@ export interface TrunkHalf {
   /** UDP addresses of this slice's socket, best first. */
   readonly candidates: readonly { readonly ip: string; readonly port: number }[]
   /**
-   * ML-KEM-768 in hex: an encapsulation key in an offered half, a ciphertext in the half that answers it. Absent: the
+   * ML-KEM-768 in hex: an encapsulation key in an offered key share, a ciphertext in the key share that answers it. Absent: the
    * key agreement uses X25519 alone, as in earlier releases.
    */
   readonly kem?: string
@@ -147,6 +149,16 @@ export const retryNotice = ' (it is started again soon)'
 export const maxWarnings = 16
 export const maxWarningLength = 500
 
+/** One start of a machine. */
+export interface EntityRun {
+  /** Random, 16 hex digits. */
+  readonly id: string
+  /** History of the archive with which the machine started; null: it started without one. */
+  readonly origin: FileHistory | null
+  /** The kept files that it uses; absent: none. */
+  readonly keptSince?: number
+}
+
 export interface EntityStatus {
   readonly name: string
   readonly state: EntityState
@@ -160,6 +172,8 @@ export interface EntityStatus {
   readonly again: boolean
   /** Its first process, in the slice's PID namespace; absent: its memory cannot be saved. */
   readonly firstProcess?: number
+  /** Absent: it has no machine now, or the slice is of an older release. Other hosts do not get it. */
+  readonly run?: EntityRun
   readonly bootMs: number | null
   /** Problems of an entity that runs, one line each; absent: none. */
   readonly warnings?: readonly string[]
@@ -242,6 +256,8 @@ export interface SliceStatus {
   readonly counts?: true
   /** The slice supports the request `measureRate`; absent: a slice of an older release. */
   readonly measuresRates?: true
+  /** The slice can run machines with `keep:`; absent: it or the daemon that started it is of an older release. */
+  readonly keepsFiles?: true
   /** Process id in the slice's own PID namespace. */
   readonly pid: number
   readonly version: number
@@ -268,20 +284,20 @@ export interface SliceMethods {
   /** Send this only if {@link SliceStatus.counts} is set: older slices close the connection. */
   counters: [Record<string, never>, SliceCounters]
   /**
-   * Creates this side's half of a new session with `peer`. The half expires after 30 s without `trunkJoin`. `answers`
-   * is the peer's half if the new half replies to one, otherwise null. If `answers` is absent (a daemon of release
-   * 0.1.0), the new half has no `kem`.
+   * Creates this side's key share of a new session with `peer`. The key share expires after 30 s without `trunkJoin`. `answers`
+   * is the peer's key share if the new key share replies to one, otherwise null. If `answers` is absent (a daemon of release
+   * 0.1.0), the new key share has no `kem`.
    */
-  trunkOffer: [{ readonly peer: HostId; readonly answers?: TrunkHalf | null }, TrunkHalf]
+  trunkOffer: [{ readonly peer: HostId; readonly answers?: KeyShare | null }, KeyShare]
   /**
-   * Completes a session from this side's half, which has the index `ownIndex`, and the peer's half. Replaces an older
+   * Completes a session from this side's key share, which has the index `ownIndex`, and the peer's key share. Replaces an older
    * session. `authUntilMs` is the time from now after which the session expires unless `trunkRenew` extends it.
    */
   trunkJoin: [
     {
       readonly peer: HostId
       readonly ownIndex: number
-      readonly half: TrunkHalf
+      readonly half: KeyShare
       readonly authUntilMs: number
     },
     Record<string, never>

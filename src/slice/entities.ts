@@ -9,11 +9,14 @@ import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
-import type { LinkSettings } from '#core/spec/link.ts'
+import type { Log } from '#core/base/log.ts'
+import { defaultKeptMiB } from '#core/layout/limits.ts'
+import { keptName } from '#core/run/kept-files.ts'
+import { isLiveChange, nicChanges, needsSameMachine } from '#core/run/machine-change.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
-import { lanMtu } from '#core/spec/spec.ts'
+import { lanMtu, type RestartPolicy } from '#core/spec/spec.ts'
 import type { TapRequest } from './tap-requests.ts'
 import {
   movedMemoryName,
@@ -23,10 +26,11 @@ import {
   type SliceEntity,
   type SliceSpec
 } from './contract.ts'
-import { createEntry, type EntityEntry, type MachineRun, statusOf } from './entity-state.ts'
-import type { PortSource } from './forwarder/contract.ts'
-import { isLiveChange, nicChanges, needsSameMachine } from './machines/change.ts'
-import type { MachineEvents, StartMachine } from './machines/contract.ts'
+import type { PortImpairment, PortSource } from './forwarder/base/contract.ts'
+import { toPortImpairment } from './port-impairment.ts'
+import { createEntry, type EntityEntry, type MachineRun, newRun, statusOf } from './entity-state.ts'
+import { type KeptUsage, measureAtStart, watchUsage } from './kept-usage.ts'
+import type { Machine, MachineEvents, MachineSetup, StartMachine } from './machines/contract.ts'
 
 /** Maximum number of machines that boot at the same time, because booting needs much processor time. */
 const maxBoots = 4
@@ -44,11 +48,13 @@ export interface EntitiesOptions {
   readonly images: string
   /** Folder with the files of machines that move here; null: none. */
   readonly moved: string | null
+  /** Folder with the files of machines with `keep:`; null: none. */
+  readonly kept: string | null
   readonly machines: Partial<Record<DriverName, StartMachine>>
   readonly macOf: (entity: string, nic: string) => Mac
-  readonly addPort: (lan: string, mac: Mac, source: PortSource, link: LinkSettings | null) => number
+  readonly addPort: (lan: string, mac: Mac, source: PortSource, link: PortImpairment | null) => number
   /** Changes the impairments of a port's link. */
-  readonly setLink: (port: number, link: LinkSettings | null) => void
+  readonly setLink: (port: number, link: PortImpairment | null) => void
   /** Opens a port under a claim. */
   readonly claimPort: (port: number, claim: number) => void
   readonly removePort: (port: number) => void
@@ -56,7 +62,7 @@ export interface EntitiesOptions {
   /** Rejects the open requests for TAPs of an entity. */
   readonly cancelTaps: (entity: string) => void
   readonly onChange: (status: EntityStatus) => void
-  readonly log: (message: string, fields: Record<string, unknown>) => void
+  readonly log: Log
 }
 
 export class Entities {
@@ -65,6 +71,7 @@ export class Entities {
   readonly #portUp = new Map<number, boolean>()
   #names: SliceSpec['names'] = []
   #version = 0
+  #keptMiB = defaultKeptMiB
   /**
    * Without a daemon, entities of the driver `tap` stop: only the daemon can close these connections to the real
    * network.
@@ -77,7 +84,13 @@ export class Entities {
   }
 
   /** Sets the desired state, and returns before it is reached. */
-  configure({ entities, names, version }: Pick<SliceSpec, 'entities' | 'names' | 'version'>): void {
+  configure({
+    entities,
+    names,
+    version,
+    keptMiB
+  }: Pick<SliceSpec, 'entities' | 'names' | 'version' | 'keptMiB'>): void {
+    this.#keptMiB = keptMiB ?? this.#keptMiB
     const namesChanged = !isDeepEqual(this.#names, names)
     this.#names = names
     this.#version = version
@@ -156,10 +169,10 @@ export class Entities {
   }
 
   /** Applies the link settings of all vNICs. */
-  #setLinks({ nics }: SliceEntity, run: MachineRun): void {
+  #setLinks({ name: entity, nics }: SliceEntity, run: MachineRun): void {
     for (const { name, link } of nics) {
       const port = run.ports.get(name)
-      if (port !== undefined) this.#options.setLink(port, link ?? null)
+      if (port !== undefined) this.#options.setLink(port, toPortImpairment(link ?? null, `${entity}:${name}`))
     }
   }
 
@@ -203,7 +216,7 @@ export class Entities {
     try {
       while (await this.#step(entry)) continue
     } catch (error: unknown) {
-      this.#options.log('entity', { entity: entry.name, error: errorData(error).message })
+      this.#options.log.debug('entity', { entity: entry.name, error: errorData(error).message })
       entry.failedVersion = this.#version
       this.#setState(entry, 'failed', errorData(error).message)
     } finally {
@@ -248,8 +261,31 @@ export class Entities {
     entry.hasFailed = false
     await rm(folder, { recursive: true, force: true })
     await mkdir(folder, { recursive: true, mode: 0o700 })
+    const kept = await this.#measureKeptFiles(spec)
+    const run = this.#launch(entry, spec, (setup) => start({ ...setup, folder, kept: kept?.path }))
+    if (kept === null) return
+    void watchUsage(kept, () => entry.run === run, options.log).then((problem) => {
+      if (problem !== null && entry.run === run && !entry.hasFailed)
+        this.#handleFailure(entry, run, problem, 'never')
+    })
+  }
+
+  /** Returns the kept files of a machine; null: it keeps none. Throws if it must not start with them. */
+  async #measureKeptFiles({ name, keptSince }: SliceEntity): Promise<KeptUsage | null> {
+    if (keptSince === undefined) return null
+    const { kept } = this.#options
+    if (kept === null) throw new ViolinError('refused', 'this slice cannot keep files', 'omit `keep:`')
+    return measureAtStart(kept, keptName(name, keptSince), this.#keptMiB)
+  }
+
+  /** Starts the machine of an entity, and connects it to the forwarder. */
+  #launch(
+    entry: EntityEntry,
+    spec: SliceEntity,
+    start: (setup: Omit<MachineSetup, 'folder'>) => Machine
+  ): MachineRun {
+    const options = this.#options
     const ports = new Map<string, number>()
-    const macs = this.#macsOf(spec)
     let run: MachineRun | null = null
     const nicSettings = (nic: string): { lan: string; mac: Mac; mtu: number } => {
       const nicSpec = (run?.spec ?? spec).nics.find(({ name }) => name === nic)
@@ -259,20 +295,18 @@ export class Entities {
     // A driver may report its state before it returns the machine.
     let earlyReport: Parameters<MachineEvents['state']> | null = null
     let up = false
+    const movedFiles = movedArchive(options.moved, entry.name)
+    const identity = newRun(movedFiles, spec)
+    const { violin, images } = options
     const machine = start({
-      violin: options.violin,
-      entity: spec,
-      macs,
-      names: this.#names,
-      folder,
-      images: options.images,
-      movedFiles: movedArchive(options.moved, entry.name),
+      ...{ violin, images, entity: spec, macs: this.#macsOf(spec), names: this.#names },
+      movedFiles,
       movedMemory: movedArchive(options.moved, movedMemoryName(entry.name)),
       attach: (nic, source) => {
         const { lan, mac } = nicSettings(nic)
         // The link may have changed during the boot.
         const link = entry.desired?.nics.find(({ name }) => name === nic)?.link ?? null
-        ports.set(nic, options.addPort(lan, mac, source, link))
+        ports.set(nic, options.addPort(lan, mac, source, toPortImpairment(link, `${entry.name}:${nic}`)))
       },
       detach: (nic) => this.#detach(ports, nic),
       tap: (namespaceFd, nic) => {
@@ -289,23 +323,31 @@ export class Entities {
         state: (...report) => {
           if (run === null) earlyReport = report
           else this.#handleState(entry, run, ...report)
+        },
+        killed: (programs, limitMiB) => {
+          if (run === null || entry.run !== run) return
+          run.killed = { programs, limitMiB }
+          options.onChange(this.#status(entry))
         }
       }
     })
     run = {
       spec,
       machine,
+      identity,
       ports,
       removedPorts: new Set(),
       startedAt: performance.now(),
       isNetworkUp: up,
       runningSince: null,
-      warnings: []
+      warnings: [],
+      killed: null
     }
     entry.run = run
     if (up) this.#openPorts(entry, run)
     const first = earlyReport as Parameters<MachineEvents['state']> | null
     if (first !== null) this.#handleState(entry, run, ...first)
+    return run
   }
 
   /** Changes a running machine. If the change fails, stops the machine, so that it restarts in the desired state. */
@@ -321,7 +363,7 @@ export class Entities {
       if (entry.run === run && run.isNetworkUp) this.#openPorts(entry, run)
       this.#options.onChange(this.#status(entry))
     } catch (error: unknown) {
-      this.#options.log('change', { entity: entry.name, error: errorData(error).message })
+      this.#options.log.debug('change', { entity: entry.name, error: errorData(error).message })
       if (entry.run === run) await this.#stopMachine(entry, run)
     }
   }
@@ -376,12 +418,16 @@ export class Entities {
     }
   }
 
-  #handleFailure(entry: EntityEntry, run: MachineRun, reason: string): void {
+  #handleFailure(
+    entry: EntityEntry,
+    run: MachineRun,
+    reason: string,
+    restart: RestartPolicy = entry.desired?.restart ?? 'never'
+  ): void {
     entry.hasFailed = true
     const ranMs = run.runningSince === null ? null : performance.now() - run.runningSince
     if (ranMs !== null && ranMs > failureResetMs) entry.failures = 0
     entry.failures++
-    const restart = entry.desired?.restart ?? 'never'
     const neverCameUp = ranMs === null && entry.failures === 1 && restart === 'failover'
     if (entry.retryTimer === null) {
       if (neverCameUp || restart === 'never' || entry.failures > maxFailures)
@@ -403,7 +449,7 @@ export class Entities {
 
   #updateNames(entry: EntityEntry, run: MachineRun): void {
     run.machine.updateNames(this.#names).catch((error: unknown) => {
-      this.#options.log('names', { entity: entry.name, error: errorData(error).message })
+      this.#options.log.debug('names', { entity: entry.name, error: errorData(error).message })
     })
   }
 

@@ -1,12 +1,21 @@
 /** The state that a slice keeps for each of its entities, and the status derived from it. */
+import { randomBytes } from 'node:crypto'
 import type { Mac } from '#core/base/ids.ts'
-import type { EntityState, EntityStatus, SliceEntity } from './contract.ts'
+import {
+  type EntityRun,
+  type EntityState,
+  type EntityStatus,
+  maxWarnings,
+  type SliceEntity
+} from './contract.ts'
+import { readHistory } from './archive-history.ts'
 import type { Machine } from './machines/contract.ts'
 
 /** A machine, from its start to its end. */
 export interface MachineRun {
   spec: SliceEntity
   readonly machine: Machine
+  readonly identity: EntityRun
   readonly startedAt: number
   readonly ports: Map<string, number>
   /** Ports whose vNICs are being removed: their disconnection is no failure. */
@@ -15,6 +24,8 @@ export interface MachineRun {
   isNetworkUp: boolean
   runningSince: number | null
   warnings: readonly string[]
+  /** Programs that the kernel killed for lack of memory, and the machine's own limit; null: none were killed. */
+  killed: { readonly programs: number; readonly limitMiB: number | null } | null
 }
 
 /** The state of one entity. */
@@ -54,6 +65,15 @@ export function createEntry(name: string): EntityEntry {
   }
 }
 
+/** Returns the identity of a run that starts with the files of an archive; null: without one. */
+export function newRun(archive: string | null, { keptSince }: SliceEntity): EntityRun {
+  return {
+    id: randomBytes(8).toString('hex'),
+    origin: archive === null ? null : readHistory(archive),
+    ...(keptSince === undefined ? {} : { keptSince })
+  }
+}
+
 /** Returns the status of an entity for the daemon. `isUp` returns whether a machine is connected to a port. */
 export function statusOf(
   entry: EntityEntry,
@@ -69,11 +89,24 @@ export function statusOf(
     return { name: nic.name, lan: nic.lan, mac: macOf(name, nic.name), up: port !== undefined && isUp(port) }
   })
   const claim = desired?.claim ?? run?.spec.claim ?? 0
-  const { warnings = [] } = run ?? {}
+  const warnings = run === null ? [] : [...killWarnings(run), ...run.warnings].slice(0, maxWarnings)
   const firstProcess = run?.machine.firstProcess ?? null
   return {
     ...{ name, state, reason, claim, superseded, again: entry.retryTimer !== null, bootMs, nics },
     ...(firstProcess === null ? {} : { firstProcess }),
+    ...(run === null ? {} : { run: run.identity }),
     ...(warnings.length === 0 ? {} : { warnings })
   }
+}
+
+function killWarnings({ killed }: MachineRun): string[] {
+  if (killed === null) return []
+  const { programs, limitMiB } = killed
+  const remedy =
+    limitMiB === null
+      ? 'raise `ownerMemoryMiB` in the settings of its host'
+      : `set \`memory:\` above ${limitMiB}M`
+  return [
+    `${programs === 1 ? 'a program was' : `${programs} programs were`} killed for lack of memory; ${remedy}`
+  ]
 }

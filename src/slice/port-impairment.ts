@@ -1,11 +1,12 @@
 /** Converts the link settings of a record, which are integers, to those of the forwarder. */
 import type { LinkSettings } from '#core/spec/link.ts'
-import type { PortImpairment } from './forwarder/contract.ts'
+import { seedFor } from '#frame/link-random.ts'
+import type { PortImpairment } from './forwarder/base/contract.ts'
 
-/** Returns null for a link without impairments. */
-export function toPortImpairment(link: LinkSettings | null): PortImpairment | null {
+/** Returns null for a link without impairments. `name` distinguishes links with the same seed. */
+export function toPortImpairment(link: LinkSettings | null, name: string): PortImpairment | null {
   if (link === null || Object.keys(link).length === 0) return null
-  const { delayUs, jitterUs, lossPpm, duplicatePpm, reorderPpm, rateBps, queueFrames, down } = link
+  const { delayUs, jitterUs, lossPpm, duplicatePpm, reorderPpm, rateBps, queueFrames, seed, down } = link
   return {
     delayMs: (delayUs ?? 0) / 1_000,
     jitterMs: (jitterUs ?? 0) / 1_000,
@@ -14,6 +15,7 @@ export function toPortImpairment(link: LinkSettings | null): PortImpairment | nu
     reorder: (reorderPpm ?? 0) / 1e6,
     ...(rateBps === undefined ? {} : { rateBps }),
     ...(queueFrames === undefined ? {} : { queueFrames }),
+    ...(seed === undefined ? {} : { seed: seedFor(seed, name) }),
     down: down === true
   }
 }

@@ -2,14 +2,23 @@
  * Runs the process of a slice. The environment variable VIOLIN_SLICE contains its start parameters as JSON
  * (SliceStart). Log lines go to stderr. One line on stdout reports that the slice is ready.
  */
-import { existsSync, watch } from 'node:fs'
+import { existsSync, watch, writeSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { createLog } from '#core/base/log.ts'
 import { sliceFiles, type SliceStart } from './contract.ts'
 import { Slice, type SliceParts } from './slice.ts'
 
 /** If no daemon connects for this time, the slice stops, because its host no longer needs it. */
 const orphanTimeoutMs = 24 * 3600 * 1000
+
+const log = createLog((level, line) => {
+  try {
+    writeSync(2, `${new Date().toISOString()} ${level.padEnd(5)} ${line}\n`)
+  } catch {
+    // A full disk must not end the machines.
+  }
+}, true)
 
 /**
  * Runs the slice and returns the exit status. The slice ends on the request `stop`, on a signal, when its folder is
@@ -26,7 +35,7 @@ export async function runSlice(parts: Pick<SliceParts, 'machines' | 'program'>):
   }
   await mkdir(join(start.folder, sliceFiles.entities), { recursive: true })
   const abandon = (): void => {
-    log('no daemon for a day', {})
+    log.warn('no daemon for a day')
     void slice.stop()
   }
   const { promise: ended, resolve: end } = Promise.withResolvers<number>()
@@ -36,7 +45,7 @@ export async function runSlice(parts: Pick<SliceParts, 'machines' | 'program'>):
     start,
     log,
     ended: (error) => {
-      log('ended', { error: error?.message ?? null })
+      log.info('ended', { error: error?.message ?? null })
       end(error === null ? 0 : 1)
     },
     daemonConnected: (connected) => {
@@ -49,10 +58,10 @@ export async function runSlice(parts: Pick<SliceParts, 'machines' | 'program'>):
   await slice.listening()
   watch(start.folder, () => {
     if (existsSync(join(start.folder, sliceFiles.control))) return
-    log('the folder was removed', {})
+    log.info('the folder was removed')
     void slice.stop()
   })
-  log('serving', { violin: start.violin })
+  log.info('serving', { violin: start.violin })
   // The daemon may have closed the pipe.
   process.stdout.on('error', () => undefined)
   process.stdout.write('serving\n')
@@ -66,8 +75,4 @@ function readStart(text: string | undefined): SliceStart {
   if (typeof parsed.folder !== 'string' || typeof parsed.violin !== 'string')
     throw new Error('VIOLIN_SLICE is not a SliceStart')
   return parsed
-}
-
-function log(message: string, fields: Record<string, unknown>): void {
-  process.stderr.write(`${JSON.stringify({ at: new Date().toISOString(), message, ...fields })}\n`)
 }

@@ -7,9 +7,10 @@ import { join } from 'node:path'
 import { hostKeyOf, lanKeyOf, macOf } from '#core/base/derive.ts'
 import { errorFrom, ViolinError } from '#core/base/errors.ts'
 import type { HostId, HostKey, LanKey, Mac } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import { close } from '#syscalls/libc.ts'
-import { boundPort } from '#syscalls/udp.ts'
+import { boundPort } from '#syscalls/sockets/udp.ts'
 import { TrunkPaths } from './trunk-paths.ts'
 import { TrunkSessions } from './trunk-sessions.ts'
 import { Captures } from './captures.ts'
@@ -26,10 +27,9 @@ import {
   type TrunkStatus
 } from './contract.ts'
 import { Entities } from './entities.ts'
-import type { LanReport, TrunkReport } from './forwarder/contract.ts'
+import type { LanReport, TrunkReport } from './forwarder/base/contract.ts'
 import type { StartMachine } from './machines/contract.ts'
-import { toPortImpairment } from './port-impairment.ts'
-import { type LanSpec, ForwarderClient } from './forwarder-client.ts'
+import { type LanSpec, ForwarderClient } from './forwarder-client/client.ts'
 import { TapRequests } from './tap-requests.ts'
 
 const hash = { sha256: (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest() }
@@ -39,7 +39,7 @@ export interface SliceParts {
   readonly machines: Partial<Record<DriverName, StartMachine>>
   /** Replaces the forwarding worker's program, for tests. */
   readonly program?: URL
-  readonly log: (message: string, fields: Record<string, unknown>) => void
+  readonly log: Log
   /** The slice stopped, by a request or by an error; called once. */
   readonly ended: (error: Error | null) => void
   /** A daemon connected, or the last one disconnected. */
@@ -148,7 +148,7 @@ export class Slice {
         },
         portLost: (port, reason) => this.#entities.handlePortLoss(port, reason),
         sessionsLost: () => {
-          this.#parts.log('forwarding worker replaced', {})
+          this.#parts.log.debug('forwarding worker replaced')
           this.#trunks.requestAll()
         },
         failed: (error) => void this.stop(error)
@@ -163,12 +163,13 @@ export class Slice {
       folder: join(start.folder, sliceFiles.entities),
       images: start.images,
       moved: start.moved ?? null,
+      kept: start.kept ?? null,
       machines,
       log,
       macOf: (entity, nic): Mac => macOf(hash, start.violin, entity, nic),
       addPort: (lan, mac, source, link) =>
-        this.#forwarder.addPort(this.#lanKey(lan), mac, source, null, toPortImpairment(link)),
-      setLink: (port, link) => this.#forwarder.setImpairment(port, toPortImpairment(link)),
+        this.#forwarder.addPort(this.#lanKey(lan), mac, source, null, link),
+      setLink: (port, link) => this.#forwarder.setImpairment(port, link),
       claimPort: (port, claim) => this.#forwarder.claimPort(port, claim),
       removePort: (port) => this.#forwarder.removePort(port),
       tap: (request) => this.#tapRequests.request(request),
@@ -232,6 +233,7 @@ export class Slice {
     if (this.#stopping !== null) throw new ViolinError('refused', 'the slice is stopping', 'start it again')
     this.#spec = spec
     this.#forwarder.setLans(spec.lans.map((lan) => this.#lanSpec(spec, lan)))
+    this.#forwarder.setRelaying(spec.relays !== false)
     for (const peer of this.#trunks.setPeers(spec.peers)) this.#forwarder.removeTrunk(this.#keyOf(peer))
     this.#entities.configure(spec)
   }
@@ -243,7 +245,7 @@ export class Slice {
       candidates: lan.hosts.map((host) => this.#keyOf(host)),
       members: Array.from(members, (host) => this.#keyOf(host)),
       ...(lan.ports === undefined ? {} : { owners: this.#owners(lan.ports) }),
-      isRepaired: lan.reliability === 'fec',
+      usesFec: lan.reliability === 'fec',
       thread: lan.thread ?? 0
     }
   }
@@ -290,6 +292,7 @@ export class Slice {
       comparesServices: true,
       counts: true,
       measuresRates: true,
+      ...(this.#parts.start.kept === undefined ? {} : { keepsFiles: true }),
       pid: process.pid,
       version: this.#spec?.version ?? 0,
       port: boundPort(this.#parts.start.socket),

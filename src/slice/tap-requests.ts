@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
-import { bindDescriptorSocket, receiveDescriptor, sendDescriptor } from '#syscalls/descriptors.ts'
+import { bindDescriptorSocket, receiveDescriptor, sendDescriptor } from '#syscalls/sockets/descriptors.ts'
 import { close } from '#syscalls/libc.ts'
 import { type SliceEvent, sliceFiles } from './contract.ts'
 

@@ -1,6 +1,6 @@
 /**
  * The ML-KEM-768 part (FIPS 203) of a trunk's key agreement. With it, recorded traffic stays secret from an attacker
- * who breaks X25519 later. The offered half contains an encapsulation key; the answering half contains a ciphertext.
+ * who breaks X25519 later. The offered key share contains an encapsulation key; the answering key share contains a ciphertext.
  */
 import crypto, { generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { unhex } from '#core/base/derive.ts'
@@ -22,7 +22,7 @@ export interface KemPart {
   readonly secretWith: (peerText: string) => Uint8Array | null
 }
 
-/** Creates the part of an offered half. */
+/** Creates the part of an offered key share. */
 export function offerKem(): KemPart {
   const { publicKey, privateKey } = generateKeyPairSync('ml-kem-768')
   return {

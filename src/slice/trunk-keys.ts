@@ -1,30 +1,30 @@
 /**
- * The key agreement of a trunk, on the main thread: creates this side's half, and derives the session from both
- * halves. The daemons exchange the halves over an authenticated stream, which proves their owners.
+ * The key agreement of a trunk, on the main thread: creates this side's key share, and derives the session from both
+ * key shares. The daemons exchange the key shares over an authenticated stream, which proves their owners.
  */
 import { createHash, type KeyObject, randomInt } from 'node:crypto'
 import { unhex } from '#core/base/derive.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, HostKey, ViolinId } from '#core/base/ids.ts'
-import type { TrunkHalf } from './contract.ts'
-import type { TrunkSessionParams } from './forwarder/contract.ts'
-import { expandPhase, generateDhKey, keysOfSide, sharedSecret } from './forwarder/key-schedule.ts'
+import type { KeyShare } from './contract.ts'
+import type { TrunkSessionParams } from './forwarder/base/contract.ts'
+import { expandPhase, generateDhKey, keysOfSide, sharedSecret } from './forwarder/crypto/key-schedule.ts'
 import { answerKem, hasKem, type KemPart, offerKem } from './trunk-kem.ts'
 
-/** This side's half and its private keys, which never leave the process. */
+/** This side's key share and its private keys, which never leave the process. */
 export interface LocalHalf {
-  readonly half: TrunkHalf
+  readonly half: KeyShare
   readonly privateKey: KeyObject
   /** Null: the peer, a daemon or this version of Node supports only X25519. */
   readonly kem: KemPart | null
 }
 
 /**
- * Creates a half for a socket with the addresses `candidates`. `answers` is the peer's half to which the new half
- * replies; null: the new half is an offer. Without `answers`, the new half has no ML-KEM part. Throws ViolinError
+ * Creates a key share for a socket with the addresses `candidates`. `answers` is the peer's key share to which the new key share
+ * replies; null: the new key share is an offer. Without `answers`, the new key share has no ML-KEM part. Throws ViolinError
  * `refused` for an invalid key.
  */
-export function createTrunkHalf(candidates: TrunkHalf['candidates'], answers?: TrunkHalf | null): LocalHalf {
+export function createKeyShare(candidates: KeyShare['candidates'], answers?: KeyShare | null): LocalHalf {
   const key = generateDhKey()
   const kem = createKemPart(answers)
   const half = {
@@ -36,7 +36,7 @@ export function createTrunkHalf(candidates: TrunkHalf['candidates'], answers?: T
   return { half, privateKey: key.privateKey, kem }
 }
 
-function createKemPart(answers: TrunkHalf | null | undefined): KemPart | null {
+function createKemPart(answers: KeyShare | null | undefined): KemPart | null {
   if (!hasKem) return null
   if (answers === null) return offerKem()
   return answers?.kem === undefined ? null : answerKem(answers.kem)
@@ -48,12 +48,12 @@ export interface TrunkParties {
   readonly peer: HostId
   readonly peerKey: HostKey
   readonly own: LocalHalf
-  readonly peerHalf: TrunkHalf
+  readonly peerHalf: KeyShare
   readonly authForMs: number
 }
 
 /**
- * Derives the session from both halves. Both sides get the same keys. Throws ViolinError `refused` for an invalid half.
+ * Derives the session from both key shares. Both sides get the same keys. Throws ViolinError `refused` for an invalid key share.
  */
 export function deriveTrunkSession(parties: TrunkParties): TrunkSessionParams {
   const { own, peerHalf } = parties
@@ -95,7 +95,7 @@ export function deriveThreadSession(session: TrunkSessionParams, thread: number)
 
 /** Hashes all data on which both sides must agree. The initiator's part comes first. */
 function transcript(label: string, parties: TrunkParties, initiator: boolean): Uint8Array {
-  const part = (host: HostId, { publicKey, index, kem }: TrunkHalf): unknown[] =>
+  const part = (host: HostId, { publicKey, index, kem }: KeyShare): unknown[] =>
     label === 'violin trunk 1' ? [host, publicKey, index] : [host, publicKey, index, kem]
   const ownPart = part(parties.self, parties.own.half)
   const peer = part(parties.peer, parties.peerHalf)

@@ -2,10 +2,10 @@
  * Translates paths to peers between the daemon, which names hosts, and the forwarding worker, which knows addresses.
  */
 import type { HostId, HostKey } from '#core/base/ids.ts'
-import { formatEndpoint, parseIp } from '#syscalls/socket-address.ts'
+import { formatEndpoint, parseIp } from '#syscalls/sockets/socket-address.ts'
 import type { TrunkPath, TrunkPathKind, TrunkStatus } from './contract.ts'
-import type { Command, TrunkReport } from './forwarder/contract.ts'
-import { pathKind } from './forwarder/underlay-paths.ts'
+import type { Command, TrunkReport } from './forwarder/base/contract.ts'
+import { pathKind } from './forwarder/paths/underlay-paths.ts'
 
 type WorkerPaths = Extract<Command, { kind: 'trunk-paths' }>['paths']
 

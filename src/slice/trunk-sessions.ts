@@ -1,17 +1,17 @@
 /**
  * Requests trunk sessions with peers and completes them. A request is repeated with back-off until the daemons have
- * exchanged both halves.
+ * exchanged both key shares.
  */
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, HostKey, ViolinId } from '#core/base/ids.ts'
-import type { TrunkHalf } from './contract.ts'
-import type { TrunkSessionParams } from './forwarder/contract.ts'
-import { deriveTrunkSession, createTrunkHalf, type LocalHalf } from './trunk-keys.ts'
+import type { KeyShare } from './contract.ts'
+import type { TrunkSessionParams } from './forwarder/base/contract.ts'
+import { deriveTrunkSession, createKeyShare, type LocalHalf } from './trunk-keys.ts'
 
-/** Time after which a half without an answer expires. */
+/** Time after which a key share without an answer expires. */
 const pendingMs = 30_000
 /**
- * Maximum number of pending halves for one peer. There can be several, because both sides may request sessions
+ * Maximum number of pending key shares for one peer. There can be several, because both sides may request sessions
  * repeatedly.
  */
 const maxPending = 8
@@ -24,7 +24,7 @@ export interface TrunkSessionsOptions {
   readonly self: HostId
   readonly keyOf: (host: HostId) => HostKey
   /** Returns the addresses of this slice's socket. */
-  readonly candidates: () => TrunkHalf['candidates']
+  readonly candidates: () => KeyShare['candidates']
   readonly request: (peer: HostId) => void
 }
 
@@ -43,7 +43,7 @@ export class TrunkSessions {
   readonly #options: TrunkSessionsOptions
   /** Requests by peer; `timer` is null while there is a session. */
   readonly #requests = new Map<HostId, SessionRequest>()
-  /** Pending halves by own index. */
+  /** Pending key shares by own index. */
   readonly #pending = new Map<number, PendingHalf>()
 
   constructor(options: TrunkSessionsOptions) {
@@ -85,15 +85,15 @@ export class TrunkSessions {
     for (const peer of this.#requests.keys()) this.request(peer)
   }
 
-  /** Creates a half (see {@link createTrunkHalf}). Throws ViolinError `refused` for an unknown peer. */
-  createHalf(peer: HostId, answers?: TrunkHalf | null): TrunkHalf {
+  /** Creates a key share (see {@link createKeyShare}). Throws ViolinError `refused` for an unknown peer. */
+  createHalf(peer: HostId, answers?: KeyShare | null): KeyShare {
     if (!this.#requests.has(peer))
       throw new ViolinError(
         'refused',
         `this host has no trunk to ${peer}`,
         'wait until both hosts have the same version of the VIOLIN'
       )
-    const localHalf = createTrunkHalf(this.#options.candidates(), answers)
+    const localHalf = createKeyShare(this.#options.candidates(), answers)
     const ofPeer = [...this.#pending.entries()].filter(([, pending]) => pending.peer === peer)
     const oldest = ofPeer[0]
     if (ofPeer.length >= maxPending && oldest !== undefined) this.#dropHalf(oldest[0])
@@ -102,8 +102,8 @@ export class TrunkSessions {
     return localHalf.half
   }
 
-  /** Completes a session. Throws ViolinError `refused` for a half that is invalid or not pending. */
-  completeSession(peer: HostId, ownIndex: number, half: TrunkHalf, authForMs: number): TrunkSessionParams {
+  /** Completes a session. Throws ViolinError `refused` for a key share that is invalid or not pending. */
+  completeSession(peer: HostId, ownIndex: number, half: KeyShare, authForMs: number): TrunkSessionParams {
     const pending = this.#pending.get(ownIndex)
     if (pending?.peer !== peer || !this.#requests.has(peer))
       throw new ViolinError('refused', `the key agreement with ${peer} has expired`, 'request a new session')

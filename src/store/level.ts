@@ -9,15 +9,16 @@
  * After a failed write, level's log may be inconsistent, so the database is reopened before the next write. Until
  * reopening succeeds, reads use a copy in memory.
  */
-import { access, mkdir, open, readdir, rename, rm } from 'node:fs/promises'
+import { access, readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ClassicLevel } from 'classic-level'
+import { Level } from 'level'
 import { ViolinError } from '#core/base/errors.ts'
+import { makeFolder, placeFolder, replaceFile, syncPath } from '#process/durable.ts'
 import { assertSection, flatKey, splitKey } from './key.ts'
 import type { Store } from './contract.ts'
 import { findDamage, salvage } from './salvage.ts'
 
-type Database = ClassicLevel<string, Uint8Array>
+type Database = Level<string, Uint8Array>
 type Change = Parameters<Store['write']>[0][number]
 
 interface WriteGroup {
@@ -41,7 +42,7 @@ export async function openStore(folder: string, signal?: AbortSignal): Promise<S
 
 async function openLevel(folder: string, signal?: AbortSignal): Promise<LevelStore> {
   signal?.throwIfAborted()
-  await mkdir(folder, { recursive: true, mode: 0o700 })
+  await makeFolder(folder, 0o700)
   const wasCreated = await exists(markerPath(folder))
   const location = join(folder, 'db')
   let db: Database | null = null
@@ -51,9 +52,11 @@ async function openLevel(folder: string, signal?: AbortSignal): Promise<LevelSto
       await assertUnlocked(location)
       throw damage
     }
-    db = new ClassicLevel(location, { ...encoding, createIfMissing: !wasCreated })
+    db = new Level(location, { ...encoding, createIfMissing: !wasCreated })
     await db.open()
-    if (!wasCreated) await writeMarker(folder)
+    // LevelDB does not sync the folder after it renames CURRENT.
+    await syncPath(location)
+    if (!wasCreated) await replaceFile(markerPath(folder), 'violin store 1\n', 0o600)
     signal?.throwIfAborted()
     return new LevelStore(db, await keysOf(db, signal), folder)
   } catch (error: unknown) {
@@ -68,7 +71,7 @@ async function openLevel(folder: string, signal?: AbortSignal): Promise<LevelSto
  * they were read. This function reads no data files.
  */
 async function assertUnlocked(location: string): Promise<void> {
-  const db = new ClassicLevel(location, { createIfMissing: false, errorIfExists: true })
+  const db = new Level(location, { createIfMissing: false, errorIfExists: true })
   await db.open().catch((error: unknown) => {
     if (causeChain(error).some(({ code }) => code === 'LEVEL_LOCKED')) throw error
   })
@@ -140,7 +143,7 @@ export async function repairStore(folder: string): Promise<string> {
     await rm(rebuilt, { recursive: true, force: true })
     const values = await salvage(join(folder, 'db'))
     if (values.size === 0) throw new Error('no intact data found')
-    const db: Database = new ClassicLevel(rebuilt, encoding)
+    const db: Database = new Level(rebuilt, encoding)
     await db.open()
     await writeAll(db, values).finally(() => db.close())
   } catch (error: unknown) {
@@ -149,7 +152,7 @@ export async function repairStore(folder: string): Promise<string> {
   }
   const newPath = join(folder, `db.damaged-${(await damagedCount(folder)) + 1}`)
   await rename(join(folder, 'db'), newPath)
-  await rename(rebuilt, join(folder, 'db'))
+  await placeFolder(rebuilt, join(folder, 'db'))
   return newPath
 }
 
@@ -363,16 +366,6 @@ function causeChain(error: unknown): { code: string; message: string }[] {
 
 function markerPath(folder: string): string {
   return join(folder, 'db.made')
-}
-
-async function writeMarker(folder: string): Promise<void> {
-  const file = await open(markerPath(folder), 'w', 0o600)
-  try {
-    await file.writeFile('violin store 1\n')
-    await file.sync()
-  } finally {
-    await file.close()
-  }
 }
 
 async function exists(path: string): Promise<boolean> {

@@ -16,6 +16,7 @@ import {
   parseLinkParameter,
   linkSettingsOrNull
 } from '#core/spec/link.ts'
+import { limitsProgramsField, standardMemory } from '#core/spec/memory.ts'
 import { maxSnapshotMs, minSnapshotMs } from '#core/spec/limits.ts'
 import { type EntityKind, maxNicsPerEntity, type TopologyEntity, type TopologyNic } from '#core/spec/spec.ts'
 import type { LocalFiles } from './files.ts'
@@ -24,12 +25,6 @@ import { imageOf, readNetworkingSettings } from './networking.ts'
 import type { FileEntity, FileLink, FileNic, FileSettings, TopologyFile } from './schema.ts'
 import type { Path, Source } from './source.ts'
 
-/** Default memory of a machine, MiB: enough for Debian's UML kernel. */
-const defaultMemoryMiB = 64
-/** Default memory with another image than `tiny`, MiB: enough for routing daemons. */
-const imageMemoryMiB = 96
-/** Default memory with the image `host`, MiB. A daemon and a slice need 95 MiB, and files can use half of the rest. */
-const hostMemoryMiB = 256
 /** Largest memory that a record can store, MiB. */
 const maxMemoryMiB: number = 1024 * 1024
 
@@ -82,13 +77,7 @@ function readEntity(
   checkImage(source, [...path, 'image'], image)
   const container = readContainer(source, path, settings, image)
   const memoryMiB = readMemory(source, path, settings.memory, image, driver)
-  if (entity.on !== undefined && settings.restart === 'failover') {
-    throw source.errorAt(
-      [...path, entity.restart === undefined ? 'on' : 'restart'],
-      `an entity pinned to ${entity.on} cannot fail over`,
-      'omit `on:`, or use `restart: on-failure`'
-    )
-  }
+  checkFailover(source, path, entity, settings)
   const snapshotSeconds = readSnapshot(source, path, entity, settings)
   const names = expandNames(source, path, entity.count, nics)
   const ownFiles = files.readFor(entity, path, file.defaults, names)
@@ -102,9 +91,11 @@ function readEntity(
         driver,
         image,
         memoryMiB,
+        limitsPrograms: limitsProgramsField({ driver, image, memoryMiB }, settings.memory !== undefined),
         on: entity.on,
         restart: settings.restart,
         snapshotSeconds,
+        keep: settings.keep === true || undefined,
         after: listOf(entity.after),
         near: listOf(entity.near),
         apart: listOf(entity.apart),
@@ -112,6 +103,7 @@ function readEntity(
         env: readEnv(source, [...path, 'env'], settings.env ?? {}),
         files: ownFiles.files,
         run: ownFiles.run,
+        written: ownFiles.written,
         container,
         routing: networking.routing,
         multicast: networking.multicast,
@@ -120,7 +112,8 @@ function readEntity(
         click: networking.click,
         anycast: networking.anycast,
         jetway: undefined,
-        by: undefined
+        by: undefined,
+        imageHash: undefined
       }),
       path,
       nicPaths
@@ -259,6 +252,23 @@ function linkOf(written: FileLink | undefined): LinkSettings | null {
   })
 }
 
+/** Rejects `restart: failover` for a machine that no other host can take over. */
+function checkFailover(source: Source, path: Path, entity: FileEntity, settings: FileSettings): void {
+  if (settings.restart !== 'failover') return
+  if (entity.on !== undefined)
+    throw source.errorAt(
+      [...path, entity.restart === undefined ? 'on' : 'restart'],
+      `an entity pinned to ${entity.on} cannot fail over`,
+      'omit `on:`, or use `restart: on-failure`'
+    )
+  if (settings.keep === true)
+    throw source.errorAt(
+      entity.restart === undefined ? path : [...path, 'restart'],
+      'a machine with `keep:` cannot fail over, because only its host has its files',
+      'use `restart: on-failure`, or `keep: false`'
+    )
+}
+
 /** Returns the seconds of `snapshot:`; undefined for a machine that stays on its host, to which no default applies. */
 function readSnapshot(
   source: Source,
@@ -268,9 +278,9 @@ function readSnapshot(
 ): number | undefined {
   if (settings.snapshot === undefined) return undefined
   const at = [...path, 'snapshot']
-  if (on !== undefined || (settings.restart ?? 'failover') !== 'failover') {
+  if (on !== undefined || settings.keep === true || (settings.restart ?? 'failover') !== 'failover') {
     if (snapshot === undefined) return undefined
-    const remedy = 'omit `snapshot:`, or `on:` and `restart:`'
+    const remedy = `omit \`snapshot:\`, or ${settings.keep === true ? 'set `keep: false`' : '`on:` and `restart:`'}`
     throw source.errorAt(at, 'copies are only for machines that fail over to other hosts', remedy)
   }
   const ms = parseDurationMs(settings.snapshot) ?? NaN
@@ -302,12 +312,6 @@ function readMemory(
 function memoryOf(text: string | undefined, image: string): number {
   if (text === undefined) return standardMemory(image)
   return Number(text.slice(0, -1)) * (text.endsWith('G') ? 1_024 : 1)
-}
-
-/** Returns the memory of a machine whose file does not set it, MiB. */
-export function standardMemory(image: string): number {
-  if (image === tinyImage.name) return defaultMemoryMiB
-  return image === 'host' ? hostMemoryMiB : imageMemoryMiB
 }
 
 function readEnv(source: Source, path: Path, env: NonNullable<FileSettings['env']>): Record<string, string> {

@@ -3,7 +3,8 @@
  */
 import { errorData, reasonOf } from '#core/base/errors.ts'
 import { clickPath, firewallPath, frrPath } from '#core/routing/config-paths.ts'
-import type { EntityFile } from '#core/spec/spec.ts'
+import { contentAt, withUnixLines } from '#core/spec/line-ends.ts'
+import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import type { FileEntity, FileSettings } from './schema.ts'
 import type { Path, Source } from './source.ts'
@@ -21,11 +22,18 @@ export interface LocalFile {
 /** Reads a file by its path relative to the topology file. Throws ViolinError. */
 export type ReadFile = (path: string) => LocalFile
 
-/** Receives the names of equal entities, and the local path of each file by its path inside. */
-export type FilesListener = (
-  entities: readonly string[],
-  localPaths: Readonly<Record<string, string>>
-) => void
+/** A file of an entity, as the topology declares it. */
+export interface DeclaredFile {
+  /** Its path inside the entity. */
+  readonly path: string
+  /** Its path on this machine, or its content. */
+  readonly local: string
+  /** The place of `local` in the topology. */
+  readonly at: Path
+}
+
+/** Receives the names of equal entities, and one of their files. */
+export type FilesListener = (entities: readonly string[], file: DeclaredFile) => void
 
 /** Returns whether a topology has the content of a file, instead of its path: a text with a line break. */
 export function isFileContent(value: string): boolean {
@@ -55,7 +63,7 @@ export class LocalFiles {
     path: Path,
     defaults: FileSettings | undefined,
     names: readonly string[]
-  ): { files: EntityFile[]; run?: string } {
+  ): Pick<TopologyEntity, 'files' | 'run' | 'written'> {
     const copies = names.length
     const words = { [frrPath]: 'frr', [firewallPath]: 'firewall', [clickPath]: 'click' } as const
     const localPaths = {
@@ -65,7 +73,7 @@ export class LocalFiles {
       ...(entity.firewall === undefined ? {} : { [firewallPath]: entity.firewall }),
       ...(entity.click === undefined ? {} : { [clickPath]: entity.click.config })
     }
-    this.#onFiles(names, localPaths)
+    const converted: EntityFile[] = []
     const files = Object.entries(localPaths).map(([target, local]): EntityFile => {
       const word = words[target as keyof typeof words]
       const at =
@@ -82,14 +90,21 @@ export class LocalFiles {
           'key'
         )
       }
-      const { data, mode } = this.#load(local, at, copies)
+      const isClick = word === 'click' && entity.click !== undefined
+      this.#onFiles(names, { path: target, local, at: isClick ? [...at, 'config'] : at })
+      const { data, mode, original } = this.#load(local, at, copies, (bytes) => contentAt(target, bytes))
+      if (original !== null) converted.push({ path: target, mode, data: original })
       if (word !== undefined && data.includes(0)) this.#decode(data, local, at)
       return { path: target, mode, data }
     })
     const run = entity.run ?? defaults?.run
-    if (run === undefined) return { files }
+    const written = converted.length === 0 ? {} : { written: { files: converted } }
+    if (run === undefined) return { files, ...written }
     const at = entity.run === undefined ? ['defaults', 'run'] : [...path, 'run']
-    return { files, run: this.#decode(this.#load(run, at, copies).data, run, at) }
+    const { data, original } = this.#load(run, at, copies, withUnixLines)
+    const script = this.#decode(data, run, at)
+    if (original === null) return { files, run: script, ...written }
+    return { files, run: script, written: { ...written.written, run: new TextDecoder().decode(original) } }
   }
 
   #decode(data: Uint8Array, local: string, at: Path): string {
@@ -101,11 +116,18 @@ export class LocalFiles {
     }
   }
 
-  #load(local: string, at: Path, copies: number): LocalFile {
+  /** Returns a file with its converted content. `original`: its content on this machine; null: the same. */
+  #load(
+    local: string,
+    at: Path,
+    copies: number,
+    convert: (data: Uint8Array) => Uint8Array
+  ): LocalFile & { readonly original: Uint8Array | null } {
     const cachedFile = this.#read.get(local)
     const file = cachedFile ?? this.#open(local, at)
     this.#read.set(local, file)
-    this.#bytes += file.data.length * copies
+    const data = isFileContent(local) ? file.data : convert(file.data)
+    this.#bytes += data.length * copies
     if (this.#bytes > maxFilesBytes) {
       throw this.#source.errorAt(
         at,
@@ -113,15 +135,15 @@ export class LocalFiles {
         'put large files into an image, or copy them with `violin cp`'
       )
     }
-    return file
+    const isSame = data.length === file.data.length && data.every((byte, index) => byte === file.data[index])
+    return { data, mode: file.mode, original: isSame ? null : file.data }
   }
 
   #open(local: string, at: Path): LocalFile {
     if (isFileContent(local))
       return { data: new TextEncoder().encode(local), mode: local.startsWith('#!') ? 0o755 : 0o644 }
     try {
-      const { data, mode } = this.#readFile(local)
-      return { data: withUnixLines(data), mode }
+      return this.#readFile(local)
     } catch (error: unknown) {
       throw this.#source.errorAt(
         at,
@@ -130,23 +152,4 @@ export class LocalFiles {
       )
     }
   }
-}
-
-/**
- * Converts a text file for Linux: lines end with LF, and no byte-order mark precedes `#!`. Keeps the encoding of the
- * text and all binary content.
- */
-export function withUnixLines(data: Uint8Array): Uint8Array {
-  let text = data
-  try {
-    text = new TextEncoder().encode(decodeText(data))
-  } catch {
-    // Not UTF-8: a code page, or binary.
-  }
-  return text.some(isBinary) ? data : text.filter((byte, index) => byte !== 0x0d || text[index + 1] !== 0x0a)
-}
-
-/** Returns whether a byte occurs only in binary files: a control character other than white space and escape. */
-function isBinary(byte: number): boolean {
-  return byte < 0x20 && byte !== 0x1b && (byte < 0x09 || byte > 0x0d)
 }

@@ -18,7 +18,8 @@ import { checkBridges, checkPorts, readJetways } from './jetways.ts'
 import { checkName, reserveName } from './names.ts'
 import { checkNetworking } from './check-networking.ts'
 import { readNetworks } from './networking.ts'
-import { plannedKeys, maxEntities, schema, type TopologyFile, keysBySection } from './schema.ts'
+import { checkExpandedSize } from './expanded-size.ts'
+import { plannedKeys, schema, type TopologyFile, keysBySection } from './schema.ts'
 import type { Path, Source } from './source.ts'
 import { readRelations } from './relations.ts'
 import { replaceVariables } from './variables.ts'
@@ -43,18 +44,12 @@ export function parseTopology(text: string, options: ParseOptions): Topology {
   replaceVariables(source, options.file, options.variables ?? new Map())
   const file = withDriver(checkShape(source), options.driver)
   checkName(source, ['name'], file.name, 'a VIOLIN')
+  checkExpandedSize(source, file)
   const usedNames = new Map<string, Path>()
   const lans = readLans(source, file, usedNames)
   const files = new LocalFiles(source, options.readFile, options.onFiles)
   const machines = readRelations(source, readEntities(source, file, usedNames, files))
   const entities = [...machines, ...readJetways(source, file, usedNames)]
-  if (entities.length > maxEntities) {
-    throw source.errorAt(
-      ['name'],
-      `${entities.length} entities exceed the limit of ${maxEntities}`,
-      'split it into several VIOLINs'
-    )
-  }
   if (options.images !== undefined) checkImages(source, entities, options.images)
   checkAddresses(source, lans, entities)
   checkGateways(source, lans, entities)

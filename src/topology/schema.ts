@@ -68,6 +68,7 @@ const link = z
     reorder: linkWord('reorder'),
     rate: linkWord('rate'),
     queue: linkWord('queue'),
+    seed: linkWord('seed'),
     down: booleanScalar.exactOptional().meta({ description: 'The link is down' })
   } satisfies Shape<FileLink>)
   .exactOptional()
@@ -107,7 +108,10 @@ const settings = {
     .string()
     .regex(/^[1-9][0-9]{0,5}[MG]$/, 'is not a memory size: write 64M or 1G')
     .exactOptional()
-    .meta({ description: 'Memory of the machine with its files, such as 128M' }),
+    .meta({
+      description:
+        'Memory of the machine with its files, such as 128M. Without it, the programs of a `netns` machine have no limit of their own'
+    }),
   files: z
     .record(z.string(), localFile)
     .exactOptional()
@@ -119,6 +123,9 @@ const settings = {
   restart: z.enum(restartPolicies).exactOptional().meta({
     description:
       'After a failure of the machine or its host: failover to another host, on-failure on the same host, or never'
+  }),
+  keep: booleanScalar.exactOptional().meta({
+    description: 'Stores its changed files on the disk of its host, so that they survive restarts and reboots'
   }),
   snapshot: text.exactOptional().meta({
     description: 'Interval at which the hosts that can take over copy its changed files, such as 10m'
@@ -279,6 +286,7 @@ export interface FileSettings {
   readonly run?: string
   readonly env?: Readonly<Record<string, string | number | boolean>>
   readonly restart?: RestartPolicy
+  readonly keep?: boolean
   readonly snapshot?: string
   readonly routing?: RoutingMode
   readonly multicast?: 'pim'

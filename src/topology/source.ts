@@ -1,5 +1,6 @@
 /** Parses YAML and keeps the place of each value, for error messages. */
 import {
+  CST,
   type Document,
   isAlias,
   isCollection,
@@ -8,10 +9,12 @@ import {
   isPair,
   isScalar,
   isSeq,
+  Lexer,
   LineCounter,
   type Node,
   type Pair,
   parseDocument,
+  type ScalarTag,
   visit,
   type YAMLError,
   type YAMLMap
@@ -20,8 +23,16 @@ import { ViolinError } from '#core/base/errors.ts'
 
 /** Maximum size of a topology file, bytes: a thousand entities need some 100 KiB. */
 const maxFileBytes: number = 1024 * 1024
+/** Maximum number of keys and values in the text. The parser needs about a second for as many. */
+const maxScalars = 100_000
 /** Maximum number of values after expanding aliases, which nested aliases can grow exponentially. */
 const maxValues = 250_000
+
+/** Explicit tags of YAML's core schema, as in `!!int 2`. Their values stay text, like all others. */
+const textTags = ['int', 'float', 'bool'].map((name): ScalarTag => ({
+  tag: `tag:yaml.org,2002:${name}`,
+  resolve: (text) => text
+}))
 
 export type Path = readonly (string | number)[]
 
@@ -49,14 +60,21 @@ export class Source {
     }
     // YAML also treats a single carriage return as a line end.
     const text = yaml.replaceAll(/\r\n?/g, '\n')
+    if (hasTooManyScalars(text))
+      throw new ViolinError(
+        'topology-invalid',
+        `${file} has more than ${maxScalars} keys and values`,
+        'use `count:` and `defaults:`, or split it into several VIOLINs'
+      )
     this.#document = parseDocument(text, {
       // Keeps scalars as typed, so that 0123 and 1.10 stay text unless the schema needs a number (scalars.ts).
       schema: 'failsafe',
-      customTags: ['null'],
+      customTags: ['null', ...textTags],
       merge: true,
       lineCounter: this.#lines,
       prettyErrors: false,
-      uniqueKeys: true
+      // The library compares each key with all others. `#checkKeys` finds duplicates faster.
+      uniqueKeys: false
     })
     // YAML only warns about unknown tags and directives; here they are errors.
     const error = this.#document.errors[0] ?? this.#document.warnings[0]
@@ -69,9 +87,18 @@ export class Source {
     this.#checkSize()
   }
 
-  /** Rejects keys that are not strings, which plain data cannot represent. */
+  /** Rejects keys that are not strings, which plain data cannot represent, and duplicate keys. */
   #checkKeys(): void {
     visit(this.#document, {
+      Map: (_, { items }) => {
+        const seen = new Set<unknown>()
+        for (const { key } of items) {
+          if (!isScalar(key)) continue
+          if (seen.has(key.value))
+            throw this.#refuseAt(locationOf(key), 'Map keys must be unique', 'fix the YAML syntax')
+          seen.add(key.value)
+        }
+      },
       Pair: (_, { key, value }) => {
         if (!isScalar(key) || key.value === null || key.value === '__proto__')
           throw this.#refuseAt(
@@ -227,6 +254,16 @@ export class Source {
     const maps = (isSeq(source) ? source.items : [source]).map((one) => this.#resolve(one))
     return maps.every((one) => isMap(one)) ? maps : null
   }
+}
+
+/** Counts with the lexer alone, which takes a quarter of the parser's time. */
+function hasTooManyScalars(text: string): boolean {
+  // Each scalar needs a separator.
+  if (text.length < 2 * maxScalars) return false
+  let count = 0
+  for (const token of new Lexer().lex(text))
+    if (CST.tokenType(token)?.endsWith('scalar') === true && ++count > maxScalars) return true
+  return false
 }
 
 /** Merges two files; the second has priority. */

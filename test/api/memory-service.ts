@@ -317,6 +317,7 @@ const networkRow: NetworkRow = {
   owner: 'princeton',
   subnet: '10.70.1.0/24',
   address: '10.70.1.1',
+  detached: null,
   members: 2,
   open: true
 }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -48,6 +49,23 @@ test('reports a suspended daemon once, and fails all requests', async () => {
     await assert.rejects(request(connectApi(path, (text) => void warnings.push(text), patience)), isSilent)
     assert.equal(warnings.length, 1)
   }
+})
+
+test('a request outlasts its time-out while the daemon computes', async () => {
+  await using stack = new AsyncDisposableStack()
+  const path = join(await folder(stack), 'api.sock')
+  // Its event loop is blocked until a file appears.
+  const script = `const fs = require('node:fs')
+    require('node:http').createServer((_, response) => response.end('{"ok":[]}')).listen(process.argv[1], () => {
+      fs.writeSync(1, 'up')
+      while (!fs.existsSync(process.argv[1] + '.done'));
+    })`
+  const daemon = spawn(process.execPath, ['-e', script, path], { stdio: ['ignore', 'pipe', 'inherit'] })
+  stack.defer(async () => void (daemon.kill('SIGKILL') && (await once(daemon, 'exit'))))
+  await once(daemon.stdout, 'data')
+  const giveUpMs = 2_000
+  const finishLater = (): void => void setTimeout(() => writeFileSync(`${path}.done`, ''), 2 * giveUpMs)
+  assert.deepEqual(await connectApi(path, finishLater, { ...patience, giveUpMs }).hosts({}), [])
 })
 
 test('a long request continues while the daemon answers probes', async () => {

@@ -153,12 +153,11 @@ async function killCore(lab: Lab, entities: Shown['entities'], target: string): 
       name.startsWith('core') && nics.some(({ ips }) => hops.includes((ips[0] ?? '').split('/')[0] ?? ''))
   )
   if (core === undefined) return null
-  const pings = 500
-  const pinging = new RunningPing(home, 'fabric/h00-1', target, pings)
+  const pinging = new RunningPing(home, 'fabric/h00-1', target)
   await pinging.waitForReplies(100)
   const death = routerDriver === 'uml' ? ['poweroff', '-f'] : ['kill', '-9', '2']
   await home.runViolin(['exec', `fabric/${core.name}`, '--', ...death])
-  const { gapMs } = await pinging.longestGap(pings)
+  const { gapMs } = await pinging.finish()
   return gapMs
 }
 

@@ -3,7 +3,7 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { sleepMicroseconds } from '#syscalls/clock.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { allocate } from '#syscalls/libc.ts'
-import { ReceiveBatch, SendBatch } from '#syscalls/mmsg.ts'
+import { ReceiveBatch, SendBatch } from '#syscalls/sockets/mmsg.ts'
 import type { PacketCount, PacketEnd } from './packet-stream.ts'
 
 const { fd, target, bytes, stop } = workerData as PacketEnd

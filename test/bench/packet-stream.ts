@@ -7,8 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespace } from '#syscalls/netns.ts'
-import { type Ip, parseIp } from '#syscalls/socket-address.ts'
-import { openUdp } from '#syscalls/udp.ts'
+import { type Ip, parseIp } from '#syscalls/sockets/socket-address.ts'
+import { openUdp } from '#syscalls/sockets/udp.ts'
 import type { IperfEnds } from './iperf.ts'
 
 /** What one end of a stream does until it is told to stop. */

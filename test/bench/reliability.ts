@@ -126,7 +126,7 @@ async function measure(): Promise<Row[]> {
       const rates = { none: 0, fec: 0, 'TCP tunnel': 0 }
       for (const way of ways) {
         for (const { forwarder } of pair)
-          forwarder.post({ kind: 'lan', lan, candidates: members, members, isRepaired: way === 'fec' })
+          forwarder.post({ kind: 'lan', lan, candidates: members, members, usesFec: way === 'fec' })
         rates[way] =
           way === 'TCP tunnel'
             ? await throughTcp(pair)

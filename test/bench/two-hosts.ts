@@ -3,7 +3,7 @@
  */
 import { join } from 'node:path'
 import { lanMtu } from '#core/spec/spec.ts'
-import { listenUnix } from '#syscalls/unix-socket.ts'
+import { listenUnix } from '#syscalls/sockets/unix-socket.ts'
 import { inNamespace } from '../slice/forwarder/underlay.ts'
 import { lan, type TestHost, World } from '../slice/forwarder/world.ts'
 import type { Machines } from '../slice/vhost/machines.ts'

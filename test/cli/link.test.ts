@@ -40,6 +40,10 @@ describe('violin link', () => {
       version: 2,
       link: { delay: '1.5ms', loss: '2%', down: 'true' }
     })
+    assert.match(
+      (await bench.violin(['show', 'net'])).stdout,
+      /^the link of a:eth0 is down: violin link up net\/a:eth0$/m
+    )
     const { stdout } = await bench.violin(['link', 'show', 'net'])
     assert.match(stdout, /a:eth0 +lan1 +\S+ +down, delay 1.5ms, loss 2%\n/)
     assert.match(stdout, /b:eth0 +lan1 +\S+ +plain\n/)

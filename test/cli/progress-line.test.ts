@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Progress } from '#api/results.ts'
+import { showProgress } from '#cli/base/progress.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 
 test('a pipe gets a line for each new text, and another while the work continues', (t) => {
@@ -16,4 +18,24 @@ test('a pipe gets a line for each new text, and another while the work continues
   progress.show('extract')
   t.mock.timers.tick(12_000)
   assert.deepEqual(lines, ['download', 'extract', 'extract'])
+})
+
+test('the progress ends with the row `done`, although the command continues as `attach` does', async (t) => {
+  t.mock.timers.enable({ apis: ['setInterval'] })
+  const lines: string[] = []
+  const { isTTY } = process.stderr
+  process.stderr.isTTY = false
+  t.after(() => (process.stderr.isTTY = isTTY))
+  t.mock.method(
+    process.stderr,
+    'write',
+    (text: string) => lines.push(text.replace(/(?: \(\d+ s\))?\n/, '')) > 0
+  )
+  async function* rows(): AsyncGenerator<Progress> {
+    t.mock.timers.tick(2_000)
+    yield { kind: 'done', text: 'attached' }
+    t.mock.timers.tick(60_000)
+  }
+  await showProgress(rows(), false, 'attaching')
+  assert.deepEqual(lines, ['attaching', '✔ attached'])
 })

@@ -81,3 +81,32 @@ hosts:
   await writeFile(join(folder, 'other.violin.yaml'), '')
   refused(await bench.violin(['save', 'kept', folder]), 2, /specify the topology file: violin save kept FILE/)
 })
+
+test('save changes only the entry of the entity, and no file that an unchanged entity shares', async () => {
+  const [allow, deny, mine, theirs] = ['allow', 'deny', 'mine', 'theirs'].map((name) => join(bench.dir, name))
+  const file = join(bench.dir, 'same.violin.yaml')
+  const topologyWith = (content: string): string => `name: same
+lans: { l: { subnet: 10.0.0.0/24 } }
+hosts:
+  one:
+    lan: l
+    files:
+      ${mine}: shared
+      ${allow}: |
+        ${content}
+  two:
+    lan: l
+    files:
+      ${theirs}: shared
+      ${deny}: |
+        none
+`
+  await writeFile(file, topologyWith('none'))
+  for (const name of ['deny', 'theirs', 'shared']) await writeFile(join(bench.dir, name), 'none\n')
+  for (const name of ['allow', 'mine']) await writeFile(join(bench.dir, name), 'everybody\n')
+  assert.equal((await bench.violin(['apply', file])).status, 0)
+  const { stderr } = await bench.violin(['save', 'same', file])
+  assert.equal(await readFile(file, 'utf8'), topologyWith('everybody'))
+  assert.equal(await readFile(join(bench.dir, 'shared'), 'utf8'), 'none\n')
+  assert.match(stderr, /not saved: \S+mine changed in one, but not in the same way in two; give each a file/)
+})

@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type MeasuredRun, summarize, summaryCsv, summaryPlots, valuesCsv } from '#cli/experiment/summary.ts'
+import {
+  type MeasuredRun,
+  missingValues,
+  summarize,
+  summaryCsv,
+  summaryPlots,
+  valuesCsv
+} from '#cli/experiment/summary.ts'
 
 const runs = [
   ['10ms', 1, 20],
@@ -44,4 +51,36 @@ test('the plot has the numbers of a variable on its axis, and error bars', () =>
   assert.equal(plot?.series[0]?.spreads?.length, 2)
   const words = runs.map((run) => ({ ...run, variables: new Map([['routing', 'ospf']]) }))
   assert.deepEqual(summaryPlots(summarize(words), ['routing']), [])
+})
+
+const over = (...values: string[]): MeasuredRun[] =>
+  values.map((value) => ({ ...(runs[0] as MeasuredRun), variables: new Map([['v', value]]) }))
+
+test('the axis has one unit, and values of units that do not convert have no axis', () => {
+  const axis = (...values: string[]) =>
+    summaryPlots(summarize(over(...values)), ['v']).map(({ x, series }) => [
+      x.label,
+      series[0]?.points.map(([at]) => at)
+    ])
+  assert.deepEqual(axis('100ms', '1s', '500ms'), [['v, ms', [100, 500, 1_000]]])
+  assert.deepEqual(axis('0', '1mbit', '500kbit'), [['v, mbit', [0, 0.5, 1]]])
+  assert.deepEqual(axis('1K', '512'), [['v, K', [0.5, 1]]])
+  assert.deepEqual(axis('1s', '2%'), [])
+})
+
+test('a text that looks like a formula stays text in CSV, and a negative number stays a number', () => {
+  const rows = valuesCsv(over('=1+1', '@a', '-5', '-x', 'a;=1'), ['v'])
+    .split('\n')
+    .slice(1, -1)
+  assert.deepEqual(
+    rows.map((row) => row.split(',')[1]),
+    ["'=1+1", "'@a", '-5', "'-x", '"a;=1"']
+  )
+})
+
+test('a value that only some runs have is reported with the other runs', () => {
+  assert.deepEqual(missingValues(runs), [])
+  assert.deepEqual(missingValues(runs.with(1, { ...(runs[1] as MeasuredRun), values: [] })), [
+    'pings, both has no round trip in run 2'
+  ])
 })

@@ -19,7 +19,7 @@ import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
-import { unpack } from '../../src/cli/unpack.ts'
+import { unpack } from '../../src/cli/streams/unpack.ts'
 
 let folder: string
 let target: string

@@ -4,13 +4,13 @@ import { stripVTControlCharacters } from 'node:util'
 import { after, before, describe, it } from 'node:test'
 import { type Application, run } from '@stricli/core'
 import { buildApp } from '../../src/cli/app.ts'
-import type { Context } from '../../src/cli/context.ts'
-import { helpText } from '../../src/cli/help.ts'
+import type { Context } from '../../src/cli/base/context.ts'
+import { helpText } from '../../src/cli/base/help.ts'
 import { overview } from '../../src/cli/overview.ts'
 import { type Bench, onTerminal, startBench } from './violin.ts'
 
 const columns = 80
-const app = buildApp(() => 1)
+const app = await buildApp(() => 1)
 
 function assertFits(text: string): void {
   const wide = text.split(/\r?\n/).filter((row) => stripVTControlCharacters(row).length > columns)

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { zstdDecompressSync } from 'node:zlib'
-import { type Method, methods } from '#api/methods.ts'
+import type { Method } from '#api/methods.ts'
+import { requests } from '#api/requests.ts'
 import { decodeJoinAnswer, parseJoinRequest } from '#core/admission/join.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
@@ -15,9 +16,9 @@ import { answerSync, accessToScopes } from '#core/records/sync.ts'
 import { contentBytesOf, decodeManifest, imageHashOf } from '#core/spec/image.ts'
 import { decodeJson } from '#daemon/local/wire.ts'
 import { sliceAnswers, sliceEvent } from '#daemon/slices/schema.ts'
-import { isDatagram } from '#frame/datagram.ts'
-import type { TrunkSessionParams } from '#slice/forwarder/contract.ts'
-import { TrunkSession } from '#slice/forwarder/trunk-session.ts'
+import { isDatagram } from '#frame/trunk/datagram.ts'
+import type { TrunkSessionParams } from '#slice/forwarder/base/contract.ts'
+import { TrunkSession } from '#slice/forwarder/crypto/trunk-session.ts'
 import { decodeLine } from '#slice/json-lines.ts'
 import { allocate } from '#syscalls/libc.ts'
 import { crypto } from '../core/admission/keys.ts'
@@ -94,7 +95,7 @@ test('gossip of the last release is read', () => {
 
 test('requests of the command line and answers of slices of the last release are read', () => {
   for (const [name, bytes] of sent('api')) {
-    const { error } = methods[name as Method].request.safeParse(JSON.parse(new TextDecoder().decode(bytes)))
+    const { error } = requests[name as Method].safeParse(JSON.parse(new TextDecoder().decode(bytes)))
     assert.equal(error, undefined, name)
   }
   for (const [name, bytes] of sent('slice')) {

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openStore } from '#store/level.ts'
-import { memoryStore } from '#store/memory.ts'
+import { memoryStore } from '../store/memory-store.ts'
 import { storeContract } from './store.ts'
 
 storeContract('level', async () => {

@@ -15,7 +15,7 @@ import {
   type Decision
 } from '#core/run/claims.ts'
 import type { HostId } from '#core/base/ids.ts'
-import type { RunState } from '#core/records/bodies.ts'
+import type { RunState } from '#core/records/format/bodies.ts'
 import type { RunsRecord } from '#core/records/record.ts'
 import { restartPolicies } from '#core/spec/spec.ts'
 import { id } from './topologies.ts'

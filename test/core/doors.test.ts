@@ -16,18 +16,19 @@ import {
   attachedRules,
   bridgeRules,
   hostRules,
+  lacksOwnedTables,
   namespaceRules,
   hostNetworksCommand,
   transitLink,
   maxTransitLinks
-} from '#core/layout/jetway-rules.ts'
+} from '#core/doors/jetway-rules.ts'
 import { type ImageHash, tinyImage } from '#core/spec/image.ts'
 import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import { addNic, withJetwayEnabled } from '#core/layout/nics.ts'
 import { type Limits, refusals, defaultLimits } from '#core/layout/limits.ts'
 import { overlaps, parseNetwork } from '#core/base/networks.ts'
-import { recordVersionOf } from '#core/records/formats.ts'
-import { specFromWire, specToWire } from '#core/records/spec-body.ts'
+import { recordVersionOf } from '#core/records/format/versions.ts'
+import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import { type Placement, resolveTopology } from '#core/layout/resolve.ts'
 import type { Spec, Topology, TopologyEntity } from '#core/spec/spec.ts'
@@ -422,4 +423,9 @@ test('networks of either family overlap if they share an address', () => {
   assert.ok(!at('::/0', '0.0.0.0/0'))
   for (const wrong of ['10.0.0.0/33', 'fd00::/129', '10.0.0', 'host', '10.0.0.0/8/8'])
     assert.equal(parseNetwork(wrong), null)
+})
+
+test('kernels before Linux 5.12 lack owned tables', () => {
+  const releases = ['4.19.0', '5.9.1', '5.10.0-35-amd64', '5.12-rc1', '5.14.0-427.el9.x86_64', '6.1.0']
+  assert.deepEqual(releases.filter(lacksOwnedTables), releases.slice(0, 3))
 })

@@ -5,7 +5,7 @@ import {
   findBlocker,
   probeFrame,
   describeBlocker
-} from '#core/layout/firewall-conflicts.ts'
+} from '#core/doors/firewall-conflicts.ts'
 
 const entered = (id: string, at: string, from: string): string =>
   `trace id ${id} ${at} packet: iif "${from}" oif "wan" ip saddr 169.254.1.2 ip daddr 198.51.100.1 `
@@ -26,14 +26,15 @@ test('finds the foreign firewall chain that drops the packets of a jetway', () =
     family: 'ip',
     table: 'filter',
     chain: 'FORWARD',
-    rule: 'iifname "vj0" counter packets 1 bytes 30 drop'
+    rule: 'iifname "vj0" counter packets 1 bytes 30 drop',
+    frontend: null
   })
   assert.equal(findBlocker(trace.slice(0, 8).join('\n'), 'vj0'), null)
   assert.equal(findBlocker('', 'vj0'), null)
 })
 
 test('suggests a rule in the syntax of the firewall that drops the packets', () => {
-  const own = { family: 'inet', table: 'fw', chain: 'pass', rule: 'policy drop' }
+  const own = { family: 'inet', table: 'fw', chain: 'pass', rule: 'policy drop', frontend: null }
   assert.match(
     describeBlocker(own, null),
     /\(inet fw pass: policy drop\); allow it: nft insert rule inet fw pass iifname "vj\*" accept; nft insert rule inet fw pass oifname "vj\*" accept$/
@@ -45,6 +46,26 @@ test('suggests a rule in the syntax of the firewall that drops the packets', () 
     describeBlocker('legacy', null),
     /: iptables-legacy -I FORWARD -i vj\+ -j ACCEPT; iptables-legacy /
   )
+})
+
+test('suggests the commands of firewalld and of an enabled ufw', () => {
+  const describe = (at: string, events: readonly string[], bridge: string | null = null): string => {
+    const trace = [entered('01', at, 'vj0'), ...events.map((event) => `trace id 01 ${event}`)]
+    return describeBlocker(findBlocker(trace.join('\n'), 'vj0') ?? assert.fail('no blocker'), bridge)
+  }
+  const firewalld = 'inet firewalld filter_FORWARD'
+  const rejected = [`${firewalld}_POLICIES rule reject with icmpx admin-prohibited (verdict drop)`]
+  assert.match(describe(firewalld, rejected), /allow it: firewall-cmd --zone=trusted --add-interface=vj\+; /)
+  assert.match(
+    describe(firewalld, rejected, 'br0'),
+    /allow it: firewall-cmd -q --add-interface=br0; .*--add-forward$/
+  )
+  const jump = (from: string, to: string): string => `ip filter ${from} rule jump ${to} (verdict jump ${to})`
+  const disabled = [jump('FORWARD', 'ufw-before-forward'), 'ip filter FORWARD policy drop']
+  const enabled = disabled.toSpliced(1, 0, jump('ufw-before-forward', 'ufw-user-forward'))
+  assert.match(describe('ip filter FORWARD', enabled), /allow it: ufw route prepend allow in on vj\+$/)
+  assert.match(describe('ip filter FORWARD', enabled, 'br0'), /allow in on br0 out on br0$/)
+  assert.match(describe('ip filter FORWARD', disabled), /allow it: iptables /)
 })
 
 test('a direction is blocked if several packets arrived and none passed', () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { withHostsRows } from '#core/layout/hosts-file.ts'
+import { withHostsRows } from '#core/doors/hosts-file.ts'
 
 const own = '127.0.0.1 localhost\n192.168.1.4\tnas printer # upstairs\n'
 const row = (address: string, short: string | null): Parameters<typeof withHostsRows>[2][number] => ({

@@ -8,6 +8,7 @@ import {
   encodeManifest,
   Extents,
   type ImageEntry,
+  type ImageFormat,
   imageHashOf,
   pieceBytes
 } from '#core/spec/image.ts'
@@ -22,8 +23,8 @@ const piecesOf = (entries: readonly ImageEntry[]): Uint8Array[] =>
   Array.from({ length: Math.ceil(contentBytesOf(entries) / pieceBytes) }, (_, index) =>
     sha256(Uint8Array.of(index))
   )
-const encoded = (entries: readonly ImageEntry[]): Uint8Array =>
-  encodeManifest({ entries, pieces: piecesOf(entries) })
+const encoded = (entries: readonly ImageEntry[], format: ImageFormat = 1): Uint8Array =>
+  encodeManifest({ format, entries, pieces: piecesOf(entries) })
 
 test('decodes an encoded manifest, and hashes different ones differently', () => {
   const entries = [folder('bin'), file('bin/sh', 3 * pieceBytes + 1), link('sbin', 'bin')]
@@ -62,6 +63,20 @@ test('rejects a manifest with paths outside of its tree or through a link', () =
   ]
   for (const entries of bad)
     assert.throws(() => decodeManifest(encoded(entries)), MalformedDataError, JSON.stringify(entries))
+})
+
+test('format 2 has times, and hard links to earlier files only', () => {
+  const hardLink = (path: string, target: string): ImageEntry => ({ kind: 'hard-link', path, target })
+  const entries = [file('a', 5), hardLink('b', 'a')].map((entry) => ({ ...entry, modified: 1_700_000_000 }))
+  assert.deepEqual(decodeManifest(encoded(entries, 2)).entries, entries)
+  assert.throws(() => decodeManifest(encoded(entries, 1)), MalformedDataError)
+  for (const bad of [
+    [hardLink('a', 'b'), file('b', 1)],
+    [link('a', '/etc/shadow'), hardLink('b', 'a')],
+    [link('a', '/etc'), hardLink('b', 'a/shadow')],
+    [folder('a'), hardLink('b', 'a')]
+  ])
+    assert.throws(() => decodeManifest(encoded(bad, 2)), /a hard link names no file/)
 })
 
 test('rejects a manifest with a wrong number of pieces or too much content', () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId } from '#core/base/ids.ts'
-import { attachedRules } from '#core/layout/jetway-rules.ts'
+import { attachedRules } from '#core/doors/jetway-rules.ts'
 import {
   acceptableRoutes,
   checkOfferedRoutes,

@@ -3,7 +3,8 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ImageHash } from '#core/spec/image.ts'
-import { addNic, removeNic, topologyOfSpec } from '#core/layout/nics.ts'
+import { topologyOfSpec } from '#core/layout/editable-topology.ts'
+import { addNic, removeNic } from '#core/layout/nics.ts'
 import { placeEntities } from '#core/layout/placement.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import { maxNicsPerEntity, type Spec, type SpecEntity, type SpecRoute } from '#core/spec/spec.ts'
@@ -50,6 +51,17 @@ test('a vLAN without a gateway gets no default route from a later change', () =>
   const { spec: changed } = addNic(spec, 'r', { lan: 'b' })
   assert.deepEqual(routes(changed, 'x'), [])
   assert.deepEqual(routes(changed, 'y'), [{ to: 'default', via: '10.0.2.2' }])
+})
+
+test('a vHost keeps its default route through its second vLAN if the first has no gateway', () => {
+  const lans = [lan('a', '10.0.1.0/24', { gateway: 'none' }), lan('b', '10.0.2.0/24')]
+  const spec = resolveTopology(
+    topology(lans, [entity('x', ['a', 'b']), router('r', ['a', 'b']), entity('y', [])]),
+    nobody,
+    null
+  )
+  assert.deepEqual(routes(spec, 'x'), [{ to: 'default', via: '10.0.2.2' }])
+  assert.deepEqual(routes(addNic(spec, 'y', { lan: 'b' }).spec, 'x'), routes(spec, 'x'))
 })
 
 test('a new vNIC gets the requested address and the first free name', () => {

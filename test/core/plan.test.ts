@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { placeEntities } from '#core/layout/placement.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
+import { withKeptPlaces } from '#core/run/kept-files.ts'
 import { planChanges } from '#core/run/plan.ts'
 import { entity, host, id, lan, meshes, rank, router, settle, topologies, topology } from './topologies.ts'
 import type { PlacementHost } from '#core/layout/placement.ts'
@@ -70,7 +71,7 @@ test('each change has a reason', () => {
   assert.deepEqual(summary(changes), [
     'keep lan a: unchanged',
     'add lan b: hosts with the most ports on it first',
-    'restart entity grows: changed: memoryMiB, run',
+    'restart entity grows: changed: memory, run',
     'restart entity moves: moves: pinned by the file',
     'keep entity stays: unchanged',
     'add entity comes: pinned by the file',
@@ -184,6 +185,55 @@ test('a router changes its policy rules without a restart, except for the first 
   assert.deepEqual(kinds(ruled('s'), ruled()), ['restart'])
 })
 
+test('a setting that is removed restarts the machine, as one that is added', () => {
+  const plain = topology(lans, [entity('x', ['a'], { on: 'A' })])
+  const settings = [
+    { services: 'none' as const },
+    { command: ['sleep', '9'] },
+    { entrypoint: ['sh'] },
+    { user: 'www' }
+  ]
+  for (const container of settings) {
+    const changed = topology(lans, [entity('x', ['a'], { on: 'A', container })])
+    for (const [from, to] of [
+      [plain, changed],
+      [changed, plain]
+    ] as const)
+      assert.equal(
+        summary(plan(settle(from, hosts), to))[1],
+        `restart entity x: changed: ${Object.keys(container).join()}`
+      )
+  }
+})
+
+test('a plan says whether kept files stay', () => {
+  const plain = entity('x', ['a'])
+  const x = { ...plain, keep: true } as const
+  const before = withKeptPlaces(settle(topology(lans, [x]), hosts), 1, null)
+  const changesTo = (...entities: (typeof plain)[]): string[] =>
+    summary(plan(before, topology(lans, entities))).filter((line) => line.includes('entity'))
+  assert.equal(before.entities[0]?.restart, 'on-failure')
+  assert.deepEqual(changesTo(x), ['keep entity x: unchanged'])
+  assert.deepEqual(changesTo({ ...x, run: 'true' }), ['restart entity x: changed: run; keeps its files'])
+  assert.deepEqual(changesTo(plain), ['restart entity x: changed: restart, keep; its kept files are deleted'])
+  assert.deepEqual(changesTo(), ['remove entity x: no longer in the file; its kept files are deleted'])
+})
+
+test('a plan names `snapshot:`, `mtu:` and `placement:`, and only the MTU restarts a machine', () => {
+  const x = entity('x', ['a'])
+  const changesTo = (wanted: Topology): string[] => summary(plan(settle(topology(lans, [x]), hosts), wanted))
+  assert.deepEqual(changesTo(topology(lans, [{ ...x, snapshotSeconds: 600 }])), [
+    'keep lan a: unchanged',
+    'change entity x: changed: snapshot'
+  ])
+  assert.deepEqual(changesTo(topology([lan('a', '10.0.0.0/24', { mtu: 1_400 })], [x])), [
+    'change lan a: changed: mtu',
+    'restart entity x: the MTU of a vNIC changed'
+  ])
+  const fixed = { ...topology(lans, [x]), placement: 'fixed' as const }
+  assert.equal(changesTo(fixed)[0], `change violin ${fixed.name}: changed: placement`)
+})
+
 test('a plan shows the old and new values of each change', () => {
   const motd = (text: string): EntityFile => ({ path: '/etc/motd', mode: 0o644, data: Buffer.from(text) })
   const nics = (ip: string, delayUs: number): TopologyNic[] => [
@@ -215,4 +265,17 @@ test('a plan shows the old and new values of each change', () => {
       'h /etc/motd: 3 bytes → 3 bytes, changed'
     ]
   )
+})
+
+test('an entity restarts if it leaves the host that runs it, whatever the first of its list', () => {
+  const wanted = topology(lans, [entity('x', ['a'])])
+  const before = settle(wanted, hosts)
+  const [first, second] = before.entities[0]?.hosts ?? []
+  const kindWithout = (away: typeof first): string | undefined => {
+    const on = hosts.map((one) => ({ ...one, available: one.id !== away }))
+    const placement = placeEntities(wanted, on, before, rank)
+    return planChanges(before, settle(wanted, on, before), placement, () => second ?? null).at(-1)?.kind
+  }
+  assert.equal(kindWithout(first), 'change')
+  assert.equal(kindWithout(second), 'restart')
 })

@@ -6,7 +6,7 @@ import type { ImageHash } from '#core/spec/image.ts'
 import type { Mac, PublicKey } from '#core/base/ids.ts'
 import { parseIpv4 } from '#core/base/ipv4.ts'
 import { withJetwayEnabled } from '#core/layout/nics.ts'
-import { specFromWire, specToWire } from '#core/records/spec-body.ts'
+import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
 import { withEntity } from '#core/layout/doors.ts'
 import { addNic } from '#core/layout/nics.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
@@ -205,7 +205,7 @@ test('starts exactly the FRR daemons that the configuration needs, before loadin
   const start = given(resolve(chain('isis')), 'r')['start'] ?? ''
   assert.match(
     start,
-    /^set -e\n(.*\n)*for daemon in \$\(.*mgmtd\) zebra bfdd isisd; do .*; done\n(.*\n)*vtysh \$load /
+    /^set -e\n(.*\n)*for daemon in \$\(.*mgmtd\) zebra bfdd isisd; do .*; done\n(.*\n)*\{ vtysh \$load /
   )
 })
 
@@ -583,4 +583,9 @@ test('the names of services do not change, since hosts compare them to decide on
   )
   const uml = resolve({ ...rest, lans: served, entities: machine })
   assert.ok(servicesOf(uml, of(uml, 'r'), macOf).services.includes('nat eth1 4 6'))
+})
+
+test('the blocks `router pim` and `router pim6` of FRR 10 start their daemons', () => {
+  assert.deepEqual(frrDaemons('router pim\n rp 10.0.0.1\nexit\n'), ['zebra', 'pimd'])
+  assert.deepEqual(frrDaemons('router pim6\n rp fd00::1\nexit\n'), ['zebra', 'pim6d'])
 })

@@ -1,7 +1,7 @@
 /** The addresses that a host publishes in its record. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { publishHostRecord } from '#daemon/membership/host.ts'
+import { publishHostRecord } from '#daemon/peers/host.ts'
 import { meshOf, type TestHost } from './hosts.ts'
 
 test('a host without a network keeps its last public addresses instead of loopback ones', async () => {

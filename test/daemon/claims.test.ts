@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId, ViolinId, WallTime } from '#core/base/ids.ts'
-import type { FoundingBlock, HostBody } from '#core/records/bodies.ts'
+import { silentLog } from '#core/base/log.ts'
+import type { FoundingBlock, HostBody } from '#core/records/format/bodies.ts'
 import type { RestartPolicy, Spec, SpecEntity } from '#core/spec/spec.ts'
 import { Claims } from '#daemon/runtime/claims.ts'
-import type { Host } from '#daemon/membership/host.ts'
+import type { Host } from '#daemon/peers/host.ts'
 import { Records } from '#daemon/records/records.ts'
-import { memoryStore } from '#store/memory.ts'
+import { memoryStore } from '../store/memory-store.ts'
 import {
   type TestHost,
   dayMs,
@@ -42,7 +43,7 @@ class HostRun {
       store: memoryStore(),
       wallNow: () => start,
       eventLog: { add: () => {} },
-      log: () => {}
+      log: silentLog
     })
     this.records.attach(network.join(idOf(host)).asMesh)
     // Stops automatic exchanges, so that the test controls them.

@@ -36,7 +36,7 @@ test('slices stay within the CPU limit of the operator', (context) => {
   const prefix = open({ ...free, cpus: 0.25 })
   const { ms, cpus } = measured(prefix)
   // The limit is a quarter of a second plus a 100 ms period at each end, or one of several CPUs.
-  if (prefix[0] === '/bin/sh') assert.ok(ms <= 400, `${ms} ms of a second`)
+  if (prefix[0]?.endsWith('/sh') === true) assert.ok(ms <= 400, `${ms} ms of a second`)
   else assert.equal(cpus, 1)
   open(free)
   const quota = `/sys/fs/cgroup/cpu/violin-${`cpu-${process.pid}`.slice(-12)}/cpu.cfs_quota_us`

@@ -8,11 +8,11 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { PublicKey, ViolinId, WallTime } from '#core/base/ids.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { Limits } from '#core/layout/limits.ts'
-import type { Coordinates } from '#daemon/membership/coordinates.ts'
-import { Loads } from '#daemon/membership/loads.ts'
+import type { Coordinates } from '#daemon/peers/coordinates.ts'
+import { Loads } from '#daemon/peers/loads.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { reloadSettings } from '#daemon/violins/owner-policy.ts'
-import { RequestVerifier, signRequest } from '#daemon/membership/owner-request.ts'
+import { RequestVerifier, signRequest } from '#daemon/peers/owner-request.ts'
 import { requestJson } from '#daemon/local/wire.ts'
 import * as z from 'zod'
 import { specOn } from '../core/records/records.ts'
@@ -87,6 +87,21 @@ test('a host that answers late because it is busy can get entities', async () =>
     (await loads.placementHosts()).map(({ available }) => available),
     [true, true]
   )
+})
+
+test('apply connects to a host that the file names', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [owner, other] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
+  const { id } = other.host.identity
+  // Neither host dials by itself, as two hosts behind NATs that do not watch each other.
+  for (const { mesh, peers } of [owner, other]) {
+    mesh.stopDialling()
+    peers.close()
+  }
+  await owner.mesh.hangUp(id)
+  assert.equal(owner.mesh.isMember(id), false)
+  const { steps } = await owner.changes.plan(oneLan('net', ['princeton', 'purdue']))
+  assert.equal(steps.filter(({ what }) => what === 'entity').length, 2)
 })
 
 test('plan and apply reject a topology with the same error', async () => {

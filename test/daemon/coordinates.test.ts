@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import type { HostId } from '#core/base/ids.ts'
 import { type Coordinate, distanceMs } from '#core/layout/coordinate.ts'
-import { Coordinates } from '#daemon/membership/coordinates.ts'
+import { Coordinates } from '#daemon/peers/coordinates.ts'
 import { FakeNetwork } from './fake-mesh.ts'
 
 const [purdue, athens] = ['purdue', 'athens'] as HostId[] as [HostId, HostId]

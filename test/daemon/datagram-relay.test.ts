@@ -9,11 +9,12 @@ import { test, type TestContext } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import type { HostId } from '#core/base/ids.ts'
 import { parseIpv4 } from '#core/base/ipv4.ts'
+import { silentLog } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { DatagramRelay } from '#daemon/runtime/datagram-relay.ts'
+import { DatagramRelay } from '#daemon/relay/datagram-relay.ts'
 import { allocate, close } from '#syscalls/libc.ts'
-import { SendBatch } from '#syscalls/mmsg.ts'
-import { openUdp } from '#syscalls/udp.ts'
+import { SendBatch } from '#syscalls/sockets/mmsg.ts'
+import { openUdp } from '#syscalls/sockets/udp.ts'
 import { FakeNetwork } from './fake-mesh.ts'
 
 const [home, cafe, office] = ['home', 'cafe', 'office'] as unknown as [HostId, HostId, HostId]
@@ -70,7 +71,7 @@ class Daemons {
       mesh,
       ports: anyPort,
       isPermitted: () => isPermitted,
-      log: () => undefined
+      log: silentLog
     })
     this.#test.after(() => relay.close())
     return relay

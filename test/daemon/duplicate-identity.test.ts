@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { silentLog } from '#core/base/log.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import type { RecordsListener } from '#daemon/records/records.ts'
 import { watchDuplicateIdentity } from '#daemon/membership/duplicate-identity.ts'
@@ -28,7 +29,7 @@ async function warningsAfter(rounds: number): Promise<readonly string[]> {
       return Promise.resolve(true)
     },
     warn: (text) => void warnings.push(text),
-    log: () => {},
+    log: silentLog,
     republishAfterMs: 1
   })
   for (let round = 0; round < rounds; round++) {

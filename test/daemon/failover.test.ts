@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { publishHostRecord } from '#daemon/membership/host.ts'
+import { publishHostRecord } from '#daemon/peers/host.ts'
 import { collect, unpinned, meshOf, type TestHost, until } from './hosts.ts'
 
 /** Returns the names of the hosts whose slices run vhost1. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { nextGeneration } from '#daemon/local/start-counter.ts'
-import { memoryStore } from '#store/memory.ts'
+import { memoryStore } from '../store/memory-store.ts'
 
 function storeWith(generation: string): ReturnType<typeof memoryStore> {
   return memoryStore(new Map([['daemon', new Map([['generation', new TextEncoder().encode(generation)]])]]))

@@ -10,13 +10,14 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { encodeSessionFrame, sessionFrameType } from '#core/base/session.ts'
 import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
+import { silentLog } from '#core/base/log.ts'
 import { EventLog } from '#daemon/local/event-log.ts'
 import { foundMesh, joinMesh } from '#daemon/membership/founding.ts'
 import { Doors } from '#daemon/doors/doors.ts'
-import { loadHost, publishHostRecord, type Host } from '#daemon/membership/host.ts'
+import { loadHost, publishHostRecord, type Host } from '#daemon/peers/host.ts'
 import { loadIdentity } from '#daemon/local/identity.ts'
 import { createControlPlane, createHostMesh, type ControlPlane } from '#daemon/control-plane.ts'
-import { PathRates } from '#daemon/runtime/path-rates.ts'
+import { PathRates } from '#daemon/trunks/path-rates.ts'
 import type { Reconciler } from '#daemon/runtime/reconciler.ts'
 import { Records } from '#daemon/records/records.ts'
 import { Renewal, renewExpiredMembership } from '#daemon/membership/renewal.ts'
@@ -53,8 +54,12 @@ export class FakeSlices {
   readonly specs: Map<ViolinId, SliceSpec> = new Map<ViolinId, SliceSpec>()
   /** Trunks that every slice reports. */
   trunks: SliceStatus['trunks'] = []
+  /** Entities that have not finished their boot. */
+  readonly booting: Set<string> = new Set<string>()
   /** Receives the events of the slices. */
   onEvent: Reconciler['handleSliceEvent'] = quiet
+  /** Called after each change of `specs`. */
+  readonly watchers: Set<() => void> = new Set()
 
   all(): { violin: ViolinId }[] {
     return [...this.specs.keys()].map((violin) => ({ violin }))
@@ -66,7 +71,7 @@ export class FakeSlices {
 
   /** Returns the slices that a former daemon of this host left running. */
   adopt(): { readonly violin: ViolinId; readonly hello: SliceStatus }[] {
-    return Array.from(this.specs, ([violin, spec]) => ({ violin, hello: statusOf(spec) }))
+    return Array.from(this.specs, ([violin, spec]) => ({ violin, hello: statusOf(spec, this.booting) }))
   }
 
   ensure(violin: ViolinId): Promise<unknown> {
@@ -75,7 +80,15 @@ export class FakeSlices {
 
   remove(violin: ViolinId): Promise<void> {
     this.specs.delete(violin)
+    for (const watcher of this.watchers) watcher()
     return Promise.resolve()
+  }
+
+  /** Ends the boot of an entity. */
+  boot(name: string): void {
+    this.booting.delete(name)
+    for (const [violin, spec] of this.specs)
+      this.onEvent(violin, { kind: 'status', status: statusOf(spec, this.booting) })
   }
 
   #slice(violin: ViolinId): unknown {
@@ -89,11 +102,12 @@ export class FakeSlices {
       },
       configure: (spec: SliceSpec): Promise<void> => {
         this.specs.set(violin, spec)
+        for (const watcher of this.watchers) watcher()
         return Promise.resolve()
       },
       call: (method: string): Promise<unknown> => {
         if (method === 'counters') return Promise.resolve(countersOf(this.specs.get(violin) as SliceSpec))
-        const status = { ...statusOf(this.specs.get(violin) as SliceSpec), trunks: this.trunks }
+        const status = { ...statusOf(this.specs.get(violin) as SliceSpec, this.booting), trunks: this.trunks }
         if (method === 'status') this.onEvent(violin, { kind: 'status', status })
         return Promise.resolve(status)
       }
@@ -122,7 +136,7 @@ function countersOf(spec: SliceSpec): SliceCounters {
   }
 }
 
-export function statusOf(spec: SliceSpec): SliceStatus {
+export function statusOf(spec: SliceSpec, booting: ReadonlySet<string> = new Set()): SliceStatus {
   return {
     contract: 1,
     pid: process.pid,
@@ -131,7 +145,7 @@ export function statusOf(spec: SliceSpec): SliceStatus {
     memoryBytes: 0,
     entities: spec.entities.map(({ name, claim }) => ({
       name,
-      state: 'running',
+      state: booting.has(name) ? 'booting' : 'running',
       reason: '',
       claim,
       superseded: null,
@@ -189,20 +203,20 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
   const identity = await loadIdentity(dir)
   const host = await loadHost(dir, identity)
   const store = undo.adopt(await openStore(joinPath(dir, 'store')), (one) => one.close())
-  const eventLog = new EventLog()
-  const log = quiet
+  const warned: string[] = []
+  const warn = (line: string): void => {
+    const text = /^\[(?:shut-out|owner-shut-out|displaced)\] (.*)/.exec(line)?.[1]
+    if (text !== undefined) warned.push(text)
+  }
+  const eventLog = new EventLog({ ...silentLog, warn })
+  const log = silentLog
   const records = undo.adopt(
     new Records({ root: identity.mesh, self: identity.id, store, eventLog, log }),
     (one) => one.close()
   )
   await renewExpiredMembership(dir, host, records, store)
-  const warned: string[] = []
-  const warn = (text: string): void => void warned.push(text)
   const mesh = undo.adopt(
-    await createHostMesh(
-      { host, records, store, eventLog, log },
-      { listen: identity.listen, mdns: false, warn }
-    ),
+    await createHostMesh({ host, records, store, eventLog, log }, { listen: identity.listen, mdns: false }),
     (one) => one.close()
   )
   records.attach(mesh)
@@ -239,14 +253,13 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
     log,
     onMembershipChanged: say
   })
-  undo.defer(watchOwnRevocation({ host, records, mesh, eventLog, warn }))
+  undo.defer(watchOwnRevocation({ host, records, mesh, eventLog }))
   const seat = await SlotRecovery.load({
     dir,
     host,
     records,
     mesh,
     eventLog,
-    warn,
     log,
     onMembershipChanged: say
   })
@@ -254,13 +267,16 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
   await reconciler.start()
   const reconciled = (condition: () => boolean): Promise<void> =>
     new Promise((resolve) => {
-      const unwatch = reconciler.violins.watch(() => {
+      const check = (): void => {
         if (!condition()) return
         unwatch()
+        fakeSlices.watchers.delete(check)
         resolve()
-      })
+      }
+      const unwatch = reconciler.violins.watch(check)
+      fakeSlices.watchers.add(check)
       reconciler.reconcile()
-      if (condition()) resolve()
+      check()
     })
   const owned = undo.move()
   return {

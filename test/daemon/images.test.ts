@@ -18,14 +18,15 @@ import { setImmediate } from 'node:timers/promises'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { type ImageHash, pieceBytes } from '#core/spec/image.ts'
-import { digestNameOf, type ImageReference, imageNameOf, parseReference } from '#core/spec/image-reference.ts'
+import { digestNameOf, imageNameOf, requireReference } from '#core/spec/image-reference.ts'
 import { EventLog } from '#daemon/local/event-log.ts'
-import { Images } from '#daemon/runtime/images.ts'
-import type { Peers } from '#daemon/membership/peers.ts'
+import { Images } from '#daemon/images/images.ts'
+import type { Peers } from '#daemon/peers/peers.ts'
 import type { Records } from '#daemon/records/records.ts'
 import { findRemoteImage } from '#images/container/registry.ts'
+import { RegistrySession } from '#images/container/registry-session.ts'
 import { ImageStore } from '#images/store.ts'
-import { memoryStore } from '#store/memory.ts'
+import { memoryStore } from '../store/memory-store.ts'
 import { startRegistry } from '../images/registry.ts'
 import { layerOf } from '../images/saved-image.ts'
 import { FakeNetwork } from './fake-mesh.ts'
@@ -79,6 +80,7 @@ async function world(context: TestContext): Promise<World> {
       records: { view: { violins, members: new Map() }, onChange: () => undefined } as unknown as Records,
       peers: { connect: () => Promise.resolve(), nameOf: (one: HostId) => one } as unknown as Peers,
       eventLog: new EventLog(),
+      settings: { insecureRegistries: [] },
       limits: () => ({ imagesMiB: 100, publicImages })
     })
     context.after(() => images.close())
@@ -189,7 +191,8 @@ test('a container image is pulled from a member that has its digest', options, a
   // An older image with the same reference is not taken.
   await source.name(imageNameOf(reference), image)
   await assert.rejects(pull(), /no reachable member has an image sha256-/)
-  const { digest } = await findRemoteImage(parseReference(reference) as ImageReference, '', t.signal)
+  const session = new RegistrySession(requireReference(reference), { insecureRegistries: [], env: {} })
+  const { digest } = await findRemoteImage(session, t.signal)
   await source.name(digestNameOf(digest), image)
   assert.match(await pull(), /web:1.2 \([0-9a-f]{12}\) is on this host, from there$/)
   assert.equal(await store.find(imageNameOf(reference)), image)
@@ -202,6 +205,18 @@ test('a container image is pulled from a member that has its digest', options, a
   await source.name(digestNameOf(`sha256:${'0'.repeat(64)}`), image)
   await registry[Symbol.asyncDispose]()
   assert.match(await pull(), /from there$/)
+})
+
+test('a member of an older release finds no image that it cannot read', options, async (t) => {
+  const { images, source, publicImages } = await world(t)
+  const staging = await source.staging()
+  mkdirSync(join(staging, 'root'))
+  const image = await source.seal(staging, 2)
+  await source.name('timed', image)
+  publicImages.push(image)
+  // The members of this world have no records, which name the formats.
+  await assert.rejects(images.pull('timed', undefined).next(), /no reachable member has an image timed/)
+  await assert.rejects(images.pull(image, undefined).next(), /no reachable member has it/)
 })
 
 test('a pull for a VIOLIN continues after a user cancels the same pull', options, async (t) => {

@@ -6,6 +6,7 @@ import { hostIdOf } from '#core/admission/host-id.ts'
 import { slotProofBytes } from '#core/admission/link.ts'
 import { inviteGraceMs, parseToken, type Token } from '#core/admission/token.ts'
 import type { Signer } from '#core/base/ids.ts'
+import { silentLog } from '#core/base/log.ts'
 import { joinSpreadMs } from '#core/records/join-evidence.ts'
 import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '#daemon/local/crypto.ts'
 import { joinMesh } from '#daemon/membership/founding.ts'
@@ -111,7 +112,7 @@ async function publishAdmitted(insider: TestHost, name: string, { signer, chain 
 
 /** Forwards the renewal request of an admitted host; returns whether an admin renewed its membership. */
 async function isRenewed(insider: TestHost, { chain }: Admitted): Promise<boolean> {
-  return (await requestRenewal({ ...insider, log: () => undefined }, chain)) !== null
+  return (await requestRenewal({ ...insider, log: silentLog }, chain)) !== null
 }
 
 /** Returns the warnings of a host about joins after the end of an invite. */

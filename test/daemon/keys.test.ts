@@ -1,4 +1,4 @@
-/** The procedures of docs/keys.md. */
+/** The procedures of docs/guides/keys.md. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { chmod, chown, copyFile, cp, rename, rm, stat } from 'node:fs/promises'
@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { Departure } from '#daemon/violins/departure.ts'
-import { doctor } from '#daemon/doctor.ts'
+import { checkFolder } from '#daemon/checks/folder.ts'
 import { findReadableSecrets, rootKeyFile } from '#daemon/local/identity.ts'
 import { blockOwner } from '#daemon/violins/owner-policy.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
@@ -177,8 +177,9 @@ test('two versions signed during a partition merge into one, and the other is re
       [...slices.specs.values()].some(({ entities }) => entities.some(({ name }) => name === 'h1'))
     )
   const winner = hash(one) === bodies[0] ? one : two
-  await (winner === one ? two : one).reconciled(() => runners().length === 1)
-  assert.deepEqual(runners(), [winner])
+  // The loser stops the entity, and the winner may have to start it: either can happen last.
+  const runsOnlyOnWinner = (): boolean => runners().length === 1 && runners()[0] === winner
+  await Promise.race(both.map((host) => host.reconciled(runsOnlyOnWinner)))
   const loser = winner === one ? two : one
   assert.equal((await winner.violins.show('net')).lost, null)
   const lost = await lostVersionOf(loser)
@@ -358,8 +359,8 @@ test('doctor warns of a root key on the host, and any member with the key can re
   await using stack = new AsyncDisposableStack()
   const [founder, member, other] = (await meshOf(['princeton', 'purdue', 'washington'], stack)) as Three
   const detail = async (): Promise<string> =>
-    (await doctor(founder.dir)).find(({ name }) => name === 'root key')?.detail ?? ''
-  assert.match(await detail(), /offline storage/)
+    (await checkFolder(founder.dir)).checks.find(({ name }) => name === 'root key')?.detail ?? ''
+  assert.match(await detail(), /^stored in /)
   await rename(rootKeyFile(founder.dir), rootKeyFile(member.dir))
   assert.match(await detail(), /not on this host/)
   await member.revocations.revoke('princeton')
@@ -378,7 +379,7 @@ test('doctor reports secrets that others can read, and a command that fixes them
   await using stack = new AsyncDisposableStack()
   const [host] = (await meshOf(['princeton'], stack)) as [TestHost]
   const secrets = async (): Promise<unknown> =>
-    (await doctor(host.dir)).find(({ name }) => name === 'secrets')
+    (await checkFolder(host.dir)).checks.find(({ name }) => name === 'secrets')
   const well = { name: 'secrets', ok: true, detail: 'readable only by their owner', remedy: '' }
   assert.deepEqual(await secrets(), well)
   const folder = join(host.dir, 'identity')

@@ -6,7 +6,8 @@ import type { Progress } from '#api/results.ts'
 import { Adaptations } from '#daemon/violins/adaptations.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { EntityChanges } from '#daemon/violins/entity-changes.ts'
-import { collect, unpinned, meshOf, oneLan, type TestHost } from './hosts.ts'
+import { RunStatePublisher } from '#daemon/runtime/run-state-publisher.ts'
+import { collect, unpinned, meshOf, oneLan, type TestHost, until } from './hosts.ts'
 
 type Four = [TestHost, TestHost, TestHost, TestHost]
 const names = ['princeton', 'purdue', 'washington', 'chicago']
@@ -46,8 +47,8 @@ function refusal(code: string, message: RegExp): (error: unknown) => boolean {
 test('a waiting move ends at once when the entity is moved, stopped or deleted meanwhile', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, , washington, chicago] = await meshWithVhost(stack)
-  const { changes, moves, statuses, eventLog } = owner
-  const power = new EntityChanges({ changes, statuses, eventLog })
+  const { changes, moves, statuses } = owner
+  const power = new EntityChanges({ changes, statuses })
   makeUnresponsive(washington)
   const startedAt = performance.now()
   const moving = (): ReturnType<typeof untilSigned> =>
@@ -139,4 +140,39 @@ test('the owner moves a vSwitch to the host with the shortest paths, unless the 
   assert.notEqual(first(), farHost)
   const events = owner.eventLog.ofViolin(owner.violins.find('net').id).map(({ kind }) => kind)
   assert.ok(events.includes('adapted') && !events.includes('not-adapted'), events.join())
+})
+
+test('a new host of a machine learns where it runs before claiming it, and signs the claim before using it', async (t) => {
+  await using stack = new AsyncDisposableStack()
+  const hosts = await meshOf([...names, 'seattle'], stack)
+  const [owner] = hosts as [TestHost]
+  await collect(owner.changes.apply(unpinned('net'), true, timeoutMs))
+  const { id } = owner.violins.findOwned('net')
+  const runner = owner.violins.findOwned('net').spec?.entities[0]?.hosts[0] as HostId
+  const knowsRunner = ({ records }: TestHost): boolean =>
+    records.view.runs.get(id)?.get(runner)?.body.entities.length === 1
+  await until([owner], () => knowsRunner(owner))
+  const stranger = hosts.find((host) => !owner.records.isHolder(id, host.host.identity.id))
+  assert.ok(stranger !== undefined)
+  // Records travel in the order of their authors' random keys. Those before the version are dropped: here all of them.
+  const { set } = stranger.records
+  const merge = set.merge.bind(set)
+  let hasVersion = false
+  set.merge = (bytes, now, isWanted) =>
+    merge(bytes, now, (record) => (record.kind !== 'runs' || hasVersion) && isWanted?.(record) !== false)
+  let claimedBlindly = false
+  stranger.records.onChange(() => {
+    hasVersion = set.hasViolin(id)
+    claimedBlindly ||= stranger.reconciler.entitiesToRun(id).length > 0 && !knowsRunner(stranger)
+  })
+  let usedUnsigned = false
+  stranger.slices.watchers.add(() => {
+    const signed = stranger.records.view.runs.get(id)?.get(stranger.host.identity.id)?.body.entities ?? []
+    const used = stranger.slices.specs.get(id)?.entities ?? []
+    usedUnsigned ||= used.some(({ claim }) => claim !== signed[0]?.claim)
+  })
+  // Stands for a busy host, which publishes late.
+  t.mock.method(RunStatePublisher.prototype, 'publishNow', () => undefined)
+  await collect(owner.moves.moveEntity('net', 'vhost1', stranger.host.identity.name, timeoutMs))
+  assert.deepEqual({ claimedBlindly, usedUnsigned }, { claimedBlindly: false, usedUnsigned: false })
 })

@@ -3,7 +3,7 @@ import { chmod, lstat, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { NetworkNames } from '#daemon/violins/network-names.ts'
+import { NetworkNames } from '#daemon/networks/network-names.ts'
 
 const folder = await mkdtemp(join(tmpdir(), 'violin-names-'))
 after(() => rm(folder, { recursive: true }))

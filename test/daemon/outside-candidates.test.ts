@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { withOutsideCandidates } from '#daemon/runtime/outside-candidates.ts'
+import { withOutsideCandidates } from '#daemon/trunks/outside-candidates.ts'
 
 const half = { publicKey: '00'.repeat(32), index: 1, candidates: [{ ip: '192.168.1.2', port: 4801 }] }
 

@@ -2,26 +2,11 @@
 import assert from 'node:assert/strict'
 import { createSocket } from 'node:dgram'
 import { type TestContext, test } from 'node:test'
-import { defaultRoute, mapperCommand } from '#daemon/membership/port-mappings.ts'
+import { mapperCommand } from '#daemon/nat/port-mappings.ts'
 import { run } from '#process/spawn.ts'
 import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespaceFd, newNetworkNamespace } from '#syscalls/netns.ts'
-import { openUdp } from '#syscalls/udp.ts'
-
-test('finds the router of the default route', () => {
-  const lines = [
-    'Iface\tDestination\tGateway \tFlags',
-    'lan\t0001A8C0\t00000000\t0001',
-    'wlan\t00000000\t0101A8C0\t0003'
-  ]
-  const own = { address: '192.168.1.7', family: 'IPv4' as const, internal: false }
-  const interfaces = { wlan: [{ ...own, netmask: '255.255.255.0', mac: '', cidr: null }] }
-  assert.deepEqual(defaultRoute(lines.join('\n'), interfaces), {
-    gateway: '192.168.1.1',
-    local: '192.168.1.7'
-  })
-  assert.equal(defaultRoute(lines.slice(0, 2).join('\n'), interfaces), null)
-})
+import { openUdp } from '#syscalls/sockets/udp.ts'
 
 const nonce = '0102030405060708090a0b0c'
 const ports = [
@@ -46,7 +31,7 @@ async function askRouter(t: TestContext, answerTo: (request: Buffer) => Buffer):
 
 const needsRoot = { skip: process.getuid?.() !== 0 && 'needs root' }
 
-test('a router forwards ports by NAT-PMP for two hours', needsRoot, async (t) => {
+test('a router forwards ports by NAT-PMP for the time that it grants', needsRoot, async (t) => {
   const leases: number[] = []
   const mapped = await askRouter(t, (request) => {
     const [version, code = 0] = request
@@ -58,32 +43,34 @@ test('a router forwards ports by NAT-PMP for two hours', needsRoot, async (t) =>
     else {
       leases.push(request.readUInt32BE(8))
       request.copy(answer, 8, 4, 12)
+      answer.writeUInt32BE(600, 12)
       // The router has another port left for TCP.
       if (code === 2) answer.writeUInt16BE(8_000, 10)
     }
     return answer
   })
   assert.deepEqual(mapped, [
-    { protocol: 'tcp', port: 4_780, outside: { ip: '203.0.113.5', port: 8_000 } },
-    { protocol: 'udp', port: 4_790, outside: { ip: '203.0.113.5', port: 4_790 } }
+    { protocol: 'tcp', port: 4_780, outside: { ip: '203.0.113.5', port: 8_000 }, lifetimeSeconds: 600 },
+    { protocol: 'udp', port: 4_790, outside: { ip: '203.0.113.5', port: 4_790 }, lifetimeSeconds: 600 }
   ])
   assert.deepEqual(leases, [7_200, 7_200])
 })
 
-test('a router forwards ports by PCP for two hours', needsRoot, async (t) => {
+test('a router forwards ports by PCP for the time that it grants', needsRoot, async (t) => {
   const requests: Buffer[] = []
   const mapped = await askRouter(t, (request) => {
     requests.push(request)
     const answer = Buffer.from(request)
     answer[1] = 0x81
+    answer.writeUInt32BE(120, 4)
     answer.fill(0, 8, 24)
     answer.set([203, 0, 113, 5], 56)
     answer.writeUInt16BE(request.readUInt16BE(42) + 1, 42)
     return answer
   })
   assert.deepEqual(mapped, [
-    { protocol: 'tcp', port: 4_780, outside: { ip: '203.0.113.5', port: 4_781 } },
-    { protocol: 'udp', port: 4_790, outside: { ip: '203.0.113.5', port: 4_791 } }
+    { protocol: 'tcp', port: 4_780, outside: { ip: '203.0.113.5', port: 4_781 }, lifetimeSeconds: 120 },
+    { protocol: 'udp', port: 4_790, outside: { ip: '203.0.113.5', port: 4_791 }, lifetimeSeconds: 120 }
   ])
   const mappedAddress = (ip: string): string => `${'00'.repeat(10)}ffff${ip}`
   assert.equal(

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Reachability } from '#daemon/membership/reachability.ts'
+import { Reachability } from '#daemon/nat/reachability.ts'
 import { meshOf } from './hosts.ts'
 
 for (const address of ['/ip4/127.0.0.1', '/ip6/::1'])

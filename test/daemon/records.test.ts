@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { issueOwnerChain } from '#core/admission/chain.ts'
 import type { HostId, WallTime } from '#core/base/ids.ts'
-import type { FoundingBlock } from '#core/records/bodies.ts'
+import { silentLog } from '#core/base/log.ts'
+import type { FoundingBlock } from '#core/records/format/bodies.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { authorBurst } from '#core/records/budget.ts'
 import { decodeCbor, encodeCbor } from '#core/base/cbor.ts'
@@ -11,7 +12,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import { storeKey, unreadKey } from '#daemon/records/record-store.ts'
 import { Records } from '#daemon/records/records.ts'
 import type { Store } from '#store/contract.ts'
-import { memoryStore } from '#store/memory.ts'
+import { memoryStore } from '../store/memory-store.ts'
 import {
   type TestHost,
   crypto,
@@ -59,7 +60,7 @@ class Node {
       store,
       wallNow: () => (start + performance.now() - began + this.skewMs) as WallTime,
       eventLog: { add: (kind) => void this.events.push(kind) },
-      log: () => {}
+      log: silentLog
     })
     this.records.attach(network.join(idOf(host)).asMesh)
     // Stops automatic exchanges, so that the test controls them.

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { RelayOutlet } from '#daemon/runtime/relay-outlet.ts'
+import { RelayOutlet } from '#daemon/relay/relay-outlet.ts'
 
 test('what waits for a slow connection is at most half a second old', () => {
   let [passedBytes, unsentBytes] = [0, 0]

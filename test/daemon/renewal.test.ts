@@ -7,7 +7,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'
 import { crypto, signerOf } from '#daemon/local/crypto.ts'
 import { joinMesh } from '#daemon/membership/founding.ts'
-import { publishHostRecord } from '#daemon/membership/host.ts'
+import { publishHostRecord } from '#daemon/peers/host.ts'
 import { loadIdentity, loadRootSeed, rootKeyFile } from '#daemon/local/identity.ts'
 import { collect, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
 

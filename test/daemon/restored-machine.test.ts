@@ -4,7 +4,7 @@ import { closeSync, constants, mkdtempSync, openSync, rmSync, writeSync } from '
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { watchForRestore } from '#daemon/runtime/restored-machine.ts'
+import { watchForRestore } from '#daemon/trunks/restored-machine.ts'
 
 const fork = 'random: crng reseeded due to virtual machine fork'
 

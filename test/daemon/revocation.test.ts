@@ -262,7 +262,7 @@ test('`show` and `delete` name a revoked host and the reason for its missing ent
   )
   assert.deepEqual(stale, [])
   const progress = (await collect(owner.changes.delete('net', 20_000))).flatMap((row) =>
-    'text' in row ? [row.text] : []
+    'text' in row && row.kind !== 'waiting' ? [row.text] : []
   )
   assert.deepEqual(progress, [
     'the deletion is signed and stored',

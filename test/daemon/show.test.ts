@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId } from '#core/base/ids.ts'
-import type { RunState } from '#core/records/bodies.ts'
+import type { RunState } from '#core/records/format/bodies.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { RestartPolicy, SpecEntity } from '#core/spec/spec.ts'
-import { entityState } from '#daemon/violins/show.ts'
+import { entityState } from '#daemon/status/show.ts'
 import type { EntityStatus } from '#slice/contract.ts'
-import type { HostStatus } from '#daemon/violins/statuses.ts'
+import type { HostStatus } from '#daemon/status/statuses.ts'
 
 const [A, B, C] = ['A', 'B', 'C'] as [HostId, HostId, HostId]
 type Says = readonly [HostId, number, RunState]

@@ -23,6 +23,11 @@ test('an entity that starts during a status request is shown as running', { time
   const a = await startHost(join(folder, 'a'), slices)
   stack.defer(() => a.close())
   await collect(a.changes.apply(oneLan('red', ['a']), true, 10_000))
+  const states = [...a.reconciler.violins.all().values()].flatMap(({ entities }) => [...entities.values()])
+  assert.deepEqual(
+    states.map(({ state }) => state),
+    ['running']
+  )
 })
 
 test('a starting daemon makes no new claims before it adopted its running slices', async () => {
@@ -77,7 +82,7 @@ class SocketSlices extends FakeSlices {
   }
 
   override async ensure(violin: ViolinId): Promise<unknown> {
-    const connection = await SliceConnection.open(this.#path, {
+    const connection = await SliceConnection.open(this.#path, process.pid, {
       event: (event) => this.onEvent(violin, event),
       closed: () => undefined
     })

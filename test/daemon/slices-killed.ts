@@ -3,6 +3,7 @@
  */
 import { writeSync } from 'node:fs'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { silentLog } from '#core/base/log.ts'
 import { Slices } from '#daemon/slices/slices.ts'
 
 const slices = new Slices({
@@ -11,7 +12,7 @@ const slices = new Slices({
   ports: { first: 24_790, last: 24_889 },
   images: '',
   generation: 1,
-  log: () => undefined,
+  log: silentLog,
   onEvent: () => undefined
 })
 const slice = await slices.ensure('c3'.repeat(32) as ViolinId)

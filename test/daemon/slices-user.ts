@@ -1,6 +1,7 @@
 /** Runs slices as an unprivileged user, and prints the results as JSON. Argument: an empty folder of that user. */
 import { join } from 'node:path'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { silentLog } from '#core/base/log.ts'
 import { Slices } from '#daemon/slices/slices.ts'
 import type { EntityStatus } from '#slice/contract.ts'
 import { specEntity } from '../core/topologies.ts'
@@ -15,7 +16,7 @@ const slices = new Slices({
   ports: { first: 24_790, last: 24_889 },
   images: folder,
   generation: 1,
-  log: () => undefined,
+  log: silentLog,
   onEvent: (event) => {
     if (event.kind !== 'slice' || event.event.kind !== 'entity') return
     if (event.event.entity.state === 'failed') failed.resolve(event.event.entity)

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { chown, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import fs, { chown, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import os, { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -10,6 +10,8 @@ import { type TestContext, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { silentLog } from '#core/base/log.ts'
+import { findGuestSystem } from '#images/system.ts'
 import { buildTiny } from '#images/tiny.ts'
 import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { ControlGroups, groupSupport } from '#daemon/slices/control-groups.ts'
@@ -18,9 +20,9 @@ import { findProcess, waitForExit } from '#daemon/slices/process.ts'
 import type { SliceMessage } from '#daemon/slices/connection.ts'
 import type { Slice } from '#daemon/slices/slice.ts'
 import { Slices, type SlicesEvent } from '#daemon/slices/slices.ts'
-import type { EntityStatus, SliceEntity, SliceSpec, TrunkHalf } from '#slice/contract.ts'
+import type { EntityStatus, SliceEntity, SliceSpec, KeyShare } from '#slice/contract.ts'
 import { close } from '#syscalls/libc.ts'
-import { openUdp } from '#syscalls/udp.ts'
+import { openUdp } from '#syscalls/sockets/udp.ts'
 import { specEntity } from '../core/topologies.ts'
 
 const root = process.getuid?.() === 0
@@ -34,7 +36,7 @@ const needs = {
   }
 }
 const uml = {
-  skip: existsSync('/usr/bin/linux.uml') ? needs.root.skip : 'needs linux.uml',
+  skip: findGuestSystem().kernel === null ? 'needs a kernel for virtual machines' : needs.root.skip,
   timeout: 180_000
 }
 const self = '12D3KooWSelf' as HostId
@@ -120,7 +122,7 @@ class Host {
       groups: this.groups,
       generation: ++this.#generation,
       ...(this.#program === undefined ? {} : { program: this.#program }),
-      log: () => undefined,
+      log: silentLog,
       onEvent: (event) => {
         this.events.push(event)
         for (const check of this.#waiting) check()
@@ -238,13 +240,24 @@ test(
   async (context) => {
     const host = await Host.make(context)
     const slice = await host.slices.ensure(first)
-    await slice.configure(sliceSpec(1, [entity('a', 1), entity('b', 2)]))
+    const unlimited = entity('b', 2, { memoryMiB: 64 })
+    await slice.configure(sliceSpec(1, [entity('a', 1), unlimited]))
     await host.until('both run', () => ['a', 'b'].every((name) => host.entity(name)?.state === 'running'))
-    const allocate = (mib: number): Promise<Result> =>
-      exec(slice, 'a', ['dd', 'if=/dev/zero', 'of=/dev/null', `bs=${mib}M`, 'count=1'])
+    const allocate = (mib: number, name = 'a'): Promise<Result> =>
+      exec(slice, name, ['dd', 'if=/dev/zero', 'of=/dev/null', `bs=${mib}M`, 'count=1'])
     assert.equal((await allocate(8)).status, 0)
     assert.equal((await allocate(64)).status, 137)
-    assert.equal(host.entity('a')?.state, 'running')
+    await host.until('a warns', () => host.entity('a')?.warnings !== undefined)
+    assert.deepEqual(
+      [host.entity('a')?.state, host.entity('a')?.warnings],
+      ['running', ['a program was killed for lack of memory; set `memory:` above 32M']]
+    )
+    // The default memory limits only files, unless the topology file names it.
+    assert.equal((await allocate(100, 'b')).status, 0)
+    await exec(slice, 'b', ['touch', '/kept'])
+    await slice.configure(sliceSpec(2, [entity('a', 1), { ...unlimited, limitsPrograms: true }]))
+    assert.equal((await allocate(100, 'b')).status, 137)
+    assert.equal((await exec(slice, 'b', ['ls', '/kept'])).status, 0)
     // A group that is not in use is left from a killed daemon.
     const group = `/sys/fs/cgroup/memory/violin-${basename(host.folder).slice(-12)}`
     await mkdir(join(group, '0123456789abcdef'))
@@ -384,7 +397,7 @@ async function joinTrunk(
   left: Host,
   one: Slice,
   other: Slice
-): Promise<{ readonly half: TrunkHalf; readonly otherHalf: TrunkHalf }> {
+): Promise<{ readonly half: KeyShare; readonly otherHalf: KeyShare }> {
   const hasReported = (check: (event: SliceMessage) => boolean): boolean =>
     left.events.some((event) => event.kind === 'slice' && check(event.event))
   await left.until('a trunk request', () =>
@@ -459,6 +472,16 @@ test('a virtual machine and a namespace on a vLAN reach each other', uml, async 
   const { user } = slice
   await host.slices.remove(first)
   assert.deepEqual(await processesOf(user as number), [])
+})
+
+test('machines start after an upgrade has replaced the files that they are made of', uml, async (context) => {
+  const host = await Host.make(context)
+  const tiny = join(host.folder, 'images', 'tiny')
+  await buildTiny(tiny)
+  const slice = await host.slices.ensure(first)
+  await buildTiny(tiny, { ...findGuestSystem(), kernel: null })
+  await slice.configure(sliceSpec(1, [entity('a', 1), entity('vm', 2, { driver: 'uml', memoryMiB: 64 })]))
+  await host.until('both run', () => ['a', 'vm'].every((name) => host.entity(name)?.state === 'running'))
 })
 
 test('a running entity that dies is restarted', needs.root, async (context) => {
@@ -552,7 +575,7 @@ test('a slice has no network but the UDP socket of its trunks', needs.jails, asy
   const address = { address: '192.0.2.7', family: 'IPv4', internal: false }
   context.mock.method(os, 'networkInterfaces', () => ({ eth0: [address] }))
   syncBuiltinESMExports()
-  const { candidates } = await slice.createTrunkHalf(peer, null)
+  const { candidates } = await slice.createKeyShare(peer, null)
   context.mock.restoreAll()
   syncBuiltinESMExports()
   assert.deepEqual(candidates, [{ ip: '192.0.2.7', port }])
@@ -601,6 +624,24 @@ test('reports a dead slice, and starts a new process for it', needs.root, async 
   assert.equal(again.hello.version, 0)
 })
 
+test('a slice whose record does not fit on the disk leaves no process', needs.jails, async (context) => {
+  const host = await Host.make(context)
+  const { rename } = fs
+  let pid = 0
+  context.mock.method(fs, 'rename', async (from: string, to: string) => {
+    if (basename(to) !== 'jail.json') return rename(from, to)
+    pid = (JSON.parse(await readFile(from, 'utf8')) as { pid: number }).pid
+    throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
+  })
+  syncBuiltinESMExports()
+  await assert.rejects(host.slices.ensure(first), /no space left/).finally(() => {
+    context.mock.restoreAll()
+    syncBuiltinESMExports()
+  })
+  assert.notEqual(pid, 0)
+  assert.equal(findProcess(pid), null)
+})
+
 test('a slice ends when its folder is removed', needs.jails, async (context) => {
   const host = await Host.make(context)
   const slice = await host.slices.ensure(first)
@@ -619,7 +660,7 @@ test('rejects a daemon of a lower generation', needs.jails, async (context) => {
     ports: { first: 24_790, last: 24_889 },
     images: '',
     generation: 0,
-    log: () => undefined,
+    log: silentLog,
     onEvent: () => undefined
   })
   assert.deepEqual(await old.adopt(), [])

@@ -2,7 +2,10 @@ import assert from 'node:assert/strict'
 import { appendFile, rm } from 'node:fs/promises'
 import { join as joinPath } from 'node:path'
 import { test } from 'node:test'
+import type { HostId } from '#core/base/ids.ts'
 import { loadIdentity } from '#daemon/local/identity.ts'
+import { storeAddresses, withLastGood } from '#daemon/peers/known-peers.ts'
+import { memoryStore } from '../store/memory-store.ts'
 import { meshOf, startHost, type TestHost, until } from './hosts.ts'
 
 /** Returns the peers whose addresses are stored in a host's identity, in their order. */
@@ -46,4 +49,19 @@ test('stored addresses remain while no other member is known, and invalid lines 
   assert.deepEqual(await storedPeersOf(back), [id])
   await back.renewal.check()
   assert.deepEqual(await storedPeersOf(back), [id])
+})
+
+test('the address that answered last is dialled first, also after the peer dialled this host', async () => {
+  const store = memoryStore()
+  const peer = 'peer' as HostId
+  const [dead, good, moved] = [1, 2, 3].map((n) => `/ip4/10.0.0.${n}/tcp/4780/p2p/peer`) as [
+    string,
+    string,
+    string
+  ]
+  await storeAddresses(store, peer, [good], [dead, good])
+  await storeAddresses(store, peer, [], [dead])
+  assert.deepEqual(withLastGood(store, peer, [dead]), [good, dead])
+  await storeAddresses(store, peer, [moved], [dead])
+  assert.deepEqual(withLastGood(store, peer, [dead]), [moved, dead])
 })

@@ -5,7 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { systemCallFilter } from '#daemon/slices/system-calls.ts'
+import { systemCallFilter } from '#daemon/slices/seccomp.ts'
 
 const audit = { x64: 0xc000003e, arm64: 0xc00000b7, i386: 0x40000003 } as const
 

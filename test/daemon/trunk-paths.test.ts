@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { silentLog } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { TrunkPath } from '#slice/contract.ts'
-import type { DatagramRelay } from '#daemon/runtime/datagram-relay.ts'
-import { TrunkPathFinder } from '#daemon/runtime/trunk-paths.ts'
+import type { DatagramRelay } from '#daemon/relay/datagram-relay.ts'
+import { TrunkPathFinder } from '#daemon/trunks/trunk-paths.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
 import { FakeNetwork } from './fake-mesh.ts'
 
@@ -53,7 +54,7 @@ class Host {
       slices: { get: () => ({ violin, call }) } as unknown as Slices,
       isCoHost: () => true,
       authorityMs: () => 1,
-      log: () => undefined
+      log: silentLog
     })
     t.after(() => this.finder.close())
   }

@@ -5,7 +5,7 @@ import { withEntity, withOffer } from '#core/layout/doors.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'
 import { EventLog } from '#daemon/local/event-log.ts'
-import { ViolinEvents, mergeEvents, type HostEvents } from '#daemon/violins/violin-events.ts'
+import { ViolinEvents, mergeEvents, type HostEvents } from '#daemon/status/violin-events.ts'
 import { collect, meshOf, oneLan, type TestHost, until } from './hosts.ts'
 
 const at = (ms: number): string => new Date(1_700_000_000_000 + ms).toISOString()

@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'
 import type { WatchRow } from '#api/results.ts'
-import { watchViolin } from '#daemon/violins/watch.ts'
+import { watchViolin } from '#daemon/status/watch.ts'
 import { collect, meshOf, oneLan, type TestHost } from './hosts.ts'
 
 /** Longest time from a change on a host until another one reports it. */

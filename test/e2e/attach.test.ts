@@ -89,6 +89,13 @@ test('a host is attached to a vLAN while the command runs', async () => {
   const fresh = (await show(h1, 'net')).entities.find(({ name }) => name === 'c')
   assert.deepEqual(fresh?.nics[0]?.ips, ['10.9.0.4/24'])
   assert.match((await h1.runViolin(['exec', 'net/h1', '--', 'true'])).stderr, /h1 is not a machine/)
+  // As systemd-networkd does if its configuration matches the interface.
+  succeeded(await h1.run(['ip', 'address', 'flush', 'dev', row.device]))
+  await until(
+    'the lost address is reported',
+    () => h1.violin('events'),
+    (events) => events.includes(`removed the address of ${row.device}`)
+  )
   process.kill(-(child.pid as number), 'SIGINT')
   assert.deepEqual(await ended, [0, null])
   assert.equal(await leftovers(h1), clean)

@@ -36,18 +36,33 @@ test('a second daemon on one port is rejected with a remedy', async () => {
   const other = join(first.folder, '..', 'other')
   await first.violin('init', '--name', 'other', '--dir', other)
   refused(await first.runViolin(['daemon', '--dir', other], { timeoutMs: 30_000 }), /4780.*choose another/)
+  assert.ok(!existsSync(join(other, 'events')), 'a failed start stores no event')
 })
 
-test('a daemon replaces the socket of a killed one', async () => {
+test('a damaged identity ends the service with the status that prevents a restart', async () => {
+  const other = join(first.folder, '..', 'other')
+  writeFileSync(join(other, 'identity', 'host.key'), '')
+  const argv = first.violinArgv('daemon', '--dir', other)
+  refused(await first.run(argv), /host\.key is missing or damaged; restore it/)
+  const asService = 'JOURNAL_STREAM=$(stat -L -c %d:%i /proc/self/fd/2) exec "$@"'
+  const { status } = await first.run(['sh', '-c', asService, 'sh', ...argv])
+  const unit = readFileSync(new URL('../../config/violin.service', import.meta.url), 'utf8')
+  assert.ok(unit.includes(`\nRestartPreventExitStatus=${status}\n`), String(status))
+})
+
+test('a daemon replaces the socket of a killed one, and continues its events', async () => {
+  await first.violin('invite')
   await first.killDaemon()
   refused(await first.runViolin(['hosts']), /no daemon|not running/)
   await first.startDaemon()
   assert.equal(((await first.json('hosts')) as unknown[]).length, 1)
+  assert.match(await first.violin('events'), /started\n.*created an invite.*\n.*started; .* was killed.*\n$/)
+  assert.match(readFileSync(first.log, 'utf8'), /Z info  \[invited\] created an invite/)
 })
 
-/** Starts the first host's daemon for a while. `said` returns its standard error, `told` its events of a kind. */
+/** Starts the first host's daemon for a while. `readEvents` returns the texts of a kind. */
 async function whileUp(
-  use: (readStderr: () => string, readEvents: (kind: string) => Promise<string[]>) => Promise<void>
+  use: (readWarnings: () => string[], readEvents: (kind: string) => Promise<string[]>) => Promise<void>
 ): Promise<void> {
   const daemon = first.spawn(first.violinArgv('daemon'))
   const log: string[] = []
@@ -61,7 +76,7 @@ async function whileUp(
       const rows = lines.map((line) => JSON.parse(line) as EventRow)
       return rows.flatMap((row) => (row.kind === kind ? [row.text] : []))
     }
-    await use(() => log.join(''), readEvents)
+    await use(() => log.join('').match(/(?<=^\S+ warn  ).*/gm) ?? [], readEvents)
   } finally {
     daemon.kill('SIGTERM')
     await ended
@@ -79,7 +94,7 @@ test('a daemon repairs a damaged store, and reports it', async () => {
       readFileSync(path).map((byte, at) => (at % 1000 === 40 ? byte ^ 0xff : byte))
     )
   }
-  await whileUp(async (readStderr, readEvents) => {
+  await whileUp(async (readWarnings, readEvents) => {
     const kept = join(folder, 'db.damaged-1')
     const texts = await readEvents('store-mended')
     assert.equal(texts.length, 1)
@@ -87,19 +102,19 @@ test('a daemon repairs a damaged store, and reports it', async () => {
       texts[0]?.includes(`the damaged copy is in ${kept}; other members send the missing records`),
       texts[0]
     )
-    assert.equal(readStderr(), `violin: ${texts[0]}\n`)
+    assert.deepEqual(readWarnings(), [`[store-mended] ${texts[0]}`])
     assert.ok(existsSync(kept))
     assert.equal(((await first.json('hosts')) as unknown[]).length, 1)
   })
-  await whileUp(async (readStderr) => assert.equal(readStderr(), ''))
+  await whileUp(async (readWarnings) => assert.deepEqual(readWarnings(), []))
 })
 
 test('a daemon reports secrets that other users can read', async () => {
   const key = join(first.folder, 'identity', 'host.key')
   chmodSync(key, 0o644)
-  await whileUp(async (readStderr, readEvents) => {
+  await whileUp(async (readWarnings, readEvents) => {
     const text = `other users can read host.key in ${join(first.folder, 'identity')}: chmod 600 ${key}`
-    assert.equal(readStderr(), `violin: ${text}\n`)
+    assert.deepEqual(readWarnings(), [`[secrets-open] ${text}`])
     assert.deepEqual(await readEvents('secrets-open'), [text])
     const { status, stdout } = await first.runViolin(['doctor'])
     assert.equal(status, 1)
@@ -128,7 +143,7 @@ test('an unprivileged user can run a host, a slice and a virtual machine', async
   try {
     await Promise.race([up, ended])
     const topology =
-      'name: net\nlans:\n  lan1: { subnet: 10.0.0.0/24 }\nhosts:\n  a: { lan: lan1 }\n  b: { lan: lan1 }\n'
+      'name: net\nlans:\n  lan1: { subnet: 10.0.0.0/24 }\nhosts:\n  a: { lan: lan1 }\n  b: { lan: lan1, keep: true }\n'
     succeeded(await second.run(as('apply', '-'), { input: topology }))
     const exec = (command: string): string[] => {
       const argv = as('exec', 'net/a')
@@ -137,6 +152,11 @@ test('an unprivileged user can run a host, a slice and a virtual machine', async
     assert.match(succeeded(await second.run(exec('ping -c 2 -W 5 b'))).stdout, /2 packets received/)
     // It is root only in its namespace, so files of other users are not accessible.
     assert.match(succeeded(await second.run(exec('id -u; ls /'))).stdout, /^0\n/)
+    const inKept = (...argv: readonly string[]): Promise<unknown> =>
+      second.run([...as('exec', 'net/b'), '--', ...argv]).then(succeeded)
+    await inKept('touch', '/root/kept')
+    await run('restart', 'net/b')
+    await inKept('ls', '/root/kept')
     const netns = topology.replace('name: net\n', 'name: ns\ndriver: netns\n')
     refused(await second.run(as('apply', '-', '--timeout', '20s'), { input: netns }), /netns/)
     // Only root can create devices, so this host cannot attach itself or open jetways.
@@ -147,7 +167,9 @@ test('an unprivileged user can run a host, a slice and a virtual machine', async
       await second.run(as('apply', '-', '--timeout', '20s'), { input: door }),
       /out cannot run on mine, which cannot create network devices, because its daemon does not run as root; /
     )
+    assert.match(await run('doctor'), /✔ uml driver: a machine booted.*\n! netns driver: .* root/)
     await run('delete', 'net', '--yes')
+    assert.deepEqual(readdirSync(join(folder, 'kept')), [])
   } finally {
     daemon.kill('SIGTERM')
     await ended
@@ -157,7 +179,7 @@ test('an unprivileged user can run a host, a slice and a virtual machine', async
     async () => second.processes(),
     (left) => left.length === 0
   )
-  assert.equal(log.join(''), '')
+  assert.match(log.join(''), /^(\S+ info .*\n)+$/)
 })
 
 test('a daemon with --detach answers when the command returns, and reports why it did not start', async () => {

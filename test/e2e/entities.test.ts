@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
-import { globSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, globSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { criuProblem } from '#daemon/slices/frozen-machine.ts'
@@ -48,12 +48,14 @@ test('a migrated entity keeps its files, is unreachable for less than a second, 
   await inside(home, 'net/x', 'sh', '-c', 'echo kept > /root/file && ln -s file /root/link')
   for (const to of ['p3', 'p2']) {
     if ((await whereX()) === to) continue
-    const pings = 500
     await answers()
-    const pinging = new RunningPing(home, 'net/w', '10.0.0.2', pings)
+    // The start of another slice links busybox, which changes its ctime like this.
+    for (const path of globSync(join(lab.plan.folder, '*/slices/*/tiny/current/busybox')))
+      chmodSync(path, statSync(path).mode)
+    const pinging = new RunningPing(home, 'net/w', '10.0.0.2')
     await pinging.waitForReplies(30)
     succeeded(await home.runViolin(['migrate', 'net/x', '--to', to]))
-    const { gapMs, lost } = await pinging.longestGap(pings)
+    const { gapMs, lost } = await pinging.finish()
     t.diagnostic(`moved to ${to}: ${gapMs} ms of silence, ${lost} pings lost`)
     assert.equal(await whereX(), to)
     assert.ok(gapMs <= maxMoveGapMs, `silent for ${gapMs} ms`)
@@ -98,14 +100,13 @@ test('programs of a migrated entity keep their memory and TCP connections', asyn
   }
   assert.equal(await ask(), '1')
   for (const [index, to] of ['p3', 'p2'].entries()) {
-    const pings = 500
-    const pinging = new RunningPing(home, 'net/w', '10.0.0.2', pings)
+    const pinging = new RunningPing(home, 'net/w', '10.0.0.2')
     await pinging.waitForReplies(30)
     succeeded(await home.runViolin(['migrate', 'net/x', '--to', to]))
     const askedAt = performance.now()
     assert.equal(await ask(), String(index + 2))
     const replyMs = Math.round(performance.now() - askedAt)
-    const { gapMs } = await pinging.longestGap(pings)
+    const { gapMs } = await pinging.finish()
     t.diagnostic(`moved to ${to}: ${gapMs} ms of silence, answer of the program after ${replyMs} ms`)
     assert.ok(gapMs <= maxMemoryMoveGapMs, `silent for ${gapMs} ms`)
   }
@@ -184,6 +185,32 @@ test('an entity does not fail over while other hosts reach its host', async () =
   await inside(home, 'net/x', 'cat', '/tmp/mark')
 })
 
+test('a move waits for the daemon of the former host, and delivers every file beside vanishing ones', async () => {
+  const [former, target] = [lab.host('p2'), lab.host('p3')]
+  if ((await whereX()) !== 'p2') succeeded(await home.runViolin(['migrate', 'net/x', '--to', 'p2']))
+  const files =
+    'for i in $(seq 40) "space "; do echo $i >"f$i"; done; ln f1 hard; head -c 3000000 /dev/urandom >big'
+  const churn = 'i=0; while :; do i=$((i + 1)); : >/tmp/t$i; rm -f /tmp/t$((i - 3)); done'
+  await inside(home, 'net/x', 'sh', '-c', `mkdir /root/many && cd /root/many && ${files}`)
+  const sums = (): Promise<string> =>
+    inside(home, 'net/x', 'sh', '-c', 'cd /root/many && md5sum * && stat -c %h hard')
+  const before = await sums()
+  await inside(home, 'net/x', 'sh', '-c', `setsid timeout 120 sh -c '${churn}' </dev/null >/dev/null 2>&1 &`)
+  await former.killDaemon()
+  const moving = home.runViolin(['migrate', 'net/x', '--to', target.name])
+  await until(
+    'the wait for the files',
+    () => target.violin('show', 'net', '--json'),
+    (text) => text.includes('cannot fetch its files from p2')
+  )
+  await former.startDaemon()
+  succeeded(await moving)
+  assert.equal(await whereX(), target.name)
+  assert.equal(await sums(), before)
+  // Ends the loop, which has moved with the memory of the machine.
+  succeeded(await home.runViolin(['restart', 'net/x']))
+})
+
 test('after a partition only one copy of an entity keeps running', async (t) => {
   if ((await whereX()) !== 'p2') succeeded(await home.runViolin(['migrate', 'net/x', '--to', 'p2']))
   const lost = lab.host('p2')
@@ -224,6 +251,33 @@ test('after a partition only one copy of an entity keeps running', async (t) => 
     (text) => text.includes('x is stopped')
   )
   await answers()
+})
+
+test('a machine reports its lost files after its host has refused it, and after a failover', async () => {
+  await apply(home, `${topology}  v: { lan: lan1 }\n`)
+  const v = async () => (await show(home, 'net')).entities.find(({ name }) => name === 'v')
+  const runsBeside = (former: LabHost) =>
+    until('v on another host', v, (row) => row?.state === 'running' && row.host !== former.name, takeoverMs)
+  const [refuses, dies] = [lab.host('p2'), lab.host('p3')]
+  const restartWith = async (settings: string): Promise<void> => {
+    writeFileSync(join(refuses.folder, 'settings.json'), settings)
+    await refuses.stopDaemon()
+    await refuses.startDaemon()
+  }
+  await home.violin('migrate', 'net/v', '--to', refuses.name)
+  await restartWith('{ "vms": 0 }')
+  assert.deepEqual((await runsBeside(refuses))?.warnings, [
+    'it started without the files that it had on p2, which no longer runs it'
+  ])
+  await restartWith('{}')
+  if ((await v())?.host !== dies.name) await home.violin('migrate', 'net/v', '--to', dies.name)
+  await dies.killAll()
+  assert.deepEqual((await runsBeside(dies))?.warnings, [
+    'it started without the files that it had on p3, which is lost'
+  ])
+  await dies.startDaemon()
+  await lab.waitUntilConverged()
+  await apply(home, topology)
 })
 
 test('entities with `restart: on-failure` or `never` do not fail over', async () => {

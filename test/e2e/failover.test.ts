@@ -1,14 +1,15 @@
 /** Kills the host of a vSwitch while others ping each other every 10 ms, or cuts it off from some hosts. */
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { RunningPing } from '#lab/gap.ts'
 import type { LabHost } from '#lab/host.ts'
-import { apply, inside, meshOf, remove, show, succeeded, until } from './world.ts'
+import { apply, exec, inside, meshOf, remove, show, succeeded, until } from './world.ts'
 
 /** Longest interruption for guests. */
 const maxGapMs = 500
 const kills = 4
-const pings = 300
 
 const lab = await meshOf('s1', 's2', 'p1', 'p2')
 after(() => lab[Symbol.asyncDispose]())
@@ -36,10 +37,10 @@ test('a vLAN with repeatedly killed vSwitches is never interrupted for more than
     )
     assert.ok((before.term as number) >= term)
     const victim = lab.host(before.active as string)
-    const pinging = new RunningPing(user, 'net/a', '10.0.0.2', pings)
+    const pinging = new RunningPing(user, 'net/a', '10.0.0.2')
     await pinging.waitForReplies(30)
     await victim.killAll()
-    const { gapMs, lost } = await pinging.longestGap(pings)
+    const { gapMs, lost } = await pinging.finish()
     const next = await vswitch()
     t.diagnostic(
       `${victim.name} killed: ${gapMs} ms of silence, ${lost} pings lost, ${next.active} in term ${next.term}`
@@ -64,7 +65,7 @@ hosts:
   c: { lan: lan1, on: s1, ip: 10.0.0.3 }
 `
 
-test('a host without a path to the vSwitch is relayed by a third one', async () => {
+test('a host without a path to the vSwitch is relayed by a third one, unless its operator forbids it', async () => {
   const [user, far] = [lab.host('s1'), lab.host('p2')]
   const ways = [
     [lab.host('p1'), far],
@@ -90,6 +91,17 @@ test('a host without a path to the vSwitch is relayed by a third one', async () 
     for (const ip of ['10.0.0.1', '10.0.0.3'])
       await inside(far, 'apart/b', 'sh', '-c', `until ping -c 1 -W 1 -s 1472 ${ip}; do :; done`)
     assert.equal(await switchedBy(user), 'p1')
+    for (const host of [user, lab.host('s2')]) {
+      writeFileSync(join(host.folder, 'settings.json'), '{ "relay": false }')
+      await host.stopDaemon()
+      await host.startDaemon()
+    }
+    await until(
+      'the end of relaying',
+      () => exec(far, 'apart/b', 'ping', '-c', '3', '-W', '1', '10.0.0.1'),
+      ({ stdout }) => stdout.includes(' 0 packets received')
+    )
+    await inside(user, 'apart/c', 'ping', '-c', '1', '-w', '10', '10.0.0.1')
   } finally {
     await route('del')
   }

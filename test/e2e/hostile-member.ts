@@ -9,7 +9,7 @@ import { errorData, type ErrorData } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import { SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { loadIdentity } from '#daemon/local/identity.ts'
-import { signRequest } from '#daemon/membership/owner-request.ts'
+import { signRequest } from '#daemon/peers/owner-request.ts'
 import { requestJson } from '#daemon/local/wire.ts'
 import { createMesh } from '#mesh/mesh.ts'
 

@@ -8,7 +8,13 @@ import { after, test } from 'node:test'
 import type { ImageRow } from '#api/results.ts'
 import type { Outcome } from '#lab/host.ts'
 import { giveRouterImage } from '../images/router-image.ts'
-import { dockerArchive, layerOf } from '../images/saved-image.ts'
+import {
+  capabilityRecord,
+  dockerArchive,
+  type Entry,
+  layerOf,
+  withCapabilities
+} from '../images/saved-image.ts'
 import { exec, inside, meshOf, refused, remove, succeeded } from './world.ts'
 
 const lab = await meshOf('here', 'there')
@@ -62,6 +68,17 @@ test('routers of the image boot and forward', async () => {
   await giveRouterImage(here.folder)
   succeeded(await here.runViolin(['apply'], { cwd: work }))
   await inside(here, 'net/a', 'ping', '-c', '1', '-W', '5', 'b')
+})
+
+test('ip6tables uses nftables from then on, once the kernel lacked its legacy module', async () => {
+  const variant = 'ip6tables -V | grep -o "(.*)"'
+  // An empty /proc shows no module.
+  const script = `unshare -m sh -c 'mount -t tmpfs none /proc && ${variant}'; ${variant}; ip6tables -S INPUT`
+  assert.equal(await inside(here, 'net/ns', 'sh', '-c', script), '(nf_tables)\n(nf_tables)\n-P INPUT ACCEPT')
+  assert.equal(
+    await inside(here, 'net/vm', 'sh', '-c', `${variant}; ip6tables -t nat -S INPUT`),
+    '(legacy)\n-P INPUT ACCEPT'
+  )
 })
 
 /** Virtual machines support iptables, and the host's kernel nftables. */
@@ -227,13 +244,15 @@ test('a custom image has additional packages and files with both drivers', async
 /** Reports its user and its stop signal in a folder that only this user can write. */
 const program = `#!/bin/sh
 id -u >/data/user
+/opt/ping -c 1 127.0.0.1 >/data/ping 2>&1
 trap 'echo stopped >/data/end; kill $server; exit' USR1
 /app/httpd -f -p "$1" -h "$FOLDER" & server=$!
 wait
 `
 
-test('entities run a container image without shell and network tools as a container', async () => {
-  const layers = [
+async function webLayers(): Promise<Uint8Array[]> {
+  const mtime = new Date(1_700_000_000_000)
+  return [
     await layerOf([
       ['app/serve', readFileSync('/usr/bin/busybox')],
       ['app/httpd', '', { type: 'link', linkname: 'app/serve' }],
@@ -247,8 +266,22 @@ test('entities run a container image without shell and network tools as a contai
       ['www/page', 'page\n'],
       ['usr/local/bin/tool', '#!/bin/sh\necho tool $FOLDER\n'],
       ['start', program]
-    ])
+    ]),
+    withCapabilities(
+      await layerOf([
+        ['opt/ping', readFileSync('/usr/bin/busybox'), { mtime, pax: capabilityRecord }],
+        ['opt/ping6', '', { type: 'link', linkname: 'opt/ping' }],
+        ...['mnt', 'usr/share', 'var/tmp'].flatMap((folder): Entry[] => [
+          [`${folder}/a`, 'a', { mtime }],
+          [`${folder}/b`, '', { type: 'link', linkname: `${folder}/a` }]
+        ])
+      ])
+    )
   ]
+}
+
+test('entities run a container image without shell and network tools as a container', async () => {
+  const layers = await webLayers()
   const config = {
     Env: ['FOLDER=.'],
     Entrypoint: ['/start'],
@@ -261,7 +294,7 @@ test('entities run a container image without shell and network tools as a contai
   writeFileSync(join(work, 'web.tar'), await dockerArchive({ layers, config }))
   await here.violin('image', 'import', join(work, 'web.tar'))
   const of = (name: string, driver: string): string =>
-    `  ${name}: { lan: a, on: here, image: web, driver: ${driver} }\n`
+    `  ${name}: { lan: a, on: there, image: web, driver: ${driver} }\n`
   const input = `name: web\nlans: { a: { subnet: 10.0.7.0/24 } }\nhosts:\n${of('m', 'uml')}${of('n', 'netns')}`
   succeeded(await here.runViolin(['apply', '-'], { input }))
   for (const [from, to, user] of [
@@ -273,6 +306,9 @@ test('entities run a container image without shell and network tools as a contai
     assert.equal(await run('/usr/local/bin/tool'), 'tool .')
     assert.notEqual((await exec(here, `web/${from}`, 'ls', '/www/gone')).status, 0)
     assert.equal(await run('cat', '/data/user'), user)
+    assert.match(await run('cat', '/data/ping'), /1 packets received/)
+    for (const names of ['/opt/ping*', '/mnt/?', '/usr/share/?', '/var/tmp/?'])
+      assert.match(await run('sh', '-c', `stat -c '%h %Y %i' ${names}`), /^(2 1700000000 \d+)\n\1$/, names)
   }
   for (const [name, script] of [
     ['m', '/violin/program'],

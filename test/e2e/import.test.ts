@@ -104,8 +104,11 @@ ip address add 2001:db8:3::1/64 dev eth1
 `
   }
   await run(lay('macs', files), 'macs')
-  const { entities } = await show(home, 'macs')
-  assert.notEqual(entities[0]?.host, entities[1]?.host)
+  // The frames must pass a trunk.
+  for (const { name, host } of (await show(home, 'macs')).entities) {
+    const wanted = name === 'r1' ? 'p1' : 'p2'
+    if (host !== wanted) await home.violin('migrate', `macs/${name}`, '--to', wanted)
+  }
   await until(
     'r1 reaches the network behind r2',
     () => exec(home, 'macs/r1', 'ping', '-c', '1', '-W', '1', '2001:db8:3::1'),

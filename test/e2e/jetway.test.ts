@@ -137,7 +137,13 @@ test('with NAT entities reach the outside, but not the host and its networks', a
     assert.ok(await flow.echoes('there and back'))
     await flow.end()
   }
-  for (const address of [wan.host, wan.gateway, h1.address, h2.address, '10.8.1.200', '169.254.169.254'])
+  // Clouds serve their secrets at link-local addresses.
+  const linkLocal = '169.254.250.1'
+  outside.ip('address', 'add', `${linkLocal}/32`, 'dev', 'lo')
+  succeeded(await h2.run(['ping', '-c', '1', '-W', '5', linkLocal]))
+  // The host's own flow would count as a trace of the jetway.
+  succeeded(await h2.run(['conntrack', '-D', '--src', wan.host, '--dst', linkLocal]))
+  for (const address of [wan.host, wan.gateway, h1.address, h2.address, '10.8.1.200', linkLocal])
     assert.equal(await reaches('net/a', address), false, address)
   const port = await exec(h1, 'net/a', 'nc', '-w', '1', h2.address, '4780')
   assert.notEqual(port.status, 0)
@@ -350,6 +356,37 @@ test('reports a firewall that drops the traffic of a jetway, with the remedy', a
   await until('open', state, ({ state: now }) => now === 'open')
   await nft('delete table ip filter')
   await remove(h1, 'beside')
+  assert.equal(await traces(), clean)
+})
+
+test('keeps MAC addresses stable, and reports an address that another program removes', async () => {
+  const run = async (script: string): Promise<string> => succeeded(await h2.run(['sh', '-c', script])).stdout
+  await run('echo 1 > /proc/sys/net/ipv4/ip_forward')
+  await run('ip link add br2 type bridge; ip link add p0 address 52:54:00:00:00:01 master br2 type veth')
+  await allow('--bridge', 'br2')
+  await apply(
+    h1,
+    `
+name: managed
+driver: netns
+lans: { lan1: { subnet: 10.8.4.0/24 }, lan2: { subnet: 10.8.5.0/24 } }
+jetways:
+  out: { lan: lan1, on: h2, mode: nat, enabled: true }
+  door: { lan: lan2, on: h2, mode: bridge, bridge: br2, enabled: true }
+`
+  )
+  assert.match(await run('ip link show br2'), /ether 52:54:00:00:00:01/)
+  const [, device, address] = /(vj\w+) +inet (\S+)/.exec(await run('ip -oneline address')) ?? []
+  // udev replaces the address unless its type is NET_ADDR_SET.
+  const type = `mount -t sysfs none /sys; cat /sys/class/net/${device}/addr_assign_type`
+  assert.equal(await run(`unshare -m sh -c '${type}'`), '3\n')
+  const state = (): Promise<ShowJetway> => jetwayOf('managed', 'out')
+  await run(`ip address flush dev ${device}`)
+  await until('reported', state, ({ reason }) => reason.includes(`removed the address of ${device}`))
+  await run(`ip address add ${address} dev ${device}`)
+  await until('open', state, (now) => now.state === 'open')
+  await remove(h1, 'managed')
+  await run('ip link del br2; ip link del p0')
   assert.equal(await traces(), clean)
 })
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { after, test, type TestContext } from 'node:test'
+import { after, before, test, type TestContext } from 'node:test'
 import type { HostRow } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
@@ -49,7 +49,7 @@ async function meets(): Promise<void> {
   await guest.stopDaemon()
 }
 
-test('joins a mesh with and without a network key', async () => {
+before(async () => {
   await closed.violin('init', '--name', 'closed', '--network-key', 'new')
   await open.violin('init', '--name', 'open')
   for (const host of [closed, open]) await host.startDaemon()

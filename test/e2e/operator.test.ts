@@ -1,4 +1,4 @@
-/** The answers of docs/security.md to the questions of an operator, as an operator tries them. */
+/** The answers of docs/guides/security.md to the questions of an operator, as an operator tries them. */
 import assert from 'node:assert/strict'
 import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

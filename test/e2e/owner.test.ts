@@ -114,4 +114,5 @@ test('reports a change that a concurrent version replaced', async () => {
 
 test('the owner can delete it', async () => {
   await remove(owner, 'net')
+  assert.deepEqual(await owner.json('list'), [])
 })

@@ -15,7 +15,7 @@ import { type Application, run } from '@stricli/core'
 import type { LabHost } from '#lab/host.ts'
 import { joinMesh, Lab } from '#lab/lab.ts'
 import { buildApp } from '../../src/cli/app.ts'
-import { type Context, parseGlobalOptions } from '../../src/cli/context.ts'
+import { type Context, parseGlobalOptions } from '../../src/cli/base/context.ts'
 import { nearMs, until } from './world.ts'
 
 interface Block {
@@ -133,7 +133,7 @@ describe('a block of commands', () => {
 
 /** Parses a command line without running the command, and returns the error. */
 async function usageError(line: string): Promise<string> {
-  const app = buildApp(() => 1)
+  const app = await buildApp(() => 1)
   disarm(app.root)
   let printed = ''
   const output = { write: (text: string) => void (printed += text) }

@@ -15,7 +15,6 @@ after(async () => {
   rmSync(installed, { recursive: true })
 })
 const [h1, h2] = [lab.host('h1'), lab.host('h2')]
-const pings = 400
 
 const topology = `
 name: net
@@ -32,12 +31,12 @@ test('killing the daemon loses no frame, and the next daemon adopts its slices',
   const before = await show(h2, 'net')
   const work = jails(h1)
   assert.ok(work.length >= 3, 'a slice and a machine run')
-  const pinging = new RunningPing(h2, 'net/b', '10.0.0.1', pings)
+  const pinging = new RunningPing(h2, 'net/b', '10.0.0.1')
   await pinging.waitForReplies(50)
   await h1.killDaemon()
   assert.deepEqual(jails(h1), work, 'slice and machine go on without their daemon')
   await h1.startDaemon()
-  const { lost, gapMs } = await pinging.longestGap(pings)
+  const { lost, gapMs } = await pinging.finish()
   assert.equal(lost, 0, `${lost} pings lost, ${gapMs} ms of silence`)
   assert.deepEqual(jails(h1), work, 'nothing was started anew')
   assert.equal(await inside(h1, 'net/a', 'cat', '/tmp/mark'), 'kept')

@@ -160,3 +160,27 @@ test('a rejected run leaves no folder', async () => {
   assert.ok(!existsSync(folder))
   succeeded(await home.runViolin(['delete', 'line']))
 })
+
+test('the seed decides which frames a link loses', async () => {
+  const pair = 'lans: { lan1: { subnet: 10.9.0.0/24 } }\nhosts: { a: { lan: lan1 }, b: { lan: lan1 } }'
+  writeFileSync(join(work, 'pair.violin.yaml'), `name: pair\ndriver: netns\n${pair}`)
+  const answered = async (seed: number, name: string): Promise<string[]> => {
+    const scenario = `
+name: seeded
+topology: pair.violin.yaml
+seed: ${seed}
+steps:
+  - { name: warm, exec: a, run: ping -c 1 b }
+  - { name: lossy, after: warm, link: 'a:eth0', set: { loss: 20% } }
+  - { name: pings, after: lossy, exec: a, run: ping -c 40 -i 0.02 -W 1 b }
+`
+    writeFileSync(join(work, 'seeded.yaml'), scenario)
+    succeeded(await home.runViolin(['run', join(work, 'seeded.yaml'), '-o', join(work, name)]))
+    const lines = entriesOf(join(work, name)).filter(({ step }) => step === 'pings')
+    return lines.flatMap(({ text }) => /seq=\d+/.exec(text ?? '') ?? [])
+  }
+  const first = await answered(7, 'seed-first')
+  assert.ok(first.length > 10 && first.length < 38, `${first.length} replies`)
+  assert.deepEqual(await answered(7, 'seed-again'), first)
+  assert.notDeepEqual(await answered(8, 'seed-other'), first)
+})

@@ -290,7 +290,7 @@ rendezvous: s
   )
   const group = '239.1.2.3'
   const listening = ['near', 'far'].map((name) =>
-    exec(home, `cast/${name}`, 'timeout', '40', 'iperf', '-s', '-u', '-B', group, '-i', '1', '-t', '30')
+    exec(home, `cast/${name}`, 'iperf', '-s', '-u', '-B', group, '-i', '1')
   )
   const counted = "cat /proc/net/dev | awk '/eth0/ { print $3 }'"
   const before = Number(await inside(home, 'cast/deaf', 'sh', '-c', counted))
@@ -323,6 +323,7 @@ rendezvous: s
     '-t',
     '10'
   )
+  for (const name of ['near', 'far']) await inside(home, `cast/${name}`, 'killall', '-INT', 'iperf')
   for (const outcome of await Promise.all(listening)) {
     const totals = [...outcome.stdout.matchAll(/(\d+)\/ *(\d+) \(/g)].map(([, lost, sent]) => [
       Number(lost),

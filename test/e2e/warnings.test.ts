@@ -62,6 +62,17 @@ routers:
     await remove(home, driver)
   })
 
+test('a router reports that vtysh failed without refusing a line', async () => {
+  writeFileSync(join(work, 'vtysh'), '#!/bin/sh\necho "cannot connect"; exit 3\n', { mode: 0o755 })
+  const input = `name: mute
+lans: { a: { subnet: 10.1.0.0/24 } }
+routers: { r: { lan: a, routing: ospf, files: { /usr/bin/vtysh: vtysh } } }
+`
+  const applied = succeeded(await home.runViolin(['apply', '-'], { input, cwd: work }))
+  assert.match(applied.stderr, /^! r: FRR did not load \S+: vtysh failed with status 3 \(cannot connect\)$/m)
+  await remove(home, 'mute')
+})
+
 test('a router reports missing multicast support of the kernel, with the remedy', async () => {
   const input = `name: pim
 driver: netns

@@ -1,5 +1,6 @@
 /** Shared parts of the end-to-end tests: overlay hosts in a mesh, controlled by the bundled command line. */
 import assert from 'node:assert/strict'
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Show } from '#api/results.ts'
 import type { LabHost, Outcome } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
@@ -70,17 +71,30 @@ export function jails(host: LabHost): number[] {
   })
 }
 
-/** Polls until the answer matches. Throws after `timeoutMs` with the last answer. */
+/** Kills the slices of a host with their machines. Its daemon keeps running. */
+export function killSlices(host: LabHost): void {
+  const slices = workload(host).filter((pid) => argumentsOf(pid).at(-1)?.endsWith('/slice.js') === true)
+  assert.ok(slices.length > 0)
+  for (const pid of slices.filter((one) => argumentsOf(one)[0]?.endsWith('node') === true))
+    process.kill(pid, 'SIGKILL')
+}
+
+/** Longest pause between two questions of {@link until}. Each one starts a program, which slows down the lab. */
+const maxPauseMs = 1_000
+
+/** Polls, ever less often, until the answer matches. Throws after `timeoutMs` with the last answer. */
 export async function until<T>(
   what: string,
   ask: () => Promise<T>,
   good: (answer: T) => boolean,
   timeoutMs = 60_000
 ): Promise<T> {
-  const end = performance.now() + timeoutMs
+  const began = performance.now()
   for (;;) {
     const answer = await ask()
     if (good(answer)) return answer
-    if (performance.now() > end) assert.fail(`${what} did not come: ${JSON.stringify(answer)}`)
+    const waitedMs = performance.now() - began
+    if (waitedMs > timeoutMs) assert.fail(`${what} did not come: ${JSON.stringify(answer)}`)
+    await pause(Math.min(maxPauseMs, waitedMs / 3))
   }
 }

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { completeChecksum, onesComplement } from '#frame/checksum.ts'
-import { decodeRekey, encodeRekey, readControlItems, writeControlItem } from '#frame/control.ts'
-import { datagramType, isDatagram, writeHeader, writeNonce } from '#frame/datagram.ts'
+import { decodeRekey, encodeRekey, readControlItems, writeControlItem } from '#frame/trunk/control.ts'
+import { datagramType, isDatagram, writeHeader, writeNonce } from '#frame/trunk/datagram.ts'
 import { formatMac, parseMac } from '#frame/ethernet.ts'
-import { ReplayWindow, replayWindow } from '#frame/replay-window.ts'
+import { ReplayWindow, replayWindow } from '#frame/trunk/replay-window.ts'
 
 const memory = new Uint8Array(4096)
 const view = new DataView(memory.buffer)

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { DatagramSplitter } from '#frame/datagram-stream.ts'
-import { maxDatagramBytes } from '#frame/datagram.ts'
+import { DatagramSplitter } from '#frame/trunk/datagram-stream.ts'
+import { maxDatagramBytes } from '#frame/trunk/datagram.ts'
 
 test('finds the datagrams however the stream is cut', () => {
   const datagram = fc.uint8Array({ maxLength: 60 })

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { DelayQueue } from '#frame/delay-queue.ts'
-import { frameSlotBytes, frameStoreBytes } from '#frame/frame-store.ts'
+import { DelayQueue } from '#frame/queues/delay-queue.ts'
+import { frameSlotBytes, frameStoreBytes } from '#frame/queues/frame-store.ts'
 
 test('returns frames by due time, then by arrival, and none early', () => {
   const frame = fc.record({

@@ -17,8 +17,8 @@ function frame(target: number, source: number): Uint8Array {
   return bytes
 }
 
-test('docs/troubleshooting.md explains every reason, in order', () => {
-  const page = readFileSync(new URL('../../docs/troubleshooting.md', import.meta.url), 'utf8')
+test('docs/guides/troubleshooting.md explains every reason, in order', () => {
+  const page = readFileSync(new URL('../../docs/guides/troubleshooting.md', import.meta.url), 'utf8')
   const explained = Array.from(page.matchAll(/^\| `([a-z-]+)` \|/gm), ([, reason]) => reason)
   assert.deepEqual(explained, Object.keys(dropReason))
 })

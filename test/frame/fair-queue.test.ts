@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { Codel, intervalMs, targetMs } from '#frame/codel.ts'
-import { FairQueue } from '#frame/fair-queue.ts'
-import { frameStoreBytes } from '#frame/frame-store.ts'
+import { Codel, intervalMs, targetMs } from '#frame/queues/codel.ts'
+import { FairQueue } from '#frame/queues/fair-queue.ts'
+import { frameStoreBytes } from '#frame/queues/frame-store.ts'
 import { offloadHeaderBytes } from '#frame/offload.ts'
 
 /** Area for the frame that is being queued. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { flowOf } from '#frame/flow.ts'
+import { flowOf } from '#frame/queues/flow.ts'
 
 const tcp = 6
 

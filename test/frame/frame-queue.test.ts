@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { FrameQueue } from '#frame/frame-queue.ts'
+import { FrameQueue } from '#frame/queues/frame-queue.ts'
 
 test('returns frames of any length whole and in order', () => {
   const step = fc.oneof(fc.integer({ min: 1, max: 300 }), fc.constant(null))

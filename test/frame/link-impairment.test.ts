@@ -26,6 +26,27 @@ describe('a link', () => {
     assert.deepEqual(arrivals(link, 5), [0, 1, 2, 3, 4])
   })
 
+  test('with a seed loses the same share and the same frames, whatever other protocols send', () => {
+    const frame = (type: number, protocol: number): Uint8Array =>
+      Uint8Array.of(...new Uint8Array(12), type >> 8, type & 0xff, ...new Uint8Array(50).fill(protocol))
+    const [ping, arp, udp] = [frame(0x0800, 1), frame(0x0806, 1), frame(0x0800, 17)]
+    const losses = (seed: number, between: readonly Uint8Array[]): boolean[] => {
+      const link = way({ loss: 0.2, seed }, between.length + 1)
+      const isLost = (sent: Uint8Array): boolean => {
+        link.select(sent, 0, sent.length)
+        return link.schedule(0, sent.length) === lost
+      }
+      return Array.from({ length: 10_000 }, () => {
+        for (const other of between) isLost(other)
+        link.set({ ...noImpairment, loss: 0.2, seed })
+        return isLost(ping)
+      })
+    }
+    assert.deepEqual(losses(7, [arp, udp]), losses(7, []))
+    assert.notDeepEqual(losses(8, []), losses(7, []))
+    assert.ok(Math.abs(losses(7, []).filter(Boolean).length - 2_000) < 150)
+  })
+
   test('delays each frame equally', () => {
     assert.deepEqual(arrivals(way({ delayMs: 20 }), 3), [20, 21, 22])
   })

@@ -3,8 +3,8 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { DropCounters } from '#frame/drops.ts'
 import { maxFrameBytes } from '#frame/ethernet.ts'
-import { type DatagramSink, dataHeaderBytes, Packer } from '#frame/packer.ts'
-import { assemblyBytes, FragmentPool, reorderWindow, Unpacker } from '#frame/unpacker.ts'
+import { type DatagramSink, dataHeaderBytes, Packer } from '#frame/trunk/packer.ts'
+import { assemblyBytes, FragmentPool, reorderWindow, Unpacker } from '#frame/trunk/unpacker.ts'
 
 /** A packer whose datagrams are collected, and an unpacker to receive them. */
 class Bench implements DatagramSink {

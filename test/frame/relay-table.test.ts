@@ -5,7 +5,7 @@ import {
   relayedBytesPerSecond,
   RelayTable,
   relayedTrunkIdleMs
-} from '#frame/relay-table.ts'
+} from '#frame/trunk/relay-table.ts'
 
 /** Hosts, and their addresses. */
 const [home, cafe, stranger] = [1, 2, 3]

@@ -7,7 +7,7 @@ import {
   RepairDecoder,
   RepairEncoder,
   repairExtraBytes
-} from '#frame/repair.ts'
+} from '#frame/trunk/repair.ts'
 
 const maxBytes = 200
 const memory = new Uint8Array(4 * maxBytes)

@@ -15,7 +15,7 @@ import { WorkCounter } from './work.ts'
 const inputs = 30_000
 const seed = randomInt(2 ** 31)
 
-test('no decoder breaks its word, whatever it is given', async (t) => {
+test('decoders throw only their documented errors', async (t) => {
   t.diagnostic(`seed ${seed}`)
   for (const [target, count] of shares(inputs, targets)) await fuzz(target, seed, count)
 })
@@ -58,10 +58,10 @@ test('no decoder does more for an input than its length allows', async (t) => {
 /** Decoders of input from this host's own user. */
 const own = new Set([
   'cli/experiment/measured.ts parseMeasurements',
-  'cli/capture.ts parseCaptureTarget',
-  'cli/context.ts parseGlobalOptions',
-  'cli/topology-file.ts parseWithImages',
-  'cli/session.ts parseTarget',
+  'cli/streams/capture.ts parseCaptureTarget',
+  'cli/base/context.ts parseGlobalOptions',
+  'cli/input/topology-file.ts parseWithImages',
+  'cli/streams/session.ts parseTarget',
   'cli/verbs/link.ts parseNic',
   'cli/verbs/invite.ts parseUses',
   'topology/import/commands.ts parseCommand',
@@ -74,7 +74,7 @@ test('every decoder of the source is fuzzed', () => {
     /^export (?:async )?(?:function|class) ((?:decode|parse|unpack|unarmour|verify|accept)(?![a-z])\w*|[A-Z]\w*(?:Decoder|Splitter|Unpacker|Window)|\w+FromWire)\b/gm
   const entered = new Set(targets.flatMap(({ enters }) => enters))
   // Decoders of single fields, which the decoders of records and chains call.
-  const parts = /^core\/(records|admission)\/\w+(-\w+)*\.ts \w+FromWire$|Unix$/
+  const parts = /^core\/(records|admission)\/[\w/-]+\.ts \w+FromWire$|Unix$/
   for (const file of globSync('src/**/*.ts')) {
     for (const [, name] of readFileSync(file, 'utf8').matchAll(decoder)) {
       const entry = `${file.slice('src/'.length)} ${name}`

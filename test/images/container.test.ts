@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import {
   existsSync,
   lstatSync,
@@ -14,14 +15,22 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test, type TestContext } from 'node:test'
-import { gzipSync, zstdCompressSync } from 'node:zlib'
+import { constants, gzipSync, zstdCompressSync } from 'node:zlib'
 import fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import { type ImportedImage, importImage } from '#images/container/import.ts'
 import { FileTree, type FolderNode } from '#images/container/tree.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
 import { ImageStore } from '#images/store.ts'
-import { dockerArchive, type Entry, layerOf, ociFiles } from './saved-image.ts'
+import {
+  capabilities,
+  capabilityRecord,
+  dockerArchive,
+  type Entry,
+  layerOf,
+  ociFiles,
+  withCapabilities
+} from './saved-image.ts'
 
 class World {
   readonly folder: string
@@ -147,6 +156,88 @@ test('later layers change, hide and link what earlier ones have', async (t) => {
   )
 })
 
+test('imports layers that end early, are empty, or have several frames', async (t) => {
+  const world = new World(t)
+  const large = randomBytes(300_000)
+  const whole = await layerOf([
+    ['large', large],
+    ['etc/a', 'a']
+  ])
+  const unpadded = whole.subarray(0, Buffer.from(whole).lastIndexOf('a') + 1)
+  const skippable = Buffer.from('502a4d1803000000746f63', 'hex')
+  const params = { [constants.ZSTD_c_checksumFlag]: 1 }
+  const inFrames = (layer: Uint8Array): Buffer =>
+    Buffer.concat(
+      [layer.subarray(0, 700), layer.subarray(700)].flatMap((part) => [
+        skippable,
+        zstdCompressSync(part, { params })
+      ])
+    )
+  const layers = [whole, whole.subarray(0, -512), whole.subarray(0, -1024), unpadded, new Uint8Array()]
+  const { hash } = await world.import(world.write('a.tar', await dockerArchive({ layers, stored: inFrames })))
+  const read = (path: string): Buffer => readFileSync(join(world.store.rootOf(hash), path))
+  assert.deepEqual([read('large'), String(read('etc/a'))], [large, 'a'])
+  const other = new World(t)
+  for (const saved of [
+    { layers: [whole.subarray(0, 2_000)] },
+    { layers: [whole], stored: (layer: Uint8Array) => inFrames(layer).subarray(0, -5) }
+  ])
+    await other.refuses(
+      other.write('b.tar', await dockerArchive(saved)),
+      /not a whole tar archive: it is cut off/
+    )
+})
+
+test('imports a layer of zstd:chunked from which podman dropped the last zeros', async (t) => {
+  const world = new World(t)
+  const stored = (layer: Uint8Array): Uint8Array => zstdCompressSync(layer.subarray(0, -512))
+  const saved = { layers: [await layerOf([['a', 'text']])], stored }
+  await world.refuses(world.write('a.tar', await layerOf(ociFiles(saved))), /its layer 1 is damaged/)
+  const annotations = { 'io.containers.zstd-chunked.manifest-position': '1:2:3:1' }
+  await world.import(world.write('a.tar', await layerOf(ociFiles({ ...saved, annotations }))))
+})
+
+test('keeps hard links, times, capabilities, /mnt and /var/tmp, also beside a similar image', async (t) => {
+  const world = new World(t)
+  const content = 'x'.repeat(100_000)
+  const at = (seconds: number): { mtime: Date } => ({ mtime: new Date(seconds * 1_000) })
+  const long = `opt/${'ő'.repeat(120)}`
+  await world.layers([
+    ['opt/a', content, at(5)],
+    ['opt/b', '', { type: 'link', linkname: 'opt/a' }],
+    ['opt/c', content, at(1)]
+  ])
+  const layer = await layerOf([
+    ['opt/', '', at(4)],
+    ...['a', 'b', 'c', 'd'].map((name): Entry => [`opt/${name}`, content, at(5)]),
+    [long, '', { type: 'link', linkname: 'opt/d' }],
+    ['opt/link', '', { type: 'symlink', linkname: long, ...at(6) }],
+    ['mnt/kept', 'k'],
+    ['var/tmp/kept', 'k', { pax: capabilityRecord }]
+  ])
+  const { hash } = await world.import(
+    world.write('b.tar', await dockerArchive({ layers: [withCapabilities(layer)] }))
+  )
+  const path = (name: string): string => join(world.store.rootOf(hash), name)
+  const stats = ['opt', 'opt/a', 'opt/b', 'opt/c', 'opt/d', long, 'opt/link'].map((name) =>
+    lstatSync(path(name))
+  )
+  assert.deepEqual(
+    stats.map(({ mtimeMs }) => mtimeMs / 1_000),
+    [4, 5, 5, 5, 5, 5, 6]
+  )
+  assert.deepEqual(
+    stats.map(({ ino }) => stats.findIndex((one) => one.ino === ino)),
+    [0, 1, 2, 3, 4, 4, 6]
+  )
+  assert.equal(readFileSync(path('mnt/kept'), 'utf8'), 'k')
+  assert.match(
+    readFileSync(path('usr/lib/violin/attributes'), 'utf8'),
+    new RegExp(` ${capabilities} './var/tmp/kept'\n`)
+  )
+  assert.deepEqual(await world.store.needsOf(hash), { format: 2, architecture: 'amd64' })
+})
+
 test('an image gets the commands that it lacks, and keeps its own', async (t) => {
   const root = await new World(t).layers([
     ['bin/ls', 'own'],
@@ -182,7 +273,7 @@ test('rejects what is damaged, incomplete or for other machines, in one line', a
     ],
     [
       await dockerArchive({ layers, architecture: 'arm64' }),
-      /it is for linux\/arm64; .*--platform linux\/amd64/
+      /is for linux\/arm64, and this host is linux\/amd64; .*--platform linux\/amd64/
     ]
   ]
   for (const [bytes, why] of archives) await world.refuses(world.write('bad.tar', bytes), why)
@@ -235,3 +326,14 @@ function checkFolder(folder: FolderNode, seen: Set<FolderNode>): void {
     checkFolder(node, seen)
   }
 }
+
+test('a file that is larger than the limit is refused at its header', async (context) => {
+  const world = new World(context)
+  const header = Buffer.from(await layerOf([['layer.tar', 'x']])).subarray(0, 512)
+  // A size of 20 GiB in base 256, and the checksum that results from it.
+  header.fill(0, 124, 136).writeUInt8(0x80, 124)
+  header.writeUIntBE(20 * 2 ** 30, 130, 6)
+  const sum = header.fill(' ', 148, 156).reduce((total, byte) => total + byte, 0)
+  header.write(`${sum.toString(8).padStart(6, '0')}\0`, 148)
+  await world.refuses(world.write('large.tar', header), /unpacks to over 16 GiB/)
+})

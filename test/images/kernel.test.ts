@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { findKernel } from '#images/find-kernel.ts'
+import { findKernel, machineKernel } from '#images/find-kernel.ts'
 import { checkBoot, newestSource } from '#images/kernel.ts'
 import { ImageStore } from '#images/store.ts'
 import { buildTiny } from '#images/tiny.ts'
@@ -12,10 +12,10 @@ test('virtual machines use the image with the name of the kernel, while the host
   const folder = mkdtempSync(join(tmpdir(), 'violin-kernel-'))
   t.after(() => rmSync(folder, { recursive: true, force: true }))
   const store = new ImageStore(folder)
-  const add = async (file: string): Promise<string> => {
+  const add = async (...files: readonly string[]): Promise<string> => {
     const staging = await store.staging()
     mkdirSync(join(staging, 'root'))
-    writeFileSync(join(staging, 'root', file), 'x', { mode: 0o755 })
+    for (const file of files) writeFileSync(join(staging, 'root', file), 'x', { mode: 0o755 })
     const image = await store.seal(staging)
     await store.name('kernel', image)
     return store.rootOf(image)
@@ -23,6 +23,11 @@ test('virtual machines use the image with the name of the kernel, while the host
   assert.equal(findKernel(folder), null)
   const root = await add('linux.uml')
   assert.equal(findKernel(folder), join(root, 'linux.uml'))
+  // Images of release 0.2.0 have no C library.
+  assert.equal(machineKernel(folder).libc, join(folder, 'tiny/current/libc.so.6'))
+  const newer = await add('linux.uml', 'libc.so.6', 'ld-linux-x86-64.so.2')
+  const { kernel, libc, isChosen } = machineKernel(folder)
+  assert.deepEqual([kernel, libc, isChosen], [join(newer, 'linux.uml'), join(newer, 'libc.so.6'), true])
   await store.remove((await store.find('kernel')) as NonNullable<Awaited<ReturnType<typeof store.find>>>)
   assert.equal(findKernel(folder), null)
   await add('something')

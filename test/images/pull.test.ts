@@ -3,6 +3,9 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import {
   existsSync,
+  linkSync,
+  lstatSync,
+  lutimesSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -22,6 +25,7 @@ import { ImageStore } from '#images/store.ts'
 import { readExtents } from '#images/tree.ts'
 
 const pieces = 7
+const timed = ['bin', 'usr', 'usr/bin/large']
 const never = new AbortController().signal
 
 interface World {
@@ -42,7 +46,9 @@ async function world(context: TestContext): Promise<World> {
   writeFileSync(join(root, 'usr/empty'), '')
   writeFileSync(join(root, 'usr/rest'), randomBytes((pieces - 3) * pieceBytes - 100))
   symlinkSync('usr/bin', join(root, 'bin'))
-  return { image: await source.seal(staging), source, target }
+  linkSync(join(root, 'usr/bin/large'), join(root, 'usr/same'))
+  for (const [index, path] of timed.entries()) lutimesSync(join(root, path), index, index)
+  return { image: await source.seal(staging, 2), source, target }
 }
 
 /** Returns a source that answers correctly. */
@@ -72,6 +78,11 @@ function fetching(
 
 function assertSameImage(world: World): void {
   const [from, to] = [world.source.rootOf(world.image), world.target.rootOf(world.image)]
+  assert.equal(lstatSync(join(to, 'usr/same')).ino, lstatSync(join(to, 'usr/bin/large')).ino)
+  assert.deepEqual(
+    timed.map((path) => lstatSync(join(to, path)).mtimeMs),
+    [0, 1_000, 2_000]
+  )
   for (const path of ['usr/bin/large', 'usr/empty', 'usr/rest']) {
     assert.ok(readFileSync(join(from, path)).equals(readFileSync(join(to, path))), path)
     assert.equal(statSync(join(from, path)).mode, statSync(join(to, path)).mode, path)

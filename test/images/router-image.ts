@@ -11,7 +11,7 @@ import { ImageStore } from '#images/store.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 /** Sources of the image, whose change requires a new build. */
-const recipe = ['router', 'debian', 'services', 'tree', 'busybox', 'layout'].map(
+const recipe = ['router', 'debian', 'services', 'tree', 'busybox', 'iptables', 'layout'].map(
   (name) => `src/images/${name}.ts`
 )
 

@@ -14,12 +14,26 @@ export const layerOf = (entries: readonly Entry[]): Promise<Uint8Array> =>
     })
   )
 
+/** `cap_setuid,cap_net_raw=ep`, whose value is not valid UTF-8. */
+export const capabilities = '0100000280200000000000000000000000000000'
+const placeholder = 'capabilities of file'
+/** The record of PAX for a file that {@link withCapabilities} gives {@link capabilities}. */
+export const capabilityRecord: Record<string, string> = { 'SCHILY.xattr.security.capability': placeholder }
+
+export function withCapabilities(layer: Uint8Array): Uint8Array {
+  const bytes = Buffer.from(layer)
+  bytes.write(capabilities, bytes.indexOf(placeholder), 'hex')
+  return bytes
+}
+
 const digestOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
 
 export interface Saved {
   readonly layers: readonly Uint8Array[]
   /** Changes the layers after their digests are written. */
   readonly stored?: (layer: Uint8Array) => Uint8Array
+  /** Of each layer in an OCI manifest. */
+  readonly annotations?: Readonly<Record<string, string>>
   readonly architecture?: string
   readonly config?: object
   readonly reference?: string
@@ -57,7 +71,7 @@ export function ociFiles(saved: Saved): Entry[] {
   }
   const manifest = {
     config: blob(Buffer.from(configOf(saved))),
-    layers: layers.map((layer) => blob(stored(layer)))
+    layers: layers.map((layer) => ({ ...blob(stored(layer)), annotations: saved.annotations }))
   }
   const image = blob(Buffer.from(JSON.stringify(manifest)))
   return [...files, ['index.json', JSON.stringify({ schemaVersion: 2, manifests: [image] })]]

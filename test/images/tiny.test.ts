@@ -1,11 +1,23 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
-import { buildTiny } from '#images/tiny.ts'
+import { type GuestSystem, type KernelFiles, kernelFilesIn } from '#images/system.ts'
+import { buildTiny, linkTiny } from '#images/tiny.ts'
+import { busyboxPath } from '#process/guest-system.ts'
 
 test('builds identical images with all tools of a guest, and only once', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))
@@ -13,7 +25,7 @@ test('builds identical images with all tools of a guest, and only once', async (
     const [one, two] = await Promise.all([buildTiny(join(folder, 'one')), buildTiny(join(folder, 'two'))])
     const bytes = readFileSync(one.initrd)
     assert.deepEqual(readFileSync(two.initrd), bytes)
-    const list = execFileSync('/usr/bin/busybox', ['cpio', '-t', '--quiet'], {
+    const list = execFileSync(busyboxPath, ['cpio', '-t', '--quiet'], {
       input: gunzipSync(bytes)
     }).toString()
     const paths = new Set(list.split('\n'))
@@ -31,20 +43,68 @@ test('builds identical images with all tools of a guest, and only once', async (
     const made = statSync(one.initrd)
     await buildTiny(join(folder, 'one'))
     assert.equal(statSync(one.initrd).ino, made.ino)
-    assert.deepEqual(readdirSync(join(folder, 'one')).toSorted(), ['initrd.img', 'initrd.sha256'])
+    assert.deepEqual(readdirSync(join(folder, 'one')).toSorted(), ['current'])
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
 })
 
-test('replaces an image of another version', async () => {
+/** Returns a small guest system in a folder. Its busybox is the real one, which lists its commands. */
+function fakeSystem(folder: string): GuestSystem & { readonly kernel: KernelFiles } {
+  const kernel = kernelFilesIn(folder)
+  mkdirSync(join(kernel.modules, '1.0'), { recursive: true })
+  for (const path of [kernel.kernel, kernel.loader, kernel.libc]) writeFileSync(path, 'old', { mode: 0o700 })
+  for (const name of ['virtio_net', 'failover', 'ipv6'])
+    writeFileSync(join(kernel.modules, `1.0/${name}.ko`), name)
+  writeFileSync(
+    join(kernel.modules, '1.0/modules.dep'),
+    'failover.ko:\nipv6.ko:\nvirtio_net.ko: failover.ko\n'
+  )
+  return { busybox: busyboxPath, kernel }
+}
+
+test('follows an upgrade, while slices keep their files and those of release 0.2.0 their initrd', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))
-  try {
-    writeFileSync(join(folder, 'initrd.img'), 'old')
-    writeFileSync(join(folder, 'initrd.sha256'), 'of something else')
-    const { initrd } = await buildTiny(folder)
-    assert.ok(statSync(initrd).size > 100_000)
-  } finally {
-    rmSync(folder, { recursive: true, force: true })
-  }
+  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const [tiny, slice] = [join(folder, 'tiny'), join(folder, 'slice')]
+  const system = fakeSystem(join(folder, 'system'))
+  assert.equal(linkTiny(tiny, slice), null)
+  mkdirSync(tiny)
+  writeFileSync(join(tiny, 'initrd.img'), 'of 0.2.0')
+  utimesSync(system.kernel.kernel, 1, 1)
+  await buildTiny(tiny, system)
+  linkTiny(tiny, slice)
+  // As in a package of npm: only the content differs.
+  writeFileSync(join(folder, 'new'), 'new')
+  utimesSync(join(folder, 'new'), 1, 1)
+  renameSync(join(folder, 'new'), system.kernel.kernel)
+  await buildTiny(tiny, system)
+  const texts = ['tiny/current/linux.uml', 'slice/current/linux.uml', 'tiny/initrd.img'].map((path) =>
+    readFileSync(join(folder, path), 'utf8')
+  )
+  assert.deepEqual(texts, ['new', 'old', 'of 0.2.0'])
+  assert.equal(statSync(join(slice, 'current/linux.uml')).mode & 0o777, 0o755)
+})
+
+test('has the modules that virtio needs, and repairs files that a power cut left empty', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))
+  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const system = fakeSystem(join(folder, 'system'))
+  const { initrd } = await buildTiny(join(folder, 'tiny'), system)
+  writeFileSync(initrd, '')
+  await buildTiny(join(folder, 'tiny'), system)
+  const names = gunzipSync(readFileSync(initrd))
+    .toString('latin1')
+    .match(/(?<=lib\/modules\/1\.0\/)[\w.]+/g)
+  assert.deepEqual(names, ['virtio_net.ko', 'failover.ko', 'modules.dep'])
+})
+
+test('has only busybox on a host without a kernel for virtual machines', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))
+  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  await buildTiny(folder, { busybox: busyboxPath, kernel: null })
+  assert.deepEqual(readdirSync(join(folder, 'current')).toSorted(), ['busybox', 'version'])
+  await assert.rejects(buildTiny(folder, { busybox: join(folder, 'none'), kernel: null }), {
+    code: 'tool-missing'
+  })
 })

@@ -239,8 +239,7 @@ test('an unprivileged user is told the sudo command', async () => {
 
 test('measures an outage by its unanswered pings', () => {
   const replies = [0, 1, 2, 30, 31, 99].map((seq) => ({ seq, at: seq * 10 }))
-  assert.deepEqual(longestGap(replies, 100), { gapMs: 680, sent: 100, lost: 94 })
-  assert.throws(() => longestGap(replies.slice(0, 3), 100), /no reply after/)
+  assert.deepEqual(longestGap(replies), { gapMs: 680, sent: 100, lost: 94 })
 })
 
 /** Creates a lab in a separate process, which a test can kill. */

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
 import { streamPair } from '@libp2p/utils'
-import { pipeableStream } from '#mesh/pipeable-stream.ts'
+import { pipeableStream } from '#mesh/streams/pipeable-stream.ts'
 import { bytes, timeoutSignal, text } from './nodes.ts'
-import type { PipeableStream } from '#mesh/pipeable-stream.ts'
+import type { PipeableStream } from '#mesh/streams/pipeable-stream.ts'
 
 async function all({ source }: PipeableStream): Promise<string> {
   let output = ''

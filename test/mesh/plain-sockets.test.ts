@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { connect, Socket } from 'node:net'
 import { test } from 'node:test'
 import type { HostId } from '#core/base/ids.ts'
-import { takeSocket } from '#syscalls/tcp.ts'
+import { takeSocket } from '#syscalls/sockets/tcp.ts'
 import { join, type Node, node, timeoutSignal } from './nodes.ts'
 
 type Accepted = readonly [socket: Socket, from: HostId]

@@ -5,7 +5,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { defaultBounds } from '#mesh/bounds.ts'
 import { withoutKeepAlive } from '#mesh/dht.ts'
-import { Redial, type RedialOptions } from '#mesh/redial.ts'
+import { Redial, type RedialOptions } from '#mesh/connections/redial.ts'
 
 const refusal = new ViolinError('not-a-member', 'is none', 'join')
 

@@ -4,7 +4,7 @@ import { lpStream, streamPair } from '@libp2p/utils'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { HostId } from '#core/base/ids.ts'
 import { maxRelayed, maxRelayedPerMember } from '#mesh/bounds.ts'
-import { Relay, relayResponse, setupLimits } from '#mesh/relay.ts'
+import { Relay, relayResponse, setupLimits } from '#mesh/connections/relay.ts'
 import { bytes, timeoutSignal } from './nodes.ts'
 
 const target = 'target' as HostId

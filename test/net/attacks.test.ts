@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { after, test, type TestContext } from 'node:test'
+import { after, before, test, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import type { HostRow, ListRow, Show } from '#api/results.ts'
 import { controlGroupsOf, removeControlGroup } from '#lab/control-groups.ts'
@@ -142,7 +142,8 @@ async function stateOfHonestHost(): Promise<unknown> {
   return [hosts.map(({ name, id }) => [name, id]), violins.map(({ name, id }) => [name, id])]
 }
 
-test('the mesh runs, and the attacking member stops its daemon', async () => {
+// The attacks use the member's identity instead of its daemon.
+before(async () => {
   await apply(honest, topology('net'))
   await apply(honest, three)
   await member.stopDaemon()

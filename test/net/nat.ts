@@ -11,8 +11,8 @@ type Pair = readonly [one: string, other: string, kind: string]
 
 const places: readonly Site[] = [
   { nat: 'public', hosts: ['office'] },
-  { nat: 'public', hosts: ['cloud'] },
-  { nat: 'cone', hosts: ['home', 'laptop'] },
+  { nat: 'public', hosts: ['cloud'], hasDeadAddresses: true },
+  { nat: 'cone', hosts: ['home', 'laptop'], hasDeadAddresses: true },
   { nat: 'cone', hosts: ['cafe'] },
   { nat: 'carrier', hosts: ['farm'] },
   { nat: 'symmetric', hosts: ['phone'] },
@@ -86,7 +86,7 @@ async function runTogether(): Promise<void> {
 async function runAlone([one, other, kind]: Pair): Promise<void> {
   await using sites = await Sites.create(
     [one, other].map((name) => ({
-      nat: places.find(({ hosts }) => hosts.includes(name))?.nat ?? 'public',
+      ...(places.find(({ hosts }) => hosts.includes(name)) as Site),
       hosts: [name]
     }))
   )
@@ -107,6 +107,7 @@ async function runChanges(): Promise<void> {
   }
 }
 
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => process.exit(130))
 console.log(`| ${columns.join(' | ')} |\n|${' --- |'.repeat(columns.length)}`)
 await runTogether()
 for (const pair of alone) await runAlone(pair)

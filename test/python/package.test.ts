@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
+import { writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
@@ -63,6 +64,31 @@ test(
     assert.match(await runPython(script), /^standard input:1:\d+: "Bad name" is not a valid name/)
   }
 )
+
+test('run() warns of a failed step, and returns texts as they were', { skip: missing('json') }, async () => {
+  const experiment = `name: e
+topology: t.violin.yaml
+matrix: { v: ['=1+1'] }
+repeat: 2
+steps: [{ name: m, exec: a, run: 'echo 5; [ $REPETITION = 1 ] # \${v}' }]`
+  await writeFile(join(bench.dir, 'e.yaml'), experiment)
+  await writeFile(
+    join(bench.dir, 't.violin.yaml'),
+    'name: t\nlans: { l: { subnet: 10.0.0.0/24 } }\nhosts: { a: { lan: l } }'
+  )
+  const code = `
+import os, warnings
+from violin import run
+os.chdir(os.environ["VIOLIN_DIR"])
+with warnings.catch_warnings(record=True) as caught:
+    rows = run("e.yaml", "results")
+print(list(rows.v) if hasattr(rows, "v") else [row["v"] for row in rows])
+for one in caught: print(one.message)`
+  assert.equal(
+    await runPython(code),
+    "['=1+1']\nm failed in run 2: status 1\nm has no printed number in run 2\n"
+  )
+})
 
 test('with pandas, tables are data frames', { skip: missing('pandas') }, async () => {
   const code = 'from violin import violins\nprint(type(violins()).__name__, list(violins().name))'

@@ -30,7 +30,9 @@ const found = [
   { name: 'lost-switch-hands-over', seed: 8_202_193 },
   { name: 'displaced-host-connection', seed: 8_203_662 },
   { name: 'restart-never-after-backup', seed: 8_204_881 },
-  { name: 'new-first-host', seed: 8_205_262 }
+  { name: 'new-first-host', seed: 8_205_262 },
+  { name: 'relayed-voters', seed: 1_601_845_813 },
+  { name: 'start-after-stop', seed: 1_143 }
 ]
 
 function read(name: string): Scenario {

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
-import { ForwarderClient } from '#slice/forwarder-client.ts'
-import type { TrunkReport } from '#slice/forwarder/contract.ts'
-import { mergeStatuses, type WorkerStatus } from '#slice/forwarder/merged-status.ts'
+import { ForwarderClient } from '#slice/forwarder-client/client.ts'
+import type { TrunkReport } from '#slice/forwarder/base/contract.ts'
+import { mergeStatuses, type WorkerStatus } from '#slice/forwarder-client/merged-status.ts'
 
 const self = '00'.repeat(8) as HostKey
 const peer = '01'.repeat(8) as HostKey

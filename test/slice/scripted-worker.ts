@@ -3,7 +3,7 @@
  * must renew one.
  */
 import { parentPort } from 'node:worker_threads'
-import type { Command, Report } from '#slice/forwarder/contract.ts'
+import type { Command, Report } from '#slice/forwarder/base/contract.ts'
 
 const port = parentPort
 if (port === null) throw new Error('runs in a worker thread')

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
-import { ClassicLevel } from 'classic-level'
+import { Level } from 'level'
 import fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Store } from '#store/contract.ts'
@@ -71,7 +71,7 @@ test('keeps keys of unknown formats', () =>
     const store = await openStore(folder)
     await store.write([{ section: 'peers', key: 'k', value: new Uint8Array([7]) }])
     await store.close()
-    const db = new ClassicLevel<Buffer, Buffer>(join(folder, 'db'), {
+    const db = new Level<Buffer, Buffer>(join(folder, 'db'), {
       keyEncoding: 'buffer',
       valueEncoding: 'buffer'
     })

@@ -5,6 +5,7 @@
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { HostId, WallTime } from '#core/base/ids.ts'
+import { silentLog } from '#core/base/log.ts'
 import { Records } from '#daemon/records/records.ts'
 import { openStore } from '#store/level.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -25,7 +26,7 @@ function records(store: Awaited<ReturnType<typeof openStore>>): Records {
     // The keys of the tests are valid for one day.
     wallNow: () => (host.chain.endsAt - 300 * dayMs) as WallTime,
     eventLog: { add: (kind) => void loggedEvents.push(kind) },
-    log: () => {}
+    log: silentLog
   })
 }
 

@@ -13,6 +13,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     admission: ['base'],
     election: ['base'],
     layout: ['base', 'spec'],
+    doors: ['base', 'spec', 'layout'],
     liveness: ['base', 'admission'],
     records: ['base', 'spec', 'admission'],
     routing: ['base', 'spec', 'layout'],
@@ -20,12 +21,21 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
   },
   daemon: {
     slices: [],
-    local: ['slices'],
+    local: [],
     records: ['local'],
     doors: ['local', 'records'],
-    membership: ['local', 'records', 'slices'],
-    runtime: ['local', 'records', 'doors', 'membership', 'slices'],
-    violins: ['local', 'records', 'doors', 'membership', 'runtime', 'slices']
+    peers: ['slices', 'local', 'records'],
+    membership: ['local', 'records', 'peers'],
+    nat: ['local', 'peers'],
+    relay: ['local'],
+    trunks: ['slices', 'local', 'records', 'peers', 'relay'],
+    images: ['local', 'records', 'peers'],
+    files: ['slices', 'local', 'records', 'peers'],
+    runtime: ['slices', 'local', 'records', 'doors', 'peers', 'images', 'files'],
+    status: ['slices', 'local', 'records', 'peers', 'trunks', 'runtime'],
+    violins: ['slices', 'local', 'records', 'doors', 'peers', 'membership', 'images', 'runtime', 'status'],
+    networks: ['slices', 'local', 'records', 'doors', 'peers', 'images', 'runtime', 'status', 'violins'],
+    checks: ['slices', 'local', 'doors', 'peers']
   }
 }
 

@@ -8,8 +8,8 @@ import { referencePages } from '../../tools/reference-pages.ts'
 const root = resolve(import.meta.dirname, '../..')
 const pages = ['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', ...globSync('docs/**/*.md', { cwd: root })]
 
-test('the reference pages describe the present commands, words and events', () => {
-  for (const [path, text] of referencePages())
+test('the reference pages describe the present commands, words and events', async () => {
+  for (const [path, text] of await referencePages())
     assert.equal(readFileSync(join(root, path), 'utf8'), text, `${path}: run \`npm run reference\``)
 })
 
@@ -19,6 +19,24 @@ test('links of the manual lead to files', () => {
       assert.ok(
         /^https?:/.test(target) || existsSync(join(root, dirname(page), target)),
         `${page}: ${target}`
+      )
+})
+
+test('links of the manual lead to headings', () => {
+  const anchorsOf = (path: string): string[] =>
+    Array.from(readFileSync(path, 'utf8').matchAll(/^#+ (.*)$/gm), ([, heading = '']) =>
+      heading
+        .toLowerCase()
+        .replaceAll(/[^\p{L}\d_ -]/gu, '')
+        .replaceAll(' ', '-')
+    )
+  for (const page of pages)
+    for (const [, file = '', anchor = ''] of readFileSync(join(root, page), 'utf8').matchAll(
+      /\]\(([\w./-]*)#([^)]+)\)/g
+    ))
+      assert.ok(
+        anchorsOf(join(root, file === '' ? page : join(dirname(page), file))).includes(anchor),
+        `${page}: ${file}#${anchor}`
       )
 })
 

@@ -3,7 +3,7 @@ import { closeSync, fstatSync, mkdtempSync, openSync, rmSync, statSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { bindDescriptorSocket, receiveDescriptor, sendDescriptor } from '#syscalls/descriptors.ts'
+import { bindDescriptorSocket, receiveDescriptor, sendDescriptor } from '#syscalls/sockets/descriptors.ts'
 import { close, SyscallError } from '#syscalls/libc.ts'
 
 function makeSocket(context: TestContext, name: string, folder: string): { path: string; fd: number } {

@@ -7,10 +7,10 @@ import { parseIpv4 } from '#core/base/ipv4.ts'
 import { onesComplement } from '#frame/checksum.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { allocate, check, close, free, libc, SyscallError } from '#syscalls/libc.ts'
-import { ReceiveBatch, SendBatch } from '#syscalls/mmsg.ts'
+import { ReceiveBatch, SendBatch } from '#syscalls/sockets/mmsg.ts'
 import { inNetworkNamespaceFd, newNetworkNamespace } from '#syscalls/netns.ts'
-import { supportsSegmentation, enableCoalescing, ErrorQueue, openUdp } from '#syscalls/udp.ts'
-import { writeSockaddr } from '#syscalls/socket-address.ts'
+import { supportsSegmentation, enableCoalescing, ErrorQueue, openUdp } from '#syscalls/sockets/udp.ts'
+import { writeSockaddr } from '#syscalls/sockets/socket-address.ts'
 
 const options = { skip: process.getuid?.() === 0 ? false : 'needs root' }
 /** Linux 7 has no UDP-Lite. */

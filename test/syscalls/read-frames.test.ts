@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseIpv4 } from '#core/base/ipv4.ts'
 import { allocate, close, free } from '#syscalls/libc.ts'
-import { SendBatch } from '#syscalls/mmsg.ts'
+import { SendBatch } from '#syscalls/sockets/mmsg.ts'
 import { frameLengths, readFrames } from '#syscalls/read-frames.ts'
-import { openUdp } from '#syscalls/udp.ts'
+import { openUdp } from '#syscalls/sockets/udp.ts'
 
 const localhost = parseIpv4('127.0.0.1') as number
 const longest = 100

@@ -4,9 +4,9 @@ import { after, test } from 'node:test'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { closeEventfd, drain, openEventfd, wake } from '#syscalls/eventfd.ts'
 import { allocate, close, errno, free, SyscallError } from '#syscalls/libc.ts'
-import { ReceiveBatch, SendBatch } from '#syscalls/mmsg.ts'
-import { formatEndpoint, formatIp, type Ip, parseIp } from '#syscalls/socket-address.ts'
-import { enableCoalescing, ErrorQueue, openUdp } from '#syscalls/udp.ts'
+import { ReceiveBatch, SendBatch } from '#syscalls/sockets/mmsg.ts'
+import { formatEndpoint, formatIp, type Ip, parseIp } from '#syscalls/sockets/socket-address.ts'
+import { enableCoalescing, ErrorQueue, openUdp } from '#syscalls/sockets/udp.ts'
 
 const loopback = parseIp('127.0.0.1') as Ip
 const memory = allocate(1 << 20)

@@ -12,7 +12,7 @@ import {
   receiveBytes,
   signalSocket,
   sendBytes
-} from '#syscalls/unix-socket.ts'
+} from '#syscalls/sockets/unix-socket.ts'
 
 /** A connected pair, by way of a path, and the end of all of it. */
 function withPair(work: (left: number, right: number) => void): void {

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { manualPages } from '../../tools/manual.ts'
 
+const pages = await manualPages()
+
 test('makes a page for each command, with its flags and arguments', () => {
-  const pages = manualPages()
   const page = pages.get('violin-nic-add.1') ?? ''
   assert.match(page, /^violin nic add \(\\-\\-lan LAN\)/m)
   assert.match(page, /^\.B \[\\-\\-timeout\]\nLongest time to wait \[default = 60s\]$/m)
@@ -12,7 +13,7 @@ test('makes a page for each command, with its flags and arguments', () => {
 })
 
 test('begins no line of text with a request', () => {
-  for (const [name, page] of manualPages())
+  for (const [name, page] of pages)
     for (const line of page.split('\n'))
       assert.match(line, /^(\.(TH|SH|TP|nf|fi|B|BR|I)\b|[^.']|$)/, `${name}: ${line}`)
 })

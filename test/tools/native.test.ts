@@ -12,7 +12,8 @@ for (const name of globSync('src/**/*.c', { cwd: root })) {
     const source = resolve(root, name)
     const library = (arch: string): string => source.replace(/\.c$/, `-${arch}.so`)
     const hash = createHash('sha256').update(readFileSync(source)).digest('hex')
-    for (const arch of ['x64', 'arm64'])
+    // User-Mode Linux, into which the libraries of images are loaded, runs only on x86-64.
+    for (const arch of name.startsWith('src/images/') ? ['x64'] : ['x64', 'arm64'])
       assert.ok(readFileSync(library(arch)).includes(hash), `${library(arch)} is old: run npm run native`)
     assert.notEqual(loadLibrary(library(process.arch)), null)
   })

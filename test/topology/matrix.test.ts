@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { readRuns } from '#topology/matrix.ts'
+import { readRuns } from '#topology/scenario/matrix.ts'
 
 const scenario = 'matrix: { delay: [10ms, 50ms], n: [1, 2] }\nrepeat: 2\n'
 

@@ -49,6 +49,23 @@ describe('a topology file', () => {
     assert.match(refusalOf('snapshot: 1s'), /"1s" is not an interval from 10s to 7d; write it as 30s/)
   })
 
+  it('keeps the files of machines that do not fail over', () => {
+    const keeping = [...head, 'defaults: { keep: true, snapshot: 1h }', 'hosts:']
+    const { entities } = parse(lines(...keeping, '  a: {}', '  b: { keep: false }'))
+    assert.deepEqual(
+      entities.map(({ keep, snapshotSeconds }) => [keep, snapshotSeconds]),
+      [
+        [true, undefined],
+        [undefined, 3_600]
+      ]
+    )
+    assert.match(
+      refusal(lines(...keeping, '  a: { restart: failover }')),
+      /cannot fail over.*; use `restart: on-failure`/
+    )
+    assert.match(refusal(lines(...keeping, '  a: { snapshot: 10m }')), /or set `keep: false`/)
+  })
+
   it('contains scripts and files itself, if they have a line break', () => {
     const web = [
       '  web:',
@@ -241,7 +258,7 @@ const mistakes: readonly (readonly [what: string, text: string, refusal: string]
   [
     'an unknown key without a similar one',
     lines(...head, 'defaults: { quux: 1 }'),
-    't.yaml:4:13: unknown key `quux`; allowed keys: driver, image, entrypoint, command, user, services, memory, files, run, restart, snapshot, env, routing, multicast'
+    't.yaml:4:13: unknown key `quux`; allowed keys: driver, image, entrypoint, command, user, services, memory, files, run, restart, keep, snapshot, env, routing, multicast'
   ],
   [
     'offers, which come later',
@@ -448,6 +465,10 @@ const mistakes: readonly (readonly [what: string, text: string, refusal: string]
 ]
 
 describe('unusual notation', () => {
+  it('accepts the explicit tag of a number', () => {
+    assert.equal(parse(lines(...head, 'hosts: { h: { count: !!int 2 } }')).entities.length, 2)
+  })
+
   it('keeps text as typed, including numbers with zeros and exponents', () => {
     const { entities, lans } = parse(
       lines(
@@ -508,7 +529,7 @@ describe('unusual notation', () => {
       lines(
         ...head,
         'hosts:',
-        '  a: { lan: lan1, run: start.sh, files: { /x.sh: x.sh, /latin: latin, /binary: binary } }',
+        '  a: { lan: lan1, run: start.sh, files: { /x.sh: x.sh, /etc/latin: latin, /etc/binary: binary, /srv/latin: latin, /bin/x: x.sh, /y.sh: start.sh } }',
         'routers:',
         '  r: { driver: netns, firewall: rules.nft, frr: frr.conf, nics: [{ lan: lan1 }] }'
       ),
@@ -529,6 +550,9 @@ describe('unusual notation', () => {
         Buffer.from('#!/bin/sh\necho ü\n').toString('latin1'),
         'gr\u00fcezi\n',
         Buffer.from(binary).toString('latin1'),
+        'gr\u00fcezi\r\n',
+        Buffer.from('#!/bin/sh\necho ü\n').toString('latin1'),
+        'echo a\necho b\n',
         'router rip\n network eth0\n',
         'table inet x {\n}\n'
       ]
@@ -557,6 +581,19 @@ describe('a topology file is rejected with place and remedy for', () => {
   it('too many vNICs', () => {
     const nics = Array.from({ length: 17 }, () => '{ lan: lan1 }').join(', ')
     assert.match(refusal(lines(...head, 'hosts:', `  a: { nics: [${nics}] }`)), /^t\.yaml:5:14: /)
+  })
+
+  it('millions of entities, and variables that `count` multiplies, before they are expanded', () => {
+    const groups = Array.from({ length: 3_000 }, (_, i) => `  h${i}-: { count: 1000 }`)
+    assert.match(
+      refusal(lines(...head, 'hosts:', ...groups)),
+      /: 3000000 entities exceed the limit of 1000; /
+    )
+    const env = `defaults: { env: { A: ${'x'.repeat(30_000)} } }`
+    assert.match(
+      refusal(lines(...head, env, 'hosts: { h: { count: 1000 } }')),
+      /: the variables and commands of all entities have 30001000 bytes; the limit is 2097152; /
+    )
   })
 
   it('too many entities', () => {
@@ -782,4 +819,13 @@ describe('`include:`', () => {
     const cycle = { 'p/a': file('include: b'), 'p/b': file('include: a') }
     assert.match(refusal('name: net\ninclude: p/a\n', cycle), /^p\/b:1:10: a includes itself; /)
   })
+})
+
+it('a file with too many keys and values is refused before it is parsed', () => {
+  const keys = Array.from({ length: 50_000 }, (_, index) => `  v${index}: 1`).join('\n')
+  // The parser would report the open bracket.
+  assert.match(
+    refusal(lines(...head, 'vars:', keys, 'hosts: [')),
+    /^t\.yaml has more than 100000 keys and values; /
+  )
 })

@@ -1,8 +1,8 @@
 /** What `violin save` compares and writes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { withFileContent, withFrrFile } from '#topology/edit.ts'
-import { isSameFrrConfig, withoutAddedLines } from '#topology/frr-config.ts'
+import { withFileContent, withFrrFile } from '#topology/output/edit.ts'
+import { isSameFrrConfig, withoutAddedLines } from '#topology/output/frr-config.ts'
 
 const written = `! my router
 interface eth0
@@ -73,7 +73,28 @@ hosts:
     run: "one\\ntwo" # last
 `
   const former = yaml('\n        one\n          two')
-  assert.equal(withFileContent(former, 'one\n  two\n', 'new\n\nend\n'), yaml('\n        new\n\n        end'))
-  assert.equal(withFileContent(former, 'one\ntwo', '1\n2'), former.replace('one\\ntwo', '1\n\n      2'))
-  assert.equal(withFileContent(former, 'two', 'x\n'), null)
+  assert.equal(
+    withFileContent(former, ['hosts', 'web', 'files', '/page'], 'one\n  two\n', 'new\n\nend\n'),
+    yaml('\n        new\n\n        end')
+  )
+  assert.equal(
+    withFileContent(former, ['hosts', 'web', 'run'], 'one\ntwo', '1\n2'),
+    former.replace('one\\ntwo', '1\n\n      2')
+  )
+  assert.equal(withFileContent(former, ['hosts', 'web', 'run'], 'two', 'x\n'), null)
+})
+
+test('the same text at another place stays, and a text with an anchor is not replaced', () => {
+  const block = (key: string, text: string): string => `${key}:\n  text: |\n    ${text}\n`
+  const yaml = (first: string): string =>
+    `${block('one', first)}${block('two', 'none')}shared: &a { text: "none\\n" }\ncopy: *a\n`
+  assert.equal(withFileContent(yaml('none'), ['one', 'text'], 'none\n', 'all\n'), yaml('all'))
+  for (const key of ['shared', 'copy'])
+    assert.equal(withFileContent(yaml('none'), [key, 'text'], 'none\n', 'all\n'), null)
+})
+
+test('the block `router pim` of FRR 10 equals the lines of earlier releases', () => {
+  const printed = 'router pim\n rp 10.0.1.2 224.0.0.0/4\nexit\n'
+  assert.ok(isSameFrrConfig('ip pim rp 10.0.1.2 224.0.0.0/4\n', printed))
+  assert.ok(!isSameFrrConfig('ip pim rp 10.0.1.3 224.0.0.0/4\n', printed))
 })

@@ -6,7 +6,7 @@ import fc from 'fast-check'
 import { stringify } from 'yaml'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseTopology } from '#topology/parse.ts'
-import { parseScenario, type ReadTopology, type Scenario } from '#topology/scenario.ts'
+import { parseScenario, type ReadTopology, type Scenario } from '#topology/scenario/scenario.ts'
 
 const examples = resolve(import.meta.dirname, '../../examples/experiment')
 
@@ -44,7 +44,7 @@ describe('a scenario', () => {
         entity: 'a',
         nic: 'eth0',
         reset: false,
-        set: { delayUs: 20_000, jitterUs: 2_000 },
+        set: { delayUs: 20_000, jitterUs: 2_000, seed: 2 },
         down: null
       },
       timeoutMs: 300_000

@@ -12,7 +12,7 @@ import type { ImageHash } from '#core/spec/image.ts'
 import type { Spec, Topology } from '#core/spec/spec.ts'
 import type { LocalFile } from '#topology/files.ts'
 import { parseTopology } from '#topology/parse.ts'
-import { writeTopologyText } from '#topology/write.ts'
+import { writeTopologyText } from '#topology/output/write.ts'
 import { host, lan, meshes, rank, router, settle, entity, topologies, topology } from '../core/topologies.ts'
 
 const examples = resolve(import.meta.dirname, '../../examples')

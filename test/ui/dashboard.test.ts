@@ -77,6 +77,23 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     daemon.change(campus)
   })
 
+  it('shows a link that is down on its card, in the panel and in the map', async () => {
+    const { page, errors } = await open()
+    const entities = campus.entities.map((entity) =>
+      entity.name === 'bob'
+        ? { ...entity, nics: entity.nics.map((nic) => ({ ...nic, link: { down: 'true' } })) }
+        : entity
+    )
+    daemon.change({ ...campus, entities })
+    await page.click('[data-entity="bob"] >> text=link down')
+    await page.waitForSelector('.panel >> text=violin link up campus/bob:eth0')
+    await page.click('header >> text=Map')
+    await page.waitForSelector('.map .link.dark', { state: 'attached' })
+    assert.equal(await page.locator('.map .link.dark').count(), 1)
+    assert.deepEqual(errors, [])
+    daemon.change(campus)
+  })
+
   it('begins the events with those before the page was opened', async () => {
     const { page } = await open()
     await page.waitForSelector('.event:disabled >> text=version 1')

@@ -1,4 +1,4 @@
-/** Makes the pictures of docs/dashboard.md. Run by `npm run pictures`. */
+/** Makes the pictures of docs/guides/dashboard.md. Run by `npm run pictures`. */
 import { join } from 'node:path'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
 import { campus, campusFailover, scriptedDaemon } from './network.ts'

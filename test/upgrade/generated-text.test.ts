@@ -9,11 +9,11 @@ import { localPart } from '#core/run/reconcile.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import { routingModes, type Topology, type TopologyEntity } from '#core/spec/spec.ts'
 import { legacySpec } from '#daemon/slices/legacy-spec.ts'
-import type * as change from '#slice/machines/change.ts'
+import type * as change from '#core/run/machine-change.ts'
 import { entity, host, id, lan, rank, router, topology } from '../core/topologies.ts'
 import { buildRelease } from './release.ts'
 
-using release = buildRelease()
+using release = buildRelease('0.1.0')
 const source = join(release.folder, 'src')
 const { partOf } = (await import(join(source, 'core/reconcile.ts'))) as { readonly partOf: typeof localPart }
 const { sameMachine, isLiveChange } = (await import(join(source, 'slice/machines/change.ts'))) as {

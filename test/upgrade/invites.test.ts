@@ -1,30 +1,31 @@
-/** Hosts of release 0.1.0 and of today join each other's mesh. */
+/** Hosts of earlier releases and of today join each other's mesh. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Lab } from '#lab/lab.ts'
 import { nearMs, until } from '../e2e/world.ts'
-import { buildRelease } from './release.ts'
+import { buildRelease, versions } from './release.ts'
 
-for (const [founder, title] of [
-  ['today', 'a host of release 0.1.0 joins with an invite of today, and is renewed'],
-  ['release', 'a host of today joins with an invite of release 0.1.0']
-] as const)
-  test(title, async () => {
-    await using stack = new AsyncDisposableStack()
-    const release = stack.use(buildRelease())
-    const lab = stack.use(await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs }))))
-    const [h1, h2] = [lab.host('h1'), lab.host('h2')]
-    const older = founder === 'today' ? h2 : h1
-    older.program = release.program
-    await lab.foundMesh()
-    if (founder === 'release') return
-    // An invite alone gives a membership for two weeks; the daemon asks for more each minute.
-    const renewed = /membership was renewed until (\S+Z)/
-    const events = await until(
-      'the renewal',
-      () => h2.violin('events'),
-      (text) => renewed.test(text),
-      150_000
-    )
-    assert.ok(Date.parse(renewed.exec(events)?.[1] ?? '') > Date.now() + 364 * 24 * 3600 * 1000)
-  })
+for (const version of versions)
+  for (const [founder, title] of [
+    ['today', `a host of release ${version} joins with an invite of today, and is renewed`],
+    ['release', `a host of today joins with an invite of release ${version}`]
+  ] as const)
+    test(title, async () => {
+      await using stack = new AsyncDisposableStack()
+      const release = stack.use(buildRelease(version))
+      const lab = stack.use(await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs }))))
+      const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+      const older = founder === 'today' ? h2 : h1
+      older.program = release.program
+      await lab.foundMesh()
+      if (founder === 'release') return
+      // An invite alone gives a membership for two weeks; the daemon asks for more each minute.
+      const renewed = /membership was renewed until (\S+Z)/
+      const events = await until(
+        'the renewal',
+        () => h2.violin('events'),
+        (text) => renewed.test(text),
+        150_000
+      )
+      assert.ok(Date.parse(renewed.exec(events)?.[1] ?? '') > Date.now() + 364 * 24 * 3600 * 1000)
+    })

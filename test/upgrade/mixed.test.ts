@@ -5,7 +5,7 @@ import { joinMesh, Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, refused, remove, show, succeeded, until } from '../e2e/world.ts'
 import { buildRelease } from './release.ts'
 
-const release = buildRelease()
+const release = buildRelease('0.1.0')
 const lab = await Lab.create(['old', 'new', 'newer'].map((name) => ({ name, delayMs: nearMs })))
 after(async () => {
   await lab[Symbol.asyncDispose]()
@@ -41,7 +41,11 @@ test('each release runs a network of the other, and its machines reach each othe
     [old, 'one'],
     [current, 'two']
   ] as const) {
-    await apply(owner, topology(name))
+    // The record of a waiting entity must be valid for the older host.
+    await apply(
+      owner,
+      owner === old ? topology(name) : topology(name).replace('on: old', 'on: old, after: b')
+    )
     await inside(owner, `${name}/a`, 'ping', '-c', '3', '10.0.0.2')
     await inside(owner, `${name}/b`, 'ping', '-c', '3', '10.0.0.1')
     assert.equal((await show(owner, name)).state, 'running')

@@ -1,18 +1,18 @@
 /**
- * Records the command line of the last release and the messages of its hosts, with which this release must be compatible:
+ * Records the command line of release 0.1.0 and the messages of its hosts, with which this release must be compatible:
  * bin/run test/upgrade/record.ts
  */
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { HostId, HostKey, ViolinId } from '#core/base/ids.ts'
-import { datagramHeaderBytes, datagramType } from '#frame/datagram.ts'
+import { datagramHeaderBytes, datagramType } from '#frame/trunk/datagram.ts'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
-import type { TrunkHalf } from '#slice/contract.ts'
-import type { TrunkSessionParams } from '#slice/forwarder/contract.ts'
-import type { TrunkSession } from '#slice/forwarder/trunk-session.ts'
+import type { KeyShare } from '#slice/contract.ts'
+import type { TrunkSessionParams } from '#slice/forwarder/base/contract.ts'
+import type { TrunkSession } from '#slice/forwarder/crypto/trunk-session.ts'
 import type { encodeLine } from '#slice/json-lines.ts'
-import type { createTrunkHalf, deriveTrunkSession } from '#slice/trunk-keys.ts'
+import type { createKeyShare, deriveTrunkSession } from '#slice/trunk-keys.ts'
 import type { allocate } from '#syscalls/libc.ts'
 import { apply, nearMs } from '../e2e/world.ts'
 import { type CommandLine, flagsOf, playCommands, shapeOf } from './command-line.ts'
@@ -103,7 +103,7 @@ type Module = (path: string) => Promise<never>
 /** Seals datagrams of all types with the release's own code. */
 async function sealDatagrams(load: Module): Promise<ReleasedMessages['trunk']> {
   const derive = (await load('slice/forwarder/derive.ts')) as {
-    makeTrunkHalf: typeof createTrunkHalf
+    makeTrunkHalf: typeof createKeyShare
     deriveTrunkSession: typeof deriveTrunkSession
   }
   const { Session } = (await load('slice/forwarder/session.ts')) as { Session: typeof TrunkSession }
@@ -117,7 +117,7 @@ async function sealDatagrams(load: Module): Promise<ReleasedMessages['trunk']> {
       peer: (side === 0 ? 'bob' : 'alice') as HostId,
       peerKey: '0011223344556677' as HostKey,
       own: halves[side],
-      peerHalf: halves[1 - side]?.half as TrunkHalf,
+      peerHalf: halves[1 - side]?.half as KeyShare,
       authForMs: 1e9
     })
   ) as [TrunkSessionParams, TrunkSessionParams]
@@ -148,7 +148,7 @@ async function playRareRequests(h1: LabHost, h2: LabHost): Promise<void> {
 }
 
 let log = ''
-using release = buildRelease((folder) => addTaps(folder, (log = join(folder, 'messages.log'))))
+using release = buildRelease('0.1.0', (folder) => addTaps(folder, (log = join(folder, 'messages.log'))))
 await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
 for (const host of lab.hosts) host.program = release.program
 await lab.foundMesh()

@@ -1,4 +1,4 @@
-/** Hosts of the last release in a mesh with hosts behind NATs: members as before, and no relays. */
+/** Hosts of release 0.1.0 in a mesh with hosts behind NATs: members as before, and no relays. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostPing, HostRow } from '#api/results.ts'
@@ -8,8 +8,8 @@ import { tryPair } from '../net/nat/pairs.ts'
 import { Sites } from '../net/nat/sites.ts'
 import { buildRelease } from './release.ts'
 
-test('a host of the last release relays nothing, and works with relayed hosts in one mesh', async () => {
-  using release = buildRelease()
+test('a host of release 0.1.0 relays nothing, and works with relayed hosts in one mesh', async () => {
+  using release = buildRelease('0.1.0')
   await using sites = await Sites.create([
     { nat: 'public', hosts: ['former'] },
     { nat: 'public', hosts: ['office'] },

@@ -1,4 +1,4 @@
-/** Hosts are upgraded from release 0.1.0, go back to it, and are upgraded again. */
+/** Hosts are upgraded from an earlier release, go back to it, and are upgraded again. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -7,7 +7,7 @@ import type { HostRow, ImageRow } from '#api/results.ts'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { joinMesh, Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, show, succeeded, until } from '../e2e/world.ts'
-import { addImage, buildRelease } from './release.ts'
+import { addImage, buildRelease, versions } from './release.ts'
 
 /** Every setting of release 0.1.0. */
 const settings = {
@@ -42,56 +42,59 @@ async function contentOf(host: LabHost): Promise<object> {
   }
 }
 
-test('hosts that are upgraded, go back and are upgraded again keep all data and running machines', async () => {
-  using release = buildRelease()
-  const today = violinProgram()
-  await using lab = await Lab.create(['h1', 'h2', 'lost', 'late'].map((name) => ({ name, delayMs: nearMs })))
-  const [h1, h2, lost, late] = ['h1', 'h2', 'lost', 'late'].map((name) => lab.host(name)) as [
-    ...[LabHost, LabHost, LabHost, LabHost]
-  ]
-  for (const host of [h1, lost]) host.program = release.program
-  await h1.violin('init', '--name', 'h1')
-  writeFileSync(join(h1.folder, 'settings.json'), JSON.stringify(settings))
-  await addImage(release, h1.folder)
-  await h1.startDaemon()
-  const token = await lab.invite(3)
-  const joining = ['join', '-', '--name', 'h2', '--announce', h2.address]
-  succeeded(await h2.runViolin(joining, { input: token }))
-  await h2.startDaemon()
-  await joinMesh(lost, token)
-  await until(
-    'all hosts',
-    () => h1.json('hosts') as Promise<HostRow[]>,
-    (rows) => rows.filter(({ state }) => state === 'alive').length === 3
-  )
-  await lost.stopDaemon()
-  await h1.violin('revoke', 'lost', '--yes')
-  await apply(h1, topology)
-  await h1.violin('offer', 'net/lan1', '--to', 'h2')
-  await h2.violin('attach', 'net/lan1', '--vhost', 'guest', '--driver', 'netns')
-  await inside(h1, 'net/a', 'touch', '/tmp/mark')
-  await h1.violin('wait', 'net', '--for', 'running')
-  const before = await contentOf(h1)
-
-  for (const programs of [
-    [today, release.program],
-    [release.program, today],
-    [today, today]
-  ] as const) {
-    for (const [index, host] of [h1, h2].entries()) {
-      await host.stopDaemon()
-      host.program = programs[index] as string
-      await host.startDaemon()
-    }
-    await until(
-      `the same as ${JSON.stringify(before)}`,
-      () => contentOf(h1),
-      (now) => isDeepStrictEqual(now, before)
+for (const version of versions)
+  test(`hosts that are upgraded from ${version}, go back and are upgraded again keep all data and machines`, async () => {
+    using release = buildRelease(version)
+    const today = violinProgram()
+    await using lab = await Lab.create(
+      ['h1', 'h2', 'lost', 'late'].map((name) => ({ name, delayMs: nearMs }))
     )
-    await inside(h1, 'net/a', 'ping', '-c', '2', '10.0.0.2')
-    await inside(h1, 'net/a', 'cat', '/tmp/mark')
-  }
-  await joinMesh(late, token)
-  await h1.violin('link', 'set', 'net/a:eth0', '--delay', '1ms')
-  await h1.violin('delete', 'net', '--yes')
-})
+    const [h1, h2, lost, late] = ['h1', 'h2', 'lost', 'late'].map((name) => lab.host(name)) as [
+      ...[LabHost, LabHost, LabHost, LabHost]
+    ]
+    for (const host of [h1, lost]) host.program = release.program
+    await h1.violin('init', '--name', 'h1')
+    writeFileSync(join(h1.folder, 'settings.json'), JSON.stringify(settings))
+    await addImage(release, h1.folder)
+    await h1.startDaemon()
+    const token = await lab.invite(3)
+    const joining = ['join', '-', '--name', 'h2', '--announce', h2.address]
+    succeeded(await h2.runViolin(joining, { input: token }))
+    await h2.startDaemon()
+    await joinMesh(lost, token)
+    await until(
+      'all hosts',
+      () => h1.json('hosts') as Promise<HostRow[]>,
+      (rows) => rows.filter(({ state }) => state === 'alive').length === 3
+    )
+    await lost.stopDaemon()
+    await h1.violin('revoke', 'lost', '--yes')
+    await apply(h1, topology)
+    await h1.violin('offer', 'net/lan1', '--to', 'h2')
+    await h2.violin('attach', 'net/lan1', '--vhost', 'guest', '--driver', 'netns')
+    await inside(h1, 'net/a', 'touch', '/tmp/mark')
+    await h1.violin('wait', 'net', '--for', 'running')
+    const before = await contentOf(h1)
+
+    for (const programs of [
+      [today, release.program],
+      [release.program, today],
+      [today, today]
+    ] as const) {
+      for (const [index, host] of [h1, h2].entries()) {
+        await host.stopDaemon()
+        host.program = programs[index] as string
+        await host.startDaemon()
+      }
+      await until(
+        `the same as ${JSON.stringify(before)}`,
+        () => contentOf(h1),
+        (now) => isDeepStrictEqual(now, before)
+      )
+      await inside(h1, 'net/a', 'ping', '-c', '2', '10.0.0.2')
+      await inside(h1, 'net/a', 'cat', '/tmp/mark')
+    }
+    await joinMesh(late, token)
+    await h1.violin('link', 'set', 'net/a:eth0', '--delay', '1ms')
+    await h1.violin('delete', 'net', '--yes')
+  })

@@ -1,4 +1,4 @@
-/** Ten hosts of release 0.1.0 are upgraded one after the other, as docs/upgrade.md describes. */
+/** Ten hosts of the last release are upgraded one after the other, as docs/guides/upgrade.md describes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { violinProgram } from '#lab/host.ts'
@@ -15,7 +15,7 @@ hosts: { a: { lan: lan1, on: h1, ip: 10.0.0.1 }, b: { lan: lan1, on: h10, ip: 10
 `
 
 test('an upgrade of ten hosts, one after the other, loses no frame', async () => {
-  using release = buildRelease()
+  using release = buildRelease('0.2.0')
   await using lab = await Lab.create(names.map((name) => ({ name, delayMs: nearMs })))
   for (const host of lab.hosts) host.program = release.program
   await lab.foundMesh()

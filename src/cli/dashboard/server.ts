@@ -12,6 +12,7 @@ import {
   type ServerResponse
 } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { dirname } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
 import { fileURLToPath } from 'node:url'
@@ -19,6 +20,7 @@ import { WebSocketServer } from 'ws'
 import type { Method } from '#api/methods.ts'
 import type { Service } from '#api/contract.ts'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
+import { daemonRemedies } from '../base/systemd.ts'
 import { Access, isLocalHost, isOwnOrigin } from './access.ts'
 import { maxMessageBytes, serveSocket } from './socket.ts'
 import { serveTopology } from './topology.ts'
@@ -215,7 +217,8 @@ async function forward(
   response.once('close', () => daemonRequest.destroy())
   request.pipe(daemonRequest)
   const answer = await once(daemonRequest, 'response').catch(() => null)
-  if (answer === null) return refuse(response, 502, 'the daemon does not run; start it: violin daemon')
+  if (answer === null)
+    return refuse(response, 502, `the daemon does not run; ${daemonRemedies(dirname(api)).start}`)
   const [stream] = answer as [IncomingMessage]
   response.writeHead(stream.statusCode ?? 502, { 'content-type': stream.headers['content-type'] ?? '' })
   await pipeline(stream, response)

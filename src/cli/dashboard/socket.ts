@@ -5,7 +5,8 @@ import type { Service } from '#api/contract.ts'
 import type { SocketRequest } from '#api/dashboard.ts'
 import { splice } from '#api/splice.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { parseCaptureTarget, runCapture } from '../capture.ts'
+import { parseJson } from '#core/base/json.ts'
+import { parseCaptureTarget, runCapture } from '../streams/capture.ts'
 import type { Access } from './access.ts'
 
 /** Longest message of a page, bytes: a session frame with its header. */
@@ -34,7 +35,7 @@ export function serveSocket(socket: WebSocket, access: Access, service: Service)
   socket.on('error', () => socket.terminate())
   socket.once('message', (data: Buffer) => {
     clearTimeout(timer)
-    const parsed = opening.safeParse(parseJson(data))
+    const parsed = opening.safeParse(parseJson(data.toString('utf8')))
     if (!parsed.success || !access.isKey(parsed.data.key)) return socket.close(4_401, 'open the page again')
     const request = parsed.data
     const served =
@@ -94,12 +95,4 @@ function fail(socket: WebSocket, text: string): void {
   if (socket.readyState !== socket.OPEN) return
   socket.send(JSON.stringify({ error: text }))
   socket.close(4_000)
-}
-
-function parseJson(data: Buffer): unknown {
-  try {
-    return JSON.parse(data.toString('utf8'))
-  } catch {
-    return null
-  }
 }

@@ -14,8 +14,8 @@ import { encodeRows } from '#api/rows.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { LocalFile } from '#topology/files.ts'
-import { writeTopologyText } from '#topology/write.ts'
-import { parseWithImages } from '../topology-file.ts'
+import { writeTopologyText } from '#topology/output/write.ts'
+import { parseWithImages } from '../input/topology-file.ts'
 
 /** Maximum length of a request, bytes: a text with as many entities as a VIOLIN can have. */
 const maxRequestBytes: number = 1024 * 1024

@@ -6,9 +6,9 @@ import type { Service } from '#api/contract.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { StepAction, ExperimentStep } from '#core/spec/experiment.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
-import { parseCaptureTarget, runCapture, formatCounts } from '../capture.ts'
-import { readOutput } from '../entity-output.ts'
-import { runSession } from '../session.ts'
+import { parseCaptureTarget, runCapture, formatCounts } from '../streams/capture.ts'
+import { readOutput } from '../streams/entity-output.ts'
+import { runSession } from '../streams/session.ts'
 
 /** Maximum size of a gathered file, bytes. */
 const maxGatheredBytes: number = 64 * 1024 * 1024

@@ -1,5 +1,6 @@
-/** Extracts measurements from the output of commands: round trips of ping, rates of iperf3. */
+/** Extracts measurements from the output of commands: round trips of ping, rates of iperf3, and printed numbers. */
 import type { Point, Series } from '#plot/plot.ts'
+import { type IperfRate, iperfRates } from './iperf.ts'
 
 /** A line of output. */
 export interface OutputLine {
@@ -8,7 +9,7 @@ export interface OutputLine {
   readonly text: string
 }
 
-/** Measurements, with a series for each step. */
+/** Measurements over time, with a series for each step. */
 export interface Measurements {
   /** Points (seconds, milliseconds). */
   readonly roundTrips: readonly Series[]
@@ -24,29 +25,30 @@ export interface Value {
   readonly value: number
 }
 
-const units: Readonly<Record<string, number>> = { '': 1e-6, K: 1e-3, M: 1, G: 1e3 }
+/** Each quantity, and how to find its values in the output of a step. */
+const quantities: Readonly<Record<string, (lines: readonly OutputLine[]) => readonly number[]>> = {
+  'round trip, ms': (lines) => roundTripsOf(lines).map(([, ms]) => ms),
+  'rate, Mbit/s': (lines) => receivedRates(lines, false),
+  'reverse rate, Mbit/s': (lines) => receivedRates(lines, true),
+  'printed number': (lines) =>
+    lines.flatMap(({ text }) => (/^\s*-?\d{1,15}(?:\.\d{1,15})?\s*$/.test(text) ? [Number(text)] : []))
+}
 
-/** Returns the means of each step: round trips, rates, and lines that are only a number. */
-export function meansOf(lines: readonly OutputLine[], { roundTrips, rates }: Measurements): Value[] {
-  const numbers = new Map<string, Point[]>()
-  for (const { atMs, step, text } of lines)
-    if (/^\s*-?\d{1,15}(?:\.\d{1,15})?\s*$/.test(text)) {
-      const points = numbers.get(step) ?? []
-      points.push([atMs, Number(text)])
-      numbers.set(step, points)
-    }
-  const printed = Array.from(numbers, ([name, points]): Series => ({ name, points }))
-  const means = (quantity: string, series: readonly Series[]): Value[] =>
-    series.map(({ name, points }) => ({
-      step: name,
-      quantity,
-      value: points.reduce((sum, [, y]) => sum + y, 0) / points.length
-    }))
-  return [
-    ...means('round trip, ms', roundTrips),
-    ...means('rate, Mbit/s', rates),
-    ...means('printed number', printed)
-  ]
+/** Returns the mean of each quantity that a step measured. */
+export function meansOf(lines: readonly OutputLine[]): Value[] {
+  const steps = [...Map.groupBy(lines, ({ step }) => step)]
+  return Object.entries(quantities).flatMap(([quantity, valuesIn]) =>
+    steps.flatMap(([step, own]) => {
+      const values = valuesIn(own)
+      const total = values.reduce((sum, value) => sum + value, 0)
+      return values.length === 0 ? [] : [{ step, quantity, value: total / values.length }]
+    })
+  )
+}
+
+/** Returns whether a shell command prints a measurement: it ends with ping or a client of iperf3, and keeps the output. */
+export function isMeasuring(command: string): boolean {
+  return /(?:^|[\s;&(/])(?:ping6?|iperf3 (?:[^;&|>\n]* )?(?:-c|--client))\s[^;&|>\n]*\n?$/.test(command)
 }
 
 /** Returns the measurements in `lines`. `startedAtMs`: start of each step, because iperf3 prints relative times. */
@@ -54,26 +56,35 @@ export function parseMeasurements(
   lines: readonly OutputLine[],
   startedAtMs: ReadonlyMap<string, number>
 ): Measurements {
-  const roundTrips = new Map<string, Point[]>()
-  const rates = new Map<string, Point[]>()
-  const add = (to: Map<string, Point[]>, step: string, point: Point): void => {
-    to.set(step, [...(to.get(step) ?? []), point])
-  }
-  for (const { atMs, step, text } of lines) {
-    const ping = /seq=\d+ .*time=([\d.]+) ms/.exec(text)
-    if (ping !== null) add(roundTrips, step, [atMs / 1_000, Number(ping[1])])
-    const iperf =
-      /^\[ *(?:\d+|SUM)\] +([\d.]+)-([\d.]+) +sec .* ([\d.]+) ([KMG]?)bits\/sec(?!.*(?:sender|receiver))/.exec(
-        text
-      )
-    if (iperf === null) continue
-    const [, , until, value, unit] = iperf
-    add(rates, step, [
-      (startedAtMs.get(step) ?? 0) / 1_000 + Number(until),
-      Number(value) * (units[unit as string] as number)
-    ])
-  }
-  const series = (of: Map<string, Point[]>): Series[] =>
-    Array.from(of, ([name, points]) => ({ name, points }))
-  return { roundTrips: series(roundTrips), rates: series(rates) }
+  const steps = [...Map.groupBy(lines, ({ step }) => step)]
+  const roundTrips = steps.map(([name, own]) => ({ name, points: roundTripsOf(own) }))
+  const rates = steps.flatMap(([step, own]) => {
+    const startSeconds = (startedAtMs.get(step) ?? 0) / 1_000
+    const intervals = iperfRates(own.map(({ text }) => text)).filter(({ kind }) => kind === 'interval')
+    return Array.from(
+      Map.groupBy(intervals, (rate) => seriesName(step, rate)),
+      ([name, rows]): Series => ({
+        name,
+        points: rows.map(({ endSeconds, mbps }) => [startSeconds + endSeconds, mbps])
+      })
+    )
+  })
+  return { roundTrips: roundTrips.filter(({ points }) => points.length > 0), rates }
+}
+
+function seriesName(step: string, { isReverse, isSender }: IperfRate): string {
+  return [step, ...(isReverse ? ['reverse'] : []), ...(isSender ? ['as sent'] : [])].join(', ')
+}
+
+function roundTripsOf(lines: readonly OutputLine[]): Point[] {
+  return lines.flatMap(({ atMs, text }): Point[] => {
+    const ms = /seq=\d+ .*time=([\d.]+) ms/.exec(text)?.[1]
+    return ms === undefined ? [] : [[atMs / 1_000, Number(ms)]]
+  })
+}
+
+function receivedRates(lines: readonly OutputLine[], isReverse: boolean): number[] {
+  return iperfRates(lines.map(({ text }) => text))
+    .filter((rate) => rate.kind === 'total' && !rate.isSender && rate.isReverse === isReverse)
+    .map(({ mbps }) => mbps)
 }

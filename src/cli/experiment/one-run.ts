@@ -5,11 +5,11 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { Schedule, type ExperimentStep } from '#core/spec/experiment.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import { line, reportLine } from '#terminal/print.ts'
-import type { Scenario } from '#topology/scenario.ts'
+import type { Scenario } from '#topology/scenario/scenario.ts'
 import { join } from 'node:path'
 import { describeAction, runStep } from './actions.ts'
-import type { Value } from './measured.ts'
-import { resultNames, type Results } from './results.ts'
+import { isMeasuring, type Value } from './measured.ts'
+import { maxMeasuredLines, resultNames, type Results } from './results.ts'
 
 /** Timeout for deleting the VIOLIN afterwards. */
 const deleteTimeoutMs = 60_000
@@ -18,6 +18,8 @@ export interface Outcome {
   readonly steps: number
   readonly good: number
   readonly failed: readonly { readonly step: string; readonly reason: string }[]
+  /** Values that are missing. */
+  readonly warnings: readonly string[]
 }
 
 export interface RunOptions {
@@ -63,10 +65,25 @@ export async function runExperiment(
       )
     const { steps } = scenario
     const values = results.values.filter(({ step }) => failed.every((one) => one.step !== step))
-    return { steps: steps.length, good: steps.length - failed.length, failed, values }
+    const succeeded = steps.filter(({ name }) => failed.every(({ step }) => step !== name))
+    const warnings = succeeded.flatMap((step) => missingValueWarning(step, values, results.cutSteps) ?? [])
+    for (const warning of warnings) printNote(`! ${warning}`)
+    return { steps: steps.length, good: succeeded.length, failed, warnings, values }
   } finally {
     if (!keep) await remove(service, topology.name)
   }
+}
+
+function missingValueWarning(
+  { name, action }: ExperimentStep,
+  values: readonly Value[],
+  cutSteps: ReadonlySet<string>
+): string | null {
+  if (cutSteps.has(name))
+    return `${name} has no value: the steps printed over ${maxMeasuredLines} lines; write long output to a file`
+  if (action.kind !== 'exec' || !isMeasuring(action.run) || values.some(({ step }) => step === name))
+    return null
+  return `${name} has no value: it printed no reply of ping and no total of an iperf3 receiver`
 }
 
 /** Applies the topology and waits until it runs. */

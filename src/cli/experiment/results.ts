@@ -3,18 +3,20 @@
  * a page with plots, and all files needed to run it again.
  */
 import { createWriteStream, type WriteStream } from 'node:fs'
-import { mkdir, open, writeFile } from 'node:fs/promises'
+import { open } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { once } from 'node:events'
 import type { ExperimentStep } from '#core/spec/experiment.ts'
+import { makeFolder, syncPath } from '#process/durable.ts'
 import type { AppendableFile } from './actions.ts'
 import type { Plot } from '#plot/plot.ts'
 import { figureOf, pageOf } from '#plot/page.ts'
 import { escape } from '#plot/svg.ts'
 import { type OutputLine, meansOf, parseMeasurements, type Value } from './measured.ts'
+import { writeUserFile } from '../base/user-file.ts'
 
-/** Maximum number of output lines in memory for the plots; the file contains all lines. */
-const maxLines = 200_000
+/** Maximum number of output lines in memory for plots and values; the file contains all lines. */
+export const maxMeasuredLines = 200_000
 
 export const resultNames = {
   results: 'results.jsonl',
@@ -65,12 +67,13 @@ export class Results {
   readonly #stream: WriteStream
   readonly #entries: Exclude<ResultEntry, { kind: 'output' }>[] = []
   readonly #lines: OutputLine[] = []
+  readonly #cutSteps = new Set<string>()
   #writeError: Error | null = null
 
   /** The folder must exist. */
   constructor(folder: string) {
     this.folder = folder
-    this.#stream = createWriteStream(join(folder, resultNames.results), { flags: 'wx' })
+    this.#stream = createWriteStream(join(folder, resultNames.results), { flags: 'wx', flush: true })
     this.#stream.on('error', (error) => {
       this.#writeError = error
     })
@@ -79,32 +82,43 @@ export class Results {
   add(entry: ResultEntry): void {
     this.#stream.write(`${JSON.stringify(entry)}\n`)
     if (entry.kind !== 'output') this.#entries.push(entry)
-    else if (entry.stream === 'stdout' && this.#lines.length < maxLines) this.#lines.push(entry)
+    else if (entry.stream !== 'stdout') return
+    else if (this.#lines.length < maxMeasuredLines) this.#lines.push(entry)
+    else this.#cutSteps.add(entry.step)
+  }
+
+  /** The steps that have no values, because a part of their output came after the limit. */
+  get cutSteps(): ReadonlySet<string> {
+    return this.#cutSteps
   }
 
   /** Returns the means of what each step measured until now. */
   get values(): Value[] {
-    return meansOf(this.#lines, parseMeasurements(this.#lines, new Map()))
+    return meansOf(this.#lines).filter(({ step }) => !this.#cutSteps.has(step))
   }
 
   /** Writes a file in the folder. */
   async writeFile(path: string, data: Uint8Array | string): Promise<void> {
-    await mkdir(dirname(join(this.folder, path)), { recursive: true })
-    await writeFile(join(this.folder, path), data)
+    await writeUserFile(join(this.folder, path), data)
   }
 
   /** Creates a file in the folder for appending. */
   async openFile(path: string): Promise<AppendableFile> {
-    await mkdir(dirname(join(this.folder, path)), { recursive: true })
+    await makeFolder(dirname(join(this.folder, path)))
     const file = await open(join(this.folder, path), 'w')
-    return { append: (data) => file.appendFile(data), close: () => file.close() }
+    const close = async (): Promise<void> => {
+      await file.close()
+      await syncPath(join(this.folder, path))
+      await syncPath(dirname(join(this.folder, path)))
+    }
+    return { append: (data) => file.appendFile(data), close }
   }
 
   /** Writes the page and closes the log. Throws if lines of the log could not be written. */
   async close(title: string, summary: string, steps: readonly ExperimentStep[]): Promise<void> {
     await this.writeFile(resultNames.page, this.#page(title, summary, steps))
     this.#stream.end()
-    if (!this.#stream.writableFinished) await once(this.#stream, 'close')
+    if (!this.#stream.closed) await once(this.#stream, 'close')
     if (this.#writeError !== null) throw this.#writeError
   }
 

@@ -1,29 +1,33 @@
 /** Runs an experiment for each combination of its `matrix:`, and writes the summary of all runs. */
 import { join } from 'node:path'
-import { mkdir, writeFile } from 'node:fs/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { plotSvgFile } from '#plot/file.ts'
 import { figureOf, pageOf } from '#plot/page.ts'
 import { formatNumber } from '#plot/plot.ts'
 import { escape } from '#plot/svg.ts'
+import { makeFolder } from '#process/durable.ts'
 import { reportLine } from '#terminal/print.ts'
-import type { Run } from '#topology/matrix.ts'
+import type { Run } from '#topology/scenario/matrix.ts'
 import type { Outcome } from './one-run.ts'
 import { resultNames } from './results.ts'
 import {
   type MeasuredRun,
+  missingValues,
   summarize,
   summaryCsv,
   summaryPlots,
   type SummaryRow,
   valuesCsv
 } from './summary.ts'
+import { writeUserFile } from '../base/user-file.ts'
 
 export interface SeriesOutcome {
   readonly runs: number
   readonly steps: number
   readonly good: number
   readonly failed: readonly { readonly run: number; readonly step: string; readonly reason: string }[]
+  /** Values that are missing. */
+  readonly warnings: readonly string[]
   readonly summary: readonly SummaryRow[]
 }
 
@@ -41,7 +45,7 @@ export async function runSeries(
   const measured: MeasuredRun[] = []
   const outcomes: Outcome[] = []
   const variables = [...(runs[0]?.variables.keys() ?? [])]
-  await mkdir(join(folder, resultNames.runs), { recursive: true })
+  await makeFolder(join(folder, resultNames.runs))
   try {
     for (const [index, run] of runs.entries()) {
       if (signal.aborted) throw new ViolinError('refused', 'the experiment was interrupted', `see ${folder}`)
@@ -55,11 +59,17 @@ export async function runSeries(
   }
   const sum = (count: (outcome: Outcome) => number): number =>
     outcomes.reduce((total, outcome) => total + count(outcome), 0)
+  const missing = missingValues(measured)
+  for (const warning of missing) reportLine(`! ${warning}`)
   return {
     runs: runs.length,
     steps: sum(({ steps }) => steps),
     good: sum(({ good }) => good),
     failed: outcomes.flatMap(({ failed }, index) => failed.map((one) => ({ run: index + 1, ...one }))),
+    warnings: [
+      ...outcomes.flatMap(({ warnings }, index) => warnings.map((text) => `run ${index + 1}: ${text}`)),
+      ...missing
+    ],
     summary: summarize(measured)
   }
 }
@@ -78,10 +88,10 @@ async function writeSummary(
 ): Promise<void> {
   const rows = summarize(runs)
   const plots = summaryPlots(rows, variables)
-  await writeFile(join(folder, resultNames.summary), summaryCsv(rows, variables))
-  await writeFile(join(folder, resultNames.values), valuesCsv(runs, variables))
+  await writeUserFile(join(folder, resultNames.summary), summaryCsv(rows, variables))
+  await writeUserFile(join(folder, resultNames.values), valuesCsv(runs, variables))
   for (const plot of plots)
-    await writeFile(
+    await writeUserFile(
       join(folder, `${plot.y.label.replace(/,.*/, '').replaceAll(' ', '-')}.svg`),
       plotSvgFile(plot)
     )
@@ -102,5 +112,5 @@ async function writeSummary(
 <div class="scroll"><table><thead><tr>${head.map((name) => `<th>${escape(name)}</th>`).join('')}</tr></thead>
 <tbody>${cells.map((row) => `<tr>${row.map((cell) => `<td>${escape(String(cell))}</td>`).join('')}</tr>`).join('\n')}</tbody></table></div>
 <p>Runs: ${links.join('; ')}</p>`
-  await writeFile(join(folder, resultNames.page), pageOf(title, body))
+  await writeUserFile(join(folder, resultNames.page), pageOf(title, body))
 }

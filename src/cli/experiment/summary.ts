@@ -1,6 +1,7 @@
 /** Summarizes the runs of an experiment: mean and spread of each measured value, as a table, CSV and plots. */
 import type { Plot, Series } from '#plot/plot.ts'
-import type { Run } from '#topology/matrix.ts'
+import type { Run } from '#topology/scenario/matrix.ts'
+import { axisOf } from './axis.ts'
 import type { Value } from './measured.ts'
 
 /** A run and what it measured. */
@@ -43,6 +44,20 @@ export function summarize(runs: readonly MeasuredRun[]): SummaryRow[] {
   })
 }
 
+/** Returns a warning for each value that a run lacks, although another run has it. The means leave that run out. */
+export function missingValues(runs: readonly MeasuredRun[]): string[] {
+  const numbered = runs.flatMap(({ values }, index) => values.map((value) => ({ ...value, run: index + 1 })))
+  const byProblem = Map.groupBy(
+    numbered,
+    ({ step, quantity }) => `${step} has no ${quantity.replace(/,.*/, '')}`
+  )
+  return [...byProblem].flatMap(([problem, present]) => {
+    const have = new Set(present.map(({ run }) => run))
+    const missing = runs.map((_, index) => index + 1).filter((run) => !have.has(run))
+    return missing.length === 0 ? [] : [`${problem} in run ${missing.join(', ')}`]
+  })
+}
+
 export function summaryCsv(rows: readonly SummaryRow[], variables: readonly string[]): string {
   return csv([
     [...variables, 'step', 'quantity', 'runs', 'mean', 'spread'],
@@ -73,14 +88,17 @@ export function valuesCsv(runs: readonly MeasuredRun[], variables: readonly stri
 }
 
 /**
- * Returns a plot for each quantity over the first variable whose values begin with numbers. The other variables and the
+ * Returns a plot for each quantity over the first variable whose values are numbers. The other variables and the
  * step distinguish the lines.
  */
 export function summaryPlots(rows: readonly SummaryRow[], variables: readonly string[]): Plot[] {
-  const axis = variables.find((name) => rows.every((row) => numberIn(row.variables[name]) !== null))
-  if (axis === undefined) return []
+  const [found] = variables.flatMap((name) => {
+    const scale = axisOf(rows.map((row) => row.variables[name] ?? ''))
+    return scale === null ? [] : [{ axis: name, ...scale }]
+  })
+  if (found === undefined) return []
+  const { axis, unit, numbers } = found
   const others = variables.filter((name) => name !== axis)
-  const unit = /[a-z%/]+$/i.exec(rows[0]?.variables[axis] ?? '')?.[0]
   return [...new Set(rows.map(({ quantity }) => quantity))].map((quantity): Plot => {
     const lines = new Map<string, SummaryRow[]>()
     for (const row of rows.filter((one) => one.quantity === quantity)) {
@@ -88,7 +106,7 @@ export function summaryPlots(rows: readonly SummaryRow[], variables: readonly st
       lines.set(name, [...(lines.get(name) ?? []), row])
     }
     const series = Array.from(lines, ([name, own]): Series => {
-      const x = (row: SummaryRow): number => numberIn(row.variables[axis]) ?? 0
+      const x = (row: SummaryRow): number => numbers.get(row.variables[axis] ?? '') as number
       const sorted = own.toSorted((a, b) => x(a) - x(b))
       return {
         name,
@@ -99,20 +117,21 @@ export function summaryPlots(rows: readonly SummaryRow[], variables: readonly st
     return {
       kind: 'lines',
       title: `${quantity} (mean and standard deviation)`,
-      x: { label: unit === undefined ? axis : `${axis}, ${unit}` },
+      x: { label: unit === '' ? axis : `${axis}, ${unit}` },
       y: { label: quantity },
       series
     }
   })
 }
 
-function numberIn(text: string | undefined): number | null {
-  const number = /^-?\d+(?:\.\d+)?(?=\D*$)/.exec(text ?? '')?.[0]
-  return number === undefined ? null : Number(number)
+function csv(rows: readonly (readonly (string | number)[])[]): string {
+  return rows.map((row) => `${row.map(csvCell).join(',')}\n`).join('')
 }
 
-function csv(rows: readonly (readonly (string | number)[])[]): string {
-  const cell = (value: string | number): string =>
-    typeof value === 'number' || !/[",\r\n]/.test(value) ? String(value) : `"${value.replaceAll('"', '""')}"`
-  return rows.map((row) => `${row.map(cell).join(',')}\n`).join('')
+/** Puts an apostrophe before a text that a spreadsheet would run as a formula. */
+function csvCell(value: string | number): string {
+  if (typeof value === 'number') return String(value)
+  const isFormula = /^'*[=+\-@\t\r]/.test(value) && !/^[+-]?\d+(?:\.\d+)?$/.test(value)
+  const text = isFormula ? `'${value}` : value
+  return /[",;\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
 }

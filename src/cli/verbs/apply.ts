@@ -1,13 +1,14 @@
 import { buildCommand, type Command, type TypedPositionalParameters } from '@stricli/core'
+import type { Service } from '#api/contract.ts'
 import type { Progress, ShowEntity } from '#api/results.ts'
 import { driverTraits, isMachine } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { report } from '#terminal/print.ts'
-import { confirm, type Context } from '../context.ts'
-import { formatPlan, showProgress } from '../progress.ts'
-import { findImages, pullImages, type PullPolicy } from '../lab-images.ts'
-import { pullImage } from '../pull-container.ts'
-import { readTopology } from '../topology-file.ts'
+import { confirm, type Context } from '../base/context.ts'
+import { formatPlan, showProgress } from '../base/progress.ts'
+import { findImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
+import { pullImage } from '../input/pull-container.ts'
+import { readTopology } from '../input/topology-file.ts'
 import {
   durationFlag,
   type JsonFlag,
@@ -16,10 +17,12 @@ import {
   type TopologyFlags,
   topologyFlags,
   topologySettings,
+  type UpdateFlag,
+  updateFlag,
   yesFlag
 } from './common.ts'
 
-interface Flags extends JsonFlag, TopologyFlags {
+interface Flags extends JsonFlag, TopologyFlags, UpdateFlag {
   readonly wait: boolean
   readonly timeout: number
   readonly pull: PullPolicy
@@ -48,6 +51,7 @@ export const apply: Command<Context> = buildCommand<Flags, [file?: string], Cont
     flags: {
       wait: { kind: 'boolean', default: true, brief: 'Wait until all entities run' },
       timeout: durationFlag('Longest time to wait', '120s'),
+      ...updateFlag,
       ...pullFlag,
       ...topologyFlags,
       ...yesFlag,
@@ -55,15 +59,16 @@ export const apply: Command<Context> = buildCommand<Flags, [file?: string], Cont
     },
     positional: fileArgument
   },
-  async func({ wait, timeout, pull, yes = false, json = false, ...settings }, file) {
+  async func({ wait, timeout, pull, update, yes = false, json = false, ...settings }, file) {
     const topology = await readTopology(file, this.service, {
       ...topologySettings(settings),
       ...(pull === 'never'
         ? { getImages: findImages(this.service) }
         : { getImages: pullImages(this), pullImage: (image) => pullImage(this, image, { json }) })
     })
-    await confirmLosses(this, topology, yes)
-    const applying = this.service.apply({ topology, wait, timeoutMs: timeout })
+    const request = { topology, ...(update === true ? { update } : {}) }
+    await confirmLosses(this, request, yes)
+    const applying = this.service.apply({ ...request, wait, timeoutMs: timeout })
     await showProgress(withKernelWarning(applying, topology), json, `applying ${topology.name}`)
   }
 })
@@ -96,16 +101,23 @@ const hasProcesses: ReadonlySet<ShowEntity['state']> = new Set(['booting', 'runn
 /**
  * Asks for confirmation if the change removes or restarts running entities, because their files and processes are lost.
  */
-async function confirmLosses({ service }: Context, topology: Topology, yes: boolean): Promise<void> {
+async function confirmLosses(
+  { service }: Context,
+  request: Parameters<Service['plan']>[0],
+  yes: boolean
+): Promise<void> {
   if (yes || !process.stdin.isTTY) return
-  const plan = await service.plan({ topology })
+  const plan = await service.plan(request)
   const stopping = plan.steps.filter(
-    ({ kind, what }) => what === 'entity' && (kind === 'remove' || kind === 'restart')
+    ({ kind, what, keptFiles }) =>
+      what === 'entity' && keptFiles !== 'kept' && (kind === 'remove' || kind === 'restart')
   )
   if (stopping.length === 0) return
-  const { entities } = await service.show({ name: topology.name, here: true })
-  const losses = stopping.filter(({ name }) =>
-    entities.some((one) => one.name === name && one.driver !== 'tap' && hasProcesses.has(one.state))
+  const { entities } = await service.show({ name: plan.name, here: true })
+  const losses = stopping.filter(
+    ({ name, keptFiles }) =>
+      keptFiles === 'deleted' ||
+      entities.some((one) => one.name === name && one.driver !== 'tap' && hasProcesses.has(one.state))
   )
   if (losses.length === 0) return
   report(formatPlan(plan, process.stderr))

@@ -4,9 +4,9 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { AttachRow } from '#api/results.ts'
 import { exit } from '#process/program.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
-import { showProgress } from '../progress.ts'
-import { parseTarget } from '../session.ts'
+import type { Context } from '../base/context.ts'
+import { showProgress } from '../base/progress.ts'
+import { parseTarget } from '../streams/session.ts'
 import { type JsonFlag, jsonFlag, lanArgument } from './common.ts'
 
 interface AttachFlags extends JsonFlag {

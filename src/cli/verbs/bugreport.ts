@@ -1,12 +1,14 @@
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
+import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
 import { printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
-import { collectReport } from '../report.ts'
+import type { Context } from '../base/context.ts'
+import { collectReport } from '../base/report.ts'
 import { type JsonFlag, jsonFlag } from './common.ts'
+import { writeUserFile } from '../base/user-file.ts'
 
 const leftOut = ['keys and invites', 'topology files and records', 'images', 'consoles and files of entities']
 
@@ -36,12 +38,12 @@ export const bugreport: Command<Context> = buildCommand<JsonFlag, [file?: string
     try {
       const files = await collectReport(this)
       for (const [name, text] of files) {
-        await mkdir(dirname(join(folder, name)), { recursive: true })
-        await writeFile(join(folder, name), text)
+        await mkdir(dirname(join(folder, 'files', name)), { recursive: true, mode: 0o700 })
+        await writeFile(join(folder, 'files', name), text)
       }
-      // Creates the file with a private mode before tar writes it, so that no other user can read it.
-      await writeFile(path, '', { mode: 0o600 })
-      await run('/usr/bin/tar', ['-czf', path, '-C', folder, '.'])
+      const archive = join(folder, 'archive')
+      await run(programPath('tar'), ['-czf', archive, '-C', join(folder, 'files'), '.'])
+      await writeUserFile(path, await readFile(archive), 0o600)
       if (json === true) return printJson({ file: path, files: [...files.keys()], leftOut })
       printLine(`${path} has ${files.size} files: ${[...files.keys()].join(', ')}`)
       printLine(`left out: ${leftOut.join(', ')}; names and addresses of hosts and entities are in it`)

@@ -1,12 +1,15 @@
 import { type FileHandle, open } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { once } from 'node:events'
 import { buildCommand, type Command } from '@stricli/core'
-import { reasonOf, ViolinError } from '#core/base/errors.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { syncPath } from '#process/durable.ts'
 import { reportLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
-import { parseCaptureTarget, runCapture, formatCounts } from '../capture.ts'
-import { parseTarget } from '../session.ts'
+import type { Context } from '../base/context.ts'
+import { parseCaptureTarget, runCapture, formatCounts } from '../streams/capture.ts'
+import { parseTarget } from '../streams/session.ts'
 import { entityArgument, lanArgument } from './common.ts'
+import { cannotWrite } from '../base/user-file.ts'
 
 interface Flags {
   readonly write?: string
@@ -72,6 +75,8 @@ export const capture: Command<Context> = buildCommand<Flags, [target: string], C
         finish: finish.signal,
         abort: abort.signal
       })
+      if ((await file?.stat())?.isFile() === true)
+        for (const path of [write, dirname(write)]) await syncPath(path)
       printNote(`${target}: ${formatCounts(counts)}`)
     } finally {
       process.off('SIGINT', interrupted).off('SIGTERM', interrupted).off('SIGHUP', interrupted)
@@ -94,12 +99,6 @@ async function append(file: FileHandle, path: string, bytes: Uint8Array): Promis
   } catch (error: unknown) {
     throw cannotWrite(path, error)
   }
-}
-
-function cannotWrite(path: string, cause: unknown): ViolinError {
-  return new ViolinError('refused', `${path} cannot be written: ${reasonOf(cause)}`, 'choose another file', {
-    cause
-  })
 }
 
 async function toStandardOutput(bytes: Uint8Array): Promise<void> {

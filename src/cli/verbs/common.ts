@@ -3,10 +3,10 @@ import { resolve } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import type { ParseOptions } from '#topology/parse.ts'
-import { parseDuration } from '../duration.ts'
-import { pullPolicies, type PullPolicy } from '../lab-images.ts'
+import { parseDuration } from '../base/duration.ts'
+import { pullPolicies, type PullPolicy } from '../input/lab-images.ts'
 import type { Show } from '#api/results.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 
 /** Flags of commands without flags. */
 export type NoFlags = Readonly<Record<string, never>>
@@ -93,6 +93,18 @@ export function topologySettings({
 }: TopologyFlags): Pick<ParseOptions, 'variables' | 'driver'> {
   return { variables: new Map(set), ...(driver === undefined ? {} : { driver }) }
 }
+
+export interface UpdateFlag {
+  readonly update?: boolean
+}
+export const updateFlag = {
+  update: {
+    kind: 'boolean',
+    optional: true,
+    withNegated: false,
+    brief: 'Restart machines that keep values of an earlier release'
+  }
+} as const
 
 export const yesFlag = {
   yes: { kind: 'boolean', optional: true, withNegated: false, brief: 'Do not ask for confirmation' }

@@ -2,8 +2,8 @@ import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { encodeSessionFrame, maxSessionPayload, sessionFrameType } from '#core/base/session.ts'
 import { reportLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
-import { receiveOutput, parseTarget, resize } from '../session.ts'
+import type { Context } from '../base/context.ts'
+import { receiveOutput, parseTarget, resize } from '../streams/session.ts'
 import { entityArgument, type NoFlags } from './common.ts'
 
 /** Ctrl-] */

@@ -1,19 +1,20 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { lstat, mkdtemp, open, rename, rm, stat } from 'node:fs/promises'
+import { type FileHandle, lstat, mkdtemp, open, rm, stat, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { PassThrough, type Readable, type Writable } from 'node:stream'
-import { finished } from 'node:stream/promises'
 import { buildCommand, type Command } from '@stricli/core'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import type { Service } from '#api/contract.ts'
+import { placeFolder, replaceFile } from '#process/durable.ts'
+import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import { escapedErrors, reportLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 import type { NoFlags } from './common.ts'
-import { parseTarget, runSession } from '../session.ts'
-import { unpack } from '../unpack.ts'
+import { parseTarget, runSession } from '../streams/session.ts'
+import { unpack } from '../streams/unpack.ts'
 
 interface Remote {
   readonly violin: string
@@ -83,7 +84,8 @@ async function copyIn(service: Service, path: string, target: Remote): Promise<v
   // Writes to a temporary file, so that an interrupted copy keeps the old file.
   const script =
     'd=$1; [ -d "$d" ] && d=$d/$2; ' +
-    'cat > "$d.part" && chmod "$3" "$d.part" && mv -f "$d.part" "$d" || { rm -f "$d.part"; exit 1; }'
+    `t=$(dirname "$d")/.violin-${randomBytes(8).toString('hex')}; ` +
+    'cat > "$t" && chmod "$3" "$t" && mv -f "$t" "$d" || { rm -f "$t"; exit 1; }'
   const mode = (info.mode & 0o7777).toString(8)
   await using file = await open(path)
   await run(
@@ -97,7 +99,9 @@ async function copyIn(service: Service, path: string, target: Remote): Promise<v
 
 async function copyFolderIn(service: Service, path: string, target: Remote): Promise<void> {
   const script = 'd=$1; [ -d "$d" ] && d=$d/$2; mkdir -p "$d" && tar -C "$d" -xf -'
-  const tar = spawn('/bin/tar', ['-C', path, '-cf', '-', '.'], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const tar = spawn(programPath('tar'), ['-C', path, '-cf', '-', '.'], {
+    stdio: ['ignore', 'pipe', 'inherit']
+  })
   const ended = once(tar, 'close') as Promise<[number | null]>
   // Reads immediately: Node discards the output of a child that ends before it is read.
   const archive = tar.stdout.pipe(new PassThrough())
@@ -138,23 +142,15 @@ async function copyOut(service: Service, source: Remote, path: string): Promise<
 }
 
 async function copyFileOut(service: Service, source: Remote, target: string, mode: number): Promise<void> {
-  const part = `${target}.${randomBytes(4).toString('hex')}.part`
-  const file = await open(part, 'wx', 0o600)
-  try {
-    const stream = file.createWriteStream()
-    const written = finished(stream)
+  const copy = async (file: FileHandle): Promise<void> => {
+    const stream = new PassThrough()
     await Promise.all([
       run(service, source, ['cat', source.path], null, stream).finally(() => stream.end()),
-      written
+      writeFile(file, stream)
     ])
-    const reopened = await open(part, 'r')
-    await reopened.chmod(mode)
-    await reopened.close()
-    await rename(part, target)
-  } catch (error: unknown) {
-    await rm(part, { force: true })
-    throw error
+    if ((await file.stat()).isFile()) await file.chmod(mode)
   }
+  await replaceFile(target, copy, 0o600)
 }
 
 async function copyFolderOut(service: Service, source: Remote, target: string): Promise<void> {
@@ -174,7 +170,7 @@ async function copyFolderOut(service: Service, source: Remote, target: string): 
       )
     ])
     if (skipped > 0) reportLine(`skipped ${skipped} devices or pipes`)
-    await rename(part, target)
+    await placeFolder(part, target)
   } catch (error: unknown) {
     await rm(part, { recursive: true, force: true })
     throw error

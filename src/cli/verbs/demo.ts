@@ -1,7 +1,7 @@
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
-import type { Context } from '../context.ts'
-import { replaceProcess } from '../program.ts'
+import type { Context } from '../base/context.ts'
+import { replaceProcess } from '../base/program.ts'
 import { type JsonFlag, jsonFlag } from './common.ts'
 import { type LinkFlags, linkFlags, settingsFrom } from './link.ts'
 

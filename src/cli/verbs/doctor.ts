@@ -1,25 +1,37 @@
 import { buildCommand, type Command } from '@stricli/core'
-import { emphasis, printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
+import { columnsOf, emphasis, printJson, printLine, type Styled } from '#terminal/print.ts'
+import { withProgressLine } from '#terminal/progress-line.ts'
+import { wrap } from '#terminal/wrap.ts'
+import type { Context } from '../base/context.ts'
 import type { HostRow } from '#api/results.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'
-import { runDaemonTask } from '../program.ts'
-import { describeBuild, version } from '../version.ts'
+import { untilInterrupted } from '../base/interruption.ts'
+import { runDaemonTask } from '../base/program.ts'
+import { describeBuild, version } from '../base/version.ts'
 import { type JsonFlag, jsonFlag } from './common.ts'
 
 interface Check {
   readonly name: string
   readonly ok: boolean
+  /** The host works, but without this feature. */
+  readonly limited?: boolean
   readonly detail: string
   readonly remedy: string
 }
+
+/** Exit status of a program that SIGINT ends. */
+const interruptedStatus = 130
 
 interface Flags extends JsonFlag {
   readonly network?: boolean
 }
 
 export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
-  docs: { brief: 'Check this machine and print commands that fix problems' },
+  docs: {
+    brief: 'Check this machine and print commands that fix problems',
+    fullDescription:
+      'Boots a test machine of each driver, and removes it. ✔ worked, ! marks a limitation, and ✘ failed: the exit status is then 1.'
+  },
   parameters: {
     flags: {
       network: {
@@ -33,7 +45,8 @@ export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
   },
   async func({ json, network }) {
     if (network === true) return printChecks(await this.service.checkNetwork({}), json === true)
-    const { checks: machine } = (await runDaemonTask('doctor', this.dir, {})) as { checks: readonly Check[] }
+    const machine = await machineChecks(this.dir)
+    if (machine === null) return void (process.exitCode = interruptedStatus)
     // Without a daemon only the machine can be checked.
     const rows = await this.service.hosts({}).catch(() => [])
     const release = { name: 'version', ok: true, detail: `${version}, ${describeBuild()}`, remedy: '' }
@@ -42,16 +55,36 @@ export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
   }
 })
 
+/** Returns null after Ctrl-C, when the checks have removed what they started. */
+async function machineChecks(dir: string): Promise<readonly Check[] | null> {
+  using interruption = untilInterrupted()
+  const { signal } = interruption
+  try {
+    const result = await withProgressLine('starting test machines', runDaemonTask('doctor', dir, {}, signal))
+    return signal.aborted ? null : (result as { checks: readonly Check[] }).checks
+  } catch (error: unknown) {
+    if (signal.aborted) return null
+    throw error
+  }
+}
+
 function printChecks(checks: readonly Check[], json: boolean): void {
   if (json) printJson({ checks })
   else {
-    for (const { name, ok, detail, remedy } of checks) {
-      const mark = ok ? emphasis('green', '✔') : emphasis('red', '✘')
-      printLine(mark, ` ${name}: ${detail}`)
-      if (remedy !== '') printLine(`  → ${remedy}`)
+    for (const check of checks) {
+      const [first, ...rest] = wrap(`${check.name}: ${check.detail}`, columnsOf(process.stdout) - 2)
+      printLine(markOf(check), ` ${first}`)
+      for (const line of rest) printLine(`  ${line}`)
+      // A line break would split a command that the user copies.
+      if (check.remedy !== '') printLine(`  → ${check.remedy}`)
     }
   }
   if (checks.some(({ ok }) => !ok)) process.exitCode = 1
+}
+
+function markOf({ ok, limited }: Check): Styled {
+  if (!ok) return emphasis('red', '✘')
+  return limited === true ? emphasis('yellow', '!') : emphasis('green', '✔')
 }
 
 /** Returns the checks that need a running daemon. */
@@ -65,12 +98,15 @@ function meshChecks(rows: readonly HostRow[]): readonly Check[] {
 /** Returns a failed check if members rejected the network key and no member is connected. */
 async function networkKeyChecks({ service }: Context, rows: readonly HostRow[]): Promise<readonly Check[]> {
   if (rows.length === 0 || rows.some(({ self, state }) => !self && state === 'alive')) return []
-  for await (const { kind, text } of service.events({ follow: false }))
-    if (kind === 'network-key') {
-      const [detail = '', remedy = ''] = text.split('; ')
-      return [{ name: 'network key', ok: false, detail, remedy }]
-    }
-  return []
+  let mismatch: string | null = null
+  for await (const { kind, text } of service.events({ follow: false })) {
+    // The operator may have replaced the key before this daemon started.
+    if (kind === 'daemon-started') mismatch = null
+    if (kind === 'network-key') mismatch ??= text
+  }
+  if (mismatch === null) return []
+  const [detail = '', remedy = ''] = mismatch.split('; ')
+  return [{ name: 'network key', ok: false, detail, remedy }]
 }
 
 function membershipCheck({ state, membershipEndsAt }: HostRow): Check {

@@ -1,6 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
-import type { Context } from '../context.ts'
-import { showProgress } from '../progress.ts'
+import type { Context } from '../base/context.ts'
+import { showProgress } from '../base/progress.ts'
 import { durationFlag, type JsonFlag, jsonFlag } from './common.ts'
 
 interface Flags extends JsonFlag {

@@ -1,7 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { emphasis, printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag, violinArgument } from './common.ts'
 
 interface Flags extends JsonFlag {

@@ -2,8 +2,8 @@ import type { Readable } from 'node:stream'
 import { isatty } from 'node:tty'
 import { buildCommand, type Command } from '@stricli/core'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { type Context, reportError } from '../context.ts'
-import { unreachableStatus, parseTarget, runSession } from '../session.ts'
+import { type Context, reportError } from '../base/context.ts'
+import { unreachableStatus, parseTarget, runSession } from '../streams/session.ts'
 import { entityArgument } from './common.ts'
 
 interface Flags {

@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import { dotOf, mermaidOf } from '#picture/diagram-text.ts'
 import { networkSvg } from '#picture/svg.ts'
 import { lines, print } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 import { violinArgument } from './common.ts'
 
 const writers = { svg: networkSvg, mermaid: mermaidOf, dot: dotOf }

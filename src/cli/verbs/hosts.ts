@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { HostRow } from '#api/results.ts'
 import { milliseconds, table } from '#terminal/table.ts'
 import { line, print, printJson, styled } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag, type WideFlag, wideFlag } from './common.ts'
 
 type Flags = JsonFlag & WideFlag

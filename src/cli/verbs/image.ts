@@ -2,10 +2,10 @@ import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stric
 import { ViolinError } from '#core/base/errors.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
-import { runDaemonTask } from '../program.ts'
-import { pullImage } from '../pull-container.ts'
+import { runDaemonTask } from '../base/program.ts'
+import { pullImage } from '../input/pull-container.ts'
 import { type JsonFlag, jsonFlag } from './common.ts'
 
 const builders = ['tiny', 'router', 'host'] as const

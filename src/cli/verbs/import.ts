@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
@@ -8,12 +8,13 @@ import { imagesOf } from '#topology/import/container.ts'
 import { Notes } from '#topology/import/foreign.ts'
 import { violinNameOf, writeTopology } from '#topology/import/write.ts'
 import { printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
-import { reportNotes } from '../import-notes.ts'
-import { readSource } from '../import-source.ts'
-import { findImages, pullImages, type PullPolicy } from '../lab-images.ts'
-import { readTopology } from '../topology-file.ts'
+import type { Context } from '../base/context.ts'
+import { reportNotes } from '../input/import-notes.ts'
+import { readSource } from '../input/import-source.ts'
+import { findImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
+import { readTopology } from '../input/topology-file.ts'
 import { type JsonFlag, jsonFlag, pullFlag } from './common.ts'
+import { writeUserFile } from '../base/user-file.ts'
 
 interface Flags extends JsonFlag {
   readonly output?: string
@@ -73,12 +74,8 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
         throw new ViolinError('refused', `${path} already exists`, 'choose another with -o, or use --force')
     }
     if (written.files.size > 0) await rm(join(base, folder), { recursive: true, force: true })
-    await mkdir(base, { recursive: true })
-    for (const [path, { data, mode }] of written.files) {
-      await mkdir(dirname(join(base, path)), { recursive: true })
-      await writeFile(join(base, path), data, { mode })
-    }
-    await writeFile(file, written.yaml)
+    for (const [path, { data, mode }] of written.files) await writeUserFile(join(base, path), data, mode)
+    await writeUserFile(file, written.yaml)
     const { lans, entities } = await readTopology(file)
     reportNotes(notes)
     const files = [...written.files.keys()].map((path) => join(base, path))

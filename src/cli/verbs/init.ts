@@ -1,8 +1,9 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
-import { runDaemonTask } from '../program.ts'
-import { isStartedBySystemd } from '../service.ts'
+import type { Context } from '../base/context.ts'
+import { runDaemonTask } from '../base/program.ts'
+import { isStartedBySystemd } from '../base/systemd.ts'
+import { startNewHost } from '../base/setup.ts'
 import { jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from './common.ts'
 
 export const init: Command<Context> = buildCommand<NewHostFlags, [], Context>({
@@ -15,9 +16,13 @@ export const init: Command<Context> = buildCommand<NewHostFlags, [], Context>({
       id: string
       rootKeyFile: string
     }
-    if (json === true) return printJson(founded)
+    if (json === true) {
+      printJson(founded)
+      return startNewHost(this.dir)
+    }
     printLine(`created a mesh with its first host ${founded.name} (${founded.id})`)
     printLine(`move the root key to offline storage: ${founded.rootKeyFile}; only it can revoke an admin`)
+    await startNewHost(this.dir)
     const start = isStartedBySystemd(this.dir) ? '' : 'run `violin daemon`, then '
     printLine(`next: ${start}\`violin invite\``)
   }

@@ -1,11 +1,11 @@
 import { buildCommand, type Command } from '@stricli/core'
 import qrcode from 'qrcode-terminal'
 import { lines, printJson, printLine, report, reportLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 import { maxSlots } from '#core/admission/link.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { parseDuration } from '../duration.ts'
-import { readToken } from '../token.ts'
+import { parseDuration } from '../base/duration.ts'
+import { readToken } from '../input/token.ts'
 import { type JsonFlag, jsonFlag } from './common.ts'
 
 interface Flags extends JsonFlag {

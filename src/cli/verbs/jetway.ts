@@ -1,9 +1,9 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
-import { showProgress } from '../progress.ts'
-import { parseTarget } from '../session.ts'
+import type { Context } from '../base/context.ts'
+import { showProgress } from '../base/progress.ts'
+import { parseTarget } from '../streams/session.ts'
 import { durationFlag, jetwayArgument, type JsonFlag, jsonFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
@@ -32,7 +32,7 @@ export const jetway: Command<Context> = buildCommand<Flags, [word: JetwayAction,
     brief: 'Connect a vLAN to the real network or disconnect it',
     customUsage: ['on|off NAME/JETWAY', 'allow|forbid OWNER'],
     fullDescription:
-      'on and off open and close a jetway of your own VIOLIN. allow and forbid are for the operator of a host: they set whose jetways it accepts, by default none (docs/jetway.md).'
+      'on and off open and close a jetway of your own VIOLIN. allow and forbid are for the operator of a host: they set whose jetways it accepts, by default none (docs/guides/jetway.md).'
   },
   parameters: {
     flags: {

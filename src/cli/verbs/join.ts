@@ -1,10 +1,11 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
-import { runDaemonTask } from '../program.ts'
-import { isStartedBySystemd } from '../service.ts'
-import { readToken } from '../token.ts'
+import type { Context } from '../base/context.ts'
+import { runDaemonTask } from '../base/program.ts'
+import { isStartedBySystemd } from '../base/systemd.ts'
+import { startNewHost } from '../base/setup.ts'
+import { readToken } from '../input/token.ts'
 import { jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from './common.ts'
 
 interface Flags extends NewHostFlags {
@@ -60,8 +61,9 @@ export const join: Command<Context> = buildCommand<Flags, [token?: string], Cont
       name: string
       id: string
     }
-    if (json === true) return printJson(joined)
-    printLine(`${joined.name} (${joined.id}) joined the mesh`)
-    if (!isStartedBySystemd(this.dir)) printLine('next: run `violin daemon`')
+    if (json === true) printJson(joined)
+    else printLine(`${joined.name} (${joined.id}) joined the mesh`)
+    await startNewHost(this.dir)
+    if (json !== true && !isStartedBySystemd(this.dir)) printLine('next: run `violin daemon`')
   }
 })

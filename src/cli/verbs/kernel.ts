@@ -1,7 +1,7 @@
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
 import { printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
-import { runDaemonTask } from '../program.ts'
+import type { Context } from '../base/context.ts'
+import { runDaemonTask } from '../base/program.ts'
 import { type JsonFlag, jsonFlag } from './common.ts'
 
 interface BuiltKernel {
@@ -14,8 +14,8 @@ const build: Command<Context> = buildCommand<JsonFlag, [], Context>({
   docs: {
     brief: "Build a fast kernel from Debian's newest source",
     fullDescription:
-      'Machines that start on this host from then on use it. Programs start in a third of the time that they take with the kernel of Debian 12. It has netem, WireGuard, VXLAN, MPLS, VRF, nftables, and multicast routing for IPv4 and IPv6. ' +
-      'The build takes some minutes; after an interruption the next one continues. Other hosts fetch the kernel with `violin image pull kernel`; `violin image remove kernel` returns to the kernel of Debian.'
+      'Machines that start on this host from then on use it. Programs run faster, but each of them can become root in its machine. It has netem, WireGuard, VXLAN, MPLS, VRF, nftables, and multicast routing for IPv4 and IPv6. ' +
+      'The build takes some minutes; after an interruption the next one continues. Other hosts fetch the kernel with `violin image pull kernel`; `violin image remove kernel` returns to the default kernel.'
   },
   parameters: { flags: jsonFlag },
   async func({ json }) {

@@ -1,6 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
-import { confirm, type Context } from '../context.ts'
-import { showProgress } from '../progress.ts'
+import { confirm, type Context } from '../base/context.ts'
+import { showProgress } from '../base/progress.ts'
 import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
 
 interface Flags extends JsonFlag {

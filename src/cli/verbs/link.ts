@@ -10,9 +10,9 @@ import {
 } from '#core/spec/link.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
-import { parseTarget } from '../session.ts'
+import { parseTarget } from '../streams/session.ts'
 import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from './common.ts'
 
 interface ChangeFlags extends JsonFlag {
@@ -50,7 +50,8 @@ export const linkFlags: Readonly<Record<LinkParameter, ParameterFlag>> = {
   duplicate: parameterFlag('duplicate'),
   reorder: parameterFlag('reorder'),
   rate: parameterFlag('rate'),
-  queue: parameterFlag('queue')
+  queue: parameterFlag('queue'),
+  seed: parameterFlag('seed')
 }
 
 const set: Command<Context> = buildCommand<ChangeFlags & LinkFlags, [target: string], Context>({

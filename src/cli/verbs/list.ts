@@ -1,6 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { print, printJson } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
 import { type JsonFlag, jsonFlag } from './common.ts'
 

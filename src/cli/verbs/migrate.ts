@@ -1,8 +1,8 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
-import { parseTarget } from '../session.ts'
-import { showProgress } from '../progress.ts'
+import type { Context } from '../base/context.ts'
+import { parseTarget } from '../streams/session.ts'
+import { showProgress } from '../base/progress.ts'
 import { durationFlag, type JsonFlag, jsonFlag } from './common.ts'
 import { ViolinError } from '#core/base/errors.ts'
 

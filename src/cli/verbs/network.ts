@@ -4,11 +4,11 @@ import { tokenPrefix } from '#core/admission/text.ts'
 import { errorData } from '#core/base/errors.ts'
 import { line, print, printJson, printLine, reportLine, styled } from '#terminal/print.ts'
 import { milliseconds, table } from '#terminal/table.ts'
-import type { Context } from '../context.ts'
-import { describePath } from '../path.ts'
-import { showProgress } from '../progress.ts'
-import { ensureHost, joinMesh } from '../setup.ts'
-import { readToken } from '../token.ts'
+import type { Context } from '../base/context.ts'
+import { describePath } from '../base/path.ts'
+import { showProgress } from '../base/progress.ts'
+import { ensureHost, joinMesh } from '../base/setup.ts'
+import { readToken } from '../input/token.ts'
 import { announceFlag, type JsonFlag, jsonFlag, nameFlag } from './common.ts'
 
 /** Limits of the invite that `create` prints. */
@@ -171,14 +171,15 @@ const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
     const rows = await this.service.networks({})
     if (json === true) return printJson(rows)
     if (rows.length === 0) return printLine('no networks; create one: violin network create NAME')
-    const cells = rows.map(({ name, owner, subnet, address, members, open }) => [
+    const cells = rows.map(({ name, owner, subnet, address, detached, members, open }) => [
       name,
-      address ?? (open ? 'can join' : 'needs approval'),
+      detached == null ? (address ?? (open ? 'can join' : 'needs approval')) : 'not attached',
       subnet,
       members,
       owner
     ])
     print(table(['network', 'this host', 'subnet', 'members', 'owner'], cells))
+    for (const row of rows) print(styled(...detachedLines(row)))
   }
 })
 
@@ -197,7 +198,22 @@ export const network: RouteMap<Context> = buildRouteMap({
   docs: { brief: 'Connect hosts by a permanent private network' }
 })
 
-function textOf({ name, subnet, owner, members, acceptsRoutes }: NetworkShow): ReturnType<typeof styled> {
+/** A daemon of an older release does not report the reason. */
+function detachedLines({
+  name,
+  detached
+}: Pick<NetworkShow, 'name' | 'detached'>): ReturnType<typeof line>[] {
+  return detached == null ? [] : [line(`this host is not attached to ${name}: ${detached}`)]
+}
+
+function textOf({
+  name,
+  subnet,
+  owner,
+  members,
+  acceptsRoutes,
+  detached
+}: NetworkShow): ReturnType<typeof styled> {
   const cells = members.map((member) => [
     member.name,
     member.address,
@@ -209,6 +225,7 @@ function textOf({ name, subnet, owner, members, acceptsRoutes }: NetworkShow): R
   const hint = `routes of other members are not used; to use them: violin network join ${name} --accept-routes`
   return styled(
     line(`${name} (${subnet ?? ''}), owned by ${owner}`),
+    ...detachedLines({ name, detached }),
     line(),
     table(['member', 'address', 'connection', 'rtt', 'routes'], cells),
     ...(isOffered && !acceptsRoutes ? [line(), line(hint)] : [])

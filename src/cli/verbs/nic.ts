@@ -1,7 +1,7 @@
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
-import type { Context } from '../context.ts'
-import { showProgress } from '../progress.ts'
-import { parseTarget } from '../session.ts'
+import type { Context } from '../base/context.ts'
+import { showProgress } from '../base/progress.ts'
+import { parseTarget } from '../streams/session.ts'
 import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from './common.ts'
 
 interface Flags extends JsonFlag {

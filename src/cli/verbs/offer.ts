@@ -1,7 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
-import type { Context } from '../context.ts'
-import { showProgress } from '../progress.ts'
-import { parseTarget } from '../session.ts'
+import type { Context } from '../base/context.ts'
+import { showProgress } from '../base/progress.ts'
+import { parseTarget } from '../streams/session.ts'
 import { type JsonFlag, jsonFlag, lanArgument } from './common.ts'
 
 interface Flags extends JsonFlag {

@@ -3,9 +3,9 @@ import type { HostPing } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import { milliseconds } from '#terminal/table.ts'
-import type { Context } from '../context.ts'
-import { describeFigures, entitySteps } from '../entity-path.ts'
-import { parseTarget } from '../session.ts'
+import type { Context } from '../base/context.ts'
+import { describeFigures, entitySteps } from '../base/entity-path.ts'
+import { parseTarget } from '../streams/session.ts'
 import { entityArgument, type JsonFlag, jsonFlag, memberArgument } from './common.ts'
 
 export const ping: Command<Context> = buildCommand<JsonFlag, [target: string], Context>({

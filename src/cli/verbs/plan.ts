@@ -1,18 +1,31 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { print, printJson } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
-import { formatPlan } from '../progress.ts'
-import { readTopology } from '../topology-file.ts'
+import type { Context } from '../base/context.ts'
+import { formatPlan } from '../base/progress.ts'
+import { readTopology } from '../input/topology-file.ts'
 import { fileArgument } from './apply.ts'
-import { type JsonFlag, jsonFlag, type TopologyFlags, topologyFlags, topologySettings } from './common.ts'
+import {
+  type JsonFlag,
+  jsonFlag,
+  type TopologyFlags,
+  topologyFlags,
+  topologySettings,
+  type UpdateFlag,
+  updateFlag
+} from './common.ts'
 
-export const plan: Command<Context> = buildCommand<JsonFlag & TopologyFlags, [file?: string], Context>({
+export const plan: Command<Context> = buildCommand<
+  JsonFlag & TopologyFlags & UpdateFlag,
+  [file?: string],
+  Context
+>({
   docs: { brief: 'Show what `apply` would change, and why' },
-  parameters: { flags: { ...topologyFlags, ...jsonFlag }, positional: fileArgument },
-  async func({ json, ...settings }, file) {
+  parameters: { flags: { ...updateFlag, ...topologyFlags, ...jsonFlag }, positional: fileArgument },
+  async func({ json, update, ...settings }, file) {
     const planned = await this.service.plan({
-      topology: await readTopology(file, this.service, topologySettings(settings))
+      topology: await readTopology(file, this.service, topologySettings(settings)),
+      ...(update === true ? { update } : {})
     })
     if (json === true) printJson(planned)
     else print(formatPlan(planned))

@@ -1,6 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine } from '#terminal/print.ts'
-import { confirm, type Context } from '../context.ts'
+import { confirm, type Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
 
 interface Flags extends JsonFlag {

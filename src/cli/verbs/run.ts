@@ -1,20 +1,23 @@
 import { existsSync } from 'node:fs'
-import { mkdir, rm } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import { basename, dirname, join, normalize } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { formatNumber } from '#plot/plot.ts'
-import { readRuns, type Run } from '#topology/matrix.ts'
+import { makeFolder } from '#process/durable.ts'
+import { readRuns, type Run } from '#topology/scenario/matrix.ts'
 import type { ParseOptions } from '#topology/parse.ts'
-import { parseScenario, type Scenario } from '#topology/scenario.ts'
+import { parseScenario, type Scenario } from '#topology/scenario/scenario.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
+import { untilInterrupted } from '../base/interruption.ts'
 import { runExperiment, type RunOptions } from '../experiment/one-run.ts'
 import { resultNames, Results } from '../experiment/results.ts'
 import { runSeries, type SeriesOutcome } from '../experiment/series.ts'
-import { readFileAt, readTopologyAndFiles } from '../topology-file.ts'
+import { readTopologyAndFiles } from '../input/topology-file.ts'
+import { readFileAt } from '../base/user-file.ts'
 import {
   durationFlag,
   type JsonFlag,
@@ -83,7 +86,7 @@ export const run: Command<Context> = buildCommand<Flags, [scenario: string], Con
       )
     }
     if (runs.length > 1) {
-      await makeFolder(folder)
+      await makeResultsFolder(folder)
       const outcome = await runSeries(name, folder, runs, interrupted.signal, (one, into) =>
         run(runs.indexOf(one), into)
       )
@@ -92,27 +95,12 @@ export const run: Command<Context> = buildCommand<Flags, [scenario: string], Con
       if (outcome.good < outcome.steps) process.exitCode = 1
       return
     }
-    const { steps, good, failed } = await run(0, folder)
-    if (json === true) printJson({ name, folder, steps, good, failed })
+    const { steps, good, failed, warnings } = await run(0, folder)
+    if (json === true) printJson({ name, folder, steps, good, failed, warnings })
     else printLine(`${folder}: ${good} of ${steps} steps succeeded; see ${join(folder, resultNames.page)}`)
     if (good < steps) process.exitCode = 1
   }
 })
-
-/** Returns a signal that SIGINT and SIGTERM abort until it is disposed. */
-function untilInterrupted(): Disposable & { readonly signal: AbortSignal } {
-  const interrupted = new AbortController()
-  const interrupt = (): void => interrupted.abort()
-  process.once('SIGINT', interrupt)
-  process.once('SIGTERM', interrupt)
-  return {
-    signal: interrupted.signal,
-    [Symbol.dispose]() {
-      process.removeListener('SIGINT', interrupt)
-      process.removeListener('SIGTERM', interrupt)
-    }
-  }
-}
 
 type Settings = Pick<ParseOptions, 'variables' | 'driver'>
 
@@ -177,7 +165,7 @@ function readScenario(path: string, data: Uint8Array, run: Run, settings: Settin
 
 /** Creates the folder of results, with the files that repeat the experiment. */
 async function createResults(folder: string, files: ScenarioFiles['files']): Promise<Results> {
-  await makeFolder(folder)
+  await makeResultsFolder(folder)
   const results = new Results(folder)
   for (const [local, data] of files) await results.writeFile(join(resultNames.experiment, local), data)
   return results
@@ -196,7 +184,7 @@ function checkFolder(folder: string, force: boolean): void {
     )
 }
 
-async function makeFolder(folder: string): Promise<void> {
+async function makeResultsFolder(folder: string): Promise<void> {
   await rm(folder, { recursive: true, force: true })
-  await mkdir(folder, { recursive: true })
+  await makeFolder(folder)
 }

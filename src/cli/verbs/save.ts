@@ -1,25 +1,20 @@
 import { statSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
 import { dirname, isAbsolute, join } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { frrPath } from '#core/routing/config-paths.ts'
-import { withFileContent, withFrrFile } from '#topology/edit.ts'
-import { isFileContent, maxFilesBytes, withUnixLines } from '#topology/files.ts'
-import { isSameFrrConfig, withoutAddedLines } from '#topology/frr-config.ts'
+import { contentAt } from '#core/spec/line-ends.ts'
+import { withFileContent, withFrrFile } from '#topology/output/edit.ts'
+import { isFileContent, maxFilesBytes } from '#topology/files.ts'
+import { isSameFrrConfig, withoutAddedLines } from '#topology/output/frr-config.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
-import { readOutput } from '../entity-output.ts'
-import { findTopologyFile, readFileAt, readTopologyPaths, type TopologyPath } from '../topology-file.ts'
+import type { Context } from '../base/context.ts'
+import { readOutput } from '../streams/entity-output.ts'
+import { findTopologyFile, readTopologyPaths, type TopologyPath } from '../input/topology-file.ts'
 import { type JsonFlag, jsonFlag, violinArgument } from './common.ts'
-
-/** Changed content of a local file, and the entities that have it. */
-interface Changed {
-  readonly entities: readonly string[]
-  readonly data: Uint8Array
-}
+import { readFileAt, writeUserFile } from '../base/user-file.ts'
 
 interface Saved {
   /** Written files, with the entities from which they come. */
@@ -65,17 +60,16 @@ export const save: Command<Context> = buildCommand<JsonFlag, [name: string, fold
     const isRunning = (entity: string): boolean =>
       entities.some((one) => one.name === entity && one.state === 'running')
     const stopped = topology.entities.filter(({ name: one, kind }) => kind !== 'jetway' && !isRunning(one))
-    const own = await saveFiles(
-      this.service,
-      running,
-      paths.filter(({ entity }) => isRunning(entity)),
-      file
-    )
+    const own = await saveFiles(this.service, running, paths, file, isRunning)
     const generated = await saveGeneratedFrr(this.service, running, file, isRunning)
     const saved: Saved = {
       files: [...own.files, ...generated.files],
       skipped: [
-        ...stopped.map((entity) => `${entity.name} is not running`),
+        ...stopped.map(({ name: one }) =>
+          entities.some((shown) => shown.name === one && shown.state === 'unreachable')
+            ? `the host of ${one} does not answer`
+            : `${one} is not running`
+        ),
         ...own.skipped,
         ...generated.skipped
       ]
@@ -87,39 +81,47 @@ export const save: Command<Context> = buildCommand<JsonFlag, [name: string, fold
   }
 })
 
-/** Writes the files whose content changed in the entities. */
+/** Writes the files whose content changed in the entities. A file that several entities share must have changed in all. */
 async function saveFiles(
   service: Service,
   violin: string,
   paths: readonly TopologyPath[],
-  topologyFile: string
+  topologyFile: string,
+  isRunning: (entity: string) => boolean
 ): Promise<Saved> {
-  const changes = new Map<string, Changed>()
-  const skipped: string[] = []
-  const fileAt = (local: string): string => {
-    if (isFileContent(local)) return topologyFile
-    return isAbsolute(local) ? local : join(dirname(topologyFile), local)
-  }
-  for (const { entity, path, local } of paths) {
-    const former = isFileContent(local)
-      ? Buffer.from(local)
-      : withUnixLines(readFileAt(fileAt(local), 'choose the folder of the topology'))
-    const data = await readChange(service, violin, entity, path, former)
-    if (data === undefined) skipped.push(`${path} of ${entity} cannot be read`)
-    if (data === undefined || data === null) continue
-    const other = changes.get(local)
-    if (other === undefined || Buffer.compare(other.data, data) === 0)
-      changes.set(local, { entities: [...(other?.entities ?? []), entity], data })
-    else skipped.push(`${path} changed in ${entity}, and differently in ${other.entities.join(', ')}`)
-  }
   const files: { file: string; entities: readonly string[] }[] = []
-  for (const [local, { entities, data }] of changes) {
-    const content = isFileContent(local) ? replaceContent(topologyFile, local, data) : data
-    if (content === null)
+  const skipped: string[] = []
+  const fileOf = ({ local }: TopologyPath): string =>
+    isFileContent(local) ? topologyFile : isAbsolute(local) ? local : join(dirname(topologyFile), local)
+  const bySource = Map.groupBy(paths, (one) =>
+    isFileContent(one.local) ? JSON.stringify(one.at) : fileOf(one)
+  )
+  for (const users of bySource.values()) {
+    const first = users[0] as TopologyPath
+    const isInline = isFileContent(first.local)
+    const file = fileOf(first)
+    const former = isInline ? Buffer.from(first.local) : readFileAt(file, 'choose the folder of the topology')
+    const changed: { readonly user: TopologyPath; readonly data: Uint8Array }[] = []
+    for (const user of users.filter(({ entity }) => isRunning(entity))) {
+      const data = await readChange(service, violin, user.entity, user.path, former)
+      if (data === undefined) skipped.push(`${user.path} of ${user.entity} cannot be read`)
+      else if (data !== null) changed.push({ user, data })
+    }
+    if (changed[0] === undefined) continue
+    const { user, data } = changed[0]
+    const same = changed.filter((one) => Buffer.compare(one.data, data) === 0).map((one) => one.user)
+    const entities = same.map(({ entity }) => entity)
+    const others = users.filter((one) => !same.includes(one)).map(({ entity }) => entity)
+    const content = isInline ? replaceContent(topologyFile, first, data) : data
+    if (others.length > 0)
+      skipped.push(
+        `${user.path} changed in ${entities.join(', ')}, but not in the same way in ${others.join(', ')}; give each a file of its own`
+      )
+    else if (content === null)
       skipped.push(`a text of ${entities.join(', ')}: ${topologyFile} cannot contain it; put it into a file`)
     else {
-      await writeFile(fileAt(local), content)
-      files.push({ file: fileAt(local), entities })
+      await writeUserFile(file, content)
+      files.push({ file, entities })
     }
   }
   return { files, skipped }
@@ -127,13 +129,13 @@ async function saveFiles(
 
 /**
  * Returns the topology with the changed content of a file that stands in it. Null: another topology includes the file,
- * or the content is no text with lines.
+ * an anchor shares it, or the content is no text with lines.
  */
-function replaceContent(topologyFile: string, former: string, data: Uint8Array): string | null {
+function replaceContent(topologyFile: string, { at, local }: TopologyPath, data: Uint8Array): string | null {
   const content = Buffer.from(data).toString()
   if (!isFileContent(content) || Buffer.compare(Buffer.from(content), data) !== 0) return null
   const yaml = decodeText(readFileAt(topologyFile, 'choose its folder'), topologyFile)
-  return withFileContent(yaml, former, content)
+  return withFileContent(yaml, at, local, content)
 }
 
 /** Returns the new content of a file inside an entity; null: unchanged, undefined: it cannot be read. */
@@ -148,9 +150,10 @@ async function readChange(
   const argv = isFrr ? ['vtysh', '-c', 'show running-config'] : ['cat', path]
   const data = await readOutput(service, { violin, entity, argv, maxBytes: maxFilesBytes })
   if (data === null) return undefined
-  if (!isFrr) return Buffer.compare(data, former) === 0 ? null : data
+  if (!isFrr)
+    return [former, contentAt(path, former)].some((one) => Buffer.compare(data, one) === 0) ? null : data
   const running = withoutAddedLines(Buffer.from(data).toString('latin1'))
-  const isSame = isSameFrrConfig(running, Buffer.from(former).toString('latin1'))
+  const isSame = isSameFrrConfig(running, Buffer.from(contentAt(path, former)).toString('latin1'))
   return isSame ? null : Buffer.from(running, 'latin1')
 }
 
@@ -183,8 +186,8 @@ async function saveGeneratedFrr(
       skipped.push(`the FRR configuration of ${entity}: ${file} does not list it under \`routers:\``)
       continue
     }
-    await writeFile(join(dirname(file), local), withoutAddedLines(text), 'latin1')
-    await writeFile(file, yaml)
+    await writeUserFile(join(dirname(file), local), Buffer.from(withoutAddedLines(text), 'latin1'))
+    await writeUserFile(file, yaml)
     saved.push({ file: join(dirname(file), local), entities: [entity] })
   }
   return { files: saved, skipped }

@@ -4,9 +4,9 @@ import type { DroppedFrames, EntityConfig, Show, Stats, Traffic } from '#api/res
 import { ViolinError } from '#core/base/errors.ts'
 import { formatRate } from '#picture/rates.ts'
 import { emphasis, line, lines, print, printJson, printLine, styled, type Styled } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 import { milliseconds, table } from '#terminal/table.ts'
-import { describePath, formatLoss } from '../path.ts'
+import { describePath, formatLoss } from '../base/path.ts'
 import { type JsonFlag, jsonFlag, violinArgument, type WideFlag, wideFlag } from './common.ts'
 
 interface Flags extends JsonFlag, WideFlag {
@@ -180,10 +180,13 @@ function pathTable({ paths = [] }: Show, wide: boolean): readonly Styled[] {
   return [line(), table(['hosts', 'frames', 'rtt', 'lost', 'rate', 'bytes'], cells)]
 }
 
-/** Returns the reasons why entities and jetways do not run, and the offers of vLANs. */
-function reasonsOf({ entities, jetways, offers }: Show): string[] {
+/** Returns the reasons why entities and jetways do not run, the links that are cut, and the offers of vLANs. */
+function reasonsOf({ name: violin, entities, jetways, offers }: Show): string[] {
   return [
     ...[...entities, ...jetways].flatMap(({ name, reason }) => (reason === '' ? [] : [`${name}: ${reason}`])),
+    ...entities
+      .flatMap(({ name, nics }) => nics.flatMap((nic) => ('down' in nic.link ? [`${name}:${nic.name}`] : [])))
+      .map((nic) => `the link of ${nic} is down: violin link up ${violin}/${nic}`),
     ...offers.map(({ lan, to }) => `${lan} is offered to the owner of ${to}`),
     ...entities.flatMap(({ name, by }) => (by === null ? [] : [`${name} belongs to ${by}, by an offer`]))
   ]

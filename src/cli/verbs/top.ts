@@ -6,7 +6,7 @@ import { formatRate } from '#picture/rates.ts'
 import { summarize } from '#picture/summary.ts'
 import { columnsOf, emphasis, line, redraw, styled, type Styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 import { type NoFlags, violinArgument } from './common.ts'
 
 const refreshMs = 1_000

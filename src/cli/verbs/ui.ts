@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printLine } from '#terminal/print.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 import { serveDashboard, defaultDashboardPort } from '../dashboard/server.ts'
 
 interface Flags {

@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { HostRow } from '#api/results.ts'
 import { line, print, printJson, styled } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import type { Context } from '../context.ts'
+import type { Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
@@ -13,7 +13,7 @@ export const upgrade: Command<Context> = buildCommand<Flags, [], Context>({
   docs: {
     brief: 'Show which hosts run an older release',
     fullDescription:
-      'Shows which hosts run an older release than the newest in the mesh. docs/upgrade.md describes how to upgrade them, one by one, while machines keep running.'
+      'Shows which hosts run an older release than the newest in the mesh. docs/guides/upgrade.md describes how to upgrade them, one by one, while machines keep running.'
   },
   parameters: {
     flags: {

@@ -44,21 +44,24 @@ function placeOf(host: string): string | null {
 }
 
 /**
- * Returns at most `max` addresses for an invite: the inviter's first address, its first address of the other IP
- * version, then one address of each other member. Of the members' addresses, those that other sites can dial come
- * first.
+ * Returns at most `max` addresses for an invite: the inviter's first address, its first one of the other class (public or
+ * private) and of the other IP version, then one address of each other member. Of the members' addresses, those that
+ * other sites can dial come first.
  */
 export function inviteAddresses(
   ownAddresses: readonly string[],
   others: readonly string[],
   max: number
 ): readonly string[] {
-  const first = ownAddresses.slice(0, 1)
-  const otherVersion = ownAddresses
-    .filter((address) => ipVersion(address) !== ipVersion(ownAddresses[0] ?? ''))
-    .slice(0, 1)
+  const [first = ''] = ownAddresses
+  const different = [isPrivate, ipVersion].flatMap(
+    (property) => ownAddresses.find((address) => property(address) !== property(first)) ?? []
+  )
   const publicFirst = others.toSorted((a, b) => Number(isPrivate(a)) - Number(isPrivate(b)))
-  return [...new Set([...first, ...otherVersion, ...publicFirst, ...ownAddresses])].slice(0, max)
+  return [...new Set([...ownAddresses.slice(0, 1), ...different, ...publicFirst, ...ownAddresses])].slice(
+    0,
+    max
+  )
 }
 
 function ipVersion(address: string): string | undefined {
@@ -67,6 +70,11 @@ function ipVersion(address: string): string | undefined {
 
 /** Returns whether a multiaddr has an address that other sites cannot dial. */
 export function isPrivate(address: string): boolean {
-  const network = parseNetwork(address.split('/')[2] ?? '')
+  return isPrivateIp(address.split('/')[2] ?? '')
+}
+
+/** Returns whether other sites cannot dial an IP address. */
+export function isPrivateIp(ip: string): boolean {
+  const network = parseNetwork(ip)
   return network !== null && privateNetworks.some((privateNetwork) => overlaps(privateNetwork, network))
 }

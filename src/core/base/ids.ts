@@ -20,6 +20,9 @@ export type Instant = Brand<number, 'Instant'>
 /** Wall-clock time, milliseconds since 1970, as exchanged between hosts. */
 export type WallTime = Brand<number, 'WallTime'>
 
+/** Matches the 64 hex digits of a key, a hash or the id of a VIOLIN. */
+export const hex256: RegExp = /^[0-9a-f]{64}$/
+
 /** The platform's hash and signature functions. Callers pass them in, because the core imports no platform modules. */
 export interface Crypto {
   sha256(bytes: Uint8Array): Uint8Array

@@ -4,14 +4,10 @@ import { topologyOf } from './doors.ts'
 import { ViolinError } from '../base/errors.ts'
 import type { HostId } from '../base/ids.ts'
 import { type ImageHash, type ImageRef, tinyImage } from '../spec/image.ts'
+import { standardMemory } from '../spec/memory.ts'
 import { byDhcp, type Spec, type SpecEntity, type Topology, type TopologyEntity } from '../spec/spec.ts'
 import { addressedEntities, lanWithoutIpv6 } from './resolve.ts'
 import { routesOf } from './routes.ts'
-
-/** Memory of a virtual machine with Debian's kernel, MiB. */
-const guestMemoryMiB = 64
-/** The same with an image that has more programs, MiB. */
-const guestImageMemoryMiB = 96
 
 /** An entity to add to a vLAN of a spec: an attached host, or a vHost there. */
 export interface AttachedHost {
@@ -40,7 +36,7 @@ export function attachedEntity(spec: Spec, attaching: AttachedHost): SpecEntity 
   const { name, host, driver = 'tap', by, lan, ip } = attaching
   if (ip === byDhcp) checkDhcp(spec, lan, driver)
   const image = attachedImage(spec, attaching)
-  const memoryMiB = image === tinyImage ? guestMemoryMiB : guestImageMemoryMiB
+  const memoryMiB = standardMemory(image.name)
   const entity: TopologyEntity = {
     name,
     kind: 'host',

@@ -15,7 +15,7 @@ import {
   type RoundTrip
 } from './shorten-paths.ts'
 
-/** Number of places that are tried: some 200 ms for 16 hosts. */
+/** Search budget in nodes; about 200 ms with 16 hosts. */
 const maxSteps = 10_000
 /** For more new entities, only the bound is computed. */
 const maxEntities = 24

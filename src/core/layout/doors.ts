@@ -55,7 +55,9 @@ export function openJetways(spec: Pick<Spec, 'entities'>): ReadonlySet<string> {
 export function expectedEntities(spec: Pick<Spec, 'entities'>): readonly SpecEntity[] {
   const open = openJetways(spec)
   return spec.entities.filter(
-    (entity) => entity.stopped !== true && (isMachine(entity) || open.has(entity.name))
+    (entity) =>
+      (entity.stopped !== true || entity.waitsFor !== undefined) &&
+      (isMachine(entity) || open.has(entity.name))
   )
 }
 

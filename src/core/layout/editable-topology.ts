@@ -1,11 +1,10 @@
-/**
- * Converts the spec of a record back to the topology that its owner can edit. Applied unchanged, the topology gives the
- * same spec.
- */
+/** Converts the spec of a record back to a topology. Resolved unchanged, the topology gives the same spec. */
 import { fromFields } from '../base/fields.ts'
 import type { HostId } from '../base/ids.ts'
 import { isMachine } from '../spec/drivers.ts'
 import {
+  byDhcp,
+  defaultRestart,
   noGateway,
   type Spec,
   type SpecEntity,
@@ -15,23 +14,32 @@ import {
   type TopologyLan
 } from '../spec/spec.ts'
 import { withoutPrefixLength, isIpv6 } from './addresses.ts'
-import { isGuest } from './doors.ts'
+import { isGuest, usesDhcp } from './doors.ts'
 
-/** Returns the topology without its guests. `wordOf` returns the name or id by which a file refers to a host. */
-export function editableTopology(spec: Spec, wordOf: (host: HostId) => string): Topology {
-  const entities = spec.entities.filter((entity) => !isGuest(entity))
-  const usualRendezvous = entities.find(({ multicast }) => multicast !== undefined)?.name
+/** Returns the topology with all entities. `wordOf` returns the name or id by which a file refers to a host. */
+export function topologyOfSpec(spec: Spec, wordOf: (host: HostId) => string = (host) => host): Topology {
+  const usualRendezvous = spec.entities.find(({ multicast }) => multicast !== undefined)?.name
   return fromFields<Topology>({
     name: spec.name,
-    lans: spec.lans.map((lan) => editableLan(spec, lan, wordOf)),
-    entities: entities.map((entity) => editableEntity(entity, wordOf)),
+    lans: spec.lans.map((lan) => topologyLan(spec, lan, wordOf)),
+    entities: spec.entities.map((entity) => topologyEntity(spec, entity, wordOf)),
     rendezvous: spec.rendezvous === usualRendezvous ? undefined : spec.rendezvous,
     placement: spec.placement,
     threads: spec.threads
   })
 }
 
-function editableLan(spec: Spec, lan: SpecLan, wordOf: (host: HostId) => string): TopologyLan {
+/** Returns the topology as its owner writes it: without guests, and without `gateway:` for the only router of a vLAN. */
+export function editableTopology(spec: Spec, wordOf: (host: HostId) => string): Topology {
+  const topology = topologyOfSpec(spec, wordOf)
+  const lans = topology.lans.map((lan) => {
+    const { gateway, ...plain } = lan
+    return gateway === noGateway || routersOn(spec, lan.name).length > 1 ? lan : plain
+  })
+  return { ...topology, lans, entities: topology.entities.filter((entity) => !isGuest(entity)) }
+}
+
+function topologyLan(spec: Spec, lan: SpecLan, wordOf: (host: HostId) => string): TopologyLan {
   const { name, subnet, ipv6, mtu, reliability, services, hosts } = lan
   return fromFields<TopologyLan>({
     name,
@@ -54,21 +62,21 @@ export function hasUsualCandidates({ entities }: Spec, { name, hosts }: SpecLan)
 }
 
 /**
- * Returns the gateway that the routes of the vHosts show. Undefined: a file needs no `gateway:`, because the vLAN has at
- * most one router, or no vHost.
+ * Returns the gateway that the routes of the vHosts show. Undefined: the vLAN has no router or no vHost.
  */
-function gatewayOf({ entities }: Spec, lan: string): string | undefined {
+function gatewayOf(spec: Spec, lan: string): string | undefined {
+  const { entities } = spec
   const onLan = entities.filter(({ nics }) => nics.some((nic) => nic.lan === lan))
-  const routers = onLan.filter(({ kind }) => kind === 'router')
+  const routers = routersOn(spec, lan)
   const vhosts = onLan.filter((entity) => entity.kind === 'host' && isMachine(entity))
-  const standard = routers.length > 1 && vhosts.length > 0 ? routers[0]?.name : undefined
+  const standard = vhosts.length > 0 ? routers[0]?.name : undefined
   if (routers.length === 0) return undefined
   for (const { nics, routes } of vhosts) {
     const hops = routes.filter(({ to }) => to === 'default').map(({ via }) => via)
     const leadsTo = (one: SpecEntity, name: string): boolean =>
       addressesOn(one, name).some((address) => hops.includes(address))
     const router = routers.find((one) => leadsTo(one, lan))
-    if (router !== undefined) return routers.length === 1 ? undefined : router.name
+    if (router !== undefined) return router.name
     // A vHost uses the first of its vLANs that has a gateway.
     const earlier = nics.slice(
       0,
@@ -79,11 +87,19 @@ function gatewayOf({ entities }: Spec, lan: string): string | undefined {
   return standard
 }
 
+function routersOn({ entities }: Spec, lan: string): SpecEntity[] {
+  return entities.filter(({ kind, nics }) => kind === 'router' && nics.some((nic) => nic.lan === lan))
+}
+
 function addressesOn({ nics }: SpecEntity, lan: string): string[] {
   return nics.filter((nic) => nic.lan === lan).flatMap(({ ips }) => ips.map(withoutPrefixLength))
 }
 
-function editableEntity(entity: SpecEntity, wordOf: (host: HostId) => string): TopologyEntity {
+function topologyEntity(
+  { lans }: Spec,
+  entity: SpecEntity,
+  wordOf: (host: HostId) => string
+): TopologyEntity {
   const { name, kind, driver, image, memoryMiB, hosts, pinned, restart, nics, run } = entity
   const [host] = hosts
   return fromFields<TopologyEntity>({
@@ -92,15 +108,17 @@ function editableEntity(entity: SpecEntity, wordOf: (host: HostId) => string): T
     driver,
     image: image.name,
     memoryMiB,
+    limitsPrograms: entity.limitsPrograms,
     on: pinned && host !== undefined ? wordOf(host) : undefined,
-    restart: restart === (pinned ? 'on-failure' : 'failover') ? undefined : restart,
+    restart: restart === defaultRestart(pinned, entity.keptSince !== undefined) ? undefined : restart,
     snapshotSeconds: entity.snapshotSeconds,
-    // Records do not have what only the first `apply` of an entity needs.
+    keep: entity.keptSince === undefined ? undefined : true,
+    // `after`, `near` and `apart` are not stored.
     after: undefined,
     near: undefined,
     apart: undefined,
     nics: nics.map((nic) => {
-      const ip = nic.ips.find((address) => !isIpv6(address))
+      const ip = usesDhcp(entity, lans) ? byDhcp : nic.ips.find((address) => !isIpv6(address))
       const ipv6 = nic.ips.find(isIpv6)
       return {
         name: nic.name,
@@ -121,6 +139,8 @@ function editableEntity(entity: SpecEntity, wordOf: (host: HostId) => string): T
     click: entity.click,
     anycast: entity.anycast,
     jetway: entity.jetway,
-    by: undefined
+    by: entity.by,
+    imageHash: undefined,
+    written: undefined
   })
 }

@@ -3,7 +3,7 @@ import { isMachine } from '../spec/drivers.ts'
 import { ViolinError } from '../base/errors.ts'
 import type { HostId } from '../base/ids.ts'
 import { mergeLinkSettings, type LinkSettings, type LinkField, linkSettingsOrNull } from '../spec/link.ts'
-import { hostsPerEntity, type Spec, type SpecEntity, type SpecNic } from '../spec/spec.ts'
+import { hostsPerEntity, nextVersion, type Spec, type SpecEntity, type SpecNic } from '../spec/spec.ts'
 
 /** Change of a link: resets it if requested, then sets values and plugs the cable in or out. */
 export interface LinkEdit {
@@ -38,7 +38,7 @@ export function withPower(spec: Spec, name: string, on: boolean, ranOn: HostId |
       `${name} is a connection to a real network, not a machine`,
       'use `violin jetway off` or `violin detach`'
     )
-  const { stopped: wasStopped, ...rest } = entity
+  const { stopped: wasStopped, waitsFor: _waitsFor, ...rest } = entity
   if (on) return withEntity(spec, rest)
   if (wasStopped === true || ranOn === null || !entity.hosts.includes(ranOn))
     return withEntity(spec, { ...rest, stopped: true })
@@ -46,25 +46,22 @@ export function withPower(spec: Spec, name: string, on: boolean, ranOn: HostId |
   return withEntity(spec, { ...rest, hosts, stopped: true })
 }
 
-/** Stops or starts several machines, which keep their hosts and addresses. */
-export function withStopped(spec: Spec, names: readonly string[], stopped: boolean): Spec {
-  if (names.length === 0) return spec
-  const entities = spec.entities.map((entity): SpecEntity => {
-    if (!names.includes(entity.name)) return entity
-    const { stopped: _, ...rest } = entity
-    return stopped ? { ...rest, stopped } : rest
-  })
-  return { ...spec, entities }
+/** Gives up the files that an entity keeps, if any. Throws ViolinError `unknown-entity`. */
+export function withReset(spec: Spec, name: string): Spec {
+  const entity = entityOf(spec, name)
+  return entity.keptSince === undefined ? spec : withEntity(spec, { ...entity, keptSince: nextVersion })
 }
 
 /**
  * Moves an entity: the new host becomes the first in its list, and its generation increases. Throws ViolinError
  * `unknown-entity`.
  */
-export function withMove(spec: Spec, name: string, to: HostId): Spec {
+export function withMove(spec: Spec, name: string, to: HostId, runsOn: HostId | null = null): Spec {
   const entity = entityOf(spec, name)
   const others = entity.hosts.filter((host) => host !== to)
-  const hosts = [to, ...others].slice(0, hostsPerEntity)
+  // A host that is not listed stops the machine at once, before the new host has its files.
+  const dropped = others.length < hostsPerEntity ? null : others.findLast((host) => host !== runsOn)
+  const hosts = [to, ...others.filter((host) => host !== dropped)].slice(0, hostsPerEntity)
   const moved = withEntity(spec, { ...entity, hosts, generation: entity.generation + 1 })
   const lans = spec.lans.map((lan) => {
     // If a former host of the entity is a candidate for the vSwitch, the new host becomes one, too.

@@ -48,6 +48,9 @@ export const defaultVms = 200
 /** Default size of all images, MiB: some fifty routers. */
 export const defaultImagesMiB = 4_096
 
+/** Default size of the files of one machine with `keep:`, MiB. */
+export const defaultKeptMiB = 8_192
+
 /** Default public images: the same on all hosts, made of Debian packages and VIOLIN. */
 export const defaultPublicImages: readonly string[] = ['router', 'host', kernelImageName]
 

@@ -3,23 +3,17 @@
  * file would give, with the same addresses and hosts and with all routes computed again. Pure.
  */
 import { isMachine } from '../spec/drivers.ts'
-import { usesDhcp } from './doors.ts'
+import { topologyOfSpec } from './editable-topology.ts'
+import { entityOf } from './edits.ts'
 import { ViolinError } from '../base/errors.ts'
-import { fromFields } from '../base/fields.ts'
 import type { ImageHash } from '../spec/image.ts'
-import { addressOf } from './addresses.ts'
 import { type Placement, resolveTopology } from './resolve.ts'
 import {
-  byDhcp,
   maxNicsPerEntity,
-  noGateway,
   type Spec,
   type SpecEntity,
-  type SpecLan,
   type SpecNic,
-  type Topology,
   type TopologyEntity,
-  type TopologyLan,
   type TopologyNic
 } from '../spec/spec.ts'
 
@@ -68,41 +62,6 @@ export function removeNic(spec: Spec, entity: string, nic: string): Spec {
   return changeNics(spec, machine, (nics) => nics.filter(({ name }) => name !== nic))
 }
 
-/** Returns the topology that corresponds to a spec. */
-export function topologyOfSpec(spec: Spec): Topology {
-  return fromFields<Topology>({
-    name: spec.name,
-    lans: spec.lans.map((lan): TopologyLan => {
-      const gateway = gatewayOf(spec, lan)
-      const { hosts: _hosts, ...settled } = lan
-      return { ...settled, vswitch: [], ...(gateway === undefined ? {} : { gateway }) }
-    }),
-    entities: spec.entities.map((entity): TopologyEntity => {
-      const { routes: _routes, hosts: _hosts, pinned: _pinned, generation: _generation, ...settled } = entity
-      return {
-        ...settled,
-        image: entity.image.name,
-        nics: usesDhcp(entity, spec.lans)
-          ? entity.nics.map((nic) => ({ ...topologyNic(nic), ip: byDhcp }))
-          : entity.nics.map(topologyNic)
-      }
-    }),
-    rendezvous: spec.rendezvous,
-    placement: spec.placement,
-    threads: spec.threads
-  })
-}
-
-function entityOf(spec: Spec, name: string): SpecEntity {
-  const found = spec.entities.find((entity) => entity.name === name)
-  if (found !== undefined) return found
-  throw new ViolinError(
-    'unknown-entity',
-    `${spec.name} has no entity ${name}`,
-    `choose one of ${spec.entities.map((entity) => entity.name).join(', ')}`
-  )
-}
-
 function machineOf(spec: Spec, name: string): SpecEntity {
   const entity = entityOf(spec, name)
   if (isMachine(entity)) return entity
@@ -144,7 +103,8 @@ function resolveAgain(spec: Spec, entities: readonly TopologyEntity[], placement
         ...entity,
         // Two entities of one spec can have different images of the same name.
         image: formerEntity?.image ?? entity.image,
-        ...(formerEntity?.stopped === undefined ? {} : { stopped: formerEntity.stopped })
+        ...(formerEntity?.stopped === undefined ? {} : { stopped: formerEntity.stopped }),
+        ...(formerEntity?.waitsFor === undefined ? {} : { waitsFor: formerEntity.waitsFor })
       }
     })
   }
@@ -187,33 +147,5 @@ function placementOf(spec: Spec, changed: SpecEntity | null, entities: readonly 
         return [name, { hosts: candidates, why: '' }]
       })
     )
-  }
-}
-
-/**
- * Returns the router that is the default route of a vLAN's vHosts. Returns {@link noGateway} if they have no default
- * route although the vLAN has a router, and undefined if the spec does not determine the route.
- */
-function gatewayOf(spec: Spec, { name: lan }: SpecLan): string | undefined {
-  const onLan = spec.entities.filter(({ nics }) => nics.some((nic) => nic.lan === lan))
-  const hosts = onLan.filter((entity) => entity.kind === 'host' && isMachine(entity))
-  const routers = onLan.filter(({ kind }) => kind === 'router')
-  const vias = new Set(
-    hosts.flatMap(({ routes }) => routes.filter(({ to }) => to === 'default').map(({ via }) => via))
-  )
-  if (hosts.length > 0 && routers.length > 0 && vias.size === 0) return noGateway
-  return routers.find(({ nics }) =>
-    nics.some((nic) => nic.lan === lan && [false, true].some((ipv6) => vias.has(addressOf(nic, ipv6) ?? '')))
-  )?.name
-}
-
-function topologyNic(nic: SpecNic): TopologyNic {
-  const [ip, ipv6] = [addressOf(nic, false), addressOf(nic, true)]
-  return {
-    name: nic.name,
-    lan: nic.lan,
-    ...(ip === undefined ? {} : { ip }),
-    ...(ipv6 === undefined ? {} : { ipv6 }),
-    ...(nic.link === undefined ? {} : { link: nic.link })
   }
 }

@@ -6,10 +6,12 @@ import { findBestPlaces, type Quality } from './best-places.ts'
 import { isGuest } from './doors.ts'
 import { ViolinError } from '../base/errors.ts'
 import type { HostId } from '../base/ids.ts'
+import { type ImageNeeds, imageObjection, imageRemedy, type ImageSupport } from './image-needs.ts'
 import { fullMeshHosts, memoryOf, type EntitySize } from './limits.ts'
 import { closestMatch } from '../base/suggest.ts'
 import type { Placement } from './resolve.ts'
-import { type DriverName, isMachine } from '../spec/drivers.ts'
+import { describeGap, describeLack, type DriverGap } from '../spec/driver-gaps.ts'
+import type { DriverName } from '../spec/drivers.ts'
 import { hostsPerEntity, type Spec, type Topology } from '../spec/spec.ts'
 import type { TopologyEntity, TopologyLan } from '../spec/spec.ts'
 import { bySwitchDelay, type RoundTrip, shortenPaths } from './shorten-paths.ts'
@@ -26,6 +28,10 @@ export interface PlacementHost {
   /** It left the mesh and will not run anything again. */
   readonly left: boolean
   readonly drivers: readonly DriverName[]
+  /** Why it lacks the other drivers, as far as it says so. */
+  readonly missingDrivers?: ReadonlyMap<DriverName, DriverGap>
+  /** Absent: it runs all images. */
+  readonly images?: ImageSupport
   /** Memory that entities of this owner can still use. */
   readonly freeMemoryMiB: number
   /** Entities that run there already. */
@@ -33,6 +39,10 @@ export interface PlacementHost {
   /** Position in the network; absent: the host has not measured it, or has an older release. */
   readonly coordinate?: Coordinate | null
 }
+
+/** An entity, with the needs of its image if they are known. */
+type Needing<Entity> = Entity & { readonly needs?: ImageNeeds | undefined }
+type Candidate = Needing<TopologyEntity>
 
 interface EntityPlace {
   readonly hosts: readonly HostId[]
@@ -63,7 +73,8 @@ export function placeEntities(
   topology: Topology,
   hosts: readonly PlacementHost[],
   previous: Spec | null,
-  rank: (name: string, host: HostId) => string
+  rank: (name: string, host: HostId) => string,
+  needsByImage: ReadonlyMap<string, ImageNeeds> = new Map()
 ): Placement {
   const rooms = hosts.map(roomOf)
   // Releases the memory of the former version, because its entities are placed again.
@@ -78,7 +89,10 @@ export function placeEntities(
   // A new entity never displaces an existing one, whatever their order in the file.
   const priority = ({ name, on }: TopologyEntity): number =>
     on !== undefined ? 0 : formerHosts.has(name) ? 1 : 2
-  const all = withMutualApart(topology.entities)
+  const all = withMutualApart(topology.entities).map((entity) => ({
+    ...entity,
+    needs: needsByImage.get(entity.imageHash ?? entity.image)
+  }))
   for (const entity of all.toSorted((a, b) => priority(a) - priority(b)))
     entities.set(entity.name, placeEntity(entity, rooms, formerHosts.get(entity.name) ?? [], rank))
   const roundTrip = roundTripsBetween(hosts)
@@ -118,7 +132,7 @@ function withMutualApart(entities: readonly TopologyEntity[]): readonly Topology
 }
 
 function placeEntity(
-  entity: TopologyEntity,
+  entity: Candidate,
   rooms: readonly Room[],
   before: readonly HostId[],
   rank: (name: string, host: HostId) => string
@@ -152,9 +166,11 @@ function placeEntity(
       throw new ViolinError(
         'no-placement',
         `${entity.name} cannot run on ${requestedHost.name}, which ${objection}`,
-        entity.jetway?.mode === 'ports'
-          ? 'correct this, or remove the published ports from the file'
-          : 'pin it to another host, or omit `on:`'
+        imageRemedy(entity.needs, [requestedHost.images]) ??
+          driverRemedy(entity, [room]) ??
+          (entity.jetway?.mode === 'ports'
+            ? 'correct this, or remove the published ports from the file'
+            : 'pin it to another host, or omit `on:`')
       )
     return take(room, 'pinned by the file')
   }
@@ -174,10 +190,25 @@ function placeEntity(
     throw new ViolinError(
       'no-placement',
       `no host can run ${entity.name} (${reasons})`,
-      'add a host, or reduce the memory of the entity'
+      imageRemedy(
+        entity.needs,
+        rooms.flatMap(({ host }) => (host.available ? [host.images] : []))
+      ) ??
+        driverRemedy(entity, rooms) ??
+        'add a host, or reduce the memory of the entity'
     )
   }
   return take(best, 'fewest entities, then most memory free')
+}
+
+/** Returns how one of the available hosts gets an entity's driver; null: one of them has it, or none is available. */
+function driverRemedy({ driver }: EntitySize, rooms: readonly Room[]): string | null {
+  const hosts = rooms.map(({ host }) => host).filter(({ available }) => available)
+  if (hosts.some(({ drivers }) => drivers.includes(driver))) return null
+  const host = hosts.find(({ missingDrivers }) => missingDrivers?.has(driver) === true) ?? hosts[0]
+  if (host === undefined) return null
+  const gap = host.missingDrivers?.get(driver)
+  return `on ${host.name}: ${gap === undefined ? 'run `violin doctor`' : describeGap(gap).remedy}`
 }
 
 /**
@@ -185,7 +216,7 @@ function placeEntity(
  * are at one site. Returns null if there are no such entities.
  */
 function moveCloser(
-  all: readonly TopologyEntity[],
+  all: readonly Candidate[],
   entities: Map<string, EntityPlace>,
   rooms: readonly Room[],
   existing: ReadonlySet<string>,
@@ -231,13 +262,18 @@ function moveCloser(
   return quality
 }
 
-function runsOn(entity: EntitySize, host: PlacementHost | undefined): boolean {
-  return host !== undefined && host.available && host.drivers.includes(entity.driver)
+function runsOn(entity: Needing<EntitySize>, host: PlacementHost | undefined): boolean {
+  return (
+    host !== undefined &&
+    host.available &&
+    host.drivers.includes(entity.driver) &&
+    imageObjection(entity.needs, host.images) === null
+  )
 }
 
 /** Returns the hosts for failover: the former ones that are available, then the best others. */
 function addSpares(
-  entity: TopologyEntity,
+  entity: Candidate,
   placed: EntityPlace,
   rooms: readonly Room[],
   before: readonly HostId[],
@@ -255,7 +291,7 @@ function addSpares(
 }
 
 function bestFirst(
-  entity: TopologyEntity,
+  entity: Candidate,
   rooms: readonly Room[],
   rank: (name: string, host: HostId) => string
 ): Room[] {
@@ -273,19 +309,22 @@ function bestFirst(
  * Returns why a host cannot run another entity, as the end of a sentence that begins with the host's name; null: it
  * can.
  */
-export function hostUnsuitableReason(entity: EntitySize, host: PlacementHost): string | null {
+export function hostUnsuitableReason(entity: Needing<EntitySize>, host: PlacementHost): string | null {
   return unsuitableReason(entity, roomOf(host))
 }
 
 /** Returns why `room` cannot run `entity`, as the end of a sentence that begins with the host's name; null: it can. */
-function unsuitableReason(entity: EntitySize & Pick<TopologyEntity, 'apart'>, room: Room): string | null {
+function unsuitableReason(
+  entity: Needing<EntitySize> & Pick<TopologyEntity, 'apart'>,
+  room: Room
+): string | null {
   if (!room.host.available) return room.host.unavailableWhy
   const other = entity.apart?.find((name) => room.entities.has(name))
   if (other !== undefined) return `runs ${other}, and the two must be apart`
+  const objection = imageObjection(entity.needs, room.host.images)
+  if (objection !== null) return objection
   if (!room.host.drivers.includes(entity.driver))
-    return isMachine(entity)
-      ? `has no ${entity.driver} driver`
-      : 'cannot create network devices, because its daemon does not run as root'
+    return describeLack(entity.driver, room.host.missingDrivers?.get(entity.driver))
   if (room.freeMiB <= 0) return 'is full: its memory or the limits in its settings are used up'
   if (room.freeMiB < memoryOf(entity))
     return `has ${Math.max(0, Math.floor(room.freeMiB))} MiB free, but ${memoryOf(entity)} are needed`

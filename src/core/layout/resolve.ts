@@ -5,7 +5,7 @@
 import type { Quality } from './best-places.ts'
 import { fromFields } from '../base/fields.ts'
 import { findByName } from '../base/find-by-name.ts'
-import { driverTraits } from '../spec/drivers.ts'
+import { driverTraits, isMachine } from '../spec/drivers.ts'
 import { assignAddresses } from './addresses.ts'
 import { isGuest } from './doors.ts'
 import { type Addressed, gatewayOf, routesOf } from './routes.ts'
@@ -15,8 +15,10 @@ import type { HostId } from '../base/ids.ts'
 import { type ImageHash, type ImageRef, kernelImageName, tinyImage } from '../spec/image.ts'
 import { imageNameOf } from '../spec/image-reference.ts'
 import {
+  defaultRestart,
   type LanService,
   lanServices,
+  nextVersion,
   type Spec,
   type SpecEntity,
   type SpecLan,
@@ -54,20 +56,7 @@ export function resolveTopology(
 ): Spec {
   const topology = { ...requested, entities: requested.entities.map((entity) => withDoor(entity, previous)) }
   const addressed = addressedEntities(topology, previous)
-  const threads = distributeLans(topology, previous)
-  const lans = topology.lans.map((lan) =>
-    fromFields<SpecLan>({
-      name: lan.name,
-      subnet: lan.subnet,
-      ipv6: lan.ipv6,
-      mtu: lan.mtu,
-      reliability: lan.reliability,
-      thread: threads.get(lan.name),
-      services: lan.services === undefined ? undefined : settleServices(lan, addressed),
-      hosts: placement.lans.get(lan.name)?.hosts ?? [],
-      unknown: undefined
-    })
-  )
+  const lans = resolveLans(topology, placement, previous, addressed)
   const entities = addressed.map(({ entity, nics }) => {
     const place = placement.entities.get(entity.name)
     return fromFields<SpecEntity>({
@@ -76,6 +65,7 @@ export function resolveTopology(
       driver: entity.driver,
       image: imageOf(entity, previous, images),
       memoryMiB: entity.memoryMiB,
+      limitsPrograms: entity.limitsPrograms,
       nics,
       routes: [false, true].flatMap((ipv6) => routesOf(entity, nics, topology, addressed, ipv6)),
       env: entity.env,
@@ -83,8 +73,9 @@ export function resolveTopology(
       run: entity.run ?? '',
       hosts: place?.hosts ?? [],
       pinned: place?.pinned ?? false,
-      restart: entity.restart ?? (place?.pinned === true ? 'on-failure' : 'failover'),
+      restart: entity.restart ?? defaultRestart(place?.pinned === true, entity.keep === true),
       snapshotSeconds: entity.snapshotSeconds,
+      ...keptFilesOf(entity, previous),
       generation: previous === null ? 0 : (findByName(previous.entities, entity.name)?.generation ?? 0),
       container: entity.container,
       routing: entity.routing,
@@ -99,6 +90,7 @@ export function resolveTopology(
           : { ...entity.jetway, enabled: entity.jetway.enabled === true },
       by: entity.by,
       stopped: undefined,
+      waitsFor: undefined,
       unknown: undefined
     })
   })
@@ -115,6 +107,50 @@ export function resolveTopology(
     offers: offers.length === 0 ? undefined : offers,
     unknown: undefined
   })
+}
+
+function resolveLans(
+  topology: Topology,
+  placement: Placement,
+  previous: Spec | null,
+  addressed: readonly Addressed[]
+): SpecLan[] {
+  const threads = distributeLans(topology, previous)
+  return topology.lans.map((lan) =>
+    fromFields<SpecLan>({
+      name: lan.name,
+      subnet: lan.subnet,
+      ipv6: lan.ipv6,
+      mtu: lan.mtu,
+      reliability: lan.reliability,
+      thread: threads.get(lan.name),
+      services: lan.services === undefined ? undefined : settleServices(lan, addressed),
+      hosts: placement.lans.get(lan.name)?.hosts ?? [],
+      unknown: undefined
+    })
+  )
+}
+
+/** Returns the files that an entity keeps: those that it has, or new ones. Throws ViolinError `topology-invalid`. */
+function keptFilesOf(
+  { name, keep, driver, restart, snapshotSeconds }: TopologyEntity,
+  previous: Spec | null
+): { readonly keptSince: number | undefined; readonly keptOn: HostId | undefined } {
+  if (keep !== true) return { keptSince: undefined, keptOn: undefined }
+  if (!isMachine({ driver }) || restart === 'failover' || snapshotSeconds !== undefined)
+    throw new ViolinError(
+      'topology-invalid',
+      `${name} cannot keep its files`,
+      'use `keep:` only for machines that do not fail over'
+    )
+  const former = findByName(previous?.entities ?? [], name)
+  if (former?.keptSince !== undefined && former.driver !== driver)
+    throw new ViolinError(
+      'topology-invalid',
+      `the files that ${name} keeps need \`driver: ${former.driver}\``,
+      'leave its driver as it is, or apply the file once with `keep: false`, which deletes them'
+    )
+  return { keptSince: former?.keptSince ?? nextVersion, keptOn: former?.keptOn }
 }
 
 function imageOf(
@@ -135,7 +171,7 @@ function imageOf(
       `${name} cannot run the image ${image}, which is only the kernel of virtual machines`,
       'choose another image'
     )
-  const hash = images.get(image)
+  const hash = entity.imageHash ?? images.get(image)
   if (hash !== undefined) return { name: imageNameOf(image), hash }
   throw new ViolinError(
     'image-missing',

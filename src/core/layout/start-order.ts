@@ -1,5 +1,6 @@
 /** Computes the order in which `apply` starts entities, from the `after:` of the topology file. */
-import type { TopologyEntity } from '../spec/spec.ts'
+import { findByName } from '../base/find-by-name.ts'
+import type { Spec, SpecEntity, Topology, TopologyEntity } from '../spec/spec.ts'
 
 type Ordered = Pick<TopologyEntity, 'name' | 'after'>
 
@@ -21,4 +22,46 @@ export function startGroups(entities: readonly Ordered[]): string[][] {
     for (const name of group) started.add(name)
     waiting = waiting.filter(({ name }) => !started.has(name))
   }
+}
+
+/**
+ * Returns the spec in which entities with `after:` wait, if they start with this version or wait already in `former`.
+ * Entities in `away` are on unavailable hosts: they do not begin to wait, and no entity waits for them.
+ */
+export function withStartOrder(
+  spec: Spec,
+  { entities }: Topology,
+  state: {
+    readonly former: Spec | null
+    readonly starting: ReadonlySet<string>
+    readonly away: Pick<ReadonlySet<string>, 'has'>
+    readonly isRunning: (name: string) => boolean
+  }
+): Spec {
+  const { former, starting, away, isRunning } = state
+  const ordered = spec.entities.map((entity): SpecEntity => {
+    const awaited = findByName(former?.entities ?? [], entity.name)?.waitsFor
+    if (awaited === undefined && (!starting.has(entity.name) || away.has(entity.name))) return entity
+    const waitsFor = (findByName(entities, entity.name)?.after ?? []).filter(
+      (name) =>
+        !away.has(name) && (starting.has(name) || awaited?.includes(name) === true || !isRunning(name))
+    )
+    return waitsFor.length === 0 ? entity : { ...entity, stopped: true, waitsFor }
+  })
+  return { ...spec, entities: ordered }
+}
+
+/** Returns the entities that wait for others. */
+export function waitingIn(spec: Spec | null): SpecEntity[] {
+  return (spec?.entities ?? []).filter(({ waitsFor }) => waitsFor !== undefined)
+}
+
+/** Returns the spec in which waiting entities start: those in `names`, or all. */
+export function withoutWaiting(spec: Spec, names?: ReadonlySet<string>): Spec {
+  const entities = spec.entities.map((entity): SpecEntity => {
+    if (entity.waitsFor === undefined || names?.has(entity.name) === false) return entity
+    const { stopped: _stopped, waitsFor: _waitsFor, ...started } = entity
+    return started
+  })
+  return { ...spec, entities }
 }

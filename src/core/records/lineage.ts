@@ -8,10 +8,10 @@
  */
 import { hex } from '../base/derive.ts'
 import type { Crypto, HostId, WallTime } from '../base/ids.ts'
-import { type LineageEntry, type ViolinBody, bodyLimits } from './bodies.ts'
+import { type LineageEntry, type ViolinBody, bodyLimits } from './format/bodies.ts'
 import { encodeCbor } from '../base/cbor.ts'
 import type { ViolinRecord } from './record.ts'
-import { specToWire } from './spec-body.ts'
+import { specToWire } from './format/spec-body.ts'
 
 /** A version that a host signed. */
 export interface SignedVersion {

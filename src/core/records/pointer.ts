@@ -8,7 +8,7 @@ import { keyBytes } from '../admission/host-id.ts'
 import { linksFromWire, linksToWire, readKey } from '../admission/link.ts'
 import { ascii } from '../base/derive.ts'
 import type { Crypto, HostId, PublicKey, Signer, ViolinId, WallTime } from '../base/ids.ts'
-import { type FoundingBlock, foundingFromWire, foundingToWire, violinIdOf } from './bodies.ts'
+import { type FoundingBlock, foundingFromWire, foundingToWire, violinIdOf } from './format/bodies.ts'
 import {
   MalformedDataError,
   concatBytes,
@@ -20,7 +20,7 @@ import {
   readName
 } from '../base/cbor.ts'
 import { clockToleranceMs } from './set.ts'
-import { hostsFromWire, hostsToWire } from './host-list.ts'
+import { hostsFromWire, hostsToWire } from './format/host-list.ts'
 
 /** Longest pointer, bytes: the limit of the DHT. */
 export const maxPointerBytes = 4096

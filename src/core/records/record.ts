@@ -17,7 +17,14 @@ import {
   type WallTime,
   unreachable
 } from '../base/ids.ts'
-import { type Bodies, type RecordKind, bodyFromWire, bodyToWire, recordKinds, violinIdOf } from './bodies.ts'
+import {
+  type Bodies,
+  type RecordKind,
+  bodyFromWire,
+  bodyToWire,
+  recordKinds,
+  violinIdOf
+} from './format/bodies.ts'
 import {
   MalformedDataError,
   concatBytes,

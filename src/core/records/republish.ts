@@ -1,7 +1,7 @@
 /** Decides when a host has to sign its own records again. */
 import type { Chain } from '../admission/chain.ts'
 import type { WallTime } from '../base/ids.ts'
-import { type Bodies, bodyToWire } from './bodies.ts'
+import { type Bodies, bodyToWire } from './format/bodies.ts'
 import { encodeCbor, sameBytes } from '../base/cbor.ts'
 import { type SignedRecord, maxLifetimeMs } from './record.ts'
 import { clockToleranceMs } from './set.ts'

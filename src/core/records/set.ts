@@ -8,7 +8,7 @@
 import { type Chain, inviteOf, isAncestorWithin } from '../admission/chain.ts'
 import { withSignatureCache } from '../admission/signature-cache.ts'
 import type { Crypto, PublicKey, ViolinId, WallTime } from '../base/ids.ts'
-import type { RecordKind } from './bodies.ts'
+import type { RecordKind } from './format/bodies.ts'
 import { Quota } from './quota.ts'
 import {
   type InvalidRecord,
@@ -71,7 +71,7 @@ export class RecordSet {
   readonly #claims: SlotClaims
   readonly #quota: Quota
   /** The revocations of each key, one for each author. */
-  #cuts: Cuts
+  #revocations: Revocations
   /**
    * Versions of VIOLINs that this host no longer holds, by domain and key, so that a host with old records cannot
    * restore them.
@@ -88,7 +88,7 @@ export class RecordSet {
     this.#trees = new Map(from === undefined ? [] : from.#trees)
     this.#claims = new SlotClaims(crypto, this.#share, from === undefined ? undefined : from.#claims)
     this.#quota = new Quota(from === undefined ? undefined : from.#quota)
-    this.#cuts = from === undefined ? new Map() : from.#cuts
+    this.#revocations = from === undefined ? new Map() : from.#revocations
     this.#dropped = new Map(from === undefined ? [] : from.#dropped)
     if (open !== undefined) {
       this.#open = open
@@ -135,12 +135,12 @@ export class RecordSet {
     if (formerRecord !== null) this.#delete(formerRecord)
     if (record.kind === 'violin') this.#dropped.delete(nameOf(record))
     this.#store(record)
-    const cut = record.kind === 'revocation' ? this.#cut(record) : []
+    const revoked = record.kind === 'revocation' ? this.#revoke(record) : []
     return {
       verdict: 'accepted',
       reason: '',
       record,
-      removed: formerRecord === null ? cut : [formerRecord, ...cut]
+      removed: formerRecord === null ? revoked : [formerRecord, ...revoked]
     }
   }
 
@@ -155,7 +155,7 @@ export class RecordSet {
       formerRecord ?? (record.kind === 'violin' ? this.#dropped.get(nameOf(record)) : undefined)
     const isKnown = knownRecord?.hash === record.hash
     if (isKnown && (formerRecord !== null || !again)) return 'known'
-    if (takenFrom(record) > now + clockToleranceMs) return 'too-new'
+    if (validFrom(record) > now + clockToleranceMs) return 'too-new'
     if (hasEnded(record, now)) return 'expired'
     if (record.kind !== 'revocation' && this.isRevoked(record.chain)) return 'revoked'
     if (knownRecord !== undefined && !isKnown && !supersedes(record, knownRecord)) return 'not-newer'
@@ -238,22 +238,24 @@ export class RecordSet {
 
   /** Returns a revocation that covers this chain; null: none does. */
   revocationOf(chain: Chain | null): RevocationRecord | null {
-    if (chain === null || this.#cuts.size === 0) return null
+    if (chain === null || this.#revocations.size === 0) return null
     const ownLinks = chain.kind === 'owner' ? 2 : 1
     const from = chain.kind === 'token' ? 0 : chain.path.length - ownLinks
     // The revocation of a host also revokes the invites below it. A cancelled invite admits no more hosts, but hosts
     // that joined before remain members, and their invites remain valid.
     const counts = (index: number): boolean =>
       index >= from && (chain.path[index]?.kind !== 'token' || index === chain.path.length - 1)
-    const cutOf = (key: PublicKey, isOwn: boolean): RevocationRecord | undefined =>
-      this.#cuts.get(key)?.find((cut) => (isOwn || cut.body.andBelow) && cuts(cut, chain))
+    const revocationOfKey = (key: PublicKey, isOwn: boolean): RevocationRecord | undefined =>
+      this.#revocations
+        .get(key)
+        ?.find((revocation) => (isOwn || revocation.body.andBelow) && appliesTo(revocation, chain))
     const isAbove = (key: PublicKey): boolean => chain.path.some(({ subject }) => subject === key)
     for (const [index, link] of chain.path.entries()) {
-      const cut = cutOf(link.subject, counts(index))
-      if (cut !== undefined) return cut
+      const revocation = revocationOfKey(link.subject, counts(index))
+      if (revocation !== undefined) return revocation
       // A revoked host could otherwise join again with a new key and another invite.
       if (index < from || link.kind !== 'joined' || isAbove(link.witness)) continue
-      const ofWitness = cutOf(link.witness, true)
+      const ofWitness = revocationOfKey(link.witness, true)
       if (ofWitness !== undefined) return ofWitness
     }
     return null
@@ -265,7 +267,10 @@ export class RecordSet {
    */
   isInviteCancelled(chain: Chain): boolean {
     const invite = inviteOf(chain)
-    return invite !== null && this.#cuts.get(invite.subject)?.some((cut) => cuts(cut, chain)) === true
+    return (
+      invite !== null &&
+      this.#revocations.get(invite.subject)?.some((revocation) => appliesTo(revocation, chain)) === true
+    )
   }
 
   /** Returns the chain of a host key from its record, or from the revocation that removed it; null: unknown. */
@@ -282,13 +287,13 @@ export class RecordSet {
     return this.#claims.usedSlots(token)
   }
 
-  #cut(revocation: RevocationRecord): readonly SignedRecord[] {
-    this.#cuts = withCut(this.#cuts, revocation)
-    const cut = [...this.all()].filter(
+  #revoke(revocation: RevocationRecord): readonly SignedRecord[] {
+    this.#revocations = withRevocation(this.#revocations, revocation)
+    const revoked = [...this.all()].filter(
       (record) => record.kind !== 'revocation' && this.isRevoked(record.chain)
     )
-    for (const record of cut) this.#delete(record)
-    return cut
+    for (const record of revoked) this.#delete(record)
+    return revoked
   }
 
   #recount(): void {
@@ -297,7 +302,7 @@ export class RecordSet {
       if (record.kind !== 'revocation') continue
       revocationsByKey.set(record.body.key, [...(revocationsByKey.get(record.body.key) ?? []), record])
     }
-    this.#cuts = revocationsByKey
+    this.#revocations = revocationsByKey
   }
 
   #store(record: SignedRecord): void {
@@ -323,13 +328,13 @@ export class RecordSet {
  * Returns whether a revocation applies to a chain that contains the revoked key. A revocation always applies if it
  * proves that its author is above that key.
  */
-function cuts(revocation: RevocationRecord, chain: Chain): boolean {
+function appliesTo(revocation: RevocationRecord, chain: Chain): boolean {
   return revocation.target !== null || isAncestorWithin(chain, revocation.author, revocation.body.key)
 }
 
-type Cuts = ReadonlyMap<PublicKey, readonly RevocationRecord[]>
+type Revocations = ReadonlyMap<PublicKey, readonly RevocationRecord[]>
 
-function withCut(all: Cuts, revocation: RevocationRecord): Cuts {
+function withRevocation(all: Revocations, revocation: RevocationRecord): Revocations {
   const { key } = revocation.body
   const others = (all.get(key) ?? []).filter(({ author }) => author !== revocation.author)
   return new Map(all).set(key, [...others, revocation])
@@ -397,7 +402,7 @@ function rankOf(record: SignedRecord): readonly number[] {
  * because a date from a fast clock would delay them unnoticed. If the revoked chain is unknown, the membership of the
  * author counts.
  */
-function takenFrom(record: SignedRecord): number {
+function validFrom(record: SignedRecord): number {
   const { issuedAt } = record
   if (record.kind !== 'revocation') return issuedAt
   const lasting = record.target ?? record.chain

@@ -12,7 +12,7 @@
 import { hex, unhex } from '../base/derive.ts'
 import { ViolinError } from '../base/errors.ts'
 import type { WallTime } from '../base/ids.ts'
-import { readViolin, violinToWire } from './bodies.ts'
+import { readViolin, violinToWire } from './format/bodies.ts'
 import {
   MalformedDataError,
   concatBytes,

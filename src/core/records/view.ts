@@ -8,7 +8,7 @@ import type { Role } from '../admission/link.ts'
 import { keepsSlot } from '../admission/slot.ts'
 import type { HostId, PublicKey, ViolinId, WallTime } from '../base/ids.ts'
 import type { Spec } from '../spec/spec.ts'
-import type { Tombstone, FoundingBlock, HostBody } from './bodies.ts'
+import type { Tombstone, FoundingBlock, HostBody } from './format/bodies.ts'
 import { hostsOfOwner } from './owners.ts'
 import type { HostRecord, RunsRecord, SignedRecord, ViolinRecord } from './record.ts'
 import { type RecordSet, treeKeyOf } from './set.ts'
@@ -302,5 +302,6 @@ function byAuthority(a: ViolinRecord, b: ViolinRecord): number {
 /** Returns every host that a spec names, for an entity or for a vLAN. */
 export function hostsNamedIn(spec: Spec): ReadonlySet<HostId> {
   const offered = (spec.offers ?? []).map(({ to }) => to)
-  return new Set([...[...spec.lans, ...spec.entities].flatMap((part) => part.hosts), ...offered])
+  const keeping = spec.entities.flatMap(({ keptOn }) => keptOn ?? [])
+  return new Set([...[...spec.lans, ...spec.entities].flatMap((part) => part.hosts), ...offered, ...keeping])
 }

@@ -63,7 +63,7 @@ const startLog = '/run/frr/start.log'
 const maxRefusedLines = 10
 /**
  * awk program that converts vtysh's output to one line for each refused one. A daemon's reason precedes the line that
- * it refused.
+ * it refused. If vtysh fails without refusing a line, its last words are reported.
  */
 const refusedLines = [
   '/^line [0-9]+: / {',
@@ -73,6 +73,7 @@ const refusedLines = [
   `  print "FRR refused ${frrPath} " $0 (reason == "" ? "" : " (" reason ")")`,
   '  next',
   '}',
+  `/^failed with status / && !count { print "FRR did not load ${frrPath}: vtysh " $0 " (" reason ")" }`,
   'NF { reason = $0 }',
   `END { if (count > ${maxRefusedLines}) print "FRR refused " count - ${maxRefusedLines} " more lines" }`
 ].join('\n')
@@ -167,7 +168,7 @@ function frrStart(daemons: readonly string[], isOwn: boolean): string[] {
     `for daemon in ${configurationDaemon} ${daemons.join(' ')}; do /usr/lib/frr/$daemon -d -u root -g root >${startLog} 2>&1 || echo "FRR's $daemon did not start:" $(cat ${startLog}); done`,
     'load=-b',
     ...(isOwn ? [keepBlocks] : []),
-    `vtysh $load 2>&1 | awk '${refusedLines}'`
+    `{ vtysh $load 2>&1 || echo "failed with status $?"; } | awk '${refusedLines}'`
   ]
 }
 

@@ -3,7 +3,7 @@
  * they supply records, time and contact with peers, and run the machines.
  */
 import type { HostId, ViolinId } from '../base/ids.ts'
-import type { RunState, RunsBody } from '../records/bodies.ts'
+import type { RunState, RunsBody } from '../records/format/bodies.ts'
 import type { MeshView } from '../records/view.ts'
 import type { SpecEntity } from '../spec/spec.ts'
 import {

@@ -7,7 +7,7 @@
  */
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
-import type { RunState } from '../records/bodies.ts'
+import type { RunState } from '../records/format/bodies.ts'
 import type { RunsRecord } from '../records/record.ts'
 import type { RestartPolicy } from '../spec/spec.ts'
 

@@ -25,10 +25,12 @@ export interface GroupSupport {
   readonly isRoot: boolean
   /** Controllers with a hierarchy of their own (version 1). */
   readonly version1: readonly Controller[]
-  /** Version 2 is mounted. */
-  readonly version2: boolean
+  /** Controllers that new groups of version 2 get; null: it is not mounted. */
+  readonly version2: readonly Controller[] | null
   /** This process can create units of systemd. */
   readonly hasSystemd: boolean
+  /** The `cpu` controller can limit processor time, not only share it (CONFIG_CFS_BANDWIDTH). */
+  readonly hasQuota: boolean
 }
 
 export interface GroupLimits {
@@ -41,7 +43,7 @@ export interface GroupLimits {
   readonly ownerMemoryMiB: number
 }
 
-/** A file of the kernel, and what to write to it. */
+/** A file of the kernel, and what to write to it. A kernel without the file's feature lacks the file. */
 export interface GroupFile {
   readonly path: string
   readonly value: string
@@ -71,17 +73,15 @@ export interface UnitPlan {
   readonly folder: string
 }
 
-/** Returns why the kernel enforces no limits here; null: it does. */
-export function groupsUnavailableReason({
-  isRoot,
-  version1,
-  version2,
-  hasSystemd
-}: GroupSupport): string | null {
-  if (!isRoot) return 'only root can create control groups'
-  if (version1.length > 0) return null
-  if (!version2) return 'no control groups are mounted, or only read-only ones'
-  return hasSystemd ? null : 'control groups of version 2 need systemd'
+/** Returns the controllers that limit the VIOLINs of this host. */
+export function usableControllers({ isRoot, version1, version2 }: GroupSupport): readonly Controller[] {
+  if (!isRoot) return []
+  return version1.length > 0 ? version1 : (version2 ?? [])
+}
+
+/** Returns whether a group can enforce the operator's `cpus`. */
+export function limitsProcessorTime(support: GroupSupport): boolean {
+  return support.hasQuota && usableControllers(support).includes('cpu')
 }
 
 /** Returns the name of the group that contains all VIOLINs of a host. */
@@ -94,7 +94,12 @@ export function hostGroupName(host: HostId): string {
  * separates it from the slice that contains it.
  */
 export function sliceFolder(host: HostId): string {
-  return `violin.slice/${hostGroupName(host)}.slice`
+  return `violin.slice/${sliceUnit(host)}`
+}
+
+/** Returns the name of the slice unit that contains all VIOLINs of a host. */
+export function sliceUnit(host: HostId): string {
+  return `${hostGroupName(host)}.slice`
 }
 
 /** Returns the folders of all groups of this host's VIOLINs, without those of systemd, which it removes itself. */
@@ -102,7 +107,7 @@ export function hostGroups(support: GroupSupport, host: HostId): readonly string
   const name = hostGroupName(host)
   if (!support.isRoot) return []
   if (support.version1.length > 0) return support.version1.map((controller) => `${controller}/${name}`)
-  return support.version2 && !support.hasSystemd ? [name] : []
+  return support.version2 !== null && !support.hasSystemd ? [name] : []
 }
 
 /** Returns the name of a VIOLIN's group. */
@@ -120,7 +125,7 @@ export function planUnits(
   const { cpus, memoryMiB } = limits
   const name = hostGroupName(host)
   const slice = {
-    name: `${name}.slice`,
+    name: sliceUnit(host),
     properties: [
       `CPUQuota=${cpus === null ? '' : `${Math.round(cpus * 100)}%`}`,
       `MemoryMax=${bytesOf(memoryMiB) ?? 'infinity'}`
@@ -128,7 +133,8 @@ export function planUnits(
   }
   const scope = {
     name: `${name}-${groupName(violin)}.scope`,
-    properties: [`MemoryMax=${bytesOf(violinMemoryMiB(limits))}`, `TasksMax=${maxTasks}`]
+    // Programs would exceed each limit of memory by the size of the swap space.
+    properties: [`MemoryMax=${bytesOf(violinMemoryMiB(limits))}`, 'MemorySwapMax=0', `TasksMax=${maxTasks}`]
   }
   return { slice, scope, folder: `${sliceFolder(host)}/${scope.name}` }
 }
@@ -168,7 +174,8 @@ export function planGroups(
   if (cpus === null && memoryMiB === null) return null
   const files = [
     ['cpu.max', `${quotaUs(cpus) ?? 'max'} ${periodUs}`],
-    ['memory.max', bytesOf(memoryMiB) ?? 'max']
+    ['memory.max', bytesOf(memoryMiB) ?? 'max'],
+    ['memory.swap.max', memoryMiB === null ? 'max' : '0']
   ] as const
   return { groups: [group(parent, files)], enter: [parent], machines: new Map() }
 }
@@ -192,7 +199,11 @@ function version1Files(controller: Controller, limits: GroupLimits): readonly [a
     case 'memory':
       return [
         [['memory.limit_in_bytes', bytesOf(memoryMiB) ?? '-1']],
-        [['memory.limit_in_bytes', String(bytesOf(violinMemoryMiB(limits)))]]
+        [
+          ['memory.limit_in_bytes', String(bytesOf(violinMemoryMiB(limits)))],
+          // A group at its limit then uses no swap, even without swap accounting. New subgroups inherit this.
+          ['memory.swappiness', '0']
+        ]
       ]
     case 'pids':
       return [[], [['pids.max', String(maxTasks)]]]

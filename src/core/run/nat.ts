@@ -44,7 +44,7 @@ export function describeReachability(
         name: 'members',
         ok: false,
         detail: 'no member is directly connected, so none can tell how it sees this host',
-        remedy: `open TCP port ${tcpPort} on one member (docs/sites.md)`
+        remedy: `open TCP port ${tcpPort} on one member (docs/guides/sites.md)`
       }
     ]
   const where =
@@ -106,6 +106,6 @@ function tcpFinding(views: readonly OutsideView[], port: number): Finding {
     name,
     ok: true,
     detail: `closed for ${members}: this host connects to others, and a member relays where neither end can`,
-    remedy: `to make it reachable, forward TCP port ${port} and UDP ports 4780 and 4790 to 4889 to it, or set "mapPorts" (docs/sites.md)`
+    remedy: `to make it reachable, forward TCP port ${port} and UDP ports 4780 and 4790 to 4889 to it, or set "mapPorts" (docs/guides/sites.md)`
   }
 }

@@ -16,5 +16,5 @@ export function describeMissingPaths(missing: readonly Path[]): string {
   const [first] = missing
   if (first === undefined) return ''
   const others = missing.length === 1 ? '' : `, and between ${missing.length - 1} other pairs of its hosts`
-  return `no frames pass between ${first.hosts.join(' and ')}${others}; open UDP port 4780 of a member that they reach (docs/sites.md)`
+  return `no frames pass between ${first.hosts.join(' and ')}${others}; open UDP port 4780 of a member that they reach (docs/guides/sites.md)`
 }

@@ -1,10 +1,11 @@
 /** Describes what an `apply` would change, by comparing two specs. */
 import type { HostId, Mac } from '../base/ids.ts'
 import type { Placement } from '../layout/resolve.ts'
-import { type Services, servicesOf } from '../routing/services.ts'
 import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
 import type { Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
-import { entityValueChanges, lanValueChanges, type ValueChange } from './value-changes.ts'
+import { isLiveChange, type MachineSpec, restartCauses } from './machine-change.ts'
+import { machineSpecOf } from './reconcile.ts'
+import { entityValueChanges, lanValueChanges, type ValueChange, violinValueChanges } from './value-changes.ts'
 
 export interface Change {
   readonly kind: 'add' | 'change' | 'restart' | 'remove' | 'keep'
@@ -14,19 +15,21 @@ export interface Change {
   readonly why: string
   /** Old and new values, for vLANs and entities that exist before and after the change. */
   readonly values?: readonly ValueChange[]
+  /** What a restart or removal does to the files of an entity that has had `keep:`. */
+  readonly keptFiles?: 'kept' | 'deleted'
 }
 
-/** Returns the changes from `before` (null: nothing yet) to `after`, in the file's order, removals last. */
-export function planChanges(before: Spec | null, after: Spec, placement: Placement): Change[] {
-  const changes: Change[] = []
-  if (before === null)
-    changes.push({
-      kind: 'add',
-      what: 'violin',
-      name: after.name,
-      hosts: [],
-      why: 'new'
-    })
+/**
+ * Returns the changes from `before` (null: nothing yet) to `after`, in the file's order, removals last. `runnerOf`
+ * returns the host that runs an entity now, which is not the first of its list after a failover or a drain.
+ */
+export function planChanges(
+  before: Spec | null,
+  after: Spec,
+  placement: Placement,
+  runnerOf: (entity: SpecEntity) => HostId | null = ({ hosts }) => hosts[0] ?? null
+): Change[] {
+  const changes = violinChanges(before, after)
   for (const lan of after.lans)
     changes.push(
       lanChange(
@@ -37,18 +40,21 @@ export function planChanges(before: Spec | null, after: Spec, placement: Placeme
     )
   const formerEntities = new Map(before?.entities.map((entity) => [entity.name, entity]))
   for (const entity of after.entities) {
-    const formerEntity = formerEntities.get(entity.name)
-    const change = entityChange(formerEntity, entity, placement)
-    const keepsRunning = formerEntity !== undefined && (change.kind === 'keep' || change.kind === 'change')
-    changes.push(
-      keepsRunning
-        ? serviceChange(
-            change,
-            servicesOf(before as Spec, formerEntity, noMac),
-            servicesOf(after, entity, noMac)
-          )
-        : change
-    )
+    const former = formerEntities.get(entity.name)
+    const base = { what: 'entity' as const, name: entity.name, hosts: entity.hosts }
+    const placed = placement.entities.get(entity.name) ?? { why: '', away: false }
+    if (before === null || former === undefined) changes.push({ ...base, kind: 'add', why: placed.why })
+    else {
+      const machines = [machineSpecOf(before, former, noMac), machineSpecOf(after, entity, noMac)] as const
+      const values = isDeepEqual(former, entity) ? {} : { values: entityValueChanges(former, entity) }
+      changes.push(
+        withKeptFiles(
+          { ...base, ...entityChange([former, entity], machines, placed, runnerOf(former)), ...values },
+          former,
+          entity
+        )
+      )
+    }
   }
   for (const lan of before?.lans ?? [])
     if (!after.lans.some(({ name }) => name === lan.name))
@@ -61,21 +67,51 @@ export function planChanges(before: Spec | null, after: Spec, placement: Placeme
       })
   for (const entity of before?.entities ?? [])
     if (!after.entities.some(({ name }) => name === entity.name))
-      changes.push({
-        kind: 'remove',
-        what: 'entity',
-        name: entity.name,
-        hosts: entity.hosts,
-        why: 'no longer in the file'
-      })
+      changes.push(
+        withKeptFiles(
+          {
+            kind: 'remove',
+            what: 'entity',
+            name: entity.name,
+            hosts: entity.hosts,
+            why: 'no longer in the file'
+          },
+          entity
+        )
+      )
   return changes
 }
 
-function serviceChange(change: Change, before: Services, after: Services): Change {
-  if (!isDeepEqual(before.services, after.services))
-    return { ...change, kind: 'restart', why: 'its services changed' }
-  if (change.kind !== 'keep' || isDeepEqual(before.files, after.files)) return change
-  return { ...change, kind: 'change', why: 'configuration of its running services changed' }
+/** Adds what a change does to kept files. */
+function withKeptFiles(change: Change, before: SpecEntity, after?: SpecEntity): Change {
+  if (before.keptSince === undefined || (change.kind !== 'restart' && change.kind !== 'remove')) return change
+  return after?.keptSince === before.keptSince
+    ? { ...change, why: `${change.why}; keeps its files`, keptFiles: 'kept' }
+    : { ...change, why: `${change.why}; its kept files are deleted`, keptFiles: 'deleted' }
+}
+
+/** Returns the entities that get a new machine. */
+export function startedBy(changes: readonly Change[]): ReadonlySet<string> {
+  return new Set(
+    changes.flatMap(({ kind, what, name }) =>
+      what === 'entity' && (kind === 'add' || kind === 'restart') ? [name] : []
+    )
+  )
+}
+
+function violinChanges(before: Spec | null, after: Spec): Change[] {
+  const base = { what: 'violin' as const, name: after.name, hosts: [] }
+  if (before === null) return [{ ...base, kind: 'add', why: 'new' }]
+  const words = changedFields(before, after).filter((field) => field !== 'lans' && field !== 'entities')
+  if (words.length === 0) return []
+  return [
+    {
+      ...base,
+      kind: 'change',
+      why: `changed: ${words.join(', ')}`,
+      values: violinValueChanges(before, after)
+    }
+  ]
 }
 
 /** Returns no MAC: MACs follow from names, which are compared anyway. */
@@ -88,36 +124,60 @@ function lanChange(before: SpecLan | undefined, after: SpecLan, placement: Place
   const base = { what: 'lan' as const, name: after.name, hosts: after.hosts }
   if (before === undefined) return { ...base, kind: 'add', why }
   if (isDeepEqual(before, after)) return { ...base, kind: 'keep', why: 'unchanged' }
-  return {
-    ...base,
-    kind: 'change',
-    values: lanValueChanges(before, after),
-    why:
-      before.subnet === after.subnet && before.ipv6 === after.ipv6
+  const fields = changedFields(before, after)
+  const settings = fields.filter((field) => field !== 'hosts')
+  const reason =
+    fields.includes('subnet') || fields.includes('ipv6')
+      ? 'its subnet changed'
+      : settings.length === 0
         ? `candidates of its vSwitch: ${why}`
-        : 'its subnet changed'
-  }
+        : `changed: ${settings.join(', ')}`
+  return { ...base, kind: 'change', values: lanValueChanges(before, after), why: reason }
 }
 
-function entityChange(before: SpecEntity | undefined, after: SpecEntity, placement: Placement): Change {
-  const { why = '', away = false } = placement.entities.get(after.name) ?? {}
-  const base = { what: 'entity' as const, name: after.name, hosts: after.hosts }
-  if (before === undefined) return { ...base, kind: 'add', why }
-  if (isDeepEqual(before, after))
-    return { ...base, kind: 'keep', why: away ? `unchanged, ${why}` : 'unchanged' }
-  const values = entityValueChanges(before, after)
-  const moves = before.generation !== after.generation || !after.hosts.includes(before.hosts[0] as HostId)
-  if (moves) return { ...base, kind: 'restart', why: `moves: ${why}`, values }
-  if (before.stopped === true && after.stopped !== true)
-    return { ...base, kind: 'restart', why: 'it was stopped', values }
-  const changedFields = (Object.keys(after) as (keyof SpecEntity)[]).filter(
-    (word) => !isDeepEqual(before[word], after[word])
-  )
-  const relinked = isDeepEqual(withoutLinkSettings(before.nics), withoutLinkSettings(after.nics))
-  // Hosts for failover and link settings do not concern the machine; it applies new vNICs and routes while it runs.
-  const running = changedFields.every((word) =>
-    ['pinned', 'hosts', 'restart', 'nics', 'routes', 'rules', 'jetway'].includes(word)
-  )
-  const names = changedFields.map((word) => (word === 'nics' && relinked ? 'links' : word))
-  return { ...base, kind: running ? 'change' : 'restart', why: `changed: ${names.join(', ')}`, values }
+function entityChange(
+  [before, after]: readonly [SpecEntity, SpecEntity],
+  [running, desired]: readonly [MachineSpec, MachineSpec],
+  { why, away = false }: { readonly why: string; readonly away?: boolean },
+  runner: HostId | null
+): Pick<Change, 'kind' | 'why'> {
+  const leavesHost = runner !== null && !after.hosts.includes(runner)
+  if (leavesHost && before.hosts[0] === after.hosts[0] && !after.pinned)
+    return { kind: 'restart', why: 'moves: the host that took it over is not available' }
+  if (leavesHost || before.generation !== after.generation) return { kind: 'restart', why: `moves: ${why}` }
+  if (before.stopped === true && after.stopped !== true) return { kind: 'restart', why: 'it was stopped' }
+  const causes = restartCauses(running, desired)
+  const changed = `changed: ${changedWords(before, after).join(', ')}`
+  if (causes.some((cause) => cause !== 'services')) return { kind: 'restart', why: changed }
+  if (causes.length > 0) {
+    const hasNewMtu = desired.nics.some(
+      ({ name, mtu }) => running.nics.find((nic) => nic.name === name)?.mtu !== mtu
+    )
+    return { kind: 'restart', why: hasNewMtu ? 'the MTU of a vNIC changed' : 'its services changed' }
+  }
+  if (!isDeepEqual(before, after)) return { kind: 'change', why: changed }
+  if (isLiveChange(running, desired))
+    return { kind: 'change', why: 'configuration of its running services changed' }
+  return { kind: 'keep', why: away ? `unchanged, ${why}` : 'unchanged' }
+}
+
+/** Returns what changed in an entity, with the words of the topology file. */
+function changedWords(before: SpecEntity, after: SpecEntity): string[] {
+  return changedFields(before, after).flatMap((field): string | string[] => {
+    if (field === 'memoryMiB') return 'memory'
+    if (field === 'limitsPrograms') return 'memory limit'
+    if (field === 'snapshotSeconds') return 'snapshot'
+    if (field === 'keptSince') return 'keep'
+    if (field === 'keptOn') return []
+    if (field === 'container') return changedFields(before.container ?? {}, after.container ?? {})
+    const isRelinked =
+      field === 'nics' && isDeepEqual(withoutLinkSettings(before.nics), withoutLinkSettings(after.nics))
+    return isRelinked ? 'links' : field
+  })
+}
+
+/** Returns the fields that differ, also those that only one side has. */
+function changedFields<T extends object>(before: T, after: T): (keyof T & string)[] {
+  const fields = new Set([...Object.keys(after), ...Object.keys(before)] as (keyof T & string)[])
+  return [...fields].filter((field) => !isDeepEqual(before[field], after[field]))
 }

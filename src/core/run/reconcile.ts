@@ -3,6 +3,7 @@
  * daemon/runtime/reconciler.ts carries them out.
  */
 import { maxClaimOf } from './claims.ts'
+import type { MachineSpec } from './machine-change.ts'
 import type { HostId, ViolinId } from '../base/ids.ts'
 import type { MacOf } from '../routing/dnsmasq.ts'
 import { servicesOf } from '../routing/services.ts'
@@ -41,17 +42,16 @@ export interface LocalPart {
     }[]
   })[]
   /** Entities, each with the files of its services and the script that starts them. */
-  readonly entities: readonly (SpecEntity & {
-    readonly claim: number
-    readonly start?: string
-    readonly generated: readonly string[]
-    readonly services: readonly string[]
-  })[]
+  readonly entities: readonly (GeneratedMachine & { readonly claim: number })[]
   readonly names: readonly { readonly name: string; readonly ip: string }[]
   readonly peers: readonly HostId[]
   /** As in {@link Spec}. */
   readonly threads?: number
+  /** The host's operator forbids relaying frames between other hosts; absent: it is permitted. */
+  readonly relays?: false
 }
+
+type GeneratedMachine = MachineSpec & Required<Pick<MachineSpec, 'generated' | 'services'>>
 
 export type ReconcileStep =
   | { readonly kind: 'run'; readonly violin: ViolinId; readonly part: LocalPart }
@@ -79,9 +79,9 @@ export function reconcile(
   return steps
 }
 
-/** Returns whether two configurations are equal. Even for the same record, claims and revoked hosts can differ. */
+/** Returns whether two configurations are equal. Even for the same record, claims, revoked hosts and settings can differ. */
 function isSamePart(part: LocalPart, applied: LocalPart | null): boolean {
-  if (applied?.hash !== part.hash) return false
+  if (applied?.hash !== part.hash || applied.relays !== part.relays) return false
   const claims = ({ entities }: LocalPart): unknown => entities.map(({ name, claim }) => [name, claim])
   const hosts = ({ peers, lans }: LocalPart): unknown => [peers, lans.map((lan) => [lan.hosts, lan.members])]
   return isDeepEqual(claims(part), claims(applied)) && isDeepEqual(hosts(part), hosts(applied))
@@ -97,19 +97,7 @@ export function localPart(
 ): LocalPart | null {
   const entities = spec.entities.flatMap((entity) => {
     const claim = claims.get(entity.name)
-    if (claim === undefined) return []
-    const { files, start, services } = servicesOf(spec, entity, macOf)
-    return [
-      {
-        ...withoutUnknownFields(entity),
-        nics: entity.nics.map((nic) => withMtu(withoutUnknownFields(nic), spec.lans)),
-        files: [...files, ...entity.files],
-        claim,
-        generated: files.map(({ path }) => path),
-        services,
-        ...(start === '' ? {} : { start })
-      }
-    ]
+    return claim === undefined ? [] : [{ ...machineSpecOf(spec, entity, macOf), claim }]
   })
   const membersOf = new Map(spec.lans.map((lan) => [lan.name, lanMembers(spec, lan.name)]))
   const lans = spec.lans.filter(({ name }) => membersOf.get(name)?.includes(self))
@@ -130,6 +118,19 @@ export function localPart(
     names: namesOf(spec),
     peers: [...peers].toSorted(),
     ...(spec.threads === undefined ? {} : { threads: spec.threads })
+  }
+}
+
+/** Returns an entity as a slice gets it: with the files of its services and the script that starts them. */
+export function machineSpecOf(spec: Spec, entity: SpecEntity, macOf: MacOf): GeneratedMachine {
+  const { files, start, services } = servicesOf(spec, entity, macOf)
+  return {
+    ...withoutUnknownFields(entity),
+    nics: entity.nics.map((nic) => withMtu(withoutUnknownFields(nic), spec.lans)),
+    files: [...files, ...entity.files],
+    generated: files.map(({ path }) => path),
+    services,
+    ...(start === '' ? {} : { start })
   }
 }
 

@@ -2,7 +2,7 @@
 import { formatDuration } from '../base/duration.ts'
 import { formatLinkSettings } from '../spec/link.ts'
 import { isDeepEqual } from '../spec/equality.ts'
-import type { SpecEntity, SpecLan } from '../spec/spec.ts'
+import type { Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
 
 export interface ValueChange {
   /** The entity or vLAN and its setting, such as `vhost1 eth0`. */
@@ -22,6 +22,12 @@ type Values = Readonly<Record<string, Value>>
 
 /** Longest value that is shown whole, characters. */
 const maxText = 60
+
+export function violinValueChanges(before: Spec, after: Spec): ValueChange[] {
+  const values = ({ placement, rendezvous, threads }: Spec): Values =>
+    texts({ placement, rendezvous, threads: threads?.toString() })
+  return differences(after.name, values(before), values(after))
+}
 
 export function lanValueChanges(before: SpecLan, after: SpecLan): ValueChange[] {
   return differences(after.name, lanValues(before), lanValues(after))
@@ -89,6 +95,7 @@ function entityValues(entity: SpecEntity): Values {
       memory: `${memoryMiB} MiB`,
       restart,
       snapshot: snapshotSeconds === undefined ? undefined : formatDuration(snapshotSeconds * 1_000),
+      keep: entity.keptSince === undefined ? undefined : 'true',
       entrypoint: entrypoint?.join(' '),
       command: command?.join(' '),
       user,

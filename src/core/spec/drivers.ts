@@ -1,6 +1,6 @@
 /**
  * Drivers of entities and how they differ. To add one, name it here: the compiler then reports every other place that
- * needs an entry, such as its start (slice/main.ts) and its detection (daemon/membership/host.ts).
+ * needs an entry, such as its start (slice/main.ts) and its detection (daemon/peers/drivers.ts).
  */
 
 /** Drivers that run a machine, which topology files may name. */

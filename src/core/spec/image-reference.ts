@@ -35,10 +35,15 @@ export function parseReference(text: string): ImageReference | null {
   // A reference can have a tag and a digest. The digest decides.
   const repository = (hasRegistry ? names.slice(1) : names).join('/').replace(/:[^/]*$/, '')
   const version = digest ?? tag ?? 'latest'
-  if (!registryHost.test(registry) || !tagOrDigest.test(version)) return null
+  if (!isRegistry(registry) || !tagOrDigest.test(version)) return null
   if (!repository.split('/').every((name) => pathPart.test(name))) return null
   const isOfficial = registry === defaultRegistry && !repository.includes('/')
   return { registry, repository: isOfficial ? `library/${repository}` : repository, version }
+}
+
+/** Returns whether a text is the host of a registry, with an optional port. */
+export function isRegistry(text: string): boolean {
+  return registryHost.test(text)
 }
 
 /** Returns whether a text is meant as a reference, which may be invalid. */
@@ -72,9 +77,12 @@ export function imageNameOf(text: string): string {
   return `${words.slice(0, maxNameLength - hash.length)}${hash}`
 }
 
-/** Returns the name on hosts that shows the digest of an image's manifest: its first 128 bits. */
+/**
+ * Returns the name on hosts that shows the digest of an image's manifest: its last 128 bits. Release 0.2.0 uses the first
+ * 128 bits. So its hosts find no image that they cannot read, and its imports without capabilities are not taken.
+ */
 export function digestNameOf(digest: string): string {
-  return digest.replace(':', '-').slice(0, 'sha256-'.length + 32)
+  return `sha256-${digest.slice(-32)}`
 }
 
 /** Returns whether a name is one of {@link digestNameOf}. Only hosts that can read the registry know such a name. */

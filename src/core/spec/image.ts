@@ -3,7 +3,7 @@
  * of all files, concatenated in that order, are cut into pieces of equal size, whose hashes are in the manifest. The
  * manifest's own hash identifies the image, so every byte can be checked, whichever host sent it.
  */
-import type { Brand, Crypto } from '../base/ids.ts'
+import { hex256, type Brand, type Crypto } from '../base/ids.ts'
 import { hex } from '../base/derive.ts'
 import {
   concatBytes,
@@ -33,12 +33,29 @@ export const tinyImage: ImageRef = { name: 'tiny', hash: null }
 export const kernelImageName = 'kernel'
 
 /** Images have no modes and owners: root owns all files, and everybody can read them. */
-export type ImageEntry =
-  | { readonly kind: 'folder'; readonly path: string }
-  | { readonly kind: 'file'; readonly path: string; readonly executable: boolean; readonly bytes: number }
-  | { readonly kind: 'link'; readonly path: string; readonly target: string }
+export type ImageEntry = (
+  | { readonly kind: 'folder' }
+  | { readonly kind: 'file'; readonly executable: boolean; readonly bytes: number }
+  | { readonly kind: 'link'; readonly target: string }
+  /** Another name of the file at `target`, which is an earlier entry. */
+  | { readonly kind: 'hard-link'; readonly target: string }
+) & {
+  readonly path: string
+  /** Seconds since 1970. Only format 2 has it. */
+  readonly modified?: number
+}
+
+/**
+ * Versions of the manifest. Hosts before release 0.3.0 read only the first, so built images keep it.
+ *
+ * 1. Folders, files and symbolic links.
+ * 2. Also hard links, and the time of each entry. Container images have this format.
+ */
+export const imageFormats = [1, 2] as const
+export type ImageFormat = (typeof imageFormats)[number]
 
 export interface ImageManifest {
+  readonly format: ImageFormat
   /** Sorted by path, relative to the root: a folder comes before its content. */
   readonly entries: readonly ImageEntry[]
   /** SHA-256 of each piece of the contents. */
@@ -53,6 +70,7 @@ export const imageLimits: {
   readonly entries: number
   readonly path: number
   readonly contentBytes: number
+  readonly modified: number
 } = {
   /** Limit of an encoded manifest: 200 bytes for each entry, and the hashes of the contents. */
   manifestBytes: 24 * 2 ** 20,
@@ -60,19 +78,20 @@ export const imageLimits: {
   /** Longest path or link target, characters. */
   path: 1024,
   /** Contents of all files. */
-  contentBytes: 8 * 2 ** 30
+  contentBytes: 8 * 2 ** 30,
+  /** Latest time of an entry, in the year 2242: the largest that a header of tar has in octal digits. */
+  modified: 2 ** 33 - 1
 }
 
-export const imageFormat = 1
 const hashBytes = 32
-const [folder, file, link] = [0, 1, 2] as const
+const [folder, file, link, hardLink] = [0, 1, 2, 3] as const
 
 export function imageHashOf(manifest: Uint8Array, crypto: Pick<Crypto, 'sha256'>): ImageHash {
   return hex(crypto.sha256(manifest)) as ImageHash
 }
 
 export function isImageHash(text: string): text is ImageHash {
-  return /^[0-9a-f]{64}$/.test(text)
+  return hex256.test(text)
 }
 
 /** Returns whether a text can be the beginning of a hash: at least as many digits as are displayed. */
@@ -86,7 +105,7 @@ export function contentBytesOf(entries: readonly ImageEntry[]): number {
 }
 
 /** Encodes a manifest. Throws RangeError above {@link imageLimits}; the message names the limit. */
-export function encodeManifest({ entries, pieces }: ImageManifest): Uint8Array {
+export function encodeManifest({ format, entries, pieces }: ImageManifest): Uint8Array {
   const contentBytes = contentBytesOf(entries)
   if (entries.length > imageLimits.entries)
     throw new RangeError(
@@ -96,7 +115,8 @@ export function encodeManifest({ entries, pieces }: ImageManifest): Uint8Array {
     throw new RangeError(
       `${Math.ceil(contentBytes / 2 ** 20)} MiB of files are over the limit of ${imageLimits.contentBytes / 2 ** 20} MiB`
     )
-  const bytes = encodeCbor([imageFormat, entries.map(entryToWire), concatBytes(...pieces)])
+  const times = format === 1 ? [] : [entries.map(({ modified = 0 }) => modified)]
+  const bytes = encodeCbor([format, entries.map(entryToWire), concatBytes(...pieces), ...times])
   if (bytes.length > imageLimits.manifestBytes)
     throw new RangeError(`the paths of its ${entries.length} files, folders and links are too long`)
   return bytes
@@ -104,15 +124,19 @@ export function encodeManifest({ entries, pieces }: ImageManifest): Uint8Array {
 
 /** Decodes a manifest and checks its shape, limits and order. Throws {@link MalformedDataError}. */
 export function decodeManifest(bytes: Uint8Array): ImageManifest {
-  const wire = readList(decodeCbor(bytes, imageLimits.manifestBytes), 'image', 3, 3)
-  readInteger(wire[0], 'format', imageFormat, imageFormat)
-  const entries = readList(wire[1], 'entries', 0, imageLimits.entries).map(entryFromWire)
+  const wire = readList(decodeCbor(bytes, imageLimits.manifestBytes), 'image', 3, 4)
+  const format = readInteger(wire[0], 'format', 1, imageFormats.length) as ImageFormat
+  const plain = readList(wire[1], 'entries', 0, imageLimits.entries).map(entryFromWire)
+  if (format === 1 && (wire.length > 3 || plain.some(({ kind }) => kind === 'hard-link')))
+    throw new MalformedDataError('format 1 has no hard links and times')
+  const entries = format === 1 ? plain : withTimes(plain, wire[3])
   checkOrder(entries)
   const contentBytes = contentBytesOf(entries)
   if (contentBytes > imageLimits.contentBytes) throw new MalformedDataError('the files are too large')
   const count = Math.ceil(contentBytes / pieceBytes)
   const hashes = readBytes(wire[2], 'pieces', count * hashBytes, count * hashBytes)
   return {
+    format,
     entries,
     pieces: Array.from({ length: count }, (_, index) =>
       hashes.subarray(index * hashBytes, (index + 1) * hashBytes)
@@ -186,6 +210,8 @@ function entryToWire(entry: ImageEntry): unknown {
       return [file, entry.path, entry.executable, entry.bytes]
     case 'link':
       return [link, entry.path, entry.target]
+    case 'hard-link':
+      return [hardLink, entry.path, entry.target]
   }
 }
 
@@ -201,9 +227,19 @@ function entryFromWire(value: unknown): ImageEntry {
     }
     case `${link} 3`:
       return { kind: 'link', path, target: readPlain(wire[2], 'target of a link') }
+    case `${hardLink} 3`:
+      return { kind: 'hard-link', path, target: readPath(wire[2]) }
     default:
       throw new MalformedDataError('an entry has no kind')
   }
+}
+
+function withTimes(entries: readonly ImageEntry[], value: unknown): ImageEntry[] {
+  const times = readList(value, 'times', entries.length, entries.length)
+  return entries.map((entry, index) => ({
+    ...entry,
+    modified: readInteger(times[index], 'time', 0, imageLimits.modified)
+  }))
 }
 
 /** Reads a path. Throws {@link MalformedDataError} unless it is relative and normalised. */
@@ -223,15 +259,21 @@ function readPlain(value: unknown, field: string): string {
 
 /**
  * Checks that paths are unique and sorted, and that the image has a folder for each. So no path passes through a link.
+ * A hard link must name an earlier file.
  */
 function checkOrder(entries: readonly ImageEntry[]): void {
   const folders = new Set([''])
+  const files = new Set<string>()
   let before = ''
-  for (const { kind, path } of entries) {
+  for (const entry of entries) {
+    const { kind, path } = entry
     if (path <= before) throw new MalformedDataError('the paths are not sorted')
     if (!folders.has(path.slice(0, Math.max(0, path.lastIndexOf('/')))))
       throw new MalformedDataError('the folder of a path is missing')
+    if (kind === 'hard-link' && !files.has(entry.target))
+      throw new MalformedDataError('a hard link names no file of the image')
     if (kind === 'folder') folders.add(path)
+    if (kind === 'file') files.add(path)
     before = path
   }
 }

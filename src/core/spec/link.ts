@@ -16,12 +16,14 @@ export interface LinkSettings {
   readonly rateBps?: number
   /** Maximum number of frames that wait for the rate limit; further frames are dropped. */
   readonly queueFrames?: number
+  /** Makes the random decisions of the link repeatable. */
+  readonly seed?: number
   /** The cable is unplugged. */
   readonly down?: true
 }
 
 /** Settings with a value. */
-export type LinkParameter = 'delay' | 'jitter' | 'loss' | 'duplicate' | 'reorder' | 'rate' | 'queue'
+export type LinkParameter = 'delay' | 'jitter' | 'loss' | 'duplicate' | 'reorder' | 'rate' | 'queue' | 'seed'
 export type LinkField = Exclude<keyof LinkSettings, 'down'>
 
 interface Unit {
@@ -74,6 +76,14 @@ export const linkParameters: Readonly<Record<LinkParameter, Unit>> = {
     scales: { '': 1 },
     example: '100',
     brief: 'Queue length in frames (default 100)'
+  },
+  seed: {
+    field: 'seed',
+    max: 2 ** 32 - 1,
+    least: 1,
+    scales: { '': 1 },
+    example: '7',
+    brief: 'Number that makes loss, jitter, duplicates and reordering repeatable'
   }
 }
 

@@ -6,7 +6,7 @@ import type { UnknownFields } from '../base/cbor.ts'
 import type { ContainerSettings } from './container.ts'
 import type { DriverName } from './drivers.ts'
 import type { HostId } from '../base/ids.ts'
-import type { ImageRef } from './image.ts'
+import type { ImageHash, ImageRef } from './image.ts'
 import type { LinkSettings } from './link.ts'
 
 export type EntityKind = 'host' | 'router' | 'jetway'
@@ -15,6 +15,12 @@ export type EntityKind = 'host' | 'router' | 'jetway'
  */
 export const restartPolicies = ['failover', 'on-failure', 'never'] as const
 export type RestartPolicy = (typeof restartPolicies)[number]
+
+/** Returns the policy of an entity without `restart:`. A host that is lost has the only copy of kept files. */
+export function defaultRestart(isPinned: boolean, keepsFiles: boolean): RestartPolicy {
+  return isPinned || keepsFiles ? 'on-failure' : 'failover'
+}
+
 /** How a vRouter learns its routes: not at all, from the topology, or by a routing protocol. */
 export const routingModes = ['none', 'static', 'ospf', 'bgp', 'rip', 'isis'] as const
 export type RoutingMode = (typeof routingModes)[number]
@@ -90,12 +96,16 @@ export interface TopologyEntity {
   /** Name of its image. */
   readonly image: string
   readonly memoryMiB: number
+  /** Whether the memory of a `netns` entity also limits its programs; absent: if it is not the default (memory.ts). */
+  readonly limitsPrograms?: boolean
   /** Name (or id) of the overlay host it is pinned to. */
   readonly on?: string
-  /** Absent: failover, or on-failure if it is pinned. */
+  /** Absent: {@link defaultRestart}. */
   readonly restart?: RestartPolicy
   /** Interval at which the hosts that can take over copy its changed files; absent: never. */
   readonly snapshotSeconds?: number
+  /** Its changed files are stored on the disk of its host. */
+  readonly keep?: true
   /** Entities that must run before `apply` starts this one; absent: none. */
   readonly after?: readonly string[]
   /** Entities beside which `apply` places this one, if it is new; absent: none. */
@@ -124,6 +134,10 @@ export interface TopologyEntity {
   readonly jetway?: Omit<Jetway, 'enabled'> & { readonly enabled?: boolean }
   /** The host of another owner, if that owner added the entity through an offer. */
   readonly by?: HostId
+  /** The image that a running entity keeps, even if its name stands for another image now. */
+  readonly imageHash?: ImageHash
+  /** The values of the file that differ from those above: converted files and script, and memory too small for the image. */
+  readonly written?: Partial<Pick<TopologyEntity, 'files' | 'run' | 'memoryMiB'>>
 }
 
 export interface TopologyLan {
@@ -178,12 +192,17 @@ export interface SpecRoute {
   readonly via: string
 }
 
+/** Stands for the version that is signed next, in {@link SpecEntity.keptSince}. */
+export const nextVersion = 0
+
 export interface SpecEntity {
   readonly name: string
   readonly kind: EntityKind
   readonly driver: DriverName
   readonly image: ImageRef
   readonly memoryMiB: number
+  /** As in {@link TopologyEntity}. */
+  readonly limitsPrograms?: boolean
   readonly nics: readonly SpecNic[]
   readonly routes: readonly SpecRoute[]
   readonly env: Readonly<Record<string, string>>
@@ -196,8 +215,14 @@ export interface SpecEntity {
   readonly restart: RestartPolicy
   /** As in {@link TopologyEntity}. */
   readonly snapshotSeconds?: number
+  /** For `keep:`, the version that began its files. A reset begins new ones. */
+  readonly keptSince?: number
+  /** The host that had these files when this version was signed. It holds the record, even if `hosts` lacks it. */
+  readonly keptOn?: HostId
   /** Its owner stopped it; it keeps its hosts and addresses. */
   readonly stopped?: true
+  /** With `stopped`: the daemon of its owner starts it when these entities run (`after:`). */
+  readonly waitsFor?: readonly string[]
   /** Increases when the entity moves or is retried after a failure: claims of a lower generation are outranked. */
   readonly generation: number
   /** As in {@link TopologyEntity}. */

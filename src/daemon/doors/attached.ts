@@ -4,7 +4,7 @@
 import * as z from 'zod'
 import { usesDhcp } from '#core/layout/doors.ts'
 import { offeredRoutes } from '#core/layout/networks.ts'
-import { attachedRules } from '#core/layout/jetway-rules.ts'
+import { attachedRules } from '#core/doors/jetway-rules.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { overlaps, parseNetwork } from '#core/base/networks.ts'
@@ -13,6 +13,7 @@ import { close } from '#syscalls/libc.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
 import { type Door, type DoorPlan, txQueueLength } from './door.ts'
 import { DhcpClient } from './dhcp-client.ts'
+import { watchAddresses } from './own-addresses.ts'
 import { ip, ipJson, OwnedTable, setSysctl } from './tools.ts'
 
 /** Networks that every interface has. */
@@ -80,6 +81,7 @@ export async function openAttached({
   offload,
   reach,
   folder,
+  onBlocked,
   onAddresses: reportAddresses
 }: DoorPlan): Promise<Door> {
   const routes = await usableRoutes(entity, lan)
@@ -92,16 +94,7 @@ export async function openAttached({
   try {
     tap = openTap(device, { offload })
     configureInterface(device, { mac, mtu, txQueueLength })
-    // The host answers ARP requests only for its address on the vLAN, and accepts no routes from the vLAN.
-    for (const [family, name, value] of [
-      ['ipv4', 'arp_ignore', '1'],
-      ['ipv4', 'arp_announce', '2'],
-      ['ipv4', 'accept_redirects', '0'],
-      ['ipv6', 'accept_ra', '0'],
-      ['ipv6', 'accept_redirects', '0'],
-      ['ipv6', 'disable_ipv6', ips.some(isIpv6) ? '0' : '1']
-    ] as const)
-      setSysctl(`${family}/conf/${device}/${name}`, value)
+    isolateInterface(device, ips.some(isIpv6))
     await ip([
       // `nodad`: the check for duplicate addresses is not necessary, because the owner assigned the address to this
       // host.
@@ -114,7 +107,9 @@ export async function openAttached({
     await table.close()
     throw error
   }
-  const door = { tap, device, ...table.asDoor() }
+  const watch = watchAddresses(device, ips, onBlocked)
+  const { broken } = table.asDoor()
+  const door = { tap, device, broken, close: () => watch.close().then(() => table.close()) }
   if (!hasDhcp)
     return { ...door, text: `attached as ${ips.join(', ')} (${device})`, addresses: Promise.resolve(ips) }
   const { promise: addresses, resolve: resolveAddresses } = Promise.withResolvers<readonly string[]>()
@@ -138,6 +133,19 @@ export async function openAttached({
     broken: Promise.race([door.broken, clientEnded]),
     close: () => lease.close().then(door.close)
   }
+}
+
+/** Makes the host answer ARP requests only for its address on the vLAN, and accept no routes from the vLAN. */
+function isolateInterface(device: string, hasIpv6: boolean): void {
+  for (const [family, name, value] of [
+    ['ipv4', 'arp_ignore', '1'],
+    ['ipv4', 'arp_announce', '2'],
+    ['ipv4', 'accept_redirects', '0'],
+    ['ipv6', 'accept_ra', '0'],
+    ['ipv6', 'accept_redirects', '0'],
+    ['ipv6', 'disable_ipv6', hasIpv6 ? '0' : '1']
+  ] as const)
+    setSysctl(`${family}/conf/${device}/${name}`, value)
 }
 
 function routeCommand(device: string): (route: SpecRoute) => string {

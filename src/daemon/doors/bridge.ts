@@ -3,12 +3,12 @@
  * open, the port joins it again.
  */
 import * as z from 'zod'
-import { bridgeRules } from '#core/layout/jetway-rules.ts'
+import { bridgeRules, hostSideMac } from '#core/doors/jetway-rules.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { probeFrame } from '#core/layout/firewall-conflicts.ts'
+import { probeFrame } from '#core/doors/firewall-conflicts.ts'
 import { close } from '#syscalls/libc.ts'
 import { configureInterface, openTap, sendFrame } from '#syscalls/tap.ts'
-import { type Door, type DoorPlan, txQueueLength } from './door.ts'
+import { combineReasons, type Door, type DoorPlan, txQueueLength } from './door.ts'
 import { FirewallMonitor } from './firewall-monitor.ts'
 import { ip, ipJson, OwnedTable, setSysctl, monitorNetwork } from './tools.ts'
 
@@ -30,7 +30,7 @@ export async function openBridge(plan: DoorPlan): Promise<Door> {
   let tap: number | null = null
   try {
     tap = openTap(device, { offload })
-    configureInterface(device, { mac, mtu, txQueueLength })
+    configureInterface(device, { mac: hostSideMac(mac), mtu, txQueueLength })
     setSysctl(`ipv6/conf/${device}/disable_ipv6`, '1')
     await ip([`link set ${device} master ${bridge}`, `link set ${device} up`])
     return await monitoredDoor(plan, bridge, tap, table)
@@ -43,11 +43,7 @@ export async function openBridge(plan: DoorPlan): Promise<Door> {
 
 /** Returns the open door. It reports whether a missing bridge or the host's packet filters block frames. */
 async function monitoredDoor(plan: DoorPlan, bridge: string, tap: number, table: OwnedTable): Promise<Door> {
-  const reasons = { bridge: '', filter: '' }
-  const reportFrom = (by: keyof typeof reasons) => (why: string) => {
-    reasons[by] = why
-    plan.onBlocked(reasons.bridge === '' ? reasons.filter : reasons.bridge)
-  }
+  const reportFrom = combineReasons(plan.onBlocked, ['bridge', 'filter'])
   // Probe only until this function returns, because the slice owns the TAP afterwards.
   let isOurs = true
   const probe = (): boolean => isOurs && sendFrame(tap, probeFrame(plan.mac))

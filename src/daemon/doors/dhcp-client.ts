@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { isHostAddress, parseIpv4, parseSubnet } from '#core/base/ipv4.ts'
-import { busyboxPath } from '#images/busybox.ts'
+import { busyboxPath } from '#process/guest-system.ts'
+import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
 
 /** Seconds between requests; an answer takes milliseconds. */
@@ -15,7 +16,7 @@ const askSeconds = 1
 const reportScript = '#!/bin/sh\necho "$1 $ip"\n'
 
 /** The shell kills the client when this process closes the input pipe. The output pipe closes when the client exits. */
-const clientScript = `${busyboxPath} udhcpc -f -R -t 3 -T ${askSeconds} -A ${askSeconds} -i "$1" -x hostname:"$2" -s "$3" 2>/dev/null &
+const clientScript = `"$4" udhcpc -f -R -t 3 -T ${askSeconds} -A ${askSeconds} -i "$1" -x hostname:"$2" -s "$3" 2>/dev/null &
 exec >/dev/null
 read -r _
 kill $!
@@ -41,7 +42,7 @@ export class DhcpClient {
   constructor({ device, name, subnet, folder, onAddress }: DhcpClientOptions) {
     const script = join(folder, 'lease')
     writeFileSync(script, reportScript, { mode: 0o700 })
-    this.#client = spawn('/bin/sh', ['-c', clientScript, 'sh', device, name, script], {
+    this.#client = spawn(programPath('sh'), ['-c', clientScript, 'sh', device, name, script, busyboxPath], {
       stdio: ['pipe', 'pipe', 'ignore'],
       detached: true,
       cwd: '/'

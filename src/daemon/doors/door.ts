@@ -1,5 +1,5 @@
 /** A door connects a vLAN to this host's network: a TAP whose other end is on this host. */
-import { namespaceInterfaces } from '#core/layout/jetway-rules.ts'
+import { namespaceInterfaces } from '#core/doors/jetway-rules.ts'
 import type { SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
@@ -48,6 +48,18 @@ export interface Door {
  * queues.
  */
 export const txQueueLength = 500
+
+/** Returns a reporter for each source of reasons why no traffic passes. The first source with a reason wins. */
+export function combineReasons<Source extends string>(
+  onBlocked: DoorPlan['onBlocked'],
+  sources: readonly Source[]
+): (source: Source) => DoorPlan['onBlocked'] {
+  const reasons = new Map(sources.map((source) => [source, '']))
+  return (source) => (why) => {
+    reasons.set(source, why)
+    onBlocked([...reasons.values()].find((reason) => reason !== '') ?? '')
+  }
+}
 
 /** Creates the TAP of the vLAN in the network namespace of a jetway, and returns its descriptor. Throws SyscallError. */
 export function openLanTap(

@@ -6,7 +6,7 @@
 import { isMachine } from '#core/spec/drivers.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { isAttached, openJetways } from '#core/layout/doors.ts'
-import { attachedPrefix, jetwayPrefix } from '#core/layout/firewall-conflicts.ts'
+import { attachedPrefix, jetwayPrefix } from '#core/doors/firewall-conflicts.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { jetwayPermissionOf, type Limits } from '#core/layout/limits.ts'

@@ -7,7 +7,7 @@ import {
   findBlocker,
   packetCounterRules,
   describeBlocker
-} from '#core/layout/firewall-conflicts.ts'
+} from '#core/doors/firewall-conflicts.ts'
 import { nftCounters, type OwnedTable, traceNft } from './tools.ts'
 
 /** Interval of checks: other programs change rules while a jetway is open. */

@@ -9,9 +9,10 @@ import { readFileSync, closeSync } from 'node:fs'
 import * as z from 'zod'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { jetwayPrefix, probe } from '#core/layout/firewall-conflicts.ts'
+import { jetwayPrefix, probe } from '#core/doors/firewall-conflicts.ts'
 import {
   hostRules,
+  hostSideMac,
   namespaceInterfaces,
   namespaceRules,
   hostNetworksCommand,
@@ -19,18 +20,18 @@ import {
   transitLink,
   transitPrefixLength,
   maxTransitLinks
-} from '#core/layout/jetway-rules.ts'
+} from '#core/doors/jetway-rules.ts'
 import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespaceFd, newNetworkNamespace } from '#syscalls/netns.ts'
 import { parseIpv4 } from '#core/base/ipv4.ts'
-import { sendEmpty } from '#syscalls/udp.ts'
+import { sendEmpty } from '#syscalls/sockets/udp.ts'
 import { ownRoutes, deleteInterface } from './attached.ts'
-import { type Door, type DoorPlan, openLanTap } from './door.ts'
+import { combineReasons, type Door, type DoorPlan, openLanTap } from './door.ts'
 import { FirewallMonitor } from './firewall-monitor.ts'
+import { lostAddressReason, ownAddresses } from './own-addresses.ts'
 import { ip, ipJson, namespacePath, nft, OwnedTable, setSysctl, monitorNetwork } from './tools.ts'
 
 const defaultRoutes = z.array(z.object({ dev: z.string() }))
-const addressRows = z.array(z.object({ addr_info: z.array(z.object({ local: z.string().optional() })) }))
 
 type NatPlan = Pick<DoorPlan, 'device' | 'mac' | 'mtu' | 'offload' | 'reach' | 'onBlocked'> & {
   readonly entity: Pick<DoorPlan['entity'], 'nics' | 'routes'>
@@ -66,14 +67,17 @@ export async function openNat(plan: NatPlan, randomNumber: number): Promise<Door
     await updateOwnNetworks()
     tap = await configureNamespace(plan, namespace, transit)
     await configureHostEnd(device, transit)
+    const reportFrom = combineReasons(plan.onBlocked, ['address', 'filter'])
     const passage = await FirewallMonitor.watch({
       table,
       device,
       bridge: null,
       probe: () => inNetworkNamespaceFd(namespace, sendProbe),
-      onBlocked: plan.onBlocked
+      onBlocked: reportFrom('filter')
     })
-    return new NatDoor({ tap, device, table, namespace, transit, updateOwnNetworks, passage })
+    const checkAddress = async (): Promise<void> =>
+      reportFrom('address')(await lostAddressReason(device, [transit.host]))
+    return new NatDoor({ tap, device, table, namespace, transit, updateOwnNetworks, checkAddress, passage })
   } catch (error: unknown) {
     if (tap !== null) close(tap)
     closeSync(namespace)
@@ -117,7 +121,9 @@ async function configureNamespace(plan: NatPlan, namespace: number, transit: Tra
   setSysctl('ipv4/ip_forward', '1', namespace)
   const tap = openLanTap(plan, namespace)
   try {
-    await ip([`link add ${plan.device} type veth peer name ${out} netns ${namespacePath(namespace)}`])
+    await ip([
+      `link add ${plan.device} address ${hostSideMac(plan.mac)} type veth peer name ${out} netns ${namespacePath(namespace)}`
+    ])
     await ip(
       [
         'link set lo up',
@@ -157,6 +163,7 @@ interface NatParts {
   readonly transit: TransitLink
   /** Updates the list of this host's own networks. */
   readonly updateOwnNetworks: () => Promise<void>
+  readonly checkAddress: () => Promise<void>
   readonly passage: FirewallMonitor
 }
 
@@ -210,6 +217,7 @@ class NatDoor implements Door {
       this.#isUpdateDue = false
       if (this.#isClosed) return
       await this.#parts.updateOwnNetworks().catch(() => this.#break('cannot block the networks of this host'))
+      if (!this.#isClosed) await this.#parts.checkAddress()
     })
   }
 }
@@ -232,8 +240,7 @@ async function assertForwarding(): Promise<void> {
 
 /** Returns unused addresses for the link between a jetway and this host. Tries candidates from number `randomNumber` on. */
 async function freeTransit(randomNumber: number): Promise<TransitLink> {
-  const rows = addressRows.parse(await ipJson('-4', 'address'))
-  const usedAddresses = new Set(rows.flatMap(({ addr_info: info }) => info.map(({ local }) => local)))
+  const usedAddresses = await ownAddresses()
   for (let offset = 0; offset < maxTransitLinks; offset++) {
     const transit = transitLink(randomNumber + offset)
     if (!usedAddresses.has(transit.host)) return transit

@@ -9,7 +9,7 @@ import { createServer, Socket } from 'node:net'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import type { PublishedPort } from '#core/spec/published-port.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
-import { openSocket } from '#syscalls/socket.ts'
+import { openSocket } from '#syscalls/sockets/socket.ts'
 
 /** Maximum number of connections, or of UDP clients, that a port has at once. */
 const maxClients = 1_000

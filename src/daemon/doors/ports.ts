@@ -7,7 +7,7 @@
 import { closeSync } from 'node:fs'
 import { ViolinError } from '#core/base/errors.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
-import { namespaceInterfaces } from '#core/layout/jetway-rules.ts'
+import { namespaceInterfaces } from '#core/doors/jetway-rules.ts'
 import { parsePublishedPort, type PublishedPort } from '#core/spec/published-port.ts'
 import { close } from '#syscalls/libc.ts'
 import { newNetworkNamespace } from '#syscalls/netns.ts'

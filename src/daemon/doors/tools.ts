@@ -1,17 +1,16 @@
 /** Runs programs that set up interfaces and packet filters: iproute2, nftables, conntrack. */
 import type { ChildProcessByStdio } from 'node:child_process'
-import { constants, existsSync, writeFileSync } from 'node:fs'
-import { access } from 'node:fs/promises'
+import { existsSync, writeFileSync } from 'node:fs'
+import { release } from 'node:os'
 import type { Readable, Writable } from 'node:stream'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
+import { lacksOwnedTables } from '#core/doors/jetway-rules.ts'
+import { programPath } from '#process/programs.ts'
 import { run as runTool, spawn } from '#process/spawn.ts'
 import type { Door } from './door.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
 
-const ipPath = '/usr/sbin/ip'
-const nftPath = '/usr/sbin/nft'
-const conntrackPath = '/usr/sbin/conntrack'
 /** Time limit of these programs, which all finish quickly. */
 const commandMs = 10_000
 const maxBytes: number = 8 * 1024 * 1024
@@ -23,18 +22,18 @@ export function namespacePath(namespace: number): string {
 
 /** Runs `ip` with one command per line, in a network namespace (default: this host's). Throws ViolinError. */
 export async function ip(commands: readonly string[], namespace: number | null = null): Promise<void> {
-  await runBatch([ipPath, '-batch', '-'], commands, namespace)
+  await runBatch([programPath('ip'), '-batch', '-'], commands, namespace)
 }
 
 /** Returns the output of `ip -json`. Throws ViolinError. */
 export async function ipJson(...args: readonly string[]): Promise<unknown> {
-  const text = await run([ipPath, '-json', ...args])
+  const text = await run([programPath('ip'), '-json', ...args])
   return text.trim() === '' ? [] : (JSON.parse(text) as unknown)
 }
 
 /** Loads rules that last as long as their namespace. Throws ViolinError. */
 export async function nft(commands: readonly string[], namespace: number): Promise<void> {
-  await runBatch([nftPath, '-f', '-'], commands, namespace)
+  await runBatch([programPath('nft'), '-f', '-'], commands, namespace)
 }
 
 const counterRows = z.object({
@@ -43,7 +42,7 @@ const counterRows = z.object({
 
 /** Returns the packets counted by a table, by counter name; `table` includes the family. Throws ViolinError. */
 export async function nftCounters(table: string): Promise<ReadonlyMap<string, number>> {
-  const text = await run([nftPath, '-j', 'list', 'counters', 'table', ...table.split(' ')])
+  const text = await run([programPath('nft'), '-j', 'list', 'counters', 'table', ...table.split(' ')])
   const rows = counterRows.parse(JSON.parse(text)).nftables
   return new Map(
     rows.flatMap(({ counter }) => (counter === undefined ? [] : [[counter.name, counter.packets]]))
@@ -52,7 +51,10 @@ export async function nftCounters(table: string): Promise<ReadonlyMap<string, nu
 
 /** Traces packets in this host's firewall until the signal aborts; calls `onOutput` with all text so far. */
 export async function traceNft(onOutput: (text: string) => void, signal: AbortSignal): Promise<void> {
-  const monitor = spawn(nftPath, ['monitor', 'trace'], { stdio: ['ignore', 'pipe', 'ignore'], cwd: '/' })
+  const monitor = spawn(programPath('nft'), ['monitor', 'trace'], {
+    stdio: ['ignore', 'pipe', 'ignore'],
+    cwd: '/'
+  })
   let text = ''
   monitor.stdout.on('data', (chunk: Buffer) => {
     text = (text + chunk.toString()).slice(-maxBytes)
@@ -86,7 +88,7 @@ async function runBatch(
   lines: readonly string[],
   namespace: number | null
 ): Promise<void> {
-  const enter = namespace === null ? [] : ['/usr/bin/nsenter', `--net=${namespacePath(namespace)}`, '--']
+  const enter = namespace === null ? [] : [programPath('nsenter'), `--net=${namespacePath(namespace)}`, '--']
   await run([...enter, ...argv], `${lines.join('\n')}\n`)
 }
 
@@ -107,26 +109,27 @@ type ToolError = Error & {
 }
 
 function toolError(argv: readonly string[], error: ToolError): ViolinError {
-  if (error.code === 'ENOENT') return toolMissing(argv[0] as string)
   const output =
     (error.stderr ?? '').trim().split('\n')[0] || `exited with ${error.signal ?? `status ${error.code}`}`
   return new ViolinError('internal', `${argv.join(' ')}: ${output}`, 'run `violin doctor`')
 }
 
-function toolMissing(path: string): ViolinError {
-  return new ViolinError('tool-missing', `${path} is missing`, 'apt-get install iproute2 nftables conntrack')
-}
-
 /**
  * Script that runs nft, which owns a table. When nft exits, the script removes the interface and the tracked flows,
- * even if the daemon was killed. Its arguments are the interface and the addresses of the flows.
+ * even if the daemon was killed. Its arguments are the interface and the addresses of the flows. conntrack can stop at a flow
+ * that has just expired, so the script repeats it until none is left.
  */
-const keeperScript = `trap '' HUP INT TERM
-${nftPath} -i 2>&1
+const keeperScript = (): string => `trap '' HUP INT TERM
+${programPath('nft')} -i 2>&1
 exec >/dev/null 2>&1
-${ipPath} link del "$1"
+${programPath('ip')} link del "$1"
 shift
-for source; do ${conntrackPath} -D -s "$source"; done`
+for source; do
+  for attempt in 1 2 3 4 5; do
+    ${programPath('conntrack')} -D -s "$source"
+    [ -n "$(${programPath('conntrack')} -L -s "$source")" ] || break
+  done
+done`
 
 type Keeper = ChildProcessByStdio<Writable, Readable, null>
 
@@ -159,7 +162,7 @@ export class OwnedTable {
   private constructor({ table, device, sources }: TableOptions) {
     this.name = table
     // Detached, so that signals of the terminal or the process group do not end it.
-    this.#keeper = spawn('/bin/sh', ['-c', `${keeperScript}\n`, 'sh', device, ...sources], {
+    this.#keeper = spawn(programPath('sh'), ['-c', `${keeperScript()}\n`, 'sh', device, ...sources], {
       stdio: ['pipe', 'pipe', 'ignore'],
       detached: true,
       cwd: '/'
@@ -182,17 +185,21 @@ export class OwnedTable {
 
   /** Creates a table with its rules. Throws ViolinError `internal`, `tool-missing`. */
   static async open(options: TableOptions): Promise<OwnedTable> {
-    for (const path of [nftPath, conntrackPath])
-      await access(path, constants.X_OK).catch(() => {
-        throw toolMissing(path)
-      })
     const table = new OwnedTable(options)
     try {
       await table.load(options.rules)
       return table
     } catch (error: unknown) {
       await table.close()
-      throw error
+      // The version alone does not decide, because distributions add features to old kernels.
+      if (!lacksOwnedTables(release())) throw error
+      // Without an owner, `nft flush ruleset` would remove the rules that protect the host while the door stays open.
+      throw new ViolinError(
+        'kernel-feature-missing',
+        `jetways and attached hosts need Linux 5.12 or later, and this host has ${release()}`,
+        'upgrade its kernel, or use a jetway of `mode: ports`',
+        { cause: error }
+      )
     }
   }
 
@@ -202,7 +209,7 @@ export class OwnedTable {
     // nft answers the last command after it has executed all others.
     this.#keeper.stdin.write(`${[...rules, `list table ${this.name}`].join('\n')}\n`)
     const deadline = AbortSignal.timeout(commandMs)
-    while (!this.#hasEnded && !deadline.aborted && !/^}$|^Error: /m.test(this.#output)) {
+    while (!this.#hasEnded && !deadline.aborted && !/^}$|^Error: .*\n/m.test(this.#output)) {
       const { promise, resolve } = Promise.withResolvers<void>()
       this.#onOutput = resolve
       deadline.addEventListener('abort', () => resolve(), { once: true })
@@ -241,10 +248,10 @@ export class OwnedTable {
  * slice that has the interface's TAP open would otherwise keep it.
  */
 export function deleteOnExit(device: string, namespace: number): Pick<Door, 'broken' | 'close'> {
-  const script = `trap '' HUP INT TERM; read -r line; exec ${ipPath} link delete "$1"`
-  const enter = [`--net=${namespacePath(namespace)}`, '--', '/bin/sh', '-c', script, 'sh', device]
+  const script = `trap '' HUP INT TERM; read -r line; exec ${programPath('ip')} link delete "$1"`
+  const enter = [`--net=${namespacePath(namespace)}`, '--', programPath('sh'), '-c', script, 'sh', device]
   // Detached, so that signals of the terminal or the process group do not end it.
-  const keeper = spawn('/usr/bin/nsenter', enter, {
+  const keeper = spawn(programPath('nsenter'), enter, {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
     cwd: '/'
@@ -268,7 +275,11 @@ export function deleteOnExit(device: string, namespace: number): Pick<Door, 'bro
 }
 
 /** Objects that `ip monitor` can watch. */
-const monitors = { routes: ['-4', 'monitor', 'route', 'address'], links: ['monitor', 'link'] } as const
+const monitors = {
+  routes: ['-4', 'monitor', 'route', 'address'],
+  addresses: ['-4', 'monitor', 'address'],
+  links: ['monitor', 'link']
+} as const
 
 /** Calls `onChange` at every change on this host, and `onFailure` when the monitor fails. */
 export function monitorNetwork(
@@ -276,7 +287,7 @@ export function monitorNetwork(
   onChange: () => void,
   onFailure: () => void
 ): { close(): void } {
-  const monitor = spawn(ipPath, monitors[what], {
+  const monitor = spawn(programPath('ip'), monitors[what], {
     stdio: ['ignore', 'pipe', 'ignore'],
     cwd: '/'
   })

@@ -7,7 +7,7 @@ import { buildDebian } from '#images/debian.ts'
 import { hostImage } from '#images/host.ts'
 import { type CustomImage, customImage } from '#images/custom.ts'
 import { builtInImages, importImage } from '#images/container/import.ts'
-import { pullFromRegistry } from '#images/container/pull.ts'
+import { pullFromRegistry, type RegistryPull } from '#images/container/pull.ts'
 import { kernelProgram } from '#images/find-kernel.ts'
 import { buildKernel } from '#images/kernel.ts'
 import { routerImage } from '#images/router.ts'
@@ -15,6 +15,7 @@ import { ImageStore } from '#images/store.ts'
 import { buildTiny } from '#images/tiny.ts'
 import { run } from '#process/spawn.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
+import { Settings } from './settings.ts'
 
 const debianImages = { router: routerImage, host: hostImage }
 
@@ -72,7 +73,7 @@ export interface ImportedContainer {
   readonly name: string
   readonly hash: ImageHash
   readonly env: Readonly<Record<string, string>>
-  /** Always empty: entities start the program. Topologies of the release before had to start it with this line. */
+  /** Always empty; kept for `--json` compatibility. */
   readonly run: ''
   readonly user: string
   readonly command: readonly string[]
@@ -98,8 +99,7 @@ export async function importContainer(
 export async function pullContainer(dir: string, { image }: { readonly image: string }): Promise<string> {
   using progress = new ProgressLine()
   const store = new ImageStore(imageFolder(dir))
-  const never = new AbortController().signal
-  const hash = await pullFromRegistry(image, store, (text) => progress.show(text), never)
+  const hash = await pullFromRegistry(image, store, await pullOptions(dir, progress))
   return `${image} (${hash.slice(0, 12)}) is on this host`
 }
 
@@ -115,7 +115,7 @@ export async function pullLabImages(
 ): Promise<Readonly<Record<string, string>>> {
   using progress = new ProgressLine()
   const store = new ImageStore(imageFolder(dir))
-  const never = new AbortController().signal
+  const options = { ...(await pullOptions(dir, progress)), findMs: labFindMs }
   const failures = new Map<string, string>()
   /** Registries that cannot be reached, with the reasons: asking each of them once is enough. */
   const unreachable = new Map<string, string>()
@@ -125,8 +125,7 @@ export async function pullLabImages(
       const registry = parseReference(image)?.registry ?? ''
       const known = unreachable.get(registry)
       try {
-        if (known === undefined)
-          await pullFromRegistry(image, store, (text) => progress.show(text), never, labFindMs)
+        if (known === undefined) await pullFromRegistry(image, store, options)
         else failures.set(image, known)
       } catch (error: unknown) {
         const { code, message } = errorData(error)
@@ -137,6 +136,12 @@ export async function pullLabImages(
   }
   await Promise.all(Array.from({ length: maxParallelImages }, work))
   return Object.fromEntries(failures)
+}
+
+async function pullOptions(dir: string, progress: ProgressLine): Promise<RegistryPull> {
+  const { insecureRegistries } = await Settings.load(dir, 0, { isReadOnly: true })
+  const report = (text: string): void => progress.show(text)
+  return { insecureRegistries, env: process.env, report, signal: new AbortController().signal }
 }
 
 /** Returns the folder of a host's images. */

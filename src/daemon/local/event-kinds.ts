@@ -14,7 +14,10 @@ export const eventKinds = {
   'entity-warning': 'An entity runs, but part of it does not work; see the text.',
   'entity-superseded':
     'Another host runs the same entity with a higher claim; the ports of the copy here are closed.',
-  'snapshot-used': 'An entity started here with the last copy of its files, because its host is lost.',
+  'files-lost': 'An entity started here without files that it had, because it, its slice or its host ended.',
+  'snapshot-used': 'An entity started here with the newest copy of its files; later changes are lost.',
+  'snapshot-set-aside':
+    'An entity did not start from the copy of its files on this host; the text has the path of that copy.',
   'snapshot-failed': 'The files of an entity could not be copied to this host; it is retried.',
   vswitch: 'A vLAN has a new active vSwitch.',
   adapted: 'A vSwitch or a router moved to a host with shorter paths.',
@@ -40,6 +43,7 @@ export const eventKinds = {
     'The names or routes of a network could not be set on this host; correct the cause in the text. The daemon tries again.',
   // Images
   'image-fetched': 'An image was downloaded from other members.',
+  'image-withheld': 'A member asked for an image that its release cannot read.',
   'image-dropped': 'An unused image was removed to stay within `imagesMiB`.',
   'image-not-dropped': 'An unused image could not be removed; see the text.',
   // Other hosts
@@ -71,6 +75,8 @@ export const eventKinds = {
   'another-slot': 'Another host kept the invite slot of this host, which took a free one instead.',
   left: 'This host left the mesh.',
   // This host
+  'daemon-started': 'The daemon started; the text says if the previous one was killed or lost power.',
+  'daemon-stopped': 'The daemon was stopped; VIOLINs keep running.',
   settings: 'The settings changed, or settings.json is not valid; the text names the mistake.',
   'owner-refused': "The operator blocked an owner's VIOLINs on this host.",
   'owner-taken': "The operator unblocked an owner's VIOLINs on this host.",
@@ -89,3 +95,37 @@ export const eventKinds = {
 } as const
 
 export type EventKind = keyof typeof eventKinds
+
+/** Events that the daemon logs as warnings. It logs all others at the level `info`. */
+export const faultKinds: ReadonlySet<EventKind> = new Set<EventKind>([
+  'entity-failed',
+  'entity-warning',
+  'snapshot-failed',
+  'snapshot-set-aside',
+  'files-lost',
+  'slice-ended',
+  'step-failed',
+  'not-detached',
+  'version-lost',
+  'ends',
+  'ended',
+  'door-broke',
+  'door-failed',
+  'network-failed',
+  'image-not-dropped',
+  'host-lost',
+  'isolated',
+  'invite-used',
+  'membership-ends',
+  'membership-ended',
+  'shut-out',
+  'owner-shut-out',
+  'displaced',
+  'secrets-open',
+  'network-key',
+  'key-twice',
+  'clock-wrong',
+  'store-failed',
+  'store-mended',
+  'records-unread'
+])

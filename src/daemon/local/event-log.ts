@@ -1,11 +1,15 @@
-/** The latest events of this host, which `violin events` prints. */
+/** The latest events of this host, which `violin events` prints. Each is also a line of the daemon's log. */
 import { EventClock } from '#core/base/event-clock.ts'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'
 import type { EventRow } from '#api/results.ts'
-import type { EventKind } from './event-kinds.ts'
+import { type Log, silentLog } from '#core/base/log.ts'
+import { EventFile, type StoredEvent } from './event-file.ts'
+import { type EventKind, faultKinds } from './event-kinds.ts'
 
 /** Events kept; the oldest are dropped. */
 const maxEvents = 1000
+/** Longest text of an event, characters. Guests and members supply parts of it. */
+const maxEventText = 2_000
 
 /** The VIOLIN that an event is about, with its name at that time. */
 export interface EventSubject {
@@ -14,18 +18,41 @@ export interface EventSubject {
 }
 
 export class EventLog {
-  readonly #rows: EventRow[] = []
-  readonly #violins = new WeakMap<EventRow, ViolinId>()
+  readonly #events: StoredEvent[]
   readonly #clock = new EventClock()
   readonly #followers = new Set<(row: EventRow) => void>()
+  readonly #log: Log
+  readonly #file: EventFile | null
+
+  /** Continues the events that are stored in the host's folder `dir`; null: keeps events only in memory. */
+  constructor(log: Log = silentLog, dir: string | null = null) {
+    this.#log = log
+    this.#file = dir === null ? null : new EventFile(dir, maxEvents)
+    this.#events = this.#file?.load().slice(-maxEvents) ?? []
+    const { last } = this
+    // Date.parse drops the microseconds.
+    if (last !== null) this.observe((Date.parse(last.at) + 1) as WallTime)
+  }
+
+  get last(): EventRow | null {
+    return this.#events.at(-1)?.row ?? null
+  }
+
+  /** Writes the events of this daemon to the folder, until the result is disposed. */
+  store(): Disposable {
+    this.#file?.open()
+    return { [Symbol.dispose]: () => this.#file?.close() }
+  }
 
   /** Adds an event; `violin` is null for an event of the host itself. */
   add(kind: EventKind, violin: EventSubject | null, text: string): void {
     const at = stampText(this.#clock.stamp(Date.now() as WallTime))
-    const row: EventRow = { at, kind, violin: violin?.name ?? null, text }
-    if (violin !== null) this.#violins.set(row, violin.id)
-    this.#rows.push(row)
-    if (this.#rows.length > maxEvents) this.#rows.shift()
+    const row: EventRow = { at, kind, violin: violin?.name ?? null, text: text.slice(0, maxEventText) }
+    const event = { row, id: violin?.id ?? null }
+    if (this.#events.push(event) > maxEvents) this.#events.shift()
+    this.#file?.append(event)
+    const subject = violin === null ? '' : `${violin.name}: `
+    this.#log[faultKinds.has(kind) ? 'warn' : 'info'](`[${kind}] ${subject}${row.text}`)
     for (const follower of this.#followers) follower(row)
   }
 
@@ -36,7 +63,7 @@ export class EventLog {
 
   /** Returns the kept events of one VIOLIN, oldest first. */
   ofViolin(violin: ViolinId): readonly EventRow[] {
-    return this.#rows.filter((row) => this.#violins.get(row) === violin)
+    return this.#events.filter(({ id }) => id === violin).map(({ row }) => row)
   }
 
   /**
@@ -44,7 +71,7 @@ export class EventLog {
    * This is not a generator because a generator that waits inside `next` cannot be ended from outside.
    */
   read(follow: boolean): AsyncIterableIterator<EventRow> {
-    const waiting = [...this.#rows]
+    const waiting = this.#events.map(({ row }) => row)
     let ended = false
     let wake = (): void => {}
     const follower = (row: EventRow): void => {

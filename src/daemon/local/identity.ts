@@ -2,24 +2,30 @@
  * Reads and writes the identity of this host: its keys and membership, in `identity/` of its folder. Keys are files
  * outside the store, so that the identity survives a damaged store. The folder is written atomically.
  */
-import { chmod, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { existsSync } from 'node:fs'
+import { chmod, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 import * as z from 'zod'
+import { type Chain, isInvalidChain, verifyChain } from '#core/admission/chain.ts'
 import { defaultPort } from '#core/admission/endpoint.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { networkFingerprint, networkKeyBytes } from '#core/admission/token.ts'
+import { quote } from '#core/base/shell.ts'
 import type { NetworkMismatch } from '#mesh/contract.ts'
 import { hex, unhex } from '#core/base/derive.ts'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
-import type { HostId, PublicKey, Signer } from '#core/base/ids.ts'
+import { hex256, type HostId, type PublicKey, type Signer } from '#core/base/ids.ts'
+import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
+import { parseJson } from '#core/base/json.ts'
 import { settingsCopyName } from './settings.ts'
 import { crypto, signerOf } from './crypto.ts'
+import { eventsFolderName } from './event-file.ts'
 
 /** Unknown fields come from newer releases and are ignored. */
 const hostFile = z.object({
   name: z.string(),
   /** The mesh: its root's public key. */
-  mesh: z.string().regex(/^[0-9a-f]{64}$/),
+  mesh: z.string().regex(hex256),
   listen: z.array(z.string()),
   /** Written by older releases; the addresses are now in the file {@link announceName}. */
   announce: z.array(z.string()).readonly().exactOptional(),
@@ -40,6 +46,8 @@ export interface Identity {
   readonly owner: Signer
   /** The encoded chain from the root to this host. */
   readonly membership: Uint8Array
+  /** The verified membership, which may have expired. */
+  readonly chain: Chain
   /** The key of a closed network; null: it is open. */
   readonly networkKey: Uint8Array | null
   /** Addresses of known members, each with `/p2p/ID`. */
@@ -88,6 +96,8 @@ const announceName = 'announce'
 /** Maximum number of addresses that are read: some eight members with a few addresses each. */
 const maxAddresses = 64
 
+const newHostCommands = '`violin init` or `violin join TOKEN`'
+
 const folderOf = (dir: string): string => join(dir, 'identity')
 
 /**
@@ -134,8 +144,7 @@ function isSecret(name: string): boolean {
 
 /** Returns the seed of the root key; null: this host does not have it. */
 export async function loadRootSeed(dir: string): Promise<Uint8Array | null> {
-  const seed = unhex((await readFile(rootKeyFile(dir), 'utf8').catch(() => '')).trim())
-  return seed?.length === 32 ? seed : null
+  return readSeed(rootKeyFile(dir))
 }
 
 /** Replaces the stored membership. */
@@ -148,11 +157,8 @@ export async function saveAddresses(dir: string, addresses: readonly string[]): 
   await replace(join(folderOf(dir), addressesName), addressText(addresses))
 }
 
-/** Writes atomically, even if the power fails. */
-async function replace(path: string, content: Uint8Array | string): Promise<void> {
-  const temporary = `${path}.new`
-  await writeFile(temporary, content, { mode: 0o600, flush: true })
-  await rename(temporary, path)
+function replace(path: string, content: Uint8Array | string): Promise<void> {
+  return replaceFile(path, content, 0o600)
 }
 
 function addressText(addresses: readonly string[]): string {
@@ -183,7 +189,7 @@ export async function loadInvite(dir: string): Promise<string | null> {
 
 /** Deletes the stored invite. */
 export async function dropInvite(dir: string): Promise<void> {
-  await rm(join(folderOf(dir), inviteName), { force: true })
+  await removeFile(join(folderOf(dir), inviteName))
 }
 
 const joinKeyFile = (dir: string): string => join(dir, 'join.key')
@@ -193,14 +199,21 @@ const joinKeyFile = (dir: string): string => join(dir, 'join.key')
  * none. Throws `store-damaged` if the file cannot be read: a new key would not match the invite.
  */
 export async function loadJoinKey(dir: string): Promise<Uint8Array | null> {
-  return loadSeedIfThere(joinKeyFile(dir))
+  const path = joinKeyFile(dir)
+  const seed = await readSeed(path)
+  if (seed !== null || !existsSync(path)) return seed
+  throw new ViolinError(
+    'store-damaged',
+    `${path} is damaged`,
+    'remove it, and ask for an invite for the id that `violin join --id` prints'
+  )
 }
 
 /** Stores a host key for a future join. Throws `refused` if the folder cannot be written. */
 export async function saveJoinKey(dir: string, seed: Uint8Array): Promise<void> {
   try {
-    await makeFolder(dir)
-    await writeFile(joinKeyFile(dir), `${hex(seed)}\n`, { mode: 0o600, flush: true })
+    await makeFolder(dir, 0o755)
+    await replace(joinKeyFile(dir), `${hex(seed)}\n`)
   } catch (error: unknown) {
     throw unwritable(dir, error)
   }
@@ -208,7 +221,7 @@ export async function saveJoinKey(dir: string, seed: Uint8Array): Promise<void> 
 
 /** Deletes the key for a future join: after the join, the identity contains it. */
 export async function dropJoinKey(dir: string): Promise<void> {
-  await rm(joinKeyFile(dir), { force: true })
+  await removeFile(joinKeyFile(dir))
 }
 
 function unwritable(dir: string, error: unknown): ViolinError {
@@ -219,27 +232,58 @@ function unwritable(dir: string, error: unknown): ViolinError {
   )
 }
 
-/** Throws `already-initialised` if the folder has an identity. */
+/**
+ * Throws `already-initialised` if the folder has an identity, and `store-damaged` if it has a damaged one whose keys
+ * may still be needed.
+ */
 export async function assertNotInitialised(dir: string): Promise<void> {
-  const present = await readFile(join(folderOf(dir), 'host.json')).then(
-    () => true,
-    () => false
+  const folder = folderOf(dir)
+  if (!existsSync(folder) || (await hasLostAllKeys(folder))) return
+  await loadIdentity(dir)
+  throw new ViolinError(
+    'already-initialised',
+    `${dir} already contains a host`,
+    'use another folder (--dir), or `violin leave` first'
   )
-  if (present)
-    throw new ViolinError(
-      'already-initialised',
-      `${dir} already contains a host`,
-      'use another folder (--dir), or `violin leave` first'
-    )
 }
 
-/** Writes a new identity atomically. */
+/** Returns whether no key file has content, as after a power cut that followed `init` of release 0.2.0. */
+async function hasLostAllKeys(folder: string): Promise<boolean> {
+  try {
+    const names = (await readdir(folder)).filter((name) => name.endsWith('.key'))
+    const keys = await Promise.all(names.map((name) => readFile(join(folder, name))))
+    // Some file systems keep the length of a lost file, and return zeroes.
+    return keys.every((bytes) => bytes.every((byte) => byte === 0))
+  } catch {
+    return false
+  }
+}
+
+/** Returns the error for a file of the identity that is missing or invalid. */
+function damagedIdentity(dir: string, name: string): ViolinError {
+  const folder = folderOf(dir)
+  return new ViolinError(
+    'store-damaged',
+    `${join(folder, name)} is missing or damaged`,
+    `restore it from a backup, or start as a new host: mv ${quote(folder)} ${quote(asideOf(dir))}, then ${newHostCommands}`
+  )
+}
+
+/** Returns an unused path for a damaged identity. */
+function asideOf(dir: string): string {
+  for (let number = 1; ; number++) {
+    const path = `${folderOf(dir)}.damaged-${number}`
+    if (!existsSync(path)) return path
+  }
+}
+
+/** Writes a new identity completely or not at all, even if the power fails. */
 export async function saveIdentity(dir: string, identity: NewIdentity): Promise<void> {
   await assertNotInitialised(dir)
-  const staging = join(dir, `identity.${process.pid}`)
+  let staging: string
   try {
-    await makeFolder(dir)
-    await mkdir(staging, { mode: 0o700 })
+    await makeFolder(dir, 0o755)
+    staging = await mkdtemp(join(dir, 'identity.new-'))
   } catch (error: unknown) {
     throw unwritable(dir, error)
   }
@@ -259,38 +303,25 @@ export async function saveIdentity(dir: string, identity: NewIdentity): Promise<
     await writeFile(join(staging, addressesName), addressText(addresses), { mode: 0o600 })
     await writeFile(join(staging, announceName), addressText(announce), { mode: 0o600 })
     await writeFile(join(staging, 'host.json'), hostFileText({ name, mesh, listen, ports }))
-    // After `leave`, `dir` contains only the renamed owner's key, so this rename does not replace anything.
-    await rename(staging, folderOf(dir))
+    if (await hasLostAllKeys(folderOf(dir))) await rename(folderOf(dir), asideOf(dir))
+    // Fails if another command has created an identity meanwhile.
+    await placeFolder(staging, folderOf(dir))
   } catch (error: unknown) {
     await rm(staging, { recursive: true, force: true })
+    await assertNotInitialised(dir)
     throw error
-  }
-}
-
-/**
- * Creates a folder and its parents. Node's recursive mkdir never returns on some file systems that do not permit new
- * folders.
- */
-async function makeFolder(dir: string): Promise<void> {
-  try {
-    await mkdir(dir, { mode: 0o755 })
-  } catch (error: unknown) {
-    const { code } = error as NodeJS.ErrnoException
-    if (code === 'EEXIST') return
-    const parent = dirname(dir)
-    const parentExists = await stat(parent).then(
-      () => true,
-      () => false
-    )
-    if (code !== 'ENOENT' || parentExists) throw error
-    await makeFolder(parent)
-    await mkdir(dir, { mode: 0o755 })
   }
 }
 
 /** Reads the identity. Throws `not-initialised`, or `store-damaged` if a file is invalid. */
 export async function loadIdentity(dir: string): Promise<Identity> {
   const folder = folderOf(dir)
+  if ((await hasLostAllKeys(folder)) && (await readdir(folder)).length > 0)
+    throw new ViolinError(
+      'store-damaged',
+      `the keys in ${folder} are lost, probably by a power cut`,
+      `restore the folder from a backup, or start as a new host: ${newHostCommands}`
+    )
   const text = await readFile(join(folder, 'host.json'), 'utf8').catch((error: unknown) => {
     if ((error as NodeJS.ErrnoException).code === 'EACCES')
       throw new ViolinError(
@@ -298,6 +329,7 @@ export async function loadIdentity(dir: string): Promise<Identity> {
         `${folder} belongs to another user`,
         'run as that user, or use --dir'
       )
+    if (existsSync(folder)) throw damagedIdentity(dir, 'host.json')
     throw new ViolinError(
       'not-initialised',
       `${dir} contains no host`,
@@ -305,23 +337,19 @@ export async function loadIdentity(dir: string): Promise<Identity> {
     )
   })
   const parsed = hostFile.safeParse(parseJson(text))
-  if (!parsed.success)
-    throw new ViolinError(
-      'store-damaged',
-      `${join(folder, 'host.json')} is damaged`,
-      'restore it from a backup, or join again in a new folder'
-    )
+  if (!parsed.success) throw damagedIdentity(dir, 'host.json')
   const { name, mesh, listen, announce, ports } = parsed.data
-  const hostSeed = await loadSeed(join(folder, 'host.key'))
+  const loadSeed = async (file: string): Promise<Uint8Array> => {
+    const seed = await readSeed(join(folder, file))
+    if (seed === null) throw damagedIdentity(dir, file)
+    return seed
+  }
+  const hostSeed = await loadSeed('host.key')
   const host = signerOf(hostSeed)
-  const owner = signerOf(await loadSeed(join(folder, 'owner.key')))
-  const membership = await readFile(join(folder, 'membership')).catch(() => {
-    throw new ViolinError(
-      'store-damaged',
-      `${join(folder, 'membership')} is missing`,
-      'restore it from a backup, or join again in a new folder'
-    )
-  })
+  const owner = signerOf(await loadSeed('owner.key'))
+  const membership = await readFile(join(folder, 'membership')).catch(() => new Uint8Array())
+  const chain = verifyChain(membership, mesh as PublicKey, crypto)
+  if (isInvalidChain(chain) || chain.subject !== host.publicKey) throw damagedIdentity(dir, 'membership')
   await chmod(folder, 0o700)
   if (announce !== undefined) await moveAnnounced(folder, text, announce)
   return {
@@ -335,7 +363,8 @@ export async function loadIdentity(dir: string): Promise<Identity> {
     host,
     owner,
     membership,
-    networkKey: await loadSeedIfThere(join(folder, networkKeyName)),
+    chain,
+    networkKey: existsSync(join(folder, networkKeyName)) ? await loadSeed(networkKeyName) : null,
     addresses: (await loadAddresses(folder, addressesName)).filter((address) => /\/p2p\/[^/]+$/.test(address))
   }
 }
@@ -345,18 +374,25 @@ export async function loadIdentity(dir: string): Promise<Identity> {
  */
 export async function deleteIdentity(dir: string): Promise<string> {
   const savedKey = join(dir, `owner-${Date.now()}.key`)
-  await rename(join(folderOf(dir), 'owner.key'), savedKey)
-  for (const name of ['identity', 'store', 'slices', 'programs', 'images', settingsCopyName])
+  await replace(savedKey, await readFile(join(folderOf(dir), 'owner.key')))
+  // One rename ends the host, so that an interruption leaves no damaged identity.
+  const left = await mkdtemp(join(dir, 'identity.left-'))
+  await renameDurably(folderOf(dir), left)
+  for (const name of [
+    basename(left),
+    'store',
+    'slices',
+    'kept',
+    'moved',
+    'runs',
+    'snapshots',
+    'programs',
+    'images',
+    eventsFolderName,
+    settingsCopyName
+  ])
     await rm(join(dir, name), { recursive: true, force: true })
   return savedKey
-}
-
-async function loadSeedIfThere(path: string): Promise<Uint8Array | null> {
-  const isThere = await stat(path).then(
-    () => true,
-    () => false
-  )
-  return isThere ? loadSeed(path) : null
 }
 
 /** Describes how this host's network key differs from the key of the members that it dials. */
@@ -384,23 +420,10 @@ export async function readNetworkKey(path: string): Promise<Uint8Array> {
   )
 }
 
-async function loadSeed(path: string): Promise<Uint8Array> {
+/** Returns null if the file is missing or contains no key. */
+async function readSeed(path: string): Promise<Uint8Array | null> {
   const seed = unhex((await readFile(path, 'utf8').catch(() => '')).trim())
-  if (seed === null || seed.length !== 32)
-    throw new ViolinError(
-      'store-damaged',
-      `${path} is missing or contains no key`,
-      'restore it from a backup, or join again in a new folder'
-    )
-  return seed
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return null
-  }
+  return seed?.length === 32 ? seed : null
 }
 
 /** Returns the first TCP port on which a host listens; null: it listens on any free port. */

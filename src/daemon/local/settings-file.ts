@@ -2,13 +2,14 @@
 import * as z from 'zod'
 import { isHostId } from '#core/admission/host-id.ts'
 import { parseDurationMs } from '#core/base/duration.ts'
-import type { HostId, PublicKey } from '#core/base/ids.ts'
+import { hex256, type HostId, type PublicKey } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
 import { parseNetwork } from '#core/base/networks.ts'
 import type { Shape } from '#core/base/fields.ts'
 import { adaptAfter } from '#core/layout/adapt.ts'
 import { isInterface } from '#core/base/name.ts'
 import { isImageHashStart } from '#core/spec/image.ts'
+import { isRegistry } from '#core/spec/image-reference.ts'
 
 /** An owner in the settings, given by its key or by the id of its host. */
 export type OwnerRef = PublicKey | HostId
@@ -25,7 +26,9 @@ export interface SettingsFile {
   readonly memoryMiB?: number
   readonly ownerMemoryMiB?: number
   readonly imagesMiB?: number
+  readonly keptMiB?: number
   readonly publicImages?: readonly string[]
+  readonly insecureRegistries?: readonly string[]
   readonly cpus?: number
   readonly allow?: readonly OwnerRef[] | null
   readonly refuse?: readonly OwnerRef[]
@@ -75,6 +78,10 @@ export const settingsFile: z.ZodType<SettingsFile> = z.strictObject({
     description:
       'Space for images, MiB; default: 4096. Above it no image is fetched for a VIOLIN; you can still build and pull images'
   }),
+  keptMiB: z.int().min(16).max(4_194_304).exactOptional().meta({
+    description:
+      'Space for the files of one machine with `keep:`, MiB; default: 8192. A virtual machine keeps the disk size of its first start'
+  }),
   publicImages: z
     .array(z.string().max(64).refine(isImageWord, 'neither a name nor a hash'))
     .max(maxListed)
@@ -82,6 +89,16 @@ export const settingsFile: z.ZodType<SettingsFile> = z.strictObject({
     .meta({
       description:
         'Images that every member can fetch from this host, by name or hash; default: `router`, `host` and `kernel`. Others go only to hosts of VIOLINs that use them'
+    }),
+  insecureRegistries: z
+    .array(
+      z.string().max(300).refine(isRegistry, 'write it as in the name of an image, such as registry.lan:5000')
+    )
+    .max(maxListed)
+    .exactOptional()
+    .meta({
+      description:
+        'Registries of container images that may use plain HTTP or any certificate, such as `registry.lan:5000`; default: only those on this machine. Others in the network can then read your login and change the images'
     }),
   cpus: z.number().min(0.05).max(4_096).exactOptional().meta({
     description: 'Processor time of all VIOLINs; 1.5 is one and a half processors; default: no limit'
@@ -103,7 +120,7 @@ export const settingsFile: z.ZodType<SettingsFile> = z.strictObject({
   }),
   moveMemory: z.boolean().exactOptional().meta({
     description:
-      'Whether programs of `netns` machines that move from this host continue on the new one, with the help of criu; default: false. Criu gets rights of the host for this (docs/security.md)'
+      'Whether programs of `netns` machines that move from this host continue on the new one, with the help of criu; default: false. Criu gets rights of the host for this (docs/guides/security.md)'
   }),
   adaptAfter: z
     .string()
@@ -138,7 +155,7 @@ export function settingsSchema(): object {
 
 /** Returns whether a text is an owner key or a host id. */
 export function isOwnerRef(text: string): text is OwnerRef {
-  return /^[0-9a-f]{64}$/.test(text) || isHostId(text)
+  return hex256.test(text) || isHostId(text)
 }
 
 function isAdaptTime(text: string): boolean {

@@ -2,16 +2,17 @@
  * The operator's settings of this host: `settings.json` in its folder, read at the start and after every change. If the
  * file is empty or invalid, the last valid settings stay in force; a copy of them is used after a restart.
  */
-import { readFile, rename, writeFile } from 'node:fs/promises'
+import { chmod, readFile } from 'node:fs/promises'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { parseDurationMs } from '#core/base/duration.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { adaptAfter } from '#core/layout/adapt.ts'
-import { type JetwayPermission, type Limits, defaultLimits } from '#core/layout/limits.ts'
+import { type JetwayPermission, type Limits, defaultKeptMiB, defaultLimits } from '#core/layout/limits.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { printable } from '#core/base/printable.ts'
 import { type GroupLimits, sliceOverheadMiB } from '#core/run/control-groups.ts'
+import { replaceFile } from '#process/durable.ts'
 import { type OwnerRef, settingsFile, type SettingsFile } from './settings-file.ts'
 
 /** The copy of the last valid settings, in the host's folder. */
@@ -29,6 +30,7 @@ export class Settings {
   #text = emptySettings
   #file: SettingsFile = {}
   #limits: Limits
+  #isReadOnly = false
   /** Content of the copy; null: unknown. */
   #savedCopy: string | null = null
   /** The mistake in the file as last read; null: it is valid. */
@@ -41,9 +43,17 @@ export class Settings {
     this.#limits = this.#limitsOf({})
   }
 
-  /** Reads the file, or the copy if the file is invalid. Throws ViolinError `usage` if both are invalid. */
-  static async load(dir: string, memoryMiB: number): Promise<Settings> {
+  /**
+   * Reads the file, or the copy if the file is invalid. Throws ViolinError `usage` if both are invalid. `isReadOnly`: the
+   * copy is left to the daemon.
+   */
+  static async load(
+    dir: string,
+    memoryMiB: number,
+    { isReadOnly = false }: { readonly isReadOnly?: boolean } = {}
+  ): Promise<Settings> {
     const settings = new Settings(dir, memoryMiB)
+    settings.#isReadOnly = isReadOnly
     try {
       await settings.reload()
     } catch (error: unknown) {
@@ -78,6 +88,11 @@ export class Settings {
     return this.#file.moveMemory ?? false
   }
 
+  /** Returns the space for the files of one machine with `keep:`, MiB. */
+  get keptMiB(): number {
+    return this.#file.keptMiB ?? defaultKeptMiB
+  }
+
   /** Returns for how long paths must be shorter before a vSwitch or a router moves. */
   get adaptAfterMs(): number {
     return parseDurationMs(this.#file.adaptAfter ?? '') ?? adaptAfter.usualMs
@@ -86,6 +101,11 @@ export class Settings {
   /** Returns the hosts file for the names of network members; null: none; undefined: the machine's hosts file. */
   get hostsFile(): string | null | undefined {
     return this.#file.hostsFile
+  }
+
+  /** Returns the registries that need no valid certificate. */
+  get insecureRegistries(): readonly string[] {
+    return this.#file.insecureRegistries ?? []
   }
 
   /** Returns the address for metrics; null: none. */
@@ -122,7 +142,7 @@ export class Settings {
     this.error = null
     const isChanged = text !== this.#text
     if (isChanged) this.#use(text, file)
-    if (this.#savedCopy !== text) await this.#saveCopy(text)
+    if (!this.#isReadOnly && this.#savedCopy !== text) await this.#saveCopy(text)
     return isChanged
   }
 
@@ -150,7 +170,7 @@ export class Settings {
   /** Saves the settings for a restart. The next {@link reload} retries after a failure. */
   async #saveCopy(text: string): Promise<void> {
     try {
-      await replaceFile(this.#copyPath, text)
+      await replaceFile(this.#copyPath, text, 0o600)
       this.#savedCopy = text
     } catch {
       this.#savedCopy = null
@@ -203,7 +223,8 @@ export class Settings {
     await this.reload()
     const text = `${JSON.stringify(edit(this.#file), null, 2)}\n`
     this.#parse(text)
-    await replaceFile(this.#path, text)
+    await replaceFile(this.#path, text, 0o600)
+    await chmod(this.#path, 0o600)
     await this.reload()
   }
 
@@ -260,11 +281,4 @@ export class Settings {
       }))
     }
   }
-}
-
-/** Replaces a file atomically, even if the power fails. */
-async function replaceFile(path: string, text: string): Promise<void> {
-  const temporary = `${path}.new`
-  await writeFile(temporary, text, { mode: 0o600, flush: true })
-  await rename(temporary, path)
 }

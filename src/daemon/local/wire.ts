@@ -2,6 +2,7 @@
 import type * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
+import { parseJson } from '#core/base/json.ts'
 import type { Mesh } from '#mesh/contract.ts'
 
 /** Longest request or answer, bytes. */
@@ -20,9 +21,9 @@ export function encodeJson(value: unknown): Uint8Array {
 }
 
 /** Parses stored or received JSON; null: it is invalid. */
-export function parseJson(bytes: Uint8Array): unknown {
+export function parseJsonBytes(bytes: Uint8Array): unknown {
   try {
-    return JSON.parse(decoder.decode(bytes))
+    return parseJson(decoder.decode(bytes))
   } catch {
     return null
   }
@@ -33,7 +34,7 @@ export function parseJson(bytes: Uint8Array): unknown {
  * name of the sender.
  */
 export function decodeJson<T>(bytes: Uint8Array, schema: z.ZodType<T>, from: HostId): T {
-  const message = parseJson(bytes)
+  const message = parseJsonBytes(bytes)
   const strict = schema.safeParse(message)
   const parsed = strict.success || !removeUnknown(message, strict.error) ? strict : schema.safeParse(message)
   if (parsed.success) return parsed.data

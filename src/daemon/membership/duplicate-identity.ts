@@ -4,6 +4,7 @@
  */
 import { errorData } from '#core/base/errors.ts'
 import type { PublicKey } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
 import type { Records } from '../records/records.ts'
 
 /** Delay before this host publishes its record again. Relays forward no faster (`msPerAuthorRecord`). */
@@ -21,7 +22,7 @@ export interface DuplicateIdentityParts {
   readonly publish: () => Promise<boolean>
   /** Warns the operator. */
   readonly warn: (text: string) => void
-  readonly log: (message: string, fields: Record<string, unknown>) => void
+  readonly log: Log
   /** Default: {@link republishAfterMs}. */
   readonly republishAfterMs?: number
 }
@@ -47,14 +48,14 @@ export function watchDuplicateIdentity({
     corrected = [...corrected.filter((at) => now - at < correctionWindowMs), now]
     if (corrected.length !== maxCorrections) return
     warn(
-      'another daemon uses the key of this host; stop one of the two; if the other is not yours, the key was stolen (docs/keys.md)'
+      'another daemon uses the key of this host; stop one of the two; if the other is not yours, the key was stolen (docs/guides/keys.md)'
     )
   }
   const unlisten = records.onChange((changed) => {
     if (timer !== null || !changed.some(({ kind, author }) => kind === 'host' && author === self)) return
     timer = setTimeout(() => {
       republish().catch((error: unknown) =>
-        log('publishing the record of this host failed', { reason: errorData(error).message })
+        log.debug('publishing the record of this host failed', { reason: errorData(error).message })
       )
     }, delayMs ?? republishAfterMs)
   })

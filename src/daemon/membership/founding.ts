@@ -23,7 +23,7 @@ import {
   rootKeyFile,
   saveIdentity
 } from '../local/identity.ts'
-import { withPeerId, addressesWithPeerId } from './known-peers.ts'
+import { withPeerId, addressesWithPeerId } from '../peers/known-peers.ts'
 import { type JoinIdentity, redeemInvite, requestAsNonMember } from './join-client.ts'
 import { renewedChain } from './renewal-client.ts'
 

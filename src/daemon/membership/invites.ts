@@ -15,9 +15,9 @@ import * as z from 'zod'
 import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '../local/crypto.ts'
 import type { EventLog } from '../local/event-log.ts'
 import { loadRootSeed } from '../local/identity.ts'
-import { encodeJson, parseJson } from '../local/wire.ts'
+import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
-import type { Host } from './host.ts'
+import type { Host } from '../peers/host.ts'
 import { chainOf, type JoinServer } from './join-server.ts'
 
 /** Longest host name that an event prints. */
@@ -73,7 +73,8 @@ export class Invites {
     const hosts = `${request.uses} ${request.role}${request.uses === 1 ? '' : 's'}`
     eventLog.add('invited', null, `created an invite for ${hosts}`)
     const { subject, slots, redeemBy } = token.invite
-    await store.write([{ section: invitesSection, key: subject, value: encodeJson({ slots, redeemBy }) }])
+    const value = encodeJson({ slots, redeemBy })
+    await store.write([{ section: invitesSection, key: subject, value }], { sync: true })
     return { token: text, expiresAt: new Date(redeemBy).toISOString() }
   }
 
@@ -120,7 +121,7 @@ export class Invites {
     const { records, store, eventLog } = this.#parts
     const { set, now } = records
     for (const { key, value } of store.entries(invitesSection)) {
-      const stored = storedInvite.safeParse(parseJson(value))
+      const stored = storedInvite.safeParse(parseJsonBytes(value))
       // Keep entries that only a newer release can read.
       if (!stored.success) continue
       const { slots, redeemBy } = stored.data

@@ -7,12 +7,19 @@ import { verifyGrant, decodeJoinAnswer, preferredSlot, encodeJoinRequest } from 
 import type { Chain } from '#core/admission/chain.ts'
 import type { Token } from '#core/admission/token.ts'
 import { ViolinError, errorFrom } from '#core/base/errors.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import { firstSuccess } from '#mesh/connections/first-success.ts'
 import { createMesh } from '#mesh/mesh.ts'
 import { crypto, signerOf } from '../local/crypto.ts'
 
 /** A member that does not answer within this time is skipped. */
 const answerTimeoutMs = 10_000
+/**
+ * Time for which an address is dialled before the next one is added. It is long, because the first addresses are those
+ * of the inviter, which knows best which slots of its invite are free.
+ */
+const headStartMs = 2_000
 
 /** The mesh and the requesting host. */
 export interface JoinIdentity {
@@ -29,7 +36,7 @@ export interface MemberAnswer<T> {
 }
 
 /**
- * Sends a request to one address after another until a member answers. `isFinal` returns whether a refusal is final,
+ * Sends a request to the first member that can be reached, and to the next one if it refuses. `isFinal` returns whether a refusal is final,
  * because all other members would refuse, too. Throws ViolinError: the last refusal, or `nobody-reachable`.
  */
 export async function requestAsNonMember<T>(
@@ -60,25 +67,47 @@ async function requestFromFirst<T>(
   sendRequest: (request: (body: Uint8Array) => Promise<Uint8Array>) => Promise<T>,
   isFinal: (error: ViolinError) => boolean
 ): Promise<MemberAnswer<T>> {
-  let refusal: ViolinError | null = null
-  for (const address of addresses) {
+  let refusal = null as ViolinError | null
+  const remaining = new Set(addresses)
+  const skip = (address: string, error: unknown): void => {
+    if (!(error instanceof ViolinError)) throw error
+    remaining.delete(address)
+    if (refusal === null || isAnswer(error)) refusal = error
+  }
+  const dial = async (address: string, signal: AbortSignal): Promise<Omit<MemberAnswer<T>, 'answer'>> => {
+    const limited = AbortSignal.any([signal, answerTimeout(answerTimeoutMs)])
     try {
-      const through = await mesh.dial([address], AbortSignal.timeout(answerTimeoutMs))
-      const answer = await sendRequest((body) =>
-        mesh.request(through, 'join', body, AbortSignal.timeout(answerTimeoutMs))
-      )
-      return { answer, through, address }
+      return { through: await mesh.dial([address], limited), address }
     } catch (error: unknown) {
-      if (!(error instanceof ViolinError) || isFinal(error)) throw error
-      if (refusal === null || isAnswer(error)) refusal = error
+      if (!signal.aborted) skip(address, limited.aborted ? noAnswerError([address]) : error)
+      throw error
+    }
+  }
+  while (remaining.size > 0) {
+    const reached = await firstSuccess([...remaining], dial, headStartMs, new AbortController().signal).catch(
+      () => null
+    )
+    if (reached === null) break
+    try {
+      const answer = await sendRequest((body) =>
+        mesh.request(reached.through, 'join', body, answerTimeout(answerTimeoutMs))
+      )
+      return { ...reached, answer }
+    } catch (error: unknown) {
+      if (error instanceof ViolinError && isFinal(error)) throw error
+      skip(reached.address, error)
     }
   }
   if (refusal !== null && isAnswer(refusal)) throw refusal
-  throw new ViolinError(
+  throw noAnswerError(addresses, refusal)
+}
+
+function noAnswerError(addresses: readonly string[], cause: unknown = null): ViolinError {
+  return new ViolinError(
     'nobody-reachable',
     `no member of the mesh answered (${addresses.join(', ') || 'no address is known'})`,
-    'check that `violin daemon` runs on the inviting host and that its port is reachable from here',
-    { cause: refusal }
+    'check that `violin daemon` runs on the inviting host and that its port is reachable from here; --via names another address',
+    { cause }
   )
 }
 

@@ -6,14 +6,15 @@ import * as z from 'zod'
 import type { Chain } from '#core/admission/chain.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { errorData } from '#core/base/errors.ts'
-import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
+import { hex256, type HostId, type PublicKey, type WallTime } from '#core/base/ids.ts'
 import { inviteEnd, isJoinConfirmed, type JoinEvidence, joinWitnesses } from '#core/records/join-evidence.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { shuffled } from '#mesh/redial.ts'
+import { shuffled } from '#mesh/connections/redial.ts'
 import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import type { JoinTimes } from './join-times.ts'
-import type { Peers } from './peers.ts'
+import type { Peers } from '../peers/peers.ts'
 
 /** Maximum number of members to ask about one join. */
 const maxAsked = 16
@@ -22,7 +23,7 @@ const answerTimeoutMs = 2_000
 const protocol = 'join-time'
 
 const question = z.strictObject({
-  host: z.string().regex(/^[0-9a-f]{64}$/),
+  host: z.string().regex(hex256),
   redeemBy: z.number()
 })
 const answer = z.strictObject({ evidence: z.enum(['timely', 'late', 'unknown']) })
@@ -72,7 +73,7 @@ export class JoinConfirmation {
       return 'silent'
     }
     try {
-      const signal = AbortSignal.timeout(answerTimeoutMs)
+      const signal = answerTimeout(answerTimeoutMs)
       return (await requestJson(mesh, id, protocol, { host, redeemBy }, answer, signal)).evidence
     } catch (error: unknown) {
       // A host with an older release rejects the request, and knows no times of joins.

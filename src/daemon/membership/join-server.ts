@@ -7,7 +7,7 @@ import { checkRenewRequest, grantRenewal, isRenewRequest, unconfirmedJoin } from
 import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../local/event-log.ts'
 import type { Records } from '../records/records.ts'
-import type { Host } from './host.ts'
+import type { Host } from '../peers/host.ts'
 import type { KnownJoins } from './known-joins.ts'
 import { JoinConfirmation } from './join-confirmation.ts'
 import type { JoinTimes } from './join-times.ts'
@@ -77,6 +77,8 @@ export class JoinServer {
       crypto
     )
     if (answer.kind === 'granted') this.#rememberGrant(answer.chain, from)
+    if (answer.kind === 'refused')
+      this.#parts.log.info('refused a join', { peer: from, reason: answer.error.message })
     return answer
   }
 

@@ -12,7 +12,7 @@ import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
 import * as z from 'zod'
 import type { EventLog } from '../local/event-log.ts'
-import { encodeJson, parseJson } from '../local/wire.ts'
+import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 
 /** Section of the store with the hosts that joined late, by host key, and with the latest connected period. */
@@ -43,7 +43,7 @@ export class JoinTimes {
     this.#store = parts.store
     this.#eventLog = parts.eventLog
     const stored = this.#store.get(lateSection, connectedKey)
-    this.#connected = stored === null ? null : (storedTime.safeParse(parseJson(stored)).data ?? null)
+    this.#connected = stored === null ? null : (storedTime.safeParse(parseJsonBytes(stored)).data ?? null)
     this.#records.onChange((changed) => this.#checkRecords(changed))
   }
 
@@ -69,7 +69,7 @@ export class JoinTimes {
     const ended = [lateSection, timelySection].flatMap((section) =>
       this.#store
         .entries(section)
-        .filter(({ key, value }) => key !== connectedKey && Number(parseJson(value)) < now)
+        .filter(({ key, value }) => key !== connectedKey && Number(parseJsonBytes(value)) < now)
         .map(({ key }) => ({ section, key, value: null }))
     )
     if (this.#mesh.members().length > 0) {

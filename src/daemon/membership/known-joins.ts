@@ -38,7 +38,8 @@ export class KnownJoins {
   async add(chains: readonly Chain[]): Promise<void> {
     const joined = chains.filter((chain) => inviteOf(chain) !== null)
     for (const chain of joined) this.#keep(chain)
-    await this.#store.write(joined.map(({ subject, bytes }) => ({ section, key: subject, value: bytes })))
+    const changes = joined.map(({ subject, bytes }) => ({ section, key: subject, value: bytes }))
+    await this.#store.write(changes, { sync: true })
   }
 
   async forget(host: PublicKey): Promise<void> {

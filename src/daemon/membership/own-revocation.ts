@@ -5,7 +5,7 @@ import type { RevocationRecord } from '#core/records/record.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { EventKind } from '../local/event-kinds.ts'
 import type { EventLog } from '../local/event-log.ts'
-import type { Host } from './host.ts'
+import type { Host } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'
 
 interface OwnRevocationParts {
@@ -13,21 +13,18 @@ interface OwnRevocationParts {
   readonly records: Records
   readonly mesh: Mesh
   readonly eventLog: EventLog
-  /** Prints a warning on the terminal of the daemon. */
-  readonly warn: (text: string) => void
 }
 
 /**
  * Warns once when this host or its owner key is revoked, and then stops dialling members. Runs until the returned
  * function is called.
  */
-export function watchOwnRevocation({ host, records, mesh, eventLog, warn }: OwnRevocationParts): () => void {
+export function watchOwnRevocation({ host, records, mesh, eventLog }: OwnRevocationParts): () => void {
   const reported = new Set<string>()
   const reportOnce = (kind: EventKind, text: string): boolean => {
     if (reported.has(kind)) return false
     reported.add(kind)
     eventLog.add(kind, null, text)
-    warn(text)
     return true
   }
   const check = (): void => {

@@ -2,12 +2,14 @@
 import type { Chain } from '#core/admission/chain.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { decodeJoinAnswer } from '#core/admission/join.ts'
+import type { Log } from '#core/base/log.ts'
 import { verifyRenewal, encodeRenewRequest, rankRenewers } from '#core/records/renewal.ts'
 import { ViolinError, errorData, errorFrom } from '#core/base/errors.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { shuffled } from '#mesh/redial.ts'
+import { shuffled } from '#mesh/connections/redial.ts'
 import { crypto } from '../local/crypto.ts'
-import type { Peers } from './peers.ts'
+import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 
 /** Maximum number of connected admins to ask in one attempt. */
@@ -24,7 +26,7 @@ export interface RenewalClientParts {
   readonly records: Records
   readonly mesh: Mesh
   readonly peers: Pick<Peers, 'connect' | 'isConnected'>
-  readonly log: (message: string, fields: Record<string, unknown>) => void
+  readonly log: Log
 }
 
 /**
@@ -46,14 +48,14 @@ export async function requestRenewal(
     if (deadline.aborted) return null
     try {
       await peers.connect(admin)
-      const signal = AbortSignal.any([deadline, AbortSignal.timeout(answerTimeoutMs)])
+      const signal = AbortSignal.any([deadline, answerTimeout(answerTimeoutMs)])
       const renewed = renewedChain(
         member,
         await mesh.request(admin, 'join', encodeRenewRequest(member), signal)
       )
       if (!records.set.isRevoked(renewed)) return renewed
     } catch (error: unknown) {
-      log('renewal by an admin failed', { admin, reason: errorData(error).message })
+      log.debug('renewal by an admin failed', { admin, reason: errorData(error).message })
     }
   }
   return null

@@ -21,15 +21,15 @@ import { hostsOfOwner } from '#core/records/owners.ts'
 import { maxLifetimeMs, maxVersion, type RevocationRecord, type ViolinRecord } from '#core/records/record.ts'
 import { recordsOf } from '#core/records/tree.ts'
 import { nextLineage } from '#core/records/lineage.ts'
-import { shuffled } from '#mesh/redial.ts'
+import { shuffled } from '#mesh/connections/redial.ts'
 import type { Store } from '#store/contract.ts'
 import { crypto, signerOf } from '../local/crypto.ts'
 import type { EventLog } from '../local/event-log.ts'
 import { foundingMembershipMs } from './founding.ts'
-import { type Host, localMembership } from './host.ts'
+import { type Host, localMembership } from '../peers/host.ts'
 import { loadRootSeed } from '../local/identity.ts'
 import type { Records } from '../records/records.ts'
-import { bootstrapAddresses, knownPeers } from './known-peers.ts'
+import { bootstrapAddresses, knownPeers } from '../peers/known-peers.ts'
 import { type RenewalClientParts, requestRenewal, renewedChain } from './renewal-client.ts'
 import { requestAsNonMember } from './join-client.ts'
 
@@ -72,7 +72,7 @@ export class Renewal {
   /** Renews everything that expires soon. Only one check runs at a time. */
   check(): Promise<void> {
     this.#checking ??= this.#check()
-      .catch((error: unknown) => this.#parts.log('renewal failed', { reason: errorData(error).message }))
+      .catch((error: unknown) => this.#parts.log.warn('renewal failed', { reason: errorData(error).message }))
       .finally(() => (this.#checking = null))
     return this.#checking
   }
@@ -107,7 +107,7 @@ export class Renewal {
     const renewed = signedByRoot ?? (await this.#requestRenewal())
     if (renewed === null) return
     await host.setMembership(renewed)
-    log('membership renewed', { links: renewed.path.length })
+    log.debug('membership renewed', { links: renewed.path.length })
     eventLog.add(
       'renewed',
       null,
@@ -223,7 +223,7 @@ export class Renewal {
       const text = `version ${record.version} was signed on a revoked host; signed again as version ${draft.version}`
       eventLog.add('signed-anew', { id: violin, name }, text)
     } catch (error: unknown) {
-      log('signing a record again failed', { violin, reason: errorData(error).message })
+      log.warn('signing a record again failed', { violin, reason: errorData(error).message })
     }
   }
 

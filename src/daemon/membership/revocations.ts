@@ -3,6 +3,7 @@ import { type Chain, hasAncestor } from '#core/admission/chain.ts'
 import { hostIdOf, publicKeyOf } from '#core/admission/host-id.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import type { HostId, PublicKey, Signer } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
 import { type RecordDraft, signRecord } from '#core/records/record.ts'
 import { revocationEnd } from '#core/records/renewal.ts'
 import type { Revoked } from '#api/results.ts'
@@ -10,10 +11,10 @@ import { crypto, signerOf } from '../local/crypto.ts'
 import type { EventLog } from '../local/event-log.ts'
 import { loadRootSeed } from '../local/identity.ts'
 import type { Records } from '../records/records.ts'
-import type { Host } from './host.ts'
+import type { Host } from '../peers/host.ts'
 import type { JoinServer } from './join-server.ts'
 import type { KnownJoins } from './known-joins.ts'
-import { findMember } from './peers.ts'
+import { findMember } from '../peers/peers.ts'
 
 interface Revocation {
   readonly draft: RecordDraft
@@ -39,7 +40,7 @@ export interface RevocationsParts {
   readonly joinServer: Pick<JoinServer, 'grantedChain'>
   readonly knownJoins: KnownJoins
   readonly eventLog: EventLog
-  readonly log: (message: string, fields: Record<string, unknown>) => void
+  readonly log: Log
 }
 
 export class Revocations {
@@ -141,7 +142,10 @@ export class Revocations {
         await knownJoins.forget(chain.subject)
         await this.revoke(host, andBelow)
       } catch (error: unknown) {
-        log('host not revoked with the one that admitted it', { host, reason: errorData(error).message })
+        log.warn('host not revoked with the one that admitted it', {
+          host,
+          reason: errorData(error).message
+        })
       }
     }
   }

@@ -5,10 +5,11 @@ import { slotOf } from '#core/admission/chain.ts'
 import { type SlotAction, nextSlotAction } from '#core/admission/slot.ts'
 import { type Token, parseToken } from '#core/admission/token.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
+import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { crypto, publicKeyOfSeed } from '../local/crypto.ts'
 import type { EventLog } from '../local/event-log.ts'
-import { type Host, localMembership } from './host.ts'
+import { type Host, localMembership } from '../peers/host.ts'
 import { dropInvite, loadInvite } from '../local/identity.ts'
 import type { Records } from '../records/records.ts'
 import { redeemInvite } from './join-client.ts'
@@ -44,7 +45,7 @@ export class SlotRecovery {
    */
   check(shunned: boolean): Promise<void> {
     this.#checking ??= this.#check(shunned)
-      .catch((error: unknown) => this.#parts.log('no other slot', { reason: errorData(error).message }))
+      .catch((error: unknown) => this.#parts.log.debug('no other slot', { reason: errorData(error).message }))
       .finally(() => (this.#checking = null))
     return this.#checking
   }
@@ -76,7 +77,6 @@ export class SlotRecovery {
     const text =
       'another host holds the invite slot of this host; ask for a new invite and join in a new folder'
     this.#parts.eventLog.add('displaced', null, text)
-    this.#parts.warn(text)
     this.#parts.mesh.stopDialling()
   }
 
@@ -123,8 +123,7 @@ interface SlotRecoveryParts {
   readonly mesh: Mesh
   readonly eventLog: EventLog
   /** Prints a warning on the terminal of the daemon. */
-  readonly warn: (text: string) => void
-  readonly log: (message: string, fields: Record<string, unknown>) => void
+  readonly log: Log
   /** Called when the new chain is in use, to publish this host's records under it. */
   readonly onMembershipChanged: () => Promise<unknown>
 }

@@ -2,6 +2,7 @@
 import { ascii, hex } from '#core/base/derive.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
 import { scopeOf, type SignedRecord } from '#core/records/record.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
 import { crypto } from '../local/crypto.ts'
@@ -11,7 +12,7 @@ export const meshTopic = 'mesh'
 
 export interface RecordGossipOptions {
   readonly receive: (bytes: Uint8Array, from: HostId) => Verdict
-  readonly log: (message: string, fields: Record<string, unknown>) => void
+  readonly log: Log
 }
 
 export class RecordGossip {
@@ -42,7 +43,7 @@ export class RecordGossip {
     const scope = scopeOf(record)
     const topic = scope === 'mesh' ? meshTopic : topicOf(scope)
     await this.#mesh?.publish(topic, record.bytes).catch((error: unknown) => {
-      this.#options.log('publishing a record failed; the next synchronisation retries it', {
+      this.#options.log.debug('publishing a record failed; the next synchronisation retries it', {
         reason: errorData(error).message
       })
     })

@@ -1,6 +1,7 @@
 /** Synchronises records with connected peers: answers their requests, and starts an exchange with each of them. */
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, Instant, ViolinId, WallTime } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
 import { provesHolder } from '#core/records/holders.ts'
 import type { Scope, SignedRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
@@ -14,6 +15,7 @@ import {
   syncRequest
 } from '#core/records/sync.ts'
 import type { MeshView } from '#core/records/view.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { monotonicNow, type NeighbourClocks } from './neighbour-clocks.ts'
 
@@ -31,9 +33,9 @@ export interface RecordSyncOptions {
   readonly wants: (record: SignedRecord) => boolean
   /** Stores records that arrived. */
   readonly onRecords: (synced: SyncResult) => Promise<void>
-  /** Called after each complete synchronisation. `isFirst`: the first one with this peer. */
+  /** Called after each complete synchronisation. `isFirst`: the first one with this peer, or for a VIOLIN. */
   readonly onSynced: (isFirst: boolean) => void
-  readonly log: (message: string, fields: Record<string, unknown>) => void
+  readonly log: Log
 }
 
 export class RecordSync {
@@ -42,6 +44,11 @@ export class RecordSync {
   readonly #syncedAt = new Map<HostId, Instant>()
   /** Running synchronisations by peer: at most one with each peer. */
   readonly #running = new Map<HostId, Promise<void>>()
+  /**
+   * VIOLINs that are new here, with the peer that sent them (null: it did not answer since). Their `runs` records can be
+   * missing: those that arrive before the version are dropped, and others can follow in a later message.
+   */
+  readonly #incomplete = new Map<ViolinId, { readonly since: Instant; sender: HostId | null }>()
   #mesh: Mesh | null = null
 
   constructor(options: RecordSyncOptions) {
@@ -62,10 +69,11 @@ export class RecordSync {
   }
 
   /**
-   * Returns when the last completed synchronisation with a host started, by the monotonic clock; null: there was none.
+   * Returns when the last completed synchronisation with a host started, by the monotonic clock; null: there was none,
+   * or none since `violin` arrived here.
    */
-  lastStartedAt(host: HostId): Instant | null {
-    return this.#syncedAt.get(host) ?? null
+  lastStartedAt(host: HostId, violin?: ViolinId): Instant | null {
+    return violin !== undefined && this.#incomplete.has(violin) ? null : (this.#syncedAt.get(host) ?? null)
   }
 
   /**
@@ -73,8 +81,21 @@ export class RecordSync {
    * records the peer had before, so that it must learn of their deletion. Rejects if the peer does not answer.
    */
   async run(peer: HostId, also: readonly ViolinId[], signal: AbortSignal): Promise<void> {
-    const mesh = this.#mesh
-    if (mesh === null) return
+    if (this.#mesh === null) return
+    const beganAt = monotonicNow()
+    const hasCompleted = await this.#exchange(this.#mesh, peer, also, signal)
+    const isFirst = !this.#syncedAt.has(peer)
+    this.#syncedAt.set(peer, beganAt)
+    this.#options.onSynced(isFirst || hasCompleted)
+  }
+
+  /** Exchanges the records that one side lacks; returns whether this completed a new VIOLIN. */
+  async #exchange(
+    mesh: Mesh,
+    peer: HostId,
+    also: readonly ViolinId[],
+    signal: AbortSignal
+  ): Promise<boolean> {
     const { set, clocks, view, wants } = this.#options
     const beganAt = monotonicNow()
     const shares = (scope: Scope): boolean =>
@@ -92,21 +113,24 @@ export class RecordSync {
       const [receivedAt, now] = [monotonicNow(), this.#options.now()]
       const applied = applySync(set, answer, now, access)
       clocks.addSample(peer, applied.remoteTime, sentAt, receivedAt, now)
+      this.#completeNewViolins(applied, peer)
       if (applied.accepted.length > 0) await this.#options.onRecords(applied)
       request = applied.next
     }
-    const isFirst = !this.#syncedAt.has(peer)
-    this.#syncedAt.set(peer, beganAt)
-    this.#options.onSynced(isFirst)
+    const { size } = this.#incomplete
+    for (const [violin, { since, sender }] of this.#incomplete)
+      if (since <= beganAt && (sender === peer || (sender === null && scopes.includes(violin))))
+        this.#incomplete.delete(violin)
+    return this.#incomplete.size < size
   }
 
   /** Calls {@link run} in the background. The next round repeats a failed synchronisation. */
   runInBackground(peer: HostId): Promise<void> {
     const running = this.#running.get(peer)
     if (running !== undefined) return running
-    const exchange = this.run(peer, [], AbortSignal.timeout(syncTimeoutMs))
+    const exchange = this.run(peer, [], answerTimeout(syncTimeoutMs))
       .catch((error: unknown) =>
-        this.#options.log('synchronising records failed', { peer, reason: errorData(error).message })
+        this.#options.log.debug('synchronising records failed', { peer, reason: errorData(error).message })
       )
       .finally(() => this.#running.delete(peer))
     this.#running.set(peer, exchange)
@@ -130,8 +154,24 @@ export class RecordSync {
     }
     const synced = answerSync(set, body, now(), access)
     if (synced.rejected > 0)
-      this.#options.log('a peer sent invalid records', { from, count: synced.rejected })
+      this.#options.log.warn('a peer sent invalid records', { from, count: synced.rejected })
+    this.#completeNewViolins(synced, from)
     if (synced.accepted.length > 0) void this.#options.onRecords(synced)
     return synced.answer
+  }
+
+  /** Asks the sender of new VIOLINs for all of their records, so that this host learns where their machines run. */
+  #completeNewViolins({ accepted, removed }: SyncResult, sender: HostId): void {
+    const known = new Set(removed.flatMap(({ kind, key }) => (kind === 'violin' ? [key] : [])))
+    const violins = accepted.flatMap(({ kind, key }) =>
+      kind === 'violin' && !known.has(key) ? [key as ViolinId] : []
+    )
+    if (violins.length === 0 || this.#mesh === null) return
+    const entry = { since: monotonicNow(), sender: sender as HostId | null }
+    for (const violin of violins) this.#incomplete.set(violin, entry)
+    this.#exchange(this.#mesh, sender, violins, AbortSignal.timeout(syncTimeoutMs)).then(
+      () => this.#options.onSynced(true),
+      () => (entry.sender = null)
+    )
   }
 }

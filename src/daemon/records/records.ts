@@ -7,6 +7,7 @@ import { publicKeyOf } from '#core/admission/host-id.ts'
 import { claimSameSlot } from '#core/admission/slot.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey, Signer, ViolinId, WallTime } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
 import { isLivenessMessage } from '#core/liveness/message.ts'
 import { AuthorRateLimit } from '#core/records/budget.ts'
 import { holdersOf, wantsRecord } from '#core/records/holders.ts'
@@ -52,7 +53,7 @@ export interface RecordsOptions {
   /** Returns this host's time; default: the machine's clock. */
   readonly wallNow?: () => WallTime
   readonly eventLog: Pick<EventLog, 'add'>
-  readonly log: (message: string, fields: Record<string, unknown>) => void
+  readonly log: Log
 }
 
 export class Records {
@@ -64,7 +65,7 @@ export class Records {
   readonly #self: HostId
   readonly #wallNow: () => WallTime
   readonly #store: RecordStore
-  readonly #log: RecordsOptions['log']
+  readonly #log: Log
   readonly #eventLog: RecordsOptions['eventLog']
   readonly #clocks: NeighbourClocks
   readonly #gossip: RecordGossip
@@ -155,7 +156,7 @@ export class Records {
       // The release that stored the record may not have known the name of its kind, and so used another key.
       if (verdict === 'accepted' && storeKey(record) !== key) changes.push({ key: storeKey(record), value })
       if (verdict !== 'rejected') continue
-      this.#log('a stored record is not valid', { key, reason })
+      this.#log.debug('a stored record is not valid', { key, reason })
       this.unread.add(key, value)
       changes.push({ section: 'unread', key: unreadKey(key, value), value })
     }

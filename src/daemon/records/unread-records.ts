@@ -3,7 +3,7 @@
  */
 import { ViolinError } from '#core/base/errors.ts'
 import type { SignedRecord, ViolinRecord } from '#core/records/record.ts'
-import { type UnreadableRecord, readUnknownVersion } from '#core/records/unknown-version.ts'
+import { type UnreadableRecord, readUnknownVersion } from '#core/records/format/unknown-version.ts'
 import { storeKey } from './record-store.ts'
 
 export class UnreadRecords {

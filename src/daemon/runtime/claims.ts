@@ -6,15 +6,21 @@ import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { type ResourceClaim, type Limits, ownerRefusal, refusals } from '#core/layout/limits.ts'
-import { bodyLimits, type RunsBody } from '#core/records/bodies.ts'
+import { bodyLimits, type RunsBody } from '#core/records/format/bodies.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { claimsByEntity, shouldRun } from '#core/run/claim-inputs.ts'
 import { ClaimLedger, type LedgerEntry, neverRestartsReason } from '#core/run/claim-ledger.ts'
-import { type ClaimInput, decideAll, type Decision, type HostView } from '#core/run/claims.ts'
+import {
+  type ClaimInput,
+  decideAll,
+  type Decision,
+  hostLossTimeoutMs,
+  type HostView
+} from '#core/run/claims.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { EntityStatus } from '#slice/contract.ts'
 import type { Doors } from '../doors/doors.ts'
-import type { Host } from '../membership/host.ts'
+import type { Host } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'
 
 /** This host's contact with peers over libp2p. */
@@ -104,6 +110,11 @@ export class Claims {
     return this.#ledger.entities(violin)
   }
 
+  /** Returns the claim under which this host runs an entity or will start it; 0: none. */
+  activeClaim(violin: ViolinId, entity: string): number {
+    return this.#claimsToRun(violin).get(entity) ?? 0
+  }
+
   /** Adds the entities of a slice that kept running while no daemon ran. */
   adopt(violin: ViolinId, entities: readonly EntityStatus[]): void {
     const entries = this.#ledger.entities(violin)
@@ -173,6 +184,11 @@ export class Claims {
     }
   }
 
+  /** Returns whether a host has been silent for so long that others take over its entities. */
+  isLost(host: HostId): boolean {
+    return (this.#lostForMs(host) ?? 0) >= hostLossTimeoutMs
+  }
+
   /** Returns for how long a host has been lost, over both libp2p and all trunks; null: the host is in contact. */
   #lostForMs(host: HostId): number | null {
     const trunks = this.#trunks.get(host)
@@ -192,7 +208,7 @@ export class Claims {
     const inputs = this.#ledger.claimInputs(violin.id, listed, claims, violin.holders, view, {
       now: performance.now(),
       startedAt: this.#startedAt,
-      syncedAt: (host) => this.#records.sync.lastStartedAt(host),
+      syncedAt: (host) => this.#records.sync.lastStartedAt(host, violin.id),
       isConnected: (host) => this.#liveness.isConnected(host)
     })
     return inputs.map((input, index) => ({ violin, entity: listed[index] as SpecEntity, input }))

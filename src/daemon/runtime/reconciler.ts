@@ -3,7 +3,9 @@
  * one at a time for each VIOLIN, retries failed steps with back-off, and publishes the state.
  */
 import { errorData } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
 import type { ViolinId } from '#core/base/ids.ts'
+import { isMachine } from '#core/spec/drivers.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import {
   type LocalPart,
@@ -16,13 +18,15 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { EntityStatus, SliceStatus } from '#slice/contract.ts'
 import { Backoff } from '../local/backoff.ts'
 import type { Claims } from './claims.ts'
-import { LocalParts } from './local-parts.ts'
-import type { WantedImage } from './wanted-images.ts'
-import type { MovedFiles } from './moved-files.ts'
+import { SliceSpecs } from './slice-specs.ts'
+import type { WantedImage } from '../images/wanted-images.ts'
+import type { KeptFiles } from '../files/kept-files.ts'
+import type { KeptId } from '../files/kept-store.ts'
+import type { MovedFiles } from '../files/moved-files.ts'
 import type { EventLog } from '../local/event-log.ts'
-import type { Images } from './images.ts'
+import type { Images } from '../images/images.ts'
 import type { Doors } from '../doors/doors.ts'
-import type { Host } from '../membership/host.ts'
+import type { Host } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'
 import { RunStatePublisher } from './run-state-publisher.ts'
 import type { SliceMessage } from '../slices/connection.ts'
@@ -41,13 +45,16 @@ export class Reconciler {
   readonly #images: Pick<Images, 'setWanted' | 'canUse'>
   readonly #doors: Doors
   readonly #movedFiles: MovedFiles
+  readonly #keptFiles: KeptFiles
   readonly violins: RunningViolins
   readonly #busy = new Set<ViolinId>()
+  /** Configurations that are on their way to a slice. */
+  readonly #configuring = new Map<ViolinId, LocalPart>()
   readonly #publisher: RunStatePublisher
   readonly #backoff = new Backoff<ViolinId>(() => this.reconcile())
   #retryTimer: NodeJS.Timeout | null = null
   #reportsTimer: NodeJS.Timeout | null = null
-  readonly #parts: LocalParts
+  readonly #parts: SliceSpecs
   #retryInMs: number | null = null
   /** Whether all running slices were adopted. Reconciling earlier could stop their entities, or start them twice. */
   #started = false
@@ -62,18 +69,22 @@ export class Reconciler {
     doors: Doors,
     eventLog: EventLog,
     images: Pick<Images, 'setWanted' | 'canUse'>,
-    movedFiles: MovedFiles
+    { movedFiles, keptFiles }: { readonly movedFiles: MovedFiles; readonly keptFiles: KeptFiles },
+    relays: () => boolean
   ) {
     this.#movedFiles = movedFiles
+    this.#keptFiles = keptFiles
     this.#images = images
     this.#host = host
     this.#records = records
     this.#slices = slices
     this.#claims = claims
     this.#doors = doors
-    this.#parts = new LocalParts(host.identity.id, records, claims)
+    this.#parts = new SliceSpecs(host.identity.id, records, claims, relays)
     this.#eventLog = eventLog
-    this.violins = new RunningViolins(records, claims, doors, eventLog)
+    this.violins = new RunningViolins(records, claims, doors, eventLog, (violin, entity) =>
+      movedFiles.warningOf(violin, entity)
+    )
     this.#publisher = new RunStatePublisher({
       host,
       records,
@@ -91,6 +102,7 @@ export class Reconciler {
     if (this.#closed || !this.#started) return
     // With a wrong clock, valid records can look expired and expired ones valid.
     if (this.#records.clockIsWrong && !this.#leaving) return
+    void this.#keptFiles.prune()
     const desired = [...this.#desired(), ...this.#awaitingRecord()]
     // Doors close at once, even while the slice is busy.
     for (const { violin, part } of desired) this.#closeUnusedDoors(violin, part)
@@ -111,6 +123,32 @@ export class Reconciler {
   entitiesToRun(violin: ViolinId): string[] {
     return Array.from(this.#claims.entities(violin)).flatMap(([name, { state }]) =>
       state === 'refused' || state === 'failed' ? [] : [name]
+    )
+  }
+
+  /** Returns the machines whose kept files are on this host, as NAME/ENTITY. */
+  keptHere(): string[] {
+    return this.#keptFiles.storedHere()
+  }
+
+  /** Returns whether no machine uses these kept files, and none will unless they are provided again. */
+  async isUnused({ violin, entity, since }: KeptId): Promise<boolean> {
+    const isSettled = (): boolean =>
+      this.#started && this.#configuring.get(violin)?.entities.some(usesThem) !== true
+    const usesThem = ({ name, keptSince }: LocalPart['entities'][number]): boolean =>
+      name === entity && keptSince === since
+    if (!isSettled()) return false
+    const slice = this.#slices.get(violin)
+    if (slice === null) return true
+    const { part = null } = this.violins.get(violin) ?? {}
+    if (part === null || part.entities.some(usesThem)) return false
+    const status = await slice.call('status', {}).catch(() => null)
+    const machine = findByName(status?.entities ?? [], entity)
+    // A machine that is about to boot has no run yet.
+    return (
+      status !== null &&
+      (machine === undefined ||
+        (machine.run === undefined ? machine.state !== 'booting' : machine.run.keptSince !== since))
     )
   }
 
@@ -190,8 +228,16 @@ export class Reconciler {
   }
 
   #handleEntity(violin: ViolinId, entity: EntityStatus): void {
+    // A machine whose files are sent stays pending, so that it keeps its claim and starts again if the transfer fails.
+    const wanted = findByName(this.#records.view.violins.get(violin)?.spec?.entities ?? [], entity.name)
+    if (
+      wanted !== undefined &&
+      this.#keptFiles.isHeld(violin, wanted) &&
+      this.#claims.entities(violin).has(entity.name)
+    )
+      return
     const { changed, supersededBy } = this.violins.updateEntity(violin, entity)
-    if (entity.state === 'running') void this.#movedFiles.forget(violin, entity.name)
+    if (entity.state === 'running') this.#handleRunning(violin, entity)
     // Fetch the other host's records, because it may have given up that claim meanwhile.
     if (supersededBy !== null)
       void this.#records.sync.runInBackground(supersededBy).then(() => this.reconcile())
@@ -200,6 +246,19 @@ export class Reconciler {
         this.#reportsTimer = null
         this.reconcile()
       }, reportsDelayMs)
+  }
+
+  #handleRunning(id: ViolinId, entity: EntityStatus): void {
+    const violin = this.#records.view.violins.get(id)
+    const machine = this.#configured(id, entity.name)
+    // Otherwise the status is repeated when the slice is configured.
+    if (violin !== undefined && machine !== undefined && isMachine(machine))
+      this.#movedFiles.started(violin, machine, entity)
+  }
+
+  /** Returns an entity as this daemon last sent it to its slice. */
+  #configured(violin: ViolinId, name: string): LocalPart['entities'][number] | undefined {
+    return findByName(this.violins.get(violin)?.part?.entities ?? [], name)
   }
 
   /** Handles the unexpected end of a slice. */
@@ -277,13 +336,19 @@ export class Reconciler {
   #readyToStart(violin: ViolinView, part: LocalPart, missing: ReadonlyMap<ImageHash, string>): LocalPart {
     const ready = part.entities.filter((entity) => {
       const { name, image } = entity
-      if (this.violins.isRunning(violin.id, name)) return true
+      const keptReason = this.#keptFiles.waitsFor(violin, entity)
+      if (keptReason === null && this.violins.isRunning(violin.id, name)) return true
       const imageReason = image.hash === null ? undefined : missing.get(image.hash)
       const canUse = image.hash === null || this.#images.canUse(violin, image.hash)
+      // The slice restarts a failed machine by itself, with the files that it has.
+      const hasFiles = this.#configured(violin.id, name) !== undefined
       const reason =
+        keptReason ??
         imageReason ??
         (canUse
-          ? this.#movedFiles.waitsFor(violin, entity)
+          ? hasFiles
+            ? null
+            : this.#movedFiles.waitsFor(violin, entity)
           : `waiting until its owner's host proves that it has the image ${image.name}`)
       if (reason === null) return true
       this.violins.setPending(violin.id, entity, reason)
@@ -302,6 +367,7 @@ export class Reconciler {
     const { violin } = step
     if (this.#busy.has(violin) || this.#backoff.isWaiting(violin)) return
     this.#busy.add(violin)
+    if (step.kind === 'run') this.#configuring.set(violin, step.part)
     void this.#runStep(step)
       .then(
         () => this.#backoff.succeeded(violin),
@@ -315,6 +381,7 @@ export class Reconciler {
       )
       .finally(() => {
         this.#busy.delete(violin)
+        this.#configuring.delete(violin)
         // The records may have changed meanwhile.
         this.reconcile()
       })
@@ -326,6 +393,8 @@ export class Reconciler {
       this.#closeUnusedDoors(violin, null)
       await this.#slices.remove(violin)
       await this.#doors.waitIdle(violin)
+      await this.#movedFiles.prune()
+      await this.#keptFiles.prune(violin)
       this.violins.delete(violin)
       this.#eventLog.add('stopped', this.violins.subject(violin), step.why)
       this.violins.changed(violin)
@@ -344,9 +413,10 @@ export class Reconciler {
       this.violins.changed(violin)
       return
     }
-    const slice = await this.#slices.ensure(violin, part.threads)
-    await this.#movedFiles.provide(violin, slice.movedFolder)
-    await slice.configure(part)
+    const slice = await this.#slices.ensure(violin, part.threads, part.name)
+    this.#publisher.signClaims(violin, part.entities)
+    this.#movedFiles.provide(violin, part.entities)
+    await slice.configure({ ...part, keptMiB: this.#keptFiles.limitMiB })
     // Wait until doors are closed before reporting the version as applied, because peers rely on that.
     await this.#doors.waitIdle(violin)
     running.part = part

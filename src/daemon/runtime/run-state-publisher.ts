@@ -3,13 +3,14 @@
  * decisions about claims.
  */
 import { errorData } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
 import type { ViolinId } from '#core/base/ids.ts'
-import type { RunsBody } from '#core/records/bodies.ts'
+import type { RunsBody } from '#core/records/format/bodies.ts'
 import { maxLifetimeMs } from '#core/records/record.ts'
 import { isUpToDate } from '#core/records/republish.ts'
 import type { Claims } from './claims.ts'
 import type { EventLog } from '../local/event-log.ts'
-import { type Host, localMembership } from '../membership/host.ts'
+import { type Host, localMembership } from '../peers/host.ts'
 import type { Running } from './running-violins.ts'
 import type { Records } from '../records/records.ts'
 
@@ -56,6 +57,18 @@ export class RunStatePublisher {
   /** Publishes at once: claims changed. */
   publishNow(): void {
     this.#schedule(urgentDelayMs)
+  }
+
+  /**
+   * Signs the record without delay if it lacks one of these claims. A host whose ports a claim closes asks for the record,
+   * and takes the entity back if the claim is not in it.
+   */
+  signClaims(violin: ViolinId, entities: readonly { readonly name: string; readonly claim: number }[]): void {
+    const { host, records } = this.#parts
+    const signed = records.view.runs.get(violin)?.get(host.identity.id)?.body.entities ?? []
+    const isSigned = entities.every(({ name, claim }) => findByName(signed, name)?.claim === claim)
+    if (isSigned || this.#closed || this.isPaused) return
+    this.#publish(violin).catch(() => this.publishNow())
   }
 
   /** Publishes the state of all VIOLINs before peers act on records from before the restart. */

@@ -22,10 +22,18 @@ export class RunningViolins {
   readonly #claims: Claims
   readonly #doors: Doors
   readonly #eventLog: EventLog
+  readonly #filesWarning: (violin: ViolinId, entity: string) => string
   readonly #running = new Map<ViolinId, Running>()
   readonly #watchers = new Set<(violin: ViolinId) => void>()
 
-  constructor(records: Records, claims: Claims, doors: Doors, eventLog: EventLog) {
+  constructor(
+    records: Records,
+    claims: Claims,
+    doors: Doors,
+    eventLog: EventLog,
+    filesWarning: (violin: ViolinId, entity: string) => string
+  ) {
+    this.#filesWarning = filesWarning
     this.#records = records
     this.#claims = claims
     this.#doors = doors
@@ -81,8 +89,12 @@ export class RunningViolins {
         nics: []
       })
     }
-    return Array.from(statuses.values(), (entity) => {
-      if (entity.state !== 'running') return entity
+    return Array.from(statuses.values(), (status) => {
+      const { run: _, ...reported } = status
+      if (reported.state !== 'running') return reported
+      const warning = this.#filesWarning(violin, reported.name)
+      const entity =
+        warning === '' ? reported : { ...reported, warnings: [warning, ...(reported.warnings ?? [])] }
       const blocked = this.#doors.blockedReason(violin, entity.name)
       // The entity runs, but its door passes no traffic.
       if (blocked !== '') return { ...entity, state: 'failed', reason: blocked, again: true }

@@ -3,6 +3,7 @@ import { connect, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { type ErrorData, errorFrom, ViolinError } from '#core/base/errors.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import { stallTimer } from '#process/stall.ts'
 import type { SliceEvent, SliceMethods, SliceReplyLine, SliceStatus } from '#slice/contract.ts'
 import { decodeLine, encodeLine, LineSplitter } from '#slice/json-lines.ts'
 import { sliceAnswers, sliceEvent } from './schema.ts'
@@ -35,9 +36,12 @@ export class SliceConnection {
   readonly #events: ConnectionEvents
   readonly #calls = new Map<number, Call>()
   readonly #lines = new LineSplitter()
+  /** The first process of the slice; its progress extends the time limit. */
+  readonly #pid: number
   #nextId = 1
 
-  private constructor(socket: Socket, events: ConnectionEvents) {
+  private constructor(socket: Socket, pid: number, events: ConnectionEvents) {
+    this.#pid = pid
     this.#socket = socket
     this.#events = events
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
@@ -45,8 +49,8 @@ export class SliceConnection {
   }
 
   /** Connects to a control socket. Throws the errors of connect(2). */
-  static async open(path: string, events: ConnectionEvents): Promise<SliceConnection> {
-    return new SliceConnection(await connectSocket(path), events)
+  static async open(path: string, pid: number, events: ConnectionEvents): Promise<SliceConnection> {
+    return new SliceConnection(await connectSocket(path), pid, events)
   }
 
   /** Sends a request. Throws ViolinError: the slice's refusal, `timeout`, or `refused` if the connection ended. */
@@ -56,16 +60,13 @@ export class SliceConnection {
   ): Promise<SliceMethods[M][1]> {
     const id = this.#nextId++
     const { promise, resolve, reject } = Promise.withResolvers<unknown>()
-    const timer = setTimeout(
-      () =>
+    using _timer = stallTimer(
+      answerTimeoutMs,
+      () => [this.#pid],
+      (ms) =>
         reject(
-          new ViolinError(
-            'timeout',
-            `the slice did not answer ${method} in ${answerTimeoutMs} ms`,
-            'check its slice.log'
-          )
-        ),
-      answerTimeoutMs
+          new ViolinError('timeout', `the slice did not answer ${method} in ${ms} ms`, 'check its slice.log')
+        )
     )
     this.#calls.set(id, { method, resolve, reject })
     if (this.#socket.destroyed) reject(sliceEnded())
@@ -73,7 +74,6 @@ export class SliceConnection {
     try {
       return (await promise) as SliceMethods[M][1]
     } finally {
-      clearTimeout(timer)
       this.#calls.delete(id)
     }
   }

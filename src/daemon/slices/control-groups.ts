@@ -1,12 +1,24 @@
 /**
  * Creates and removes the control groups of this host's VIOLINs. Like the slices, the groups remain when the daemon
- * exits. Without groups, as for a user without privileges, only the number of processors of a slice can be limited.
+ * exits. A missing controller costs only its own limits. Without groups, as for a user without privileges,
+ * only the number of processors of a slice can be limited.
  */
-import { accessSync, chownSync, constants, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import {
+  accessSync,
+  chownSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  writeFileSync
+} from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
+import { programPath } from '#process/programs.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import {
+  type Controller,
   controllers,
   type GroupFile,
   type GroupLimits,
@@ -14,8 +26,10 @@ import {
   type GroupPlan,
   type GroupSupport,
   hostGroups,
+  limitsProcessorTime,
   planGroups,
-  planUnits
+  planUnits,
+  sliceUnit
 } from '#core/run/control-groups.ts'
 import { groupsRoot, removeGroup, removeIfEmpty } from '#process/control-groups.ts'
 import { canCreateScopes, Scopes } from './scopes.ts'
@@ -24,7 +38,7 @@ import { canCreateScopes, Scopes } from './scopes.ts'
  * Script that enters the groups before `--` and then executes the command after it, so that the command never runs
  * outside these groups.
  */
-const enterGroups = 'while [ "$1" != -- ]; do echo $$ > "$1" || exit; shift; done; shift; exec "$@"'
+const enterGroups = 'while [ "$1" != -- ]; do echo 0 > "$1" || exit; shift; done; shift; exec "$@"'
 
 /** Resource limits of a slice. */
 export interface SliceGroup {
@@ -40,13 +54,28 @@ export const unbounded: SliceGroup = { prefix: [], machines: new Map() }
 /** Returns which control groups the calling process can use on this machine. */
 export function groupSupport(): GroupSupport {
   const isRoot = process.getuid?.() === 0
-  const version2 = existsSync(join(groupsRoot, 'cgroup.controllers')) && isWritable('.')
+  const isVersion2 = existsSync(join(groupsRoot, 'cgroup.controllers')) && isWritable('.')
+  const hasSystemd = isRoot && isVersion2 && canCreateScopes()
   return {
     isRoot,
     version1: controllers.filter(isWritable),
-    version2,
-    hasSystemd: isRoot && version2 && canCreateScopes()
+    // systemd enables the controllers that a unit needs.
+    version2: isVersion2 ? controllersIn(hasSystemd ? 'cgroup.controllers' : 'cgroup.subtree_control') : null,
+    hasSystemd,
+    hasQuota: !lacksFile('cpu.shares', 'cpu.cfs_quota_us') && !lacksFile('cpu.weight', 'cpu.max')
   }
+}
+
+/** Returns whether the kernel lacks an optional file of a controller: a group has its `usual` file, but not this one. */
+export function lacksFile(usual: string, optional: string): boolean {
+  const groups = existsSync(groupsRoot) ? readdirSync(groupsRoot) : []
+  const group = groups.find((name) => existsSync(join(groupsRoot, name, usual)))
+  return group !== undefined && !existsSync(join(groupsRoot, group, optional))
+}
+
+function controllersIn(file: string): readonly Controller[] {
+  const names = readFileSync(join(groupsRoot, file), 'utf8').split(/\s/)
+  return controllers.filter((controller) => names.includes(controller))
 }
 
 /** Returns whether a hierarchy is mounted, and not read-only as in most containers. */
@@ -70,11 +99,15 @@ export class ControlGroups {
     this.#limits = limits
   }
 
-  /** Creates the groups of a VIOLIN, or applies the current limits to them. The slice's user may create subgroups. */
-  open(violin: ViolinId, user: number | null): SliceGroup {
+  /**
+   * Creates the groups of a VIOLIN, or applies the current limits to them. The slice's user may create subgroups. systemd
+   * shows `name` for a slice that starts.
+   */
+  open(violin: ViolinId, user: number | null, name: string = groupName(violin)): SliceGroup {
     const limits = this.#limits()
     const ids = { host: this.#host, violin }
     const support = this.#findSupport()
+    const affinity = (): readonly string[] => (limitsProcessorTime(support) ? [] : affinityCommand(limits))
     const units = planUnits(support, ids, limits)
     if (units !== null && user !== null) {
       const machines = join(groupsRoot, units.folder, 'machines')
@@ -82,22 +115,24 @@ export class ControlGroups {
         ['cpu', join(machines, 'vms')],
         ['unified', machines]
       ] as const
-      return { prefix: this.#scopes.open(units, user), machines: new Map(folders) }
+      return { prefix: [...this.#scopes.open(units, user, name), ...affinity()], machines: new Map(folders) }
     }
     const plan = planGroups(support, ids, limits)
     if (plan !== null && isCreated(plan)) {
-      const machines = new Map(Array.from(plan.machines, ([name, group]) => [name, join(groupsRoot, group)]))
+      const machines = new Map(Array.from(plan.machines, ([kind, group]) => [kind, join(groupsRoot, group)]))
       for (const folder of machines.values())
         if (user !== null)
           for (const path of [folder, join(folder, 'cgroup.procs')]) chownSync(path, user, user)
       const tasks = plan.enter.map((group) => join(groupsRoot, group, 'cgroup.procs'))
-      return { prefix: ['/bin/sh', '-c', enterGroups, 'sh', ...tasks, '--'], machines }
+      return { prefix: [programPath('sh'), '-c', enterGroups, 'sh', ...tasks, '--', ...affinity()], machines }
     }
-    const last = Math.min(Math.ceil(limits.cpus ?? Infinity), availableParallelism()) - 1
-    return {
-      prefix: limits.cpus === null ? [] : ['/usr/bin/taskset', '-c', `0-${last}`],
-      machines: new Map()
-    }
+    return { prefix: affinityCommand(limits), machines: new Map() }
+  }
+
+  /** Removes all groups of this host, whose slices have ended. */
+  async removeAll(): Promise<void> {
+    await this.removeOthers(new Set())
+    if (this.#findSupport().hasSystemd) await this.#scopes.removeSlice(sliceUnit(this.#host))
   }
 
   /** Removes the groups of a VIOLIN whose processes have ended. */
@@ -119,7 +154,7 @@ export class ControlGroups {
 
   /** Returns the support of this machine. systemd may not answer while the machine boots, so ask again until it does. */
   #findSupport(): GroupSupport {
-    if (this.#support === null || (this.#support.version2 && !this.#support.hasSystemd))
+    if (this.#support === null || (this.#support.version2 !== null && !this.#support.hasSystemd))
       this.#support = groupSupport()
     return this.#support
   }
@@ -127,6 +162,12 @@ export class ControlGroups {
   #folders(): readonly string[] {
     return hostGroups(this.#findSupport(), this.#host).map((group) => join(groupsRoot, group))
   }
+}
+
+/** Returns the prefix of a command that uses only as many processors as the operator permits. */
+function affinityCommand({ cpus }: GroupLimits): readonly string[] {
+  if (cpus === null) return []
+  return [programPath('taskset'), '-c', `0-${Math.min(Math.ceil(cpus), availableParallelism()) - 1}`]
 }
 
 function subgroups(folder: string): readonly string[] {
@@ -144,7 +185,7 @@ function isCreated({ groups }: GroupPlan): boolean {
     return true
   } catch (error: unknown) {
     const { code } = error as NodeJS.ErrnoException
-    // The hierarchy is read-only, as in a container, or a controller is missing.
+    // The hierarchy is read-only, as in a container.
     if (code === 'EROFS' || code === 'EACCES' || code === 'EPERM' || code === 'ENOENT' || code === 'EBUSY')
       return false
     throw error
@@ -155,7 +196,9 @@ function write({ path, value }: GroupFile): void {
   try {
     writeFileSync(join(groupsRoot, path), value, { flag: 'r+' })
   } catch (error: unknown) {
+    const { code } = error as NodeJS.ErrnoException
+    if (code === 'ENOENT') return
     // Running slices use more than the new limit: the former one stays in force until they use less.
-    if ((error as NodeJS.ErrnoException).code !== 'EBUSY' || !path.startsWith('memory/')) throw error
+    if (code !== 'EBUSY' || !path.startsWith('memory/')) throw error
   }
 }

@@ -9,8 +9,10 @@ import { chown, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
+import { busyboxPath } from '#process/guest-system.ts'
+import { findProgram, installRemedy, programPath } from '#process/programs.ts'
 import { run, spawn } from '#process/spawn.ts'
-import { criuPath, frozenMs } from '#slice/machines/netns/memory.ts'
+import { frozenMs } from '#slice/machines/netns/memory.ts'
 
 /** The slice's user has all capabilities in the namespaces of its machines, but needs these on the host. */
 const capabilities = '+dac_read_search,+setgid,+sys_admin,+sys_chroot,+sys_ptrace'
@@ -23,13 +25,13 @@ const signs = { hook: 'hook', saved: 'saved', end: 'end', resume: 'resume', log:
  * Criu runs this when all is saved. Then it ends the programs if the status is 0, and otherwise lets them continue. This
  * also happens if the daemon dies.
  */
-const hook = `#!/usr/bin/busybox sh
+const hook = `#!/bin/sh
 [ "$CRTOOLS_SCRIPT_ACTION" = post-dump ] || exit 0
 cd "\${0%/*}" && : > ${signs.saved}
 for turn in $(seq ${frozenMs / 50}); do
   [ -e ${signs.end} ] && exit 0
   [ -e ${signs.resume} ] && exit 1
-  usleep 50000
+  sleep 0.05
 done
 exit 1
 `
@@ -37,9 +39,10 @@ exit 1
 /** Returns why criu cannot save and continue the programs of machines on this host; null: it can. */
 export async function criuProblem(): Promise<string | null> {
   if (process.getuid?.() !== 0) return 'only a daemon that runs as root can use criu'
-  if (!existsSync(criuPath)) return 'criu is not installed'
+  const criu = findProgram('criu')
+  if (criu === null) return `criu is not installed (${installRemedy('criu')})`
   try {
-    await run(criuPath, ['check', '--unprivileged'], { timeoutMs: checkTimeoutMs })
+    await run(criu, ['check', '--unprivileged'], { timeoutMs: checkTimeoutMs })
     return null
   } catch {
     return 'criu does not work here (`criu check --unprivileged`); Debian 13 has a recent one'
@@ -63,10 +66,11 @@ export interface FrozenMachine {
  * Script with three arguments: the machine's first process, the slice's user, and the folder for the images. Busybox has
  * tools with the same names, but fewer options.
  */
-const saveScript = `mount -t proc proc /proc && exec /usr/bin/nsenter --target "$1" --net --ipc --uts --cgroup -- \\
-  /usr/bin/setpriv --reuid "$2" --regid "$2" --clear-groups --no-new-privs \\
+const saveScript =
+  (): string => `mount -t proc proc /proc && exec ${programPath('nsenter')} --target "$1" --net --ipc --uts --cgroup -- \\
+  ${programPath('setpriv')} --reuid "$2" --regid "$2" --clear-groups --no-new-privs \\
   --inh-caps ${capabilities} --ambient-caps ${capabilities} -- \\
-  ${criuPath} dump --tree "$1" --images-dir "$3" --log-file ${signs.log} -v1 --action-script "$3/${signs.hook}" \\
+  ${programPath('criu')} dump --tree "$1" --images-dir "$3" --log-file ${signs.log} -v1 --action-script "$3/${signs.hook}" \\
   --unprivileged --cpu-cap=ins --tcp-established --network-lock nftables \\
   --external 'mnt[]:sm' --external 'mnt[/]:root'`
 
@@ -80,9 +84,9 @@ export async function freezeMachine(
 ): Promise<FrozenMachine> {
   await writeFile(join(folder, signs.hook), hook, { mode: 0o755 })
   await chown(folder, user, user)
-  const shell = ['/usr/bin/busybox', 'sh', '-c', saveScript, 'sh', String(first), String(user), folder]
-  const unshare = ['/usr/bin/unshare', '--mount', '--propagation', 'private', '--', ...shell]
-  const child = spawn('/usr/bin/nsenter', [`--pid=/proc/${slice}/ns/pid`, '--', ...unshare], {
+  const shell = [busyboxPath, 'sh', '-c', saveScript(), 'sh', String(first), String(user), folder]
+  const unshare = [programPath('unshare'), '--mount', '--propagation', 'private', '--', ...shell]
+  const child = spawn(programPath('nsenter'), [`--pid=/proc/${slice}/ns/pid`, '--', ...unshare], {
     stdio: 'ignore',
     cwd: '/'
   })

@@ -6,23 +6,17 @@
 import { lstatSync, readlinkSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { tinyNames } from '#images/layout.ts'
+import { busyboxPath, systemFiles, usualBusyboxPath } from '#process/guest-system.ts'
+import { findProgram } from '#process/programs.ts'
 import { moduleFolders } from '#process/native-modules.ts'
 import type { SliceStart } from '#slice/contract.ts'
 import { groupsFolder } from '#slice/machines/control-groups.ts'
-import { criuPath } from '#slice/machines/netns/memory.ts'
-import { systemCallFilter } from './system-calls.ts'
+import { jailNode, libraryFolders, nodeArguments } from './node-runtime.ts'
+import { systemCallFilter } from './seccomp.ts'
 
-export const bwrapPath = '/usr/bin/bwrap'
-/** Programs that a slice and the jails of its machines need. */
-const programs = [
-  '/usr/bin/bwrap',
-  '/usr/bin/busybox',
-  '/usr/bin/linux.uml',
-  '/usr/bin/nice',
-  '/usr/bin/nsenter',
-  '/usr/bin/setarch',
-  '/usr/bin/setpriv'
-] as const
+/** Programs of the host that a slice and the jails of its machines need. The jail has them in /usr/bin. */
+const hostPrograms = ['bwrap', 'criu', 'nice', 'nsenter', 'setarch', 'setpriv'] as const
 /** Heap sizes of a slice, MiB: its state is small, and the default young generation would triple its memory. */
 const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=256'] as const
 
@@ -36,8 +30,8 @@ export const inside = {
   folder: '/slice',
   daemon: '/daemon',
   images: '/images',
-  program: '/program',
-  node: '/usr/bin/node'
+  kept: '/kept',
+  program: '/program'
 } as const
 
 export interface SliceJailOptions {
@@ -45,6 +39,10 @@ export interface SliceJailOptions {
   readonly folder: string
   readonly daemon: string
   readonly images: string
+  /** The folder for machines with `keep:`; null: none. */
+  readonly kept: string | null
+  /** The slice's own links to the image `tiny`, which hide the host's; null: the host has not built it. */
+  readonly tiny: string | null
   /** Folders of the control groups into which the slice puts its machines, by hierarchy. */
   readonly groups: ReadonlyMap<string, string>
   readonly start: SliceStart
@@ -84,8 +82,8 @@ export function defaultProgram(): SliceProgram {
 
 /** Returns the arguments of bubblewrap, which reports the jail's first process on descriptor 3. */
 export function jailArguments(options: SliceJailOptions): string[] {
-  const { folder, daemon, images, groups, start, user, program } = options
-  const run = [inside.node, ...nodeFlags, join(inside.program, program.main)]
+  const { folder, daemon, images, kept, tiny, groups, start, user, program } = options
+  const run = [jailNode, ...nodeFlags, join(inside.program, program.main)]
   return [
     user === null ? ['--unshare-user', '--cap-drop', 'ALL'] : [],
     ['--unshare-net', '--unshare-pid', '--unshare-ipc', '--unshare-uts', '--new-session'],
@@ -93,20 +91,32 @@ export function jailArguments(options: SliceJailOptions): string[] {
     ['--info-fd', '3', '--hostname', 'slice', '--clearenv', '--setenv', 'PATH', '/usr/bin:/bin'],
     ['--setenv', 'VIOLIN_SLICE', JSON.stringify(start)],
     // Create parent folders explicitly: other users cannot read those that bubblewrap creates itself.
-    ['/usr', '/usr/bin', '/usr/sbin', ...parentsOf(program)].flatMap((path) => ['--dir', path]),
-    ['/usr/lib', '/usr/lib64', '/lib', '/lib64'].flatMap(systemFolder),
-    programs.flatMap((path) => ['--ro-bind-try', path, path]),
-    ['--ro-bind-try', criuPath, '/usr/sbin/criu'],
-    ['--ro-bind', process.execPath, inside.node],
+    ['/usr', '/usr/bin', ...parentsOf(program)].flatMap((path) => ['--dir', path]),
+    libraryFolders.flatMap(systemFolder),
+    [
+      '--ro-bind',
+      tiny === null ? busyboxPath : join(tiny, tinyNames.current, systemFiles.busybox),
+      usualBusyboxPath
+    ],
+    hostPrograms.flatMap(programMount),
+    nodeArguments(),
     program.parts.flatMap((part) => ['--ro-bind-try', join(program.root, part), join(inside.program, part)]),
     [...program.modules].flatMap(([name, path]) => ['--ro-bind', path, join(inside.program, moduleAt(name))]),
     ['--dev', '/dev', '--perms', '1777', '--tmpfs', '/tmp'],
     ['--bind', folder, inside.folder, '--ro-bind', daemon, inside.daemon],
+    kept === null ? [] : ['--bind', kept, inside.kept],
     ['--dir', groupsFolder],
     [...groups].flatMap(([name, path]) => ['--bind', path, join(groupsFolder, name)]),
     ['--ro-bind-try', images, inside.images, '--chdir', '/'],
+    tiny === null ? [] : ['--ro-bind', tiny, join(inside.images, 'tiny')],
     user === null ? ['--proc', '/proc', '--', ...run] : ['--dir', '/proc', '--', ...dropToUser(user, run)]
   ].flat()
+}
+
+/** Returns the arguments that mount a program of the host; none if it is not installed. */
+function programMount(name: (typeof hostPrograms)[number]): string[] {
+  const path = findProgram(name)
+  return path === null ? [] : ['--ro-bind', path, join('/usr/bin', name)]
 }
 
 /** Returns the path of a module in the jail, relative to the program's root. */
@@ -146,6 +156,6 @@ export function dropToUser(user: number, run: readonly string[]): string[] {
     '--clear-groups',
     ...drop
   ]
-  const script = '/usr/bin/busybox mount -t proc proc /proc && exec "$@"'
-  return ['/usr/bin/busybox', 'sh', '-c', script, 'sh', ...become, '--', ...run]
+  const script = `${usualBusyboxPath} mount -t proc proc /proc && exec "$@"`
+  return [usualBusyboxPath, 'sh', '-c', script, 'sh', ...become, '--', ...run]
 }

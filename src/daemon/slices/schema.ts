@@ -3,8 +3,9 @@
  * the daemon has the host's keys. Statuses from other hosts have the same format.
  */
 import * as z from 'zod'
-import type { HostId } from '#core/base/ids.ts'
+import { hex256, type HostId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
+import { type FileHistory, maxHistoryRuns, runIdPattern } from '#core/run/file-history.ts'
 import { maxThreads } from '#core/spec/spec.ts'
 import {
   type DropStatus,
@@ -15,7 +16,7 @@ import {
   type SliceMethods,
   type SliceStatus,
   type SwitchStatus,
-  type TrunkHalf,
+  type KeyShare,
   type TrunkStatus
 } from '#slice/contract.ts'
 import { kemText } from '#slice/trunk-kem.ts'
@@ -32,6 +33,13 @@ const word = z.string().max(128)
 const count = z.number().min(0)
 const hostId = word as unknown as z.ZodType<HostId>
 
+const runId = z.string().regex(runIdPattern)
+/** The latest time that a Date can have. */
+const maxTime = 8.64e15
+export const fileHistory: z.ZodType<FileHistory> = z
+  .array(z.object({ run: runId, until: z.int().min(0).max(maxTime) }))
+  .max(maxHistoryRuns)
+
 export const entityStatus: z.ZodType<EntityStatus> = z.object({
   name: word,
   state: z.enum(['pending', 'booting', 'running', 'stopped', 'failed']),
@@ -40,6 +48,9 @@ export const entityStatus: z.ZodType<EntityStatus> = z.object({
   superseded: z.object({ claim: count, by: hostId }).nullable(),
   again: z.boolean(),
   firstProcess: z.int().positive().exactOptional(),
+  run: z
+    .object({ id: runId, origin: fileHistory.nullable(), keptSince: count.exactOptional() })
+    .exactOptional(),
   bootMs: z.number().nullable(),
   warnings: z
     .array(text)
@@ -66,8 +77,8 @@ export const switchStatus: z.ZodType<SwitchStatus> = z.object({
 })
 
 /** One half of a trunk's key agreement, from a slice of this host or from another host. */
-export const trunkHalf: z.ZodType<TrunkHalf> = z.strictObject({
-  publicKey: z.string().regex(/^[0-9a-f]{64}$/),
+export const keyShare: z.ZodType<KeyShare> = z.strictObject({
+  publicKey: z.string().regex(hex256),
   index: z.int().min(1).max(0xffff_ffff),
   candidates: z.array(z.strictObject({ ip: z.ipv4(), port: z.int().min(1).max(65_535) })).max(16),
   kem: z.string().regex(kemText).exactOptional()
@@ -126,6 +137,7 @@ const sliceStatus: z.ZodType<SliceStatus> = z.object({
   comparesServices: z.literal(true).exactOptional(),
   counts: z.literal(true).exactOptional(),
   measuresRates: z.literal(true).exactOptional(),
+  keepsFiles: z.literal(true).exactOptional(),
   pid: count,
   version: count,
   port: count,
@@ -156,6 +168,6 @@ export const sliceAnswers: { readonly [M in keyof SliceMethods]?: z.ZodType<Slic
   hello: sliceStatus,
   status: sliceStatus,
   counters: sliceCounters,
-  trunkOffer: trunkHalf,
+  trunkOffer: keyShare,
   handoff: z.object({ active: hostId, term: count })
 }

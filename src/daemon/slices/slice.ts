@@ -11,9 +11,10 @@ import {
   type SliceMethods,
   type SliceSpec,
   type SliceStatus,
-  type TrunkHalf
+  type KeyShare
 } from '#slice/contract.ts'
 import { openSession, SliceConnection, type SliceMessage } from './connection.ts'
+import { openKeptFolder } from './kept-folder.ts'
 import { legacySpec } from './legacy-spec.ts'
 import { isAlive, killProcess, type ProcessId, waitForExit } from './process.ts'
 import {
@@ -81,6 +82,11 @@ export class Slice {
     return join(pathsOf(this.#options).home, 'daemon', movedFolder)
   }
 
+  /** Whether the slice can run machines with `keep:`. It is assumed while the daemon reconnects. */
+  get keepsFiles(): boolean {
+    return this.#hello === null || this.#hello.keepsFiles === true
+  }
+
   /** Whether the slice is being removed, or its connection is closed for good. */
   get isEnding(): boolean {
     return this.#isEnding
@@ -102,7 +108,8 @@ export class Slice {
     takenUsers: ReadonlySet<number>
   ): Promise<Slice> {
     await Slice.removeLeftovers(options)
-    const user = process.getuid?.() === 0 ? allocateUser(takenUsers) : null
+    const owner = options.kept === undefined ? null : openKeptFolder(options.kept, options.violin, takenUsers)
+    const user = owner ?? (process.getuid?.() === 0 ? allocateUser(takenUsers) : null)
     await makeFolders(options, user)
     const jail = await spawnJail(options, threads, user)
     const slice = new Slice(options, jail)
@@ -130,7 +137,7 @@ export class Slice {
       slice.close()
       // A slice that refuses obeys a newer daemon and must keep running. A slice that does not answer is useless.
       if (error instanceof ViolinError && error.code === 'refused') throw error
-      options.log('slice does not answer', { violin: options.violin, error: errorData(error).message })
+      options.log.warn('slice does not answer', { violin: options.violin, error: errorData(error).message })
       await Slice.removeLeftovers(options)
       return null
     }
@@ -181,9 +188,9 @@ export class Slice {
   }
 
   /**
-   * Creates a half of a trunk's key agreement, with the current addresses of this host. Throws as {@link call} does.
+   * Creates a key share of a trunk, with the current addresses of this host. Throws as {@link call} does.
    */
-  async createTrunkHalf(peer: HostId, answers: TrunkHalf | null): Promise<TrunkHalf> {
+  async createKeyShare(peer: HostId, answers: KeyShare | null): Promise<KeyShare> {
     const half = await this.call('trunkOffer', { peer, answers })
     // Peers send to these addresses, so a hijacked slice must not choose them.
     return { ...half, candidates: localCandidates(this.hello.port) }
@@ -214,7 +221,7 @@ export class Slice {
 
   async #connect(): Promise<void> {
     const { control } = pathsOf(this.#options)
-    const connection = await SliceConnection.open(control, {
+    const connection = await SliceConnection.open(control, this.pid, {
       event: (event) => this.#receive(event),
       closed: () => {
         // The slice may be alive when a replaced connection ends.
@@ -258,7 +265,7 @@ export class Slice {
       }
     }
     answer().catch((error: unknown) => {
-      this.#options.log('tap', { violin: this.violin, entity, nic, error: errorData(error).message })
+      this.#options.log.debug('tap', { violin: this.violin, entity, nic, error: errorData(error).message })
     })
   }
 
@@ -284,7 +291,7 @@ export class Slice {
     try {
       await this.#connect()
     } catch (error: unknown) {
-      this.#options.log('slice not reached', { violin: this.violin, error: errorData(error).message })
+      this.#options.log.debug('slice not reached', { violin: this.violin, error: errorData(error).message })
       return false
     }
     return true

@@ -6,22 +6,27 @@
  *       jail.json             process, start time and user id of the jail
  *       slice.log
  *       program/              links to the files of its program (program-copy.ts)
+ *       tiny/               links to the files that its machines are made of (images/tiny.ts)
  *       daemon/fd.sock        receives namespaces from the slice
  *       run/                  for the slice: control.sock, fd.sock, entities/
  */
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
 import type { SliceMessage } from './connection.ts'
 import type { ControlGroups } from './control-groups.ts'
 import { defaultProgram, type SliceProgram } from './jail.ts'
+import { closeKeptFolder, openKeptFolder } from './kept-folder.ts'
 import { Slice } from './slice.ts'
 import { readJail, type SliceOptions } from './start.ts'
 
 export interface SlicesOptions {
   /** Folder of the slices, `DIR/slices`; created if missing. */
   readonly folder: string
+  /** Folder for the files of machines with `keep:`, `DIR/kept`; default: slices run no such machines. */
+  readonly kept?: string
   readonly self: HostId
   /** UDP ports for trunks: each slice takes the first free one. */
   readonly ports: { readonly first: number; readonly last: number }
@@ -37,7 +42,7 @@ export interface SlicesOptions {
     wanted: Extract<SliceMessage, { kind: 'tap-wanted' }>
   ) => Promise<number> | null
   readonly onEvent: (event: SlicesEvent) => void
-  readonly log: (message: string, fields: Record<string, unknown>) => void
+  readonly log: Log
   /** Replaces the slice's program. */
   readonly program?: SliceProgram
 }
@@ -88,14 +93,14 @@ export class Slices {
   }
 
   /**
-   * Returns the slice of a VIOLIN. Starts it if necessary, with a number of forwarding threads. Throws ViolinError
-   * `boot-failed`.
+   * Returns the slice of a VIOLIN. Starts it if necessary, with a number of forwarding threads and the name that
+   * systemd shows. Throws ViolinError `boot-failed`.
    */
-  ensure(violin: ViolinId, threads = 1): Promise<Slice> {
+  ensure(violin: ViolinId, threads = 1, name?: string): Promise<Slice> {
     return this.#inTurn(violin, async () => {
       const existing = this.#slices.get(violin)
       if (existing !== undefined) return existing
-      const slice = await Slice.start(this.#sliceOptions(violin), threads, this.#users())
+      const slice = await Slice.start({ ...this.#sliceOptions(violin), name }, threads, this.#users())
       this.#add(slice)
       return slice
     })
@@ -108,7 +113,27 @@ export class Slices {
       if (slice === undefined) await Slice.removeLeftovers(this.#sliceOptions(violin))
       else await slice.remove()
       this.#slices.delete(violin)
+      if (this.#options.kept !== undefined) closeKeptFolder(this.#options.kept, violin)
     })
+  }
+
+  /** Creates the folder for the kept files of a VIOLIN, even if its slice does not run. */
+  openKeptFolder(violin: ViolinId): void {
+    if (this.#options.kept !== undefined) openKeptFolder(this.#options.kept, violin, this.#users())
+  }
+
+  /** Removes that folder if it is empty, and no slice uses it. */
+  closeKeptFolder(violin: ViolinId): Promise<void> {
+    const { kept } = this.#options
+    return this.#inTurn(violin, () => {
+      if (kept !== undefined && !this.#slices.has(violin)) closeKeptFolder(kept, violin)
+      return Promise.resolve()
+    })
+  }
+
+  /** Removes the control groups of a host that runs no more slices. */
+  async removeGroups(): Promise<void> {
+    await this.#options.groups?.removeAll()
   }
 
   /** Disconnects from all slices, which keep running. */
@@ -129,10 +154,11 @@ export class Slices {
       const violin = record.violin as ViolinId
       const slice = await this.#inTurn(violin, () => Slice.adopt(this.#sliceOptions(violin)))
       if (slice !== null) this.#add(slice)
+      else await this.closeKeptFolder(violin)
       return slice
     } catch (error: unknown) {
       // A slice that refuses the daemon must not delay the others.
-      log('slice not adopted', { name, error: error instanceof Error ? error.message : String(error) })
+      log.warn('slice not adopted', { name, error: error instanceof Error ? error.message : String(error) })
       return null
     }
   }
@@ -155,11 +181,12 @@ export class Slices {
 
   #sliceOptions(violin: ViolinId): SliceOptions {
     const { folder, self, ports, images, generation, program, log, groups, door } = this.#options
-    if (!/^[0-9a-f]{64}$/.test(violin))
+    if (!hex256.test(violin))
       throw new ViolinError('unknown-violin', `${violin} is not a VIOLIN id`, 'see `violin list`')
     return {
       violin,
       folder,
+      kept: this.#options.kept,
       self,
       ports,
       images,

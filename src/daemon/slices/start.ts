@@ -3,26 +3,31 @@
  * it.
  */
 import type { ChildProcess } from 'node:child_process'
-import { chmod, chown, mkdir, open, readFile, rename, stat, writeFile } from 'node:fs/promises'
+import { chmod, chown, mkdir, open, readFile, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
 import * as z from 'zod'
+import { causeInLog } from '#core/run/start-failure.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
+import { linkTiny } from '#images/tiny.ts'
+import { replaceFile } from '#process/durable.ts'
+import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
+import { stallTimer } from '#process/stall.ts'
 import { close } from '#syscalls/libc.ts'
 import { type SliceEvent, sliceFiles, type SliceStart, type ThreadSockets } from '#slice/contract.ts'
 import { type ControlGroups, unbounded } from './control-groups.ts'
-import { bwrapPath, inside, jailArguments, type SliceProgram } from './jail.ts'
+import { inside, jailArguments, type SliceProgram } from './jail.ts'
+import { keptFilesFolder } from './kept-folder.ts'
 import { findProcess, killProcess, type ProcessId } from './process.ts'
 import { linkProgram } from './program-copy.ts'
-import { systemCallFilter } from './system-calls.ts'
+import { systemCallFilter } from './seccomp.ts'
 import { descriptorsOf, localCandidates, openTrunkSockets } from './trunk-socket.ts'
 
-/** A slice usually accepts requests within a second, but takes longer while the host boots other machines. */
+/** A slice usually accepts requests within a second. */
 const startTimeoutMs = 30_000
-/** Part of the log that is shown if a slice did not start. */
-const logTailBytes = 1_200
 /** Longest path of a socket (unix(7)), without its NUL. */
 const maxSocketPath = 107
 const recordName = 'jail.json'
@@ -37,7 +42,7 @@ export interface JailRecord extends ProcessId {
 }
 
 const jailRecord = z.strictObject({
-  violin: z.string().regex(/^[0-9a-f]{64}$/),
+  violin: z.string().regex(hex256),
   pid: z.int().positive(),
   startTicks: z.int().nonnegative(),
   user: z.int().positive().nullable()
@@ -45,8 +50,12 @@ const jailRecord = z.strictObject({
 
 export interface SliceOptions {
   readonly violin: ViolinId
+  /** Name of the VIOLIN; absent: its slice already runs. */
+  readonly name?: string | undefined
   /** Folder of all slices. */
   readonly folder: string
+  /** Folder for the kept files of all slices (kept-folder.ts); absent: none. */
+  readonly kept?: string | undefined
   readonly self: HostId
   /** UDP ports for trunks: the slice gets the first free one. */
   readonly ports: { readonly first: number; readonly last: number }
@@ -57,7 +66,7 @@ export interface SliceOptions {
   /** Returns the TAP of a door of this host; null: the entity is no door. */
   readonly door: (wanted: Extract<SliceEvent, { kind: 'tap-wanted' }>) => Promise<number> | null
   readonly program: SliceProgram
-  readonly log: (message: string, fields: Record<string, unknown>) => void
+  readonly log: Log
 }
 
 /**
@@ -104,7 +113,9 @@ export async function spawnJail(
 ): Promise<JailRecord> {
   const { home, run, record } = pathsOf(options)
   const { violin, self, ports, images } = options
+  const kept = options.kept === undefined ? null : keptFilesFolder(options.kept, violin)
   const program = await linkProgram(options.program, join(home, 'program'))
+  const tiny = linkTiny(join(images, 'tiny'), join(home, 'tiny'))
   if (user !== null) await checkReadable(join(program.root, program.main))
   const logPath = join(home, sliceFiles.log)
   await using log = await open(logPath, 'a', 0o600)
@@ -120,13 +131,14 @@ export async function spawnJail(
       candidates: localCandidates(port),
       images: inside.images,
       moved: join(inside.daemon, movedFolder),
+      ...(kept === null ? {} : { kept: inside.kept }),
       ...(user === null ? {} : { daemon: inside.daemon })
     }
     const daemon = join(home, 'daemon')
-    const { prefix, machines: groups } = options.groups?.open(violin, user) ?? unbounded
-    const args = jailArguments({ folder: run, daemon, images, groups, start, user, program })
+    const { prefix, machines: groups } = options.groups?.open(violin, user, options.name) ?? unbounded
+    const args = jailArguments({ folder: run, daemon, images, kept, tiny, groups, start, user, program })
     // Detached, so that the slice keeps running after this daemon and gets no signals from the terminal.
-    const [command, ...rest] = [...prefix, bwrapPath, ...args] as [string, ...string[]]
+    const [command, ...rest] = [...prefix, programPath('bwrap'), ...args] as [string, ...string[]]
     const child = spawn(command, rest, {
       detached: true,
       stdio: ['ignore', 'pipe', log.fd, 'pipe', first.shared, 'pipe', ...others.flatMap(descriptorsOf)],
@@ -139,8 +151,11 @@ export async function spawnJail(
     )
     filter.end(systemCallFilter(process.arch) ?? '')
     const jail = { violin, user, ...(await waitUntilServing(child, logPath)) }
-    await writeFile(`${record}.new`, JSON.stringify(jail), { mode: 0o600 })
-    await rename(`${record}.new`, record)
+    await replaceFile(record, JSON.stringify(jail), 0o600).catch(async (error: unknown) => {
+      // Without its record, as on a full disk, nothing would find this process again.
+      await killProcess(jail)
+      throw error
+    })
     return jail
   } finally {
     for (const fd of sockets.flatMap(descriptorsOf)) close(fd)
@@ -180,12 +195,16 @@ async function waitUntilServing(child: ChildProcess, logPath: string): Promise<P
     reject(
       new ViolinError(
         'boot-failed',
-        `a slice failed to start: ${why} ${text.slice(-logTailBytes).trim()}`,
+        `a slice failed to start: ${[why, causeInLog(text)].filter((part) => part !== '').join(': ')}`,
         'run `violin doctor`'
       )
     )
   }
-  const timer = setTimeout(() => void fail(`not ready in ${startTimeoutMs} ms`), startTimeoutMs)
+  using _timer = stallTimer(
+    startTimeoutMs,
+    () => [child.pid],
+    (ms) => void fail(`not ready in ${ms} ms`)
+  )
   child.once('error', (error) => void fail(error.message))
   child.once('exit', (status, signal) => void fail(`it exited (${signal ?? status})`))
   // The slice's report and the process id arrive on different pipes, in any order.
@@ -213,7 +232,6 @@ async function waitUntilServing(child: ChildProcess, logPath: string): Promise<P
     if (id !== null) await killProcess(id)
     throw error
   } finally {
-    clearTimeout(timer)
     stdout.destroy()
     jailInfo.destroy()
     child.unref()

@@ -11,7 +11,7 @@ import { close } from '#syscalls/libc.ts'
 import { isNetworkNamespace, namespaceOwner } from '#syscalls/namespace-owner.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
-import { bindDescriptorSocket, receiveDescriptor, sendDescriptor } from '#syscalls/descriptors.ts'
+import { bindDescriptorSocket, receiveDescriptor, sendDescriptor } from '#syscalls/sockets/descriptors.ts'
 
 /**
  * Maximum number of frames that wait in the kernel for the forwarder. It is low, so that further frames wait in managed

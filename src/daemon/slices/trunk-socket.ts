@@ -2,16 +2,18 @@
  * The UDP socket of a slice's trunks. The daemon opens it, because a slice has no network of its own, and gives its
  * addresses to peers.
  */
-import { networkInterfaces } from 'node:os'
+import { isIPv4 } from 'node:net'
 import { ViolinError } from '#core/base/errors.ts'
-import { isDoorInterface } from '#core/layout/firewall-conflicts.ts'
-import { phaseAt, threadShift } from '#frame/datagram.ts'
-import type { ThreadSockets, TrunkHalf } from '#slice/contract.ts'
+import { phaseAt, threadShift } from '#frame/trunk/datagram.ts'
+import { localIps } from '#mesh/interfaces.ts'
+import type { ThreadSockets, KeyShare } from '#slice/contract.ts'
 import { close, errno, SyscallError } from '#syscalls/libc.ts'
-import { disableErrorQueue, openUdp, shareUdpPort, type UdpSocket } from '#syscalls/udp.ts'
+import { disableErrorQueue, openUdp, shareUdpPort, type UdpSocket } from '#syscalls/sockets/udp.ts'
 
 /** Maximum number of UDP addresses sent to a peer. */
 const maxCandidates = 16
+/** The port of RoCEv2. Network cards with RDMA take its datagrams before the kernel sees them. */
+const rocePort = 4791
 
 /**
  * Opens the sockets of each forwarding thread: all of them share the first free port, and each thread but the first also
@@ -46,27 +48,24 @@ export function descriptorsOf({ shared, own }: ThreadSockets): number[] {
 }
 
 function openTrunkSocket({ first, last }: { readonly first: number; readonly last: number }): UdpSocket {
-  try {
-    return openUdp(first, last)
-  } catch (error: unknown) {
-    if (!(error instanceof SyscallError && error.errno === errno.EADDRINUSE)) throw error
-    throw new ViolinError(
-      'boot-failed',
-      `all UDP ports from ${first} to ${last} are in use`,
-      'delete unused VIOLINs, or find what uses the ports: ss -lunp'
-    )
+  for (let port = first; port <= last; port++) {
+    if (port === rocePort) continue
+    try {
+      return openUdp(port, port)
+    } catch (error: unknown) {
+      if (!(error instanceof SyscallError && error.errno === errno.EADDRINUSE)) throw error
+    }
   }
+  throw new ViolinError(
+    'boot-failed',
+    `all UDP ports from ${first} to ${last} are in use`,
+    'delete unused VIOLINs, or find what uses the ports: ss -lunp'
+  )
 }
 
 /** Returns the IPv4 addresses of this host with the trunk port; loopback addresses only if there are no others. */
-export function localCandidates(port: number): TrunkHalf['candidates'] {
-  const addresses = Object.entries(networkInterfaces()).flatMap(([name, own]) =>
-    isDoorInterface(name) ? [] : (own ?? [])
-  )
-  const usable = addresses.filter(
-    ({ family, address }) => family === 'IPv4' && !address.startsWith('169.254.')
-  )
-  const outer = usable.filter(({ internal }) => !internal)
-  const chosen = outer.length > 0 ? outer : usable
-  return chosen.slice(0, maxCandidates).map(({ address }) => ({ ip: address, port }))
+export function localCandidates(port: number): KeyShare['candidates'] {
+  const usable = localIps().filter((ip) => isIPv4(ip))
+  const outer = usable.filter((ip) => !ip.startsWith('127.'))
+  return (outer.length > 0 ? outer : usable).slice(0, maxCandidates).map((ip) => ({ ip, port }))
 }

@@ -14,13 +14,23 @@ const attempts = 100
  * Returns an id that no process here has and `taken` does not contain. Throws ViolinError `refused` if there is none.
  */
 export function allocateUser(taken: ReadonlySet<number>): number {
-  const { first, last } = isMapped(range) ? range : smallRange
+  const { first, last } = usedRange()
   const used = usersInUse()
   for (let attempt = 0; attempt < attempts; attempt++) {
     const id = randomInt(first, last + 1)
     if (!used.has(id) && !taken.has(id)) return id
   }
   throw new ViolinError('refused', 'no free user id for a slice', 'give this container more user ids')
+}
+
+/** Returns whether an id is one that {@link allocateUser} can return. */
+export function isSliceUser(id: number): boolean {
+  const { first, last } = usedRange()
+  return id >= first && id <= last
+}
+
+function usedRange(): { readonly first: number; readonly last: number } {
+  return isMapped(range) ? range : smallRange
 }
 
 /** Returns whether this user namespace maps a whole range. */

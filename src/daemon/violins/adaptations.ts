@@ -15,13 +15,14 @@ import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts
 import type { Spec } from '#core/spec/spec.ts'
 import type { EventLog } from '../local/event-log.ts'
 import type { Settings } from '../local/settings.ts'
-import type { Loads } from '../membership/loads.ts'
-import type { Peers } from '../membership/peers.ts'
+import type { Loads } from '../peers/loads.ts'
+import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
-import type { Changes } from './apply.ts'
+import type { Images } from '../images/images.ts'
+import type { ViolinEditor } from './editor.ts'
 import type { Moves } from './moves.ts'
-import { measuredRoundTrips } from './paths.ts'
-import type { Violins } from './violins.ts'
+import { measuredRoundTrips } from '../status/paths.ts'
+import type { Violins } from '../status/violins.ts'
 
 export interface AdaptationsParts {
   readonly self: HostId
@@ -29,7 +30,8 @@ export interface AdaptationsParts {
   readonly peers: Peers
   readonly loads: Pick<Loads, 'placementHosts'>
   readonly violins: Pick<Violins, 'trunksOf'>
-  readonly changes: Changes
+  readonly images: Pick<Images, 'needsOf'>
+  readonly changes: ViolinEditor
   readonly moves: Moves
   readonly settings: Pick<Settings, 'adaptAfterMs'>
   readonly eventLog: EventLog
@@ -69,6 +71,7 @@ export class Adaptations {
     if (spec.placement === 'fixed' || named.length < 2) return
     const [members, trunks] = await Promise.all([loads.placementHosts(named), violins.trunksOf(violin)])
     const hosts = new Map(members.map((host) => [host.id, host]))
+    const needs = await this.#parts.images.needsOf(spec.entities.map(({ name, image }) => [name, image.hash]))
     const roundTrip = roundTripsBetween(members, measuredRoundTrips(trunks)) ?? (() => 0)
     const runs = records.view.runs.get(violin.id) ?? new Map()
     const adaptation = this.#byViolin.get(violin.id) ?? new Adaptation()
@@ -90,7 +93,10 @@ export class Adaptations {
         },
         hasRoom: (id, router) => {
           const host = hosts.get(id)
-          return host !== undefined && hostUnsuitableReason(router, host) === null
+          return (
+            host !== undefined &&
+            hostUnsuitableReason({ ...router, needs: needs.get(router.name) }, host) === null
+          )
         },
         roundTrip
       },

@@ -6,15 +6,16 @@
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Progress } from '#api/results.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Handoffs } from '../runtime/handoff.ts'
 import type { EventLog } from '../local/event-log.ts'
-import { type Host, publishHostRecord } from '../membership/host.ts'
+import { type Host, publishHostRecord } from '../peers/host.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
-import type { Changes } from './apply.ts'
-import type { Violins } from './violins.ts'
+import type { ViolinEditor } from './editor.ts'
+import type { Violins } from '../status/violins.ts'
 
 /** Time limit for slices to stop. If one takes longer, the departure is aborted. */
 const stopTimeoutMs = 30_000
@@ -33,7 +34,7 @@ export class Departure {
   readonly #reconciler: Reconciler
   readonly #slices: Slices
   readonly #violins: Violins
-  readonly #changes: Changes
+  readonly #changes: ViolinEditor
   readonly #handoffs: Handoffs
   readonly #mesh: Mesh
   readonly #eventLog: EventLog
@@ -46,7 +47,7 @@ export class Departure {
     readonly reconciler: Reconciler
     readonly slices: Slices
     readonly violins: Violins
-    readonly changes: Changes
+    readonly changes: ViolinEditor
     readonly handoffs: Handoffs
     readonly mesh: Mesh
     readonly eventLog: EventLog
@@ -174,7 +175,7 @@ export class Departure {
     yield { kind: 'step', text: 'no entity runs here any more' }
     this.left = true
     await this.#publishState()
-    const signal = AbortSignal.timeout(notifyTimeoutMs)
+    const signal = answerTimeout(notifyTimeoutMs)
     const remainingOwners = new Set(shared.flatMap(({ others }) => others))
     const members = this.#mesh
       .members()
@@ -212,6 +213,15 @@ export class Departure {
         `${remaining.length} entities run on this host and cannot move (${remaining.slice(0, 5).join(', ')})`,
         'delete them first, or stop them with `violin leave --yes`'
       )
+    const kept = this.#reconciler.keptHere().join(', ')
+    if (kept === '') return
+    if (!stop)
+      throw new ViolinError(
+        'entities-running',
+        `only this host has the files of ${kept}`,
+        'start them on another host first, or delete the files with `violin leave --yes`'
+      )
+    yield { kind: 'warning', text: `deleting the files of ${kept}` }
   }
 
   async *#handOverSwitches(): AsyncGenerator<Progress, void, void> {

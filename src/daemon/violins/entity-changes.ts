@@ -1,27 +1,25 @@
 /**
  * Changes one entity of this host's owner: publishes a new version and waits until the entity's host has applied it.
  */
-import { expectedRunner } from '#core/run/claims.ts'
-import { entityOf, nicOf, withLink, withPower } from '#core/layout/edits.ts'
+import { expectedRunner, publishedClaimHolder } from '#core/run/claims.ts'
+import { entityOf, nicOf, withLink, withPower, withReset } from '#core/layout/edits.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import type { HostId } from '#core/base/ids.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import { addNic, type NicSpec, removeNic } from '#core/layout/nics.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
-import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity, SpecNic } from '#core/spec/spec.ts'
 import type { EntityStatus } from '#slice/contract.ts'
 import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
-import type { Changes } from './apply.ts'
-import type { EventLog } from '../local/event-log.ts'
-import { formatSeconds } from './state-waiter.ts'
-import { entityState, type StatusMap } from './show.ts'
-import type { HostStatus, Statuses } from './statuses.ts'
+import type { ViolinEditor } from './editor.ts'
+import { formatSeconds } from '../status/state-waiter.ts'
+import { entityState, type StatusMap } from '../status/show.ts'
+import type { HostStatus, Statuses } from '../status/statuses.ts'
 
 export interface EntityChangesParts {
-  readonly changes: Changes
+  readonly changes: ViolinEditor
   readonly statuses: Statuses
-  readonly eventLog: EventLog
 }
 
 export class EntityChanges {
@@ -37,7 +35,7 @@ export class EntityChanges {
     const deadline = AbortSignal.timeout(request.timeoutMs)
     const violin = await changes.change(request.violin, (spec) => withLink(spec, request))
     const entity = entityOf(violin.spec as Spec, request.entity)
-    void this.#distribute(violin)
+    void changes.distributeInBackground(violin)
     for await (const latest of statuses.follow(entity.hosts, violin.id, deadline)) {
       changes.assertCurrent(violin)
       if (!isApplied(violin.version, entity, latest)) continue
@@ -57,11 +55,17 @@ export class EntityChanges {
     const deadline = AbortSignal.timeout(timeoutMs)
     const violin = await changes.change(request.violin, (spec, { runs }) => {
       const ranOn = expectedRunner(runs, entityOf(spec, request.entity))
-      return withPower(spec, request.entity, on, ranOn)
+      return withPower(
+        request.reset === true ? withReset(spec, request.entity) : spec,
+        request.entity,
+        on,
+        ranOn
+      )
     })
     const { version } = violin
     const entity = entityOf(violin.spec as Spec, request.entity)
-    void this.#distribute(violin)
+    const runner = publishedClaimHolder(violin.runs, entity)
+    void changes.distributeInBackground(violin)
     for await (const latest of statuses.follow(entity.hosts, violin.id, deadline)) {
       changes.assertCurrent(violin)
       const { state, reason, again } = entityState(violin, entity, latest)
@@ -72,7 +76,8 @@ export class EntityChanges {
           `${entity.name} did not start: ${reason}`,
           `see \`violin show ${violin.name}\``
         )
-      if (!on && latest.size === entity.hosts.length && isStopped(version, entity, latest)) return { version }
+      if (!on && latest.size === entity.hosts.length && isStopped(version, entity, runner, latest))
+        return { version }
     }
     throw new ViolinError(
       'timeout',
@@ -120,12 +125,6 @@ export class EntityChanges {
       `see \`violin show ${violin.name}\``
     )
   }
-
-  /** Sends a version to all holders in the background; unreachable holders receive it later. */
-  async #distribute(violin: ViolinView): Promise<void> {
-    for await (const progress of this.#parts.changes.distribute(violin))
-      if (progress.kind === 'warning') this.#parts.eventLog.add('not-told', violin, progress.text)
-  }
 }
 
 /**
@@ -139,11 +138,19 @@ function isApplied(version: number, { name, hosts }: SpecEntity, statuses: Statu
   return running.length > 0 ? running.some(hasApplied) : hosts.every((host) => hasApplied(statuses.get(host)))
 }
 
-/** Returns whether all reachable hosts of the entity have this version and none of them runs the entity. */
-function isStopped(version: number, { name, hosts }: SpecEntity, statuses: StatusMap): boolean {
+/**
+ * Returns whether all reachable hosts of the entity have this version and none of them runs the entity. Its `runner` must
+ * answer: a machine outlives the daemon of its host, which would miss a stop that a start follows.
+ */
+function isStopped(
+  version: number,
+  { name, hosts }: SpecEntity,
+  runner: HostId | null,
+  statuses: StatusMap
+): boolean {
   return hosts.every((host) => {
     const status = statuses.get(host) ?? null
-    if (status === null) return true
+    if (status === null) return host !== runner
     const entityStatus = status.entities.find((one) => one.name === name)
     return (
       status.holds >= version &&

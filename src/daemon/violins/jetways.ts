@@ -7,13 +7,13 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
 import { retryNotice } from '#slice/contract.ts'
-import type { Changes } from './apply.ts'
-import type { Peers } from '../membership/peers.ts'
-import { entityState, jetwayRemedy } from './show.ts'
-import type { HostStatus, Statuses } from './statuses.ts'
+import type { ViolinEditor } from './editor.ts'
+import type { Peers } from '../peers/peers.ts'
+import { entityState, jetwayRemedy } from '../status/show.ts'
+import type { HostStatus, Statuses } from '../status/statuses.ts'
 
 export interface JetwaysParts {
-  readonly changes: Changes
+  readonly changes: ViolinEditor
   readonly statuses: Statuses
   readonly peers: Peers
 }

@@ -3,27 +3,30 @@ import { entityOf, withMove } from '#core/layout/edits.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { findHost, hostUnsuitableReason, type PlacementHost } from '#core/layout/placement.ts'
+import { expectedRunner } from '#core/run/claims.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
-import type { Changes } from './apply.ts'
+import type { Images } from '../images/images.ts'
+import type { ViolinEditor } from './editor.ts'
 import type { Handoffs } from '../runtime/handoff.ts'
-import type { Loads } from '../membership/loads.ts'
-import { findMember, type Peers } from '../membership/peers.ts'
+import type { Loads } from '../peers/loads.ts'
+import { findMember, type Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
-import { type StatusMap, switchOf } from './show.ts'
-import type { Statuses } from './statuses.ts'
-import type { Violins } from './violins.ts'
-import { conflictError, formatSeconds } from './state-waiter.ts'
+import { type StatusMap, switchOf } from '../status/show.ts'
+import type { Statuses } from '../status/statuses.ts'
+import type { Violins } from '../status/violins.ts'
+import { conflictError, formatSeconds } from '../status/state-waiter.ts'
 
 export interface MovesParts {
   readonly records: Records
   readonly peers: Peers
   readonly violins: Violins
-  readonly changes: Changes
+  readonly changes: ViolinEditor
   readonly statuses: Statuses
   readonly loads: Loads
+  readonly images: Pick<Images, 'needsOf'>
   readonly handoffs: Handoffs
 }
 
@@ -41,17 +44,17 @@ export class Moves {
     to: string,
     timeoutMs: number
   ): AsyncGenerator<Progress, void, void> {
-    const { peers, violins, changes, statuses, loads } = this.#parts
+    const { peers, violins, changes, statuses } = this.#parts
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
     entityOf(violins.findOwned(name).spec as Spec, entityName)
-    const target = findHost(to, await loads.placementHosts())
+    const target = await this.#findTarget(to)
     let formerHosts: readonly HostId[] = []
-    const violin = await changes.change(name, (spec) => {
+    const violin = await changes.change(name, async (spec, { runs }) => {
       const entity = entityOf(spec, entityName)
-      this.#assertMovable(entity, target)
+      await this.#assertMovable(entity, target)
       formerHosts = entity.hosts
-      return withMove(spec, entityName, target.id)
+      return withMove(spec, entityName, target.id, expectedRunner(runs, entity))
     })
     yield { kind: 'step', text: `version ${violin.version} is signed and stored` }
     yield* changes.distribute(violin)
@@ -119,9 +122,16 @@ export class Moves {
     return hosts.map((host) => this.#parts.peers.nameOf(host)).join(', ')
   }
 
-  #assertMovable(entity: SpecEntity, target: PlacementHost): void {
-    const { name, pinned, hosts } = entity
-    const objection = pinned ? null : hostUnsuitableReason(entity, target)
+  async #findTarget(nameOrId: string): Promise<PlacementHost> {
+    const { peers, loads } = this.#parts
+    await peers.connectNamed([nameOrId])
+    return findHost(nameOrId, await loads.placementHosts())
+  }
+
+  async #assertMovable(entity: SpecEntity, target: PlacementHost): Promise<void> {
+    const { name, pinned, hosts, image } = entity
+    const needs = (await this.#parts.images.needsOf([[name, image.hash]])).get(name)
+    const objection = pinned ? null : hostUnsuitableReason({ ...entity, needs }, target)
     if (!pinned && objection === null) return
     const why = pinned
       ? `: the topology file pins it to ${this.#parts.peers.nameOf(hosts[0] as HostId)}`

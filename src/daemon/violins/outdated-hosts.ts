@@ -1,7 +1,7 @@
 /** Finds hosts that cannot run a VIOLIN because their release does not read its record. */
 import type { HostId } from '#core/base/ids.ts'
 import type { PlacementHost } from '#core/layout/placement.ts'
-import { readsRecords, recordVersionOf } from '#core/records/formats.ts'
+import { readsRecords, recordVersionOf } from '#core/records/format/versions.ts'
 import type { Member } from '#core/records/view.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'

@@ -8,13 +8,13 @@ import type { HostId, PublicKey } from '#core/base/ids.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
 import type { Revocations } from '../membership/revocations.ts'
 import type { EventLog } from '../local/event-log.ts'
-import type { Host } from '../membership/host.ts'
+import type { Host } from '../peers/host.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
-import { findMember } from '../membership/peers.ts'
+import { findMember } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Settings } from '../local/settings.ts'
 import { isOwnerRef, type OwnerRef } from '../local/settings-file.ts'
-import type { Violins } from './violins.ts'
+import type { Violins } from '../status/violins.ts'
 
 interface Parts {
   readonly host: Host

@@ -11,17 +11,13 @@ import {
   encodeSessionFrame,
   sessionFrameType
 } from '#core/base/session.ts'
-import { sessionRequest } from '#api/methods.ts'
+import { sessionRequest } from '#api/requests.ts'
 import { splice } from '#api/splice.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { firstLine } from '../local/first-line.ts'
 import type { Identity } from '../local/identity.ts'
-import {
-  RequestVerifier,
-  type SignedRequest,
-  signRequest,
-  signedRequest
-} from '../membership/owner-request.ts'
+import { RequestVerifier, type SignedRequest, signRequest, signedRequest } from '../peers/owner-request.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 
@@ -44,7 +40,7 @@ export class Sessions {
   /** Opens a session on `host`; requests to other hosts are signed with this host's owner key. Throws ViolinError. */
   async open(violin: ViolinId, host: HostId, request: SessionRequest | CaptureRequest): Promise<Duplex> {
     if (host === this.#identity.id) return this.#openLocal(violin, request)
-    const stream = await this.#mesh.openStream(host, 'session', AbortSignal.timeout(openTimeoutMs))
+    const stream = await this.#mesh.openStream(host, 'session', answerTimeout(openTimeoutMs))
     const { mesh, owner } = this.#identity
     stream.write(`${JSON.stringify(signRequest('session', host, violin, request, mesh, owner))}\n`)
     return stream
@@ -65,7 +61,7 @@ export class Sessions {
 
   async #serve(stream: Duplex): Promise<void> {
     try {
-      const line = await firstLine(stream, AbortSignal.timeout(openTimeoutMs))
+      const line = await firstLine(stream, answerTimeout(openTimeoutMs))
       const { violin, request } = this.#verifier.verify('session', parseHeader(line), sessionRequest)
       splice(stream, await this.#openLocal(violin, request))
     } catch (error: unknown) {

@@ -2,16 +2,17 @@
 import { randomBytes } from 'node:crypto'
 import { ViolinError } from '#core/base/errors.ts'
 import type { WallTime } from '#core/base/ids.ts'
-import { type ViolinBody, violinIdOf } from '#core/records/bodies.ts'
-import { readsRecords, recordVersionOf } from '#core/records/formats.ts'
+import { type ViolinBody, violinIdOf } from '#core/records/format/bodies.ts'
+import { losesUnknownFields, readsRecords, recordVersionOf } from '#core/records/format/versions.ts'
 import { nextLineage } from '#core/records/lineage.ts'
 import { maxLifetimeMs, maxVersion, packedIfLarge, type ViolinDraft } from '#core/records/record.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { withKeptPlaces } from '#core/run/kept-files.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '../local/crypto.ts'
-import type { Host } from '../membership/host.ts'
-import type { Peers } from '../membership/peers.ts'
+import type { Host } from '../peers/host.ts'
+import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 
 /** Content of a new version, or of the deletion. */
@@ -27,13 +28,19 @@ export interface DraftParts {
 
 /**
  * Returns the next version, or the deletion, before it is signed. Throws ViolinError `refused` if no higher version
- * exists.
+ * exists, or if the version would drop settings of a newer release.
  */
 export function draftVersion(
   { host, records, peers }: DraftParts,
   before: ViolinView | null,
   content: Content
 ): ViolinDraft {
+  if (before?.spec != null && content.spec !== null && losesUnknownFields(before.spec, content.spec))
+    throw new ViolinError(
+      'refused',
+      `${before.name} has settings of a newer release, which would be lost`,
+      'make the change on a host with that release, or upgrade this one'
+    )
   const { identity, ownerChain } = host
   const founding = before?.founding ?? { nonce: randomBytes(16), owners: [identity.owner.publicKey] }
   const id = violinIdOf(founding, crypto)
@@ -44,7 +51,7 @@ export function draftVersion(
     throw new ViolinError(
       'refused',
       `${content.spec.name} already has the highest version, ${maxVersion}`,
-      'delete it and apply it again; if you did not sign that many versions, your owner key was stolen (docs/keys.md)'
+      'delete it and apply it again; if you did not sign that many versions, your owner key was stolen (docs/guides/keys.md)'
     )
   const draft: ViolinDraft = {
     kind: 'violin',
@@ -55,6 +62,7 @@ export function draftVersion(
     body: {
       founding,
       ...content,
+      ...(content.spec === null ? {} : { spec: withKeptPlaces(content.spec, version, before) }),
       ...(before === null ? {} : { upon: nextLineage(before.record) })
     } as ViolinBody,
     chain: ownerChain

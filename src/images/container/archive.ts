@@ -4,23 +4,38 @@ import { createReadStream, statSync } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
-import { type Descriptor, type ImageConfig, isIndex, maxMetadataBytes, parseMetadata } from './format.ts'
+import { hostArchitecture } from '../architecture.ts'
+import {
+  type Descriptor,
+  type ImageConfig,
+  isIndex,
+  maxMetadataBytes,
+  parseMetadata,
+  type Platform
+} from './format.ts'
 import { applyLayer, openArchive, type Unpacked } from './layer.ts'
 import { FileTree, imageError } from './tree.ts'
 
+interface Layer {
+  /** Its archive on this machine. */
+  readonly path: string
+  /**
+   * It has the format zstd:chunked, and the digest of this file is verified. Podman 4 drops the zeros at the end of such
+   * an archive, so that its uncompressed content differs from the digest in the configuration.
+   */
+  readonly isChunked: boolean
+}
+
 export interface ContainerImage {
   readonly config: ImageConfig
-  /** Archives of the layers on this machine, lowest first. */
-  readonly layers: readonly string[]
+  /** Lowest first. */
+  readonly layers: readonly Layer[]
   /** Such as `docker.io/library/nginx:1.25`; null: the archive names none. */
   readonly reference: string | null
 }
 
 /** Returns the path on this machine of a file of the archive; null if it has none. */
 type Find = (name: string) => string | null
-
-/** The machines of all hosts have this platform. */
-const platform = { os: 'linux', architecture: 'amd64' } as const
 
 /** Opens an archive or a folder. Throws ViolinError `usage`, `refused`, `too-large`. */
 export async function openImage(path: string, unpacked: Unpacked): Promise<ContainerImage> {
@@ -33,13 +48,6 @@ export async function openImage(path: string, unpacked: Unpacked): Promise<Conta
   // Docker writes this file beside the OCI index. Only this file names the image that was saved.
   const manifest = info.isDirectory() ? null : find('manifest.json')
   const image = manifest === null ? await openOci(find) : await openDocker(manifest, find)
-  const { os, architecture } = image.config
-  if (os !== platform.os || architecture !== platform.architecture)
-    throw new ViolinError(
-      'refused',
-      `it is for ${os}/${architecture}`,
-      `pull or build it for this platform, and save it again: --platform ${platform.os}/${platform.architecture}`
-    )
   if (image.config.rootfs.diff_ids.length !== image.layers.length)
     throw imageError(`it has ${image.layers.length} layers, and names ${image.config.rootfs.diff_ids.length}`)
   return image
@@ -65,8 +73,8 @@ async function openDocker(manifest: string, find: Find): Promise<ContainerImage>
   const named = /([0-9a-f]{64})(?:\.json)?$/.exec(image.Config)?.[1]
   if (named !== undefined) await verify(config, `sha256:${named}`)
   return {
-    config: parseMetadata('image configuration', await readText(config)),
-    layers: image.Layers.map((name) => requireFile(find, name)),
+    config: await readConfig(config),
+    layers: image.Layers.map((name) => ({ path: requireFile(find, name), isChunked: false })),
     reference: image.RepoTags?.[0] ?? null
   }
 }
@@ -81,10 +89,9 @@ async function openOci(find: Find): Promise<ContainerImage> {
   let reference: string | null = null
   // An index can refer to another index, which has an image for each platform.
   for (let depth = 0; depth < 3; depth++) {
-    const [chosen, ...others] = imagesForMachines(
-      parseMetadata('image index', await readText(index)).manifests
-    )
+    const [chosen, ...rest] = imagesForMachines(parseMetadata('image index', await readText(index)).manifests)
     // The first index lists the images of the file, and others the variants of one image.
+    const others = rest.filter(({ platform }) => platform?.variant === chosen.platform?.variant)
     if (depth === 0 && others.length > 0) throw severalImages(others.length + 1)
     const named = chosen.annotations?.['org.opencontainers.image.ref.name'] ?? ''
     // The annotation is often only a tag, such as `latest`.
@@ -95,23 +102,53 @@ async function openOci(find: Find): Promise<ContainerImage> {
       continue
     }
     const manifest = parseMetadata('image manifest', await readText(path))
-    const config = parseMetadata('image configuration', await readText(await blob(manifest.config)))
-    const layers: string[] = []
-    for (const layer of manifest.layers) layers.push(await blob(layer))
+    const config = await readConfig(await blob(manifest.config))
+    const layers: Layer[] = []
+    for (const layer of manifest.layers) {
+      const isChunked = Object.keys(layer.annotations ?? {}).some((name) => name.includes('.zstd-chunked.'))
+      layers.push({ path: await blob(layer), isChunked })
+    }
     return { config, layers, reference }
   }
   throw imageError('its image index names only others')
 }
 
-/** Returns the images of an index for the platform of machines, best first. Throws ViolinError `refused`. */
-export function imagesForMachines(images: readonly Descriptor[]): [Descriptor, ...Descriptor[]] {
-  const [image, ...others] = images.filter(
-    (one) =>
-      one.platform === undefined ||
-      (one.platform.os === platform.os && one.platform.architecture === platform.architecture)
+/** Returns the images of an index that machines of an architecture can run, best first. Throws ViolinError `refused`. */
+export function imagesForMachines(
+  images: readonly Descriptor[],
+  architecture: string = hostArchitecture
+): [Descriptor, ...Descriptor[]] {
+  // Every processor of an architecture runs its first variant, and the image can go to other hosts.
+  const rank = ({ platform }: Descriptor): number =>
+    platform === undefined ? 2 : /^(v1|v8)?$/.test(platform.variant ?? '') ? 0 : 1
+  const [image, ...others] = images
+    .filter(({ platform }) => platform === undefined || platformName(platform) === `linux/${architecture}`)
+    .toSorted((a, b) => rank(a) - rank(b))
+  if (image !== undefined) return [image, ...others]
+  // Signatures and attestations have the platform `unknown`.
+  const platforms = images.flatMap(({ platform }) => (platform?.os === 'unknown' ? [] : (platform ?? [])))
+  throw platforms.length === 0
+    ? imageError('its image index is empty')
+    : platformError(platforms, architecture)
+}
+
+/** Reads the configuration of an image. Throws ViolinError `refused` if it is invalid, or for another platform. */
+export async function readConfig(path: string): Promise<ImageConfig> {
+  const config = parseMetadata('image configuration', await readText(path))
+  if (platformName(config) !== `linux/${hostArchitecture}`) throw platformError([config], hostArchitecture)
+  return config
+}
+
+function platformName({ os, architecture }: Platform): string {
+  return `${os}/${architecture}`
+}
+
+function platformError(platforms: readonly Platform[], architecture: string): ViolinError {
+  return new ViolinError(
+    'refused',
+    `the image is for ${[...new Set(platforms.map(platformName))].join(', ')}, and this host is linux/${architecture}`,
+    `use a host of its platform, or build it with --platform linux/${architecture}`
   )
-  if (image === undefined) throw imageError(`it has no image for ${platform.os}/${platform.architecture}`)
-  return [image, ...others]
 }
 
 function severalImages(count: number): ViolinError {

@@ -1,6 +1,6 @@
 /**
- * Owners and permission bits of a container image's files. Images have none, so they are restored by a script in the
- * image when a machine boots. Pure.
+ * Owners, permission bits and capabilities of a container image's files. Images have none, so they are restored by a
+ * script in the image when a machine boots. Pure.
  */
 import { quote } from '#core/base/shell.ts'
 import { ownFolder } from '../layout.ts'
@@ -8,6 +8,8 @@ import type { Attributes, FolderNode } from './tree.ts'
 
 /** The script, in the image. */
 export const attributesPath: string = `${ownFolder}/attributes`
+/** The program of set-capabilities.c, in images whose script calls it. */
+export const capabilitiesPath: string = `${ownFolder}/set-capabilities`
 
 /** Maximum length of the paths in one line of the script: the kernel limits the arguments of a command to 128 KiB. */
 const maxLineLength = 32_000
@@ -18,53 +20,78 @@ const maxLineLength = 32_000
  */
 const checkedPlaces =
   /^\.\/(etc\/(sudoers\.d|cron\.\w+|logrotate\.d)|usr\/lib(exec)?\/sudo|var\/spool|root)(\/|$)/
+/** Places whose files src/guest/root gives to root without an entry. */
+const firstPlaces = /^\.\/(etc\/(ssh\/)?|var\/)?[^/]+$/
 
-/**
- * Returns a shell script that calls `own UID:GID MODE PATH…` for all files and folders whose attributes matter. Paths
- * are relative to the root.
- */
-export function attributesScript(root: FolderNode): string {
-  const groups = new Map<string, string[]>()
-  collect(root, groups)
-  return Array.from(groups, ([attributes, paths]) =>
-    linesOf(paths)
-      .map((line) => `own ${attributes}${line}\n`)
-      .join('')
-  ).join('')
+/** A file or folder, with all of its names. */
+interface Named {
+  readonly paths: string[]
+  readonly attributes: Attributes
+  readonly isFolder: boolean
 }
 
-function collect(folder: FolderNode, groups: Map<string, string[]>): void {
+/**
+ * Returns a shell script that calls `own UID:GID MODE PATH…` for all files and folders whose attributes matter. In an
+ * overlay this separates hard links, so it then calls `relink PATH OTHER…`. Capabilities come last, because a change of
+ * the owner removes them. Paths are relative to the root.
+ */
+export function attributesScript(root: FolderNode): string {
+  const all = new Map<string | FolderNode, Named>()
+  collect(root, all)
+  const [owners, links, capable] = [new Commands(), new Commands(), new Commands()]
+  for (const { paths, attributes } of [...all.values()].filter(needsEntry)) {
+    const { uid, gid, mode, capabilities } = attributes
+    owners.add(`own ${uid}:${gid} ${mode.toString(8)}`, paths)
+    if (paths.length > 1) links.add(`relink ${quote(paths[0] as string)}`, paths.slice(1))
+    if (capabilities !== undefined) capable.add(`./${capabilitiesPath} ${capabilities}`, paths)
+  }
+  return `${owners.text()}${links.text()}${capable.text()}`
+}
+
+function collect(folder: FolderNode, all: Map<string | FolderNode, Named>): void {
   for (const [name, node] of folder.children) {
     if (node.kind === 'link') continue
-    const path = `${folder.path === '' ? '.' : `./${folder.path}`}/${name}`
-    const { attributes } = node
-    if (attributes !== null && (checkedPlaces.test(path) || !isUsual(attributes, node.kind === 'folder'))) {
-      const { uid, gid, mode } = attributes
-      const key = `${uid}:${gid} ${mode.toString(8)}`
-      const paths = groups.get(key) ?? []
-      paths.push(path)
-      groups.set(key, paths)
+    if (node.attributes !== null) {
+      const key = node.kind === 'file' ? node.source : node
+      const named = all.get(key) ?? {
+        paths: [],
+        attributes: node.attributes,
+        isFolder: node.kind === 'folder'
+      }
+      named.paths.push(`${folder.path === '' ? '.' : `./${folder.path}`}/${name}`)
+      all.set(key, named)
     }
-    if (node.kind === 'folder') collect(node, groups)
+    if (node.kind === 'folder') collect(node, all)
   }
+}
+
+function needsEntry({ paths, attributes, isFolder }: Named): boolean {
+  const isSeparated = paths.length > 1 && paths.some((path) => firstPlaces.test(path))
+  return isSeparated || !isUsual(attributes, isFolder) || paths.some((path) => checkedPlaces.test(path))
 }
 
 /** Returns whether programs see no difference to the attributes of all images. Root's own bits have no effect. */
-function isUsual({ uid, gid, mode }: Attributes, isFolder: boolean): boolean {
+function isUsual({ uid, gid, mode, capabilities }: Attributes, isFolder: boolean): boolean {
   const others = isFolder || (mode & 0o111) !== 0 ? 0o055 : 0o044
-  return uid === 0 && gid === 0 && (mode & 0o7077) === others
+  return uid === 0 && gid === 0 && (mode & 0o7077) === others && capabilities === undefined
 }
 
-function linesOf(paths: readonly string[]): string[] {
-  const lines: string[] = []
-  let line = ''
-  for (const path of paths) {
-    const word = ` ${quote(path)}`
-    if (line !== '' && line.length + word.length > maxLineLength) {
-      lines.push(line)
-      line = ''
+/** Lines of a script. Paths with the same command share a line. */
+class Commands {
+  readonly #lines = new Map<string, string[]>()
+
+  add(command: string, paths: readonly string[]): void {
+    const lines = this.#lines.get(command) ?? []
+    this.#lines.set(command, lines)
+    for (const path of paths) {
+      const word = ` ${quote(path)}`
+      const last = lines.at(-1)
+      if (last === undefined || last.length + word.length > maxLineLength) lines.push(word)
+      else lines[lines.length - 1] = last + word
     }
-    line += word
   }
-  return [...lines, line]
+
+  text(): string {
+    return [...this.#lines].flatMap(([command, lines]) => lines.map((line) => `${command}${line}\n`)).join('')
+  }
 }

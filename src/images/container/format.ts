@@ -12,6 +12,8 @@ const maxLayers = 127
 export interface Platform {
   readonly os: string
   readonly architecture: string
+  /** Such as `v3` of amd64. */
+  readonly variant?: string | undefined
 }
 
 /** How to find out whether the program of an image works. Times are in nanoseconds. */
@@ -68,16 +70,12 @@ interface Formats {
     readonly token?: string | undefined
     readonly access_token?: string | undefined
   }
-  /** Logins of the user, by the name of the registry. */
-  readonly 'login file': {
-    readonly auths?: Readonly<Record<string, { readonly auth?: string | undefined }>> | undefined
-  }
 }
 
 const text = z.string().max(64 * 1024)
 const digest = z.string().regex(/^sha256:[0-9a-f]{64}$/, 'is not a SHA-256 digest')
 const texts = z.array(text).max(10_000)
-const platform = z.object({ os: text, architecture: text })
+const platform = z.object({ os: text, architecture: text, variant: text.optional() })
 const descriptor = z.object({
   digest,
   size: z.int().min(0).optional(),
@@ -118,10 +116,7 @@ const schemas: { readonly [K in keyof Formats]: z.ZodType<Formats[K]> } = {
       })
       .nullish()
   }),
-  'access token': z.object({ token: text.optional(), access_token: text.optional() }),
-  'login file': z.object({
-    auths: z.record(z.string(), z.object({ auth: text.optional() })).optional()
-  })
+  'access token': z.object({ token: text.optional(), access_token: text.optional() })
 }
 
 /** Returns whether a media type is that of an index, which names an image for each platform. */

@@ -13,7 +13,9 @@ const busybox = `${ownFolder}/busybox`
  */
 const realFolders = ['etc', 'root', 'run', 'usr', 'usr/lib', 'usr/bin', 'var', 'var/log']
 /** Folders that are empty in the image, because machines mount or fill them. */
-const emptyFolders = ['dev', 'proc', 'sys', 'tmp', 'mnt', 'var/tmp', 'usr/lib/modules', ownFolder]
+const emptyFolders = ['dev', 'proc', 'sys', 'tmp', 'usr/lib/modules', ownFolder]
+/** Folders that every machine has, with the content that the image gives them. */
+const usualFolders = ['mnt', 'var/tmp']
 /** Files that VIOLIN provides for each machine. */
 const removedPaths = [
   'violin',
@@ -35,6 +37,7 @@ export function addGuestFiles(tree: FileTree, source: string, commands: readonly
   }
   for (const path of [...removedPaths, ...emptyFolders]) tree.remove(path)
   for (const path of emptyFolders) tree.addFolder(path)
+  for (const path of usualFolders) if (tree.find(path)?.kind !== 'folder') tree.addFolder(path)
   for (const name of ['bin', 'lib']) if (tree.find(name) === null) tree.addLink(name, `usr/${name}`)
   if (tree.findFolder('lib')?.path !== 'usr/lib')
     for (const name of ownLinks) {

@@ -1,14 +1,16 @@
 /** Imports a container image that docker, podman or buildah saved to a file. */
-import { copyFile, link, mkdir, rm, symlink, writeFile } from 'node:fs/promises'
+import { copyFile, link, lutimes, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { isName } from '#core/base/name.ts'
 import { type ImageHash, kernelImageName } from '#core/spec/image.ts'
 import { imageNameOf, parseReference } from '#core/spec/image-reference.ts'
-import { busyboxCommands, busyboxPath } from '../busybox.ts'
+import { busyboxPath } from '#process/guest-system.ts'
+import { hostArchitecture } from '../architecture.ts'
+import { busyboxCommands } from '../busybox.ts'
 import type { ImageStore } from '../store.ts'
 import { openImage } from './archive.ts'
-import { attributesPath, attributesScript } from './attributes.ts'
+import { attributesPath, attributesScript, capabilitiesPath } from './attributes.ts'
 import { addGuestFiles } from './guest.ts'
 import { applyLayer, openArchive, Unpacked } from './layer.ts'
 import { type ImageProgram, programOf, programPath } from './program.ts'
@@ -46,7 +48,8 @@ export async function importImage(
     const tree = new FileTree()
     for (const [index, layer] of layers.entries()) {
       report(`unpacking layer ${index + 1} of ${layers.length}`)
-      if ((await applyLayer(await openArchive(layer), tree, unpacked)) !== config.rootfs.diff_ids[index])
+      const digest = await applyLayer(await openArchive(layer.path), tree, unpacked)
+      if (!layer.isChunked && digest !== config.rootfs.diff_ids[index])
         throw imageError(`its layer ${index + 1} is damaged`)
     }
     const busybox = unpacked.nextFile()
@@ -54,16 +57,23 @@ export async function importImage(
     await copyFile(busyboxPath, busybox)
     addGuestFiles(tree, busybox, commands)
     const program = programOf(config)
-    const texts = { [programPath]: JSON.stringify(program), [attributesPath]: attributesScript(tree.root) }
-    for (const [path, text] of Object.entries(texts)) {
+    const attributes = attributesScript(tree.root)
+    const files = new Map<string, string | Buffer>([
+      [programPath, JSON.stringify(program)],
+      [attributesPath, attributes]
+    ])
+    // Only virtual machines have users other than root, and they run only on amd64.
+    if (attributes.includes(capabilitiesPath) && hostArchitecture === 'amd64')
+      files.set(capabilitiesPath, await readFile(new URL('set-capabilities-x64.so', import.meta.url)))
+    for (const [place, content] of files) {
       const source = unpacked.nextFile()
-      await writeFile(source, text)
-      tree.addFile(path, source)
+      await writeFile(source, content, { mode: place === capabilitiesPath ? 0o700 : 0o600 })
+      tree.addFile(place, source)
     }
     report('creating the image')
     await write(tree.root, join(staging, 'root'))
     await rm(unpacked.folder, { recursive: true })
-    const hash = await store.seal(staging)
+    const hash = await store.seal(staging, 2)
     await store.name(chosen, hash)
     // A topology or a lab of another tool can then name the image as its registry does.
     for (const text of referencesOf(reference)) await store.name(imageNameOf(text), hash)
@@ -111,5 +121,7 @@ async function write(folder: FolderNode, path: string): Promise<void> {
     if (node.kind === 'folder') await write(node, place)
     else if (node.kind === 'link') await symlink(node.target, place)
     else await link(node.source, place)
+    const { modified = 0 } = node.attributes ?? {}
+    await lutimes(place, modified, modified)
   }
 }

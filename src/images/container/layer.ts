@@ -5,11 +5,12 @@ import { createReadStream } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
-import { ReadableStream } from 'node:stream/web'
-import { createGunzip, createZstdDecompress } from 'node:zlib'
-import { createTarDecoder, type ParsedTarEntry, type TarHeader } from 'modern-tar'
+import { createGunzip } from 'node:zlib'
 import { ViolinError } from '#core/base/errors.ts'
+import { imageLimits } from '#core/spec/image.ts'
+import { readTar, type TarEntry } from './tar.ts'
 import { type Attributes, type FileTree, imageError, smallerImage } from './tree.ts'
+import { decompressZstd, isZstd } from './zstd.ts'
 
 /** Maximum size of all uncompressed layers of an image: twice the largest image, because layers can replace files. */
 export const maxUnpackedBytes: number = 16 * 2 ** 30
@@ -29,8 +30,13 @@ export class Unpacked {
   }
 
   count(bytes: number): void {
+    this.expect(bytes)
     this.#bytes += bytes
-    if (this.#bytes > maxUnpackedBytes)
+  }
+
+  /** Throws ViolinError `too-large` if this many further bytes would exceed the limit. */
+  expect(bytes: number): void {
+    if (this.#bytes + bytes > maxUnpackedBytes)
       throw new ViolinError('too-large', `it unpacks to over ${maxUnpackedBytes / 2 ** 30} GiB`, smallerImage)
   }
 }
@@ -54,8 +60,7 @@ export async function applyLayer(
   }
   tree.nextLayer()
   try {
-    const entries = ReadableStream.from(counted()).pipeThrough(createTarDecoder({ strict: true }))
-    for await (const entry of entries) await applyEntry(entry, tree, unpacked)
+    for await (const entry of readTar(counted())) await applyEntry(entry, tree, unpacked)
   } catch (error: unknown) {
     if (error instanceof ViolinError || isSystemError(error)) throw error
     throw imageError(`it is not a whole tar archive: ${(error as Error).message.replace(/\.$/, '')}`, error)
@@ -72,47 +77,48 @@ export async function openArchive(path: string): Promise<AsyncIterable<Uint8Arra
   // The reader of the returned stream gets the errors of both streams.
   if (first.length >= 2 && first.readUInt16BE() === 0x1f8b)
     return pipeline(source, createGunzip(), () => undefined)
-  if (first.length >= 4 && first.readUInt32LE() === 0xfd2fb528)
-    return pipeline(source, createZstdDecompress(), () => undefined)
-  return source
+  return isZstd(first) ? decompressZstd(source) : source
 }
 
 const whiteout = '.wh.'
 /** Name of a file that hides the content of its folder in earlier layers. */
 const opaque = '.wh..wh..opq'
 
-async function applyEntry(
-  { header, body }: ParsedTarEntry,
-  tree: FileTree,
-  unpacked: Unpacked
-): Promise<void> {
-  const slash = header.name.lastIndexOf('/') + 1
-  const [folder, name] = [header.name.slice(0, slash), header.name.slice(slash)]
+async function applyEntry(entry: TarEntry, tree: FileTree, unpacked: Unpacked): Promise<void> {
+  const { kind, name: path, target } = entry
+  unpacked.expect(entry.size)
+  const slash = path.lastIndexOf('/') + 1
+  const [folder, name] = [path.slice(0, slash), path.slice(slash)]
   if (name.startsWith(whiteout)) {
-    await body.cancel()
     if (name === opaque) tree.hideContent(folder)
     // Other names with this prefix are metadata of aufs, an old file system.
     else if (!name.startsWith('.wh..wh.')) tree.hide(folder + name.slice(whiteout.length))
-    return
-  }
-  if (header.type === 'file' || header.type === undefined) {
+  } else if (kind === 'file') {
     const source = unpacked.nextFile()
-    await writeFile(source, body, { flag: 'wx', mode: isExecutable(header) ? 0o700 : 0o600 })
-    return tree.addFile(header.name, source, attributesOf(header))
-  }
-  await body.cancel()
-  if (header.type === 'directory') tree.addFolder(header.name, attributesOf(header))
-  else if (header.type === 'symlink') tree.addLink(header.name, header.linkname ?? '')
-  else if (header.type === 'link') tree.addHardLink(header.name, header.linkname ?? '')
+    await writeFile(source, entry.body, { flag: 'wx', mode: (entry.mode & 0o111) === 0 ? 0o600 : 0o700 })
+    tree.addFile(path, source, attributesOf(entry))
+  } else if (kind === 'folder') tree.addFolder(path, attributesOf(entry))
+  else if (kind === 'link') tree.addLink(path, target, attributesOf(entry))
+  else if (kind === 'hard-link') tree.addHardLink(path, target)
   // Devices and pipes are left out: machines have their own /dev.
 }
 
-function attributesOf({ uid = 0, gid = 0, mode = 0 }: TarHeader): Attributes {
-  return { uid, gid, mode: mode & 0o7777 }
+function attributesOf({ kind, uid, gid, mode, modified, records }: TarEntry): Attributes {
+  const stored = kind === 'file' ? records.get('SCHILY.xattr.security.capability') : undefined
+  return {
+    uid,
+    gid,
+    mode: mode & 0o7777,
+    modified: Math.max(0, Math.min(modified, imageLimits.modified)),
+    ...(stored === undefined || stored.length === 0 ? {} : { capabilities: capabilitiesOf(stored) })
+  }
 }
 
-function isExecutable({ mode = 0 }: TarHeader): boolean {
-  return (mode & 0o111) !== 0
+/** Revision 3 of the value adds the root of the builder's user namespace (capabilities(7)), which machines do not have. */
+function capabilitiesOf(stored: Buffer): string {
+  const value = Buffer.from(stored.subarray(0, 20))
+  if (value[3] === 3) value[3] = 2
+  return value.toString('hex')
 }
 
 /** Returns whether this machine caused an error, such as a full disk, and not the archive. */

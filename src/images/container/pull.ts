@@ -1,72 +1,93 @@
 /** Pulls a container image from its registry into the store of this host. */
-import { rm } from 'node:fs/promises'
+import { type FileHandle, mkdir, open, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ImageHash } from '#core/spec/image.ts'
-import {
-  digestNameOf,
-  imageNameOf,
-  type ImageReference,
-  requireReference
-} from '#core/spec/image-reference.ts'
+import { digestNameOf, imageNameOf, requireReference } from '#core/spec/image-reference.ts'
+import { tryLock } from '#syscalls/file-lock.ts'
 import { stagingPrefix } from '../partial.ts'
-import type { ImageStore } from '../store.ts'
+import { type ImageStore, nullIfMissing } from '../store.ts'
 import { importImage } from './import.ts'
-import { findLogin } from './login.ts'
 import { downloadImage, findRemoteImage, type RemoteImage } from './registry.ts'
+import { type RegistryAccess, RegistrySession } from './registry-session.ts'
+
+/** Interval at which a pull checks whether another pull of its image has ended. */
+const lockPollMs = 100
+
+export interface RegistryPull extends RegistryAccess {
+  readonly report: (text: string) => void
+  readonly signal: AbortSignal
+  /** Time until the registry's first answer; default: that of every download. */
+  readonly findMs?: number
+}
 
 /**
  * Pulls an image, unless the store has the one with its digest. Returns its hash. Its layers are kept after a failure,
- * and the next call continues with them. `findMs` limits the time until the registry answers. Throws ViolinError `usage`, `image-missing`, `nobody-reachable`, `refused`,
- * `too-large`, `tool-missing`.
+ * and the next call continues with them. Pulls of one digest share a download, also between processes. Throws
+ * ViolinError `usage`, `image-missing`, `nobody-reachable`, `refused`, `too-large`, `tool-missing`.
  */
 export async function pullFromRegistry(
   text: string,
   store: ImageStore,
-  report: (text: string) => void,
-  signal: AbortSignal,
-  findMs?: number
+  options: RegistryPull
 ): Promise<ImageHash> {
-  const reference = requireReference(text)
+  const { report, signal } = options
+  const session = new RegistrySession(requireReference(text), options)
   report(`looking for ${text}`)
-  const login = await findLogin(reference.registry)
-  const image = await (findMs === undefined
-    ? findRemoteImage(reference, login, signal)
-    : findInTime(reference, login, signal, findMs))
+  const image = await findInTime(session, options)
   const digestName = digestNameOf(image.digest)
-  const stored = await store.find(digestName)
-  if (stored !== null) {
-    await store.name(imageNameOf(text), stored)
-    return stored
-  }
   const folder = join(store.folder, `${stagingPrefix}${digestName}`)
-  const mib = (bytes: number): number => Math.ceil(bytes / 2 ** 20)
-  const onProgress = (bytes: number, total: number): void =>
-    report(`downloading ${text}: ${mib(bytes)} of ${mib(total)} MiB`)
-  await downloadImage(reference, login, image, folder, onProgress, signal)
-  const { hash } = await importImage(folder, imageNameOf(text), store, (step) => report(`${text}: ${step}`))
-  await store.name(digestName, hash)
-  await rm(folder, { recursive: true })
+  await using _lock = await lockFolder(folder, signal, () =>
+    report(`waiting for another download of ${text}`)
+  )
+  let hash = await store.find(digestName)
+  if (hash === null) {
+    const mib = (bytes: number): number => Math.ceil(bytes / 2 ** 20)
+    const onProgress = (bytes: number, total: number): void =>
+      report(`downloading ${text}: ${mib(bytes)} of ${mib(total)} MiB`)
+    await downloadImage(session, image, folder, { onProgress, report, signal })
+    const onStep = (step: string): void => report(`${text}: ${step}`)
+    hash = (await importImage(text, imageNameOf(text), store, onStep, folder)).hash
+    await store.name(digestName, hash)
+  }
+  await store.name(imageNameOf(text), hash)
+  await store.discard(folder)
   return hash
 }
 
 async function findInTime(
-  reference: ImageReference,
-  login: string,
-  signal: AbortSignal,
-  findMs: number
+  session: RegistrySession,
+  { report, signal, findMs }: RegistryPull
 ): Promise<RemoteImage> {
-  const limit = AbortSignal.timeout(findMs)
+  if (findMs === undefined) return findRemoteImage(session, signal, report)
+  const limit = new AbortController()
+  const silence = new ViolinError(
+    'nobody-reachable',
+    `${session.reference.registry} did not answer in ${findMs / 1_000} s`,
+    'check the connection of this host to the registry, and try again'
+  )
+  const timer = setTimeout(() => session.hasAnswered || limit.abort(silence), findMs)
   try {
-    return await findRemoteImage(reference, login, AbortSignal.any([signal, limit]))
-  } catch (error: unknown) {
-    signal.throwIfAborted()
-    if (!limit.aborted) throw error
-    throw new ViolinError(
-      'nobody-reachable',
-      `${reference.registry} did not answer in ${findMs / 1_000} s`,
-      'check the connection of this host to the registry, and try again',
-      { cause: error }
-    )
+    return await findRemoteImage(session, AbortSignal.any([signal, limit.signal]), report)
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+/** Creates the folder of a download, and waits until no other pull uses it. Closing the file releases the folder. */
+async function lockFolder(folder: string, signal: AbortSignal, onWait: () => void): Promise<FileHandle> {
+  const path = join(folder, 'lock')
+  for (;;) {
+    await mkdir(folder, { recursive: true, mode: 0o755 })
+    // The other pull can remove the folder at any time.
+    const file = await open(path, 'a').catch(nullIfMissing)
+    if (file !== null && tryLock(file.fd)) {
+      const [locked, current] = await Promise.all([file.stat(), stat(path).catch(nullIfMissing)])
+      if (locked.ino === current?.ino) return file
+    }
+    await file?.close()
+    onWait()
+    await pause(lockPollMs, undefined, { signal })
   }
 }

@@ -7,13 +7,12 @@ import { createWriteStream } from 'node:fs'
 import { mkdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
-import { setTimeout as pause } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
-import type { ImageReference } from '#core/spec/image-reference.ts'
-import { fileDigest, imagesForMachines } from './archive.ts'
+import { fileDigest, imagesForMachines, readConfig } from './archive.ts'
 import { type Descriptor, isIndex, parseMetadata } from './format.ts'
 import { maxUnpackedBytes } from './layer.ts'
-import { readMetadata, RegistrySession } from './registry-session.ts'
+import { readMetadata, type RegistrySession } from './registry-session.ts'
+import { retry } from './retry.ts'
 import { imageError, smallerImage } from './tree.ts'
 
 /** Layers that are downloaded at the same time, as in Docker. */
@@ -21,8 +20,6 @@ const maxParallelLayers = 3
 /** Attempts to find an image, and attempts without progress after which the download of a layer fails. */
 const maxFindAttempts = 2
 const maxLayerAttempts = 5
-/** Pause before the second attempt. It doubles before each further one. */
-const firstPauseMs = 500
 
 const manifestTypes = [
   'application/vnd.oci.image.index.v1+json',
@@ -31,24 +28,31 @@ const manifestTypes = [
   'application/vnd.docker.distribution.manifest.v2+json'
 ].join(', ')
 
-/** An image in a registry, for the platform of machines. */
+/** An image in a registry, for the platform of this host. */
 export interface RemoteImage {
   /** Digest of its manifest, which identifies the image. */
   readonly digest: string
   readonly manifest: Uint8Array
 }
 
-/** Finds an image in its registry. `login`: see {@link findLogin}; empty: none. Throws ViolinError `image-missing`, `nobody-reachable`, `refused`. */
+export interface DownloadProgress {
+  readonly onProgress: (bytes: number, totalBytes: number) => void
+  /** Gets the reasons of pauses. */
+  readonly report: (text: string) => void
+  readonly signal: AbortSignal
+}
+
+/** Finds an image in its registry. Throws ViolinError `usage`, `image-missing`, `nobody-reachable`, `refused`. */
 export async function findRemoteImage(
-  reference: ImageReference,
-  login: string,
-  signal: AbortSignal
+  session: RegistrySession,
+  signal: AbortSignal,
+  report: (text: string) => void = () => undefined
 ): Promise<RemoteImage> {
-  const session = new RegistrySession(reference, login)
-  let version = reference.version
+  const retrying = { maxAttempts: maxFindAttempts, signal, report }
+  let { version } = session.reference
   // An index can refer to another index.
   for (let depth = 0; depth < 3; depth++) {
-    const { bytes, type } = await retry(maxFindAttempts, signal, () => readManifest(session, version, signal))
+    const { bytes, type } = await retry(retrying, () => readManifest(session, version, signal))
     const digest = `sha256:${createHash('sha256').update(bytes).digest('hex')}`
     if (version.startsWith('sha256:') && version !== digest)
       throw imageError(`its manifest is not ${version}`)
@@ -65,7 +69,7 @@ async function readManifest(
   signal: AbortSignal
 ): Promise<{ readonly bytes: Uint8Array; readonly type: string }> {
   const response = await session.get(`manifests/${version}`, { accept: manifestTypes }, signal)
-  return { bytes: await readMetadata(response), type: response.headers.get('content-type') ?? '' }
+  return { bytes: await readMetadata(response), type: response.headers['content-type'] ?? '' }
 }
 
 /**
@@ -73,12 +77,10 @@ async function readManifest(
  * {@link findRemoteImage} does.
  */
 export async function downloadImage(
-  reference: ImageReference,
-  login: string,
+  session: RegistrySession,
   { digest, manifest }: RemoteImage,
   folder: string,
-  onProgress: (bytes: number, totalBytes: number) => void,
-  signal: AbortSignal
+  { onProgress, report, signal }: DownloadProgress
 ): Promise<void> {
   const { config, layers } = parseMetadata('image manifest', new TextDecoder().decode(manifest))
   const blobs = [...new Map([config, ...layers].map((blob) => [blob.digest, blob])).values()]
@@ -86,26 +88,29 @@ export async function downloadImage(
   if (totalBytes > maxUnpackedBytes)
     throw new ViolinError('too-large', `its layers have over ${maxUnpackedBytes / 2 ** 30} GiB`, smallerImage)
   await mkdir(join(folder, 'blobs/sha256'), { recursive: true })
-  const session = new RegistrySession(reference, login)
   const done = new Map<string, number>()
   const stop = new AbortController()
   const either = AbortSignal.any([signal, stop.signal])
+  const fetchBlob = (blob: Descriptor): Promise<void> =>
+    downloadBlob(session, blob, blobPath(folder, blob.digest), { signal: either, report }, (bytes) => {
+      done.set(blob.digest, bytes)
+      onProgress(
+        [...done.values()].reduce((sum, one) => sum + one, 0),
+        totalBytes
+      )
+    })
+  // An image for another platform is refused before its layers are downloaded.
+  await fetchBlob(config)
+  await readConfig(blobPath(folder, config.digest))
   const remaining = blobs.values()
   const work = async (): Promise<void> => {
-    for (const blob of remaining)
-      await downloadBlob(session, blob, blobPath(folder, blob.digest), either, (bytes) => {
-        done.set(blob.digest, bytes)
-        onProgress(
-          [...done.values()].reduce((sum, one) => sum + one, 0),
-          totalBytes
-        )
-      })
+    for (const blob of remaining) await fetchBlob(blob)
   }
-  try {
-    await Promise.all(Array.from({ length: maxParallelLayers }, work))
-  } finally {
-    stop.abort()
-  }
+  // All downloads end before this function does, because the next pull continues with their files.
+  await Promise.all(
+    Array.from({ length: maxParallelLayers }, () => work().catch((error: unknown) => stop.abort(error)))
+  )
+  stop.signal.throwIfAborted()
   await writeFile(blobPath(folder, digest), manifest)
   await writeFile(join(folder, 'index.json'), JSON.stringify({ schemaVersion: 2, manifests: [{ digest }] }))
 }
@@ -119,16 +124,19 @@ async function downloadBlob(
   session: RegistrySession,
   { digest, size = 0 }: Descriptor,
   path: string,
-  signal: AbortSignal,
+  { signal, report }: Pick<DownloadProgress, 'signal' | 'report'>,
   onProgress: (bytes: number) => void
 ): Promise<void> {
   const partial = `${path}.part`
+  let mostBytes = 0
   if ((await sizeOf(path)) === null) {
-    await retry(maxLayerAttempts, signal, async (progressed) => {
+    await retry({ maxAttempts: maxLayerAttempts, signal, report }, async (progressed) => {
       const from = Math.min((await sizeOf(partial)) ?? 0, size)
       if (from < size || size === 0)
         await fetchRest(session, digest, { from, size }, partial, signal, (bytes) => {
-          progressed()
+          // A registry that ignores the range sends the same bytes again.
+          if (bytes > mostBytes) progressed()
+          mostBytes = Math.max(mostBytes, bytes)
           onProgress(bytes)
         })
       if ((await fileDigest(partial)) === digest) return
@@ -170,25 +178,4 @@ async function sizeOf(path: string): Promise<number | null> {
     ({ size }) => size,
     () => null
   )
-}
-
-/**
- * Repeats a request after failures of the network or the registry. Errors of the image are final: those of ViolinError
- * with another code than `nobody-reachable`.
- */
-async function retry<T>(
-  maxAttempts: number,
-  signal: AbortSignal,
-  work: (progressed: () => void) => Promise<T>
-): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await work(() => (attempt = 1))
-    } catch (error: unknown) {
-      signal.throwIfAborted()
-      const isFinal = error instanceof ViolinError && error.code !== 'nobody-reachable'
-      if (isFinal || attempt >= maxAttempts) throw error
-    }
-    await pause(firstPauseMs * 2 ** (attempt - 1), undefined, { signal })
-  }
 }

@@ -12,11 +12,14 @@ const maxNameBytes = 255
 /** Maximum number of entries in all layers, including those that later layers hide. */
 export const maxLayerEntries = 500_000
 
-/** Owner and permission bits of a file or folder. */
 export interface Attributes {
   readonly uid: number
   readonly gid: number
   readonly mode: number
+  /** Seconds since 1970; absent: 0. */
+  readonly modified?: number
+  /** The value of `security.capability` in hex digits; absent: none. */
+  readonly capabilities?: string
 }
 
 interface Node {
@@ -42,6 +45,7 @@ export interface FileNode extends Node {
 interface LinkNode extends Node {
   readonly kind: 'link'
   readonly target: string
+  readonly attributes: Attributes | null
 }
 
 export type TreeNode = FolderNode | FileNode | LinkNode
@@ -70,10 +74,10 @@ export class FileTree {
     this.#put(path, { kind: 'file', source, attributes, layer: this.#layer })
   }
 
-  addLink(path: string, target: string): void {
+  addLink(path: string, target: string, attributes: Attributes | null = null): void {
     if (target === '' || target.length > imageLimits.path || hasControls(target))
       throw imageError(`the target of the link ${JSON.stringify(path)} is not valid`)
-    this.#put(path, { kind: 'link', target, layer: this.#layer })
+    this.#put(path, { kind: 'link', target, attributes, layer: this.#layer })
   }
 
   /** Adds another name of a file or link. */

@@ -18,25 +18,25 @@ import { dropReason } from '#frame/drops.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { drain } from '#syscalls/eventfd.ts'
 import { bootClockMs, sleepMicroseconds, threadCpuMs } from '#syscalls/clock.ts'
-import { WorkerCaptures } from './captures.ts'
-import { ClockJumps } from './clock-jumps.ts'
-import type { Command, ForwarderStart, Report } from './contract.ts'
-import { type ElectionFactory, type Lan, Lans } from './lans.ts'
-import { allocateBuffers, type Buffers } from './buffers.ts'
-import type { DescriptorWatcher } from './port.ts'
-import { replicatedTag } from './replicated-frame.ts'
-import { Replication } from './replication.ts'
-import { type OpenPort, type PortEntry, MachinePorts } from './ports.ts'
-import type { Trunk } from './trunk.ts'
-import { Trunks } from './trunks.ts'
-import { TrunkSocket } from './trunk-socket.ts'
-import { pauseMicroseconds } from './wake-moderation.ts'
+import { WorkerCaptures } from './ports/captures.ts'
+import { ClockJumps } from './crypto/clock-jumps.ts'
+import type { Command, ForwarderStart, Report } from './base/contract.ts'
+import { type ElectionFactory, type Lan, Lans } from './lans/lans.ts'
+import { allocateBuffers, type Buffers } from './base/buffers.ts'
+import type { DescriptorWatcher } from './base/port.ts'
+import { replicatedTag } from './base/replicated-frame.ts'
+import { Replication } from './lans/replication.ts'
+import { type OpenPort, type PortEntry, MachinePorts } from './ports/ports.ts'
+import type { Trunk } from './trunks/trunk.ts'
+import { Trunks } from './trunks/trunks.ts'
+import { TrunkSocket } from './trunks/trunk-socket.ts'
+import { pauseMicroseconds } from './ports/wake-moderation.ts'
 
 /** If a turn is late by more than this, the stall-compensated clock excludes the whole delay. */
 export const stallThresholdMs = 25
 /** Longest wait: limits the effect of a missed deadline. */
 const maxWaitMs = 1_000
-/** Longest pause that is expected, with the delay of the kernel's timer. */
+/** Upper bound of a moderation pause, including timer slack. */
 const maxPauseMs = 0.3
 
 /** Functions that the loop's thread provides. */
@@ -52,7 +52,7 @@ export interface LoopEnvironment {
 
 export class ForwarderLoop implements DescriptorWatcher {
   readonly #start: ForwarderStart
-  readonly #host: LoopEnvironment
+  readonly #env: LoopEnvironment
   readonly #epoll = new Epoll()
   readonly #ready = new Map<number, (events: number) => void>()
   readonly #buffers: Buffers = allocateBuffers()
@@ -73,15 +73,15 @@ export class ForwarderLoop implements DescriptorWatcher {
   #stallMs = 0
   #hasCommands = true
   #received = false
-  /** Whether another forwarding thread passed something on. */
-  #hasPassed = false
+  /** Whether another forwarding thread has written to the inbox. */
+  #isInboxReadable = false
   #failed = false
   #stopped = false
 
-  constructor(start: ForwarderStart, host: LoopEnvironment) {
+  constructor(start: ForwarderStart, env: LoopEnvironment) {
     this.#start = start
-    this.#host = host
-    this.#now = host.now()
+    this.#env = env
+    this.#now = env.now()
     // Without a socket there are no sessions, so nothing is ever written to descriptor -1.
     const wire = new TrunkSocket(start.udpFd, this.#buffers, start.threads)
     this.#wire = start.udpFd >= 0 ? wire : null
@@ -92,26 +92,26 @@ export class ForwarderLoop implements DescriptorWatcher {
       refused: (peer) => this.#lans.peerRefused(peer),
       changed: (trunk, up, fresh) => this.#trunkChanged(trunk, up, fresh),
       directnessChanged: (trunk) => this.#reportTrunk(trunk),
-      sessionNeeded: (peer) => host.report({ kind: 'trunk-wanted', peer }),
+      sessionNeeded: (peer) => env.report({ kind: 'trunk-wanted', peer }),
       neighboursChanged: () => this.#lans.neighboursChanged()
     })
     this.#replication = new Replication(start.self, this.#trunks)
     this.#lans = new Lans(
       start.self,
-      host.election,
+      env.election,
       this.#trunks,
       seeded(start.seed),
-      (report) => host.report({ kind: 'lan', report }),
+      (report) => env.report({ kind: 'lan', report }),
       (lan, port) => this.#superseded(lan, port)
     )
-    this.#ports = new MachinePorts(this.#buffers, this, host.openPort, seeded(~start.seed), {
+    this.#ports = new MachinePorts(this.#buffers, this, env.openPort, seeded(~start.seed), {
       frame: (entry, at, length) => this.#fromPort(entry, at, length),
       state: (entry, up, reason) => this.#portState(entry, up, reason),
       captured: (entry, direction, at, length) =>
         this.#captures.copy(entry.captures.machine, direction, at, length)
     })
     this.#captures = new WorkerCaptures(this.#buffers.memory.bytes, (id) =>
-      host.report({ kind: 'captured', id })
+      env.report({ kind: 'captured', id })
     )
   }
 
@@ -128,9 +128,9 @@ export class ForwarderLoop implements DescriptorWatcher {
     const inbox = this.#wire?.links?.inbox
     if (inbox !== undefined)
       this.watch(inbox, epollEvents.in, () => {
-        this.#hasPassed = true
+        this.#isInboxReadable = true
       })
-    this.#host.report({ kind: 'ready' })
+    this.#env.report({ kind: 'ready' })
     while (!this.#stopped) this.#turn()
     this.#lans.closeAll()
     this.#trunks.closeAll()
@@ -156,13 +156,12 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#wait()
     this.#lans.now = (this.#now - this.#stallMs) as Instant
     this.#trunks.begin(this.#now, this.#stallMs)
-    if (this.#clockJumps.check(this.#now, bootClockMs(), Date.now(), this.#host.now()))
-      this.#trunks.renewAll()
+    if (this.#clockJumps.check(this.#now, bootClockMs(), Date.now(), this.#env.now())) this.#trunks.renewAll()
     if (this.#hasCommands) this.#runCommands()
     if (this.#received && this.#wire !== null) this.#trunks.receive()
-    if (this.#hasPassed) this.#trunks.receivePassed()
+    if (this.#isInboxReadable) this.#trunks.receivePassed()
     if (this.#failed) this.#trunks.receiveErrors()
-    this.#received = this.#hasPassed = this.#failed = false
+    this.#received = this.#isInboxReadable = this.#failed = false
     this.#ports.receive(this.#now)
     this.#ports.release(this.#now)
     this.#trunks.tick()
@@ -183,13 +182,13 @@ export class ForwarderLoop implements DescriptorWatcher {
     )
     // Poll even if the deadline has passed, because queued datagrams may affect it. Read the clock only if epoll may
     // wait.
-    this.#dispatch(this.#epoll.wait(deadline <= before ? 0 : Math.max(0, deadline - this.#host.now())))
-    this.#now = this.#host.now()
+    this.#dispatch(this.#epoll.wait(deadline <= before ? 0 : Math.max(0, deadline - this.#env.now())))
+    this.#now = this.#env.now()
     // A pause must not make the next deadline late, such as that of a frame on a link with a delay.
     if (deadline - this.#now > maxPauseMs && this.#ports.moderation.isNeeded(this.#now)) {
       sleepMicroseconds(pauseMicroseconds)
       this.#dispatch(this.#epoll.wait(0))
-      this.#now = this.#host.now()
+      this.#now = this.#env.now()
     }
     const delayMs = this.#now - Math.max(deadline, before)
     if (delayMs > stallThresholdMs) this.#stallMs += delayMs
@@ -204,7 +203,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#hasCommands = false
     drain(this.#start.wakeFd)
     for (;;) {
-      const command = this.#host.nextCommand()
+      const command = this.#env.nextCommand()
       if (command === null) return
       this.#run(command)
     }
@@ -218,7 +217,7 @@ export class ForwarderLoop implements DescriptorWatcher {
           command.candidates,
           command.members,
           command.owners === undefined ? null : new Map(command.owners),
-          command.isRepaired === true,
+          command.usesFec === true,
           command.threads ?? []
         )
         return
@@ -242,10 +241,13 @@ export class ForwarderLoop implements DescriptorWatcher {
         return
       case 'capture-end':
         this.#captures.end(command.id, this.#ports)
-        this.#host.report({ kind: 'capture-ended', id: command.id })
+        this.#env.report({ kind: 'capture-ended', id: command.id })
         return
       case 'trunk':
         this.#trunks.addSession(command.session)
+        return
+      case 'relaying':
+        this.#trunks.relays = command.relays
         return
       case 'trunk-renew':
         this.#trunks.renew(command.peer, command.authForMs)
@@ -282,7 +284,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     } catch (error: unknown) {
       this.#ports.remove(command.port)
       const reason = error instanceof Error ? error.message : String(error)
-      this.#host.report({ kind: 'port', port: command.port, up: false, reason })
+      this.#env.report({ kind: 'port', port: command.port, up: false, reason })
     }
   }
 
@@ -301,7 +303,7 @@ export class ForwarderLoop implements DescriptorWatcher {
       entry.claim = null
       this.#lans.removePort(entry.lan, entry.index, entry.mac)
       const { mac, claim, by } = port
-      this.#host.report({ kind: 'superseded', port: entry.id, mac, claim, by })
+      this.#env.report({ kind: 'superseded', port: entry.id, mac, claim, by })
     }
   }
 
@@ -317,7 +319,7 @@ export class ForwarderLoop implements DescriptorWatcher {
   }
 
   #status(id: number): void {
-    this.#host.report({
+    this.#env.report({
       kind: 'status',
       id,
       lans: this.#lans.reports(),
@@ -335,11 +337,11 @@ export class ForwarderLoop implements DescriptorWatcher {
   }
 
   #reportTrunk({ peer, up, direct }: Trunk): void {
-    this.#host.report({ kind: 'trunk', peer, up, direct })
+    this.#env.report({ kind: 'trunk', peer, up, direct })
   }
 
   #portState(entry: PortEntry, up: boolean, reason: string): void {
-    this.#host.report({ kind: 'port', port: entry.id, up, reason })
+    this.#env.report({ kind: 'port', port: entry.id, up, reason })
     if (!up) this.#disconnected.push(entry)
   }
 

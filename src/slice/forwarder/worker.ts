@@ -3,7 +3,7 @@ import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_thread
 import { Election } from '#core/election/election.ts'
 import { decodeMessage, encodeMessage } from '#core/election/message.ts'
 import { setTimeSlice } from '#syscalls/time-slice.ts'
-import type { Command, ForwarderStart } from './contract.ts'
+import type { Command, ForwarderStart } from './base/contract.ts'
 import { openMachinePort } from '../vhost/open-port.ts'
 import { ForwarderLoop } from './loop.ts'
 

@@ -18,24 +18,26 @@ import {
   type SliceEntity,
   type SliceSpec
 } from '#slice/contract.ts'
-import type { PortSource } from '#slice/forwarder/contract.ts'
+import type { PortSource } from '#slice/forwarder/base/contract.ts'
 
-/** The inputs of a driver. It creates files in `folder` only, and {@link Machine.stop} releases all its resources. */
+/** The inputs of a driver. It creates files in `folder` and `kept` only, and {@link Machine.stop} releases all its resources. */
 export interface MachineSetup {
   readonly violin: ViolinId
-  readonly entity: SpecEntity & Pick<SliceEntity, 'start'>
+  readonly entity: SpecEntity & Pick<SliceEntity, 'start' | 'generated'>
   /** MAC of each vNIC, by its name. */
   readonly macs: ReadonlyMap<string, Mac>
   /** For /etc/hosts. */
   readonly names: SliceSpec['names']
   /** The machine's own runtime folder, empty at its start; the caller removes it after `stop`. */
   readonly folder: string
-  /** Guest images of this host, read-only (`tiny/initrd.img`, `HASH/root/…`). */
+  /** Guest images of this host, read-only (`tiny/current/…`, `HASH/root/…`). */
   readonly images: string
   /** Archive of the files that changed in the machine on its former host (`SliceStart.moved`); null: none. */
   readonly movedFiles: string | null
   /** Archive of the programs that ran in the machine on its former host, with their memory; null: none. */
   readonly movedMemory: string | null
+  /** The folder (`netns`) or disk (`uml`) for its changed files; absent: they are in memory. */
+  readonly kept?: string | undefined
   /** Connects a vNIC to the forwarder; called once for each. */
   readonly attach: (nic: string, source: PortSource) => void
   /** Disconnects a vNIC from the forwarder. */
@@ -56,6 +58,8 @@ export interface MachineEvents {
    * printed. `failed`: the reason includes the console's last lines.
    */
   state(state: EntityState, reason: string, warnings?: readonly string[]): void
+  /** The kernel has killed this many of its programs for lack of memory. `limitMiB` is its own limit; null: none. */
+  killed(programs: number, limitMiB: number | null): void
 }
 
 export interface Machine {
@@ -69,7 +73,7 @@ export interface Machine {
   /** Replaces /etc/hosts. */
   updateNames(names: SliceSpec['names']): Promise<void>
   /**
-   * Applies a live change (change.ts) to the running machine. Throws if that fails; then the machine must restart.
+   * Applies a live change (core/run/machine-change.ts) to the running machine. Throws if that fails; then the machine must restart.
    */
   change(entity: SpecEntity, macs: ReadonlyMap<string, Mac>): Promise<void>
   /**

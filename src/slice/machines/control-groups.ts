@@ -1,11 +1,12 @@
 /**
  * Puts the processes of machines into control groups (cgroups(7)). All machines of a VIOLIN share its processor time,
- * separately from the forwarder. A `netns` entity also has a memory limit, which includes its files. The daemon mounts
+ * separately from the forwarder. A `netns` entity also has a memory group, which includes its files. The daemon mounts
  * the folders of the groups only where the kernel supports them.
  */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { removeGroup } from '#process/control-groups.ts'
+import { busyboxPath } from '#process/guest-system.ts'
 
 /** Folder in the slice's jail that contains the VIOLIN's group in each hierarchy: `cpu` and `memory`, or `unified`. */
 export const groupsFolder = '/groups'
@@ -25,18 +26,36 @@ export function processorGroupCommand(): readonly string[] {
 }
 
 /**
- * Limits the memory of an entity. Returns the command prefix that puts its processes into the processor and memory
+ * Limits the memory of an entity; null: only the limit of its VIOLIN applies. Returns the command prefix that puts its processes into the processor and memory
  * groups.
  */
-export function limitMemory(entity: string, memoryMiB: number): readonly string[] {
+export function limitMemory(entity: string, memoryMiB: number | null): readonly string[] {
   const group = memoryGroupOf(entity)
   if (group === null) return processorGroupCommand()
   // The entity can see and change only the inner group, which is the root of its own cgroup namespace.
   const inner = join(group, 'inner')
   mkdirSync(inner, { recursive: true })
-  const file = ['memory.max', 'memory.limit_in_bytes'].map((name) => join(group, name)).find(existsSync)
-  if (file !== undefined) writeFileSync(file, String(Math.max(leastMiB, memoryMiB) * 2 ** 20))
+  const bytes = memoryMiB === null ? null : String(Math.max(leastMiB, memoryMiB) * 2 ** 20)
+  const limits = [
+    ['memory.max', bytes ?? 'max'],
+    ['memory.swap.max', '0'],
+    // Version 1 limits the sum of memory and swap, which must never be below the limit of memory.
+    ['memory.memsw.limit_in_bytes', '-1'],
+    ['memory.limit_in_bytes', bytes ?? '-1'],
+    ['memory.memsw.limit_in_bytes', bytes ?? '-1']
+  ] as const
+  for (const [name, value] of limits)
+    if (existsSync(join(group, name))) writeFileSync(join(group, name), value)
   return prefixOf(existsSync(processorGroup) ? [processorGroup, inner] : [inner])
+}
+
+/** Returns the file that counts the entity's killed programs; null: it has no memory group. */
+export function killCounterPath(entity: string): string | null {
+  const group = memoryGroupOf(entity)
+  if (group === null) return null
+  // Version 1 counts only in the group of the killed program.
+  const paths = [join(group, 'memory.events'), join(group, 'inner', 'memory.oom_control')]
+  return paths.find((path) => existsSync(path)) ?? null
 }
 
 /** Removes the memory group of an entity whose processes have ended. */
@@ -52,5 +71,5 @@ function memoryGroupOf(entity: string): string | null {
 
 function prefixOf(groups: readonly string[]): readonly string[] {
   const tasks = groups.map((group) => join(group, 'cgroup.procs'))
-  return tasks.length === 0 ? [] : ['/usr/bin/busybox', 'sh', '-c', enterGroups, 'sh', ...tasks, '--']
+  return tasks.length === 0 ? [] : [busyboxPath, 'sh', '-c', enterGroups, 'sh', ...tasks, '--']
 }

@@ -42,7 +42,7 @@ export function networkScript(entity: SpecEntity): string {
 }
 
 /**
- * Returns a shell script (`sh -e`) that applies a live change (change.ts). Before the script runs, removed vNICs have
+ * Returns a shell script (`sh -e`) that applies a live change (core/run/machine-change.ts). Before the script runs, removed vNICs have
  * disappeared, with their routes.
  */
 export function changeScript(before: SpecEntity, after: SpecEntity): string {

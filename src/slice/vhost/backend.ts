@@ -10,8 +10,14 @@ import { unreachable } from '#core/base/ids.ts'
 import { epollEvents } from '#syscalls/epoll.ts'
 import { close, SyscallError } from '#syscalls/libc.ts'
 import type { CopyList } from '#syscalls/shared-memory.ts'
-import { acceptUnix, peerProcess, receiveBytes, signalSocket, sendBytes } from '#syscalls/unix-socket.ts'
-import type { DescriptorWatcher } from '../forwarder/port.ts'
+import {
+  acceptUnix,
+  peerProcess,
+  receiveBytes,
+  signalSocket,
+  sendBytes
+} from '#syscalls/sockets/unix-socket.ts'
+import type { DescriptorWatcher } from '../forwarder/base/port.ts'
 import { VhostProtocolError } from './fault.ts'
 import { GuestMemory } from './guest-memory.ts'
 import {

@@ -2,7 +2,7 @@
  * A virtio console with many ports (virtio 1.2, 5.3) behind one listening socket. A port is added in the guest at its
  * first use, because the guest reserves 1 MB for each port. It is never removed.
  */
-import type { DescriptorWatcher } from '../forwarder/port.ts'
+import type { DescriptorWatcher } from '../forwarder/base/port.ts'
 import { Backend, type VhostDevice } from './backend.ts'
 import type { ConsoleReport } from './console-contract.ts'
 import { ConsolePort, type ConsolePortHost, copies } from './console-port.ts'

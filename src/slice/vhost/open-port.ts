@@ -1,7 +1,7 @@
 import type { Mac } from '#core/base/ids.ts'
-import type { PortSource } from '../forwarder/contract.ts'
-import type { Port, PortEvents, DescriptorWatcher } from '../forwarder/port.ts'
-import { openTapPort } from '../forwarder/tap-port.ts'
+import type { PortSource } from '../forwarder/base/contract.ts'
+import type { Port, PortEvents, DescriptorWatcher } from '../forwarder/base/port.ts'
+import { openTapPort } from '../forwarder/ports/tap-port.ts'
 import { openVhostPort } from './net-port.ts'
 
 /** Opens a port of any kind and owns its descriptor. Throws SyscallError. */

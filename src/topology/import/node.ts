@@ -1,9 +1,9 @@
 /** Prepares a node of a lab for the topology: valid names, sorted commands and files. */
+import { contentAt } from '#core/spec/line-ends.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import { referenceRemedy } from '#core/spec/image-reference.ts'
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
 import { type EntityKind, maxNicsPerEntity } from '#core/spec/spec.ts'
-import { withUnixLines } from '../files.ts'
 import { type Commands, sortCommands } from './commands.ts'
 import { imageReference, type MissingImages } from './container.ts'
 import { type ForeignFile, type ForeignNode, Notes } from './foreign.ts'
@@ -68,7 +68,9 @@ export function readNode(
     }
   })
   const networks = new Set(nics.map(({ network }) => network).filter((network) => network !== portNetwork))
-  const files = foreign.files.map((file) => ({ ...file, data: withUnixLines(file.data) }))
+  const files = foreign.files.map((file) => ({ ...file, data: contentAt(file.path, file.data) }))
+  // The topology gets the originals, so that `plan` lists the files that it converts.
+  const originals = new Map(files.map((file, index) => [file, foreign.files[index]]))
   // The programs of its own image read all files.
   const { conf, addresses, ipv6, rest } = findFrr({ ...foreign, files }, image === null ? notes : new Notes())
   const isStarted = (service: string): boolean =>
@@ -99,7 +101,7 @@ export function readNode(
     addresses: new Map([...addresses, ...commands.addresses]),
     ipv6: new Map([...ipv6, ...commands.ipv6]),
     frr: image === null ? conf : null,
-    files: image === null ? rest : files.map(withoutComments)
+    files: (image === null ? rest : files.map(withoutComments)).map((file) => originals.get(file) ?? file)
   }
 }
 

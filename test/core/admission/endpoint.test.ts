@@ -33,3 +33,10 @@ test('an invite names both IP versions of the inviter, then members that other s
   assert.deepEqual(inviteAddresses(own.slice(0, 2), [], 3), own.slice(0, 2))
   assert.deepEqual(inviteAddresses([], [], 3), [])
 })
+
+test('an invite of a host with public addresses keeps its address in the LAN, whose hosts may have no other route', () => {
+  const own = ['/ip4/44.1.2.1', '/ip6/2a02:44::1', '/ip6/2a02:44::2', '/ip4/10.0.0.1'].map(
+    (ip) => `${ip}/tcp/4780`
+  )
+  assert.deepEqual(inviteAddresses(own, ['/ip4/44.1.9.9/tcp/4780'], 3), [own[0], own[3], own[1]])
+})

@@ -2,9 +2,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId, Mac } from '#core/base/ids.ts'
-import { hasUnknownFields, readsRecords, recordProtocol, recordVersionOf } from '#core/records/formats.ts'
+import {
+  losesUnknownFields,
+  readsRecords,
+  recordProtocol,
+  recordVersionOf
+} from '#core/records/format/versions.ts'
 import { isInvalidRecord, verifyRecord } from '#core/records/record.ts'
-import { localPart } from '#core/run/reconcile.ts'
+import { localPart, namedHosts } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto, founder, root, start } from '../admission/keys.ts'
 import { foundingOf, hostBody, hostRecord, setOf, specOn, violinRecord } from './records.ts'
@@ -52,7 +57,16 @@ test('slices get no fields of a newer release, for they would restart machines',
   const partOf = (one: Spec): unknown =>
     localPart(self, { version: 1, hash: 'x' }, one, claims, () => '02:00:00:00:00:01' as Mac)
   assert.deepEqual(partOf(newer(spec)), partOf(spec))
-  assert.ok(hasUnknownFields(newer(spec)) && !hasUnknownFields(spec))
+  assert.ok(losesUnknownFields(newer(spec), spec) && !losesUnknownFields(newer(spec), newer(spec)))
+})
+
+test('`keep:` needs a format that release 0.2.0 does not read, and the host with the files holds the record', () => {
+  const spec = specOn([self])
+  const keptOn = founder('other').chain.host as HostId
+  const keeping = { ...spec, entities: spec.entities.map((one) => ({ ...one, keptSince: 3, keptOn })) }
+  assert.equal(recordVersionOf(keeping).version, 7)
+  assert.deepEqual(violinRecord(owner, foundingOf(owner.owner.publicKey), keeping).body.spec, keeping)
+  assert.ok(namedHosts(keeping).includes(keptOn))
 })
 
 test('a topology word that release 0.1.0 does not know needs version 2 of the format', () => {

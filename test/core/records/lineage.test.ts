@@ -2,7 +2,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import type { HostId, WallTime } from '#core/base/ids.ts'
-import { type Bodies, bodyFromWire, bodyLimits, bodyToWire, type LineageEntry } from '#core/records/bodies.ts'
+import {
+  type Bodies,
+  bodyFromWire,
+  bodyLimits,
+  bodyToWire,
+  type LineageEntry
+} from '#core/records/format/bodies.ts'
 import type { ViolinRecord } from '#core/records/record.ts'
 import { contentHash, isBasedOn, supersededBy, signedVersionOf, nextLineage } from '#core/records/lineage.ts'
 import { crypto, founder, invite, join, root, start, witnessOf } from '../admission/keys.ts'

@@ -7,8 +7,8 @@ import { encodeCbor } from '#core/base/cbor.ts'
 import { ascii } from '#core/base/derive.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { HostId, PublicKey, Signer, ViolinId, WallTime } from '#core/base/ids.ts'
-import type { FoundingBlock, HostBody, RunsBody } from '#core/records/bodies.ts'
-import { violinIdOf } from '#core/records/bodies.ts'
+import type { FoundingBlock, HostBody, RunsBody } from '#core/records/format/bodies.ts'
+import { violinIdOf } from '#core/records/format/bodies.ts'
 import {
   type HostRecord,
   type RevocationRecord,

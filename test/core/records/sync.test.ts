@@ -4,7 +4,7 @@ import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, WallTime } from '#core/base/ids.ts'
 import { provesHolder } from '#core/records/holders.ts'
-import { recordKinds } from '#core/records/bodies.ts'
+import { recordKinds } from '#core/records/format/bodies.ts'
 import { type Scope, type SignedRecord, maxRecordKinds } from '#core/records/record.ts'
 import { type RecordSet, clockToleranceMs, treeKeyOf } from '#core/records/set.ts'
 import {

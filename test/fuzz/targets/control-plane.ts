@@ -43,8 +43,8 @@ import {
   verifyPointer,
   verifyPointerAt
 } from '#core/records/pointer.ts'
-import { packSpec, unpackSpec } from '#core/records/packed-spec.ts'
-import { specFromWire, specToWire } from '#core/records/spec-body.ts'
+import { packSpec, unpackSpec } from '#core/records/format/packed-spec.ts'
+import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
 import { isInvalidRecord, maxRecordBytes, verifyRecord } from '#core/records/record.ts'
 import { RecordSet } from '#core/records/set.ts'
 import { answerSync, applySync, maxSyncBytes, accessToScopes, syncRequest } from '#core/records/sync.ts'
@@ -52,18 +52,18 @@ import { viewRecords } from '#core/records/view.ts'
 import {
   isSignedByAuthor,
   proofOf,
-  type RelayedHalf,
+  type RelayedKeyShare,
   relayedHalf,
   signHalf
-} from '#daemon/runtime/relayed-trunk-half.ts'
-import { RequestVerifier, signRequest, signedRequest } from '#daemon/membership/owner-request.ts'
+} from '#daemon/trunks/relayed-key-share.ts'
+import { RequestVerifier, signRequest, signedRequest } from '#daemon/peers/owner-request.ts'
 import type { Records } from '#daemon/records/records.ts'
-import type { Host } from '#daemon/membership/host.ts'
-import { knownPeers } from '#daemon/membership/known-peers.ts'
-import { createTrunkHalf } from '#slice/trunk-keys.ts'
-import { entityStatus, sliceAnswers, sliceEvent, switchStatus, trunkHalf } from '#daemon/slices/schema.ts'
+import type { Host } from '#daemon/peers/host.ts'
+import { knownPeers } from '#daemon/peers/known-peers.ts'
+import { createKeyShare } from '#slice/trunk-keys.ts'
+import { entityStatus, sliceAnswers, sliceEvent, switchStatus, keyShare } from '#daemon/slices/schema.ts'
 import { decodeJson, encodeJson, maxJsonBytes } from '#daemon/local/wire.ts'
-import { memoryStore } from '#store/memory.ts'
+import { memoryStore } from '../../store/memory-store.ts'
 import {
   after,
   crypto,
@@ -142,9 +142,9 @@ const record = (name: string, judge: Crypto, samples: readonly Uint8Array[], wei
   enters: [
     'core/records/record.ts verifyRecord',
     'core/records/set.ts merge',
-    'core/records/bodies.ts bodyFromWire',
-    'core/records/spec-body.ts specFromWire',
-    'core/records/host-list.ts hostsFromWire'
+    'core/records/format/bodies.ts bodyFromWire',
+    'core/records/format/spec-body.ts specFromWire',
+    'core/records/format/host-list.ts hostsFromWire'
   ],
   form: 'cbor',
   samples,
@@ -164,7 +164,7 @@ const record = (name: string, judge: Crypto, samples: readonly Uint8Array[], wei
 
 const packedSpec: Target = {
   name: 'packed specification',
-  enters: ['core/records/packed-spec.ts unpackSpec', 'core/records/packed-spec.ts unpackList'],
+  enters: ['core/records/format/packed-spec.ts unpackSpec', 'core/records/format/packed-spec.ts unpackList'],
   form: 'cbor',
   samples: [encodeCbor(packSpec(specToWire(specOn(ids))))],
   maxBytes: 8_192,
@@ -360,7 +360,7 @@ const reconciliation: Target = {
   enters: [
     'core/records/sync.ts answerSync',
     'core/records/sync.ts applySync',
-    'core/records/bodies.ts readViolin'
+    'core/records/format/bodies.ts readViolin'
   ],
   form: 'cbor',
   samples: [opening, reply, ...(further === null ? [] : [further])],
@@ -418,7 +418,7 @@ const pointers: Target = {
 const shapes = {
   entity: entityStatus,
   switch: switchStatus,
-  half: trunkHalf,
+  half: keyShare,
   event: sliceEvent,
   hello: sliceAnswers.hello,
   handoff: sliceAnswers.handoff,
@@ -442,7 +442,7 @@ const sealed = signRequest(
   root.publicKey,
   first.owner
 )
-const hybrid = createTrunkHalf(half.candidates, null).half
+const hybrid = createKeyShare(half.candidates, null).half
 const relayed = [
   { half: null, answers: proofOf('ab'.repeat(32), ids[0] as HostId) },
   { half: hybrid, answers: null }
@@ -452,14 +452,18 @@ const relayed = [
 
 const json: Target = {
   name: 'JSON between daemons',
-  enters: ['daemon/local/wire.ts decodeJson', 'daemon/local/wire.ts parseJson'],
+  enters: [
+    'daemon/local/wire.ts decodeJson',
+    'daemon/local/wire.ts parseJsonBytes',
+    'core/base/json.ts parseJson'
+  ],
   form: 'json',
   samples: [
     entity,
     vswitch,
     half,
     hybrid,
-    createTrunkHalf([], hybrid).half,
+    createKeyShare([], hybrid).half,
     { kind: 'entity', entity },
     { kind: 'switch', status: vswitch },
     { kind: 'trunk-wanted', peer: ids[1] },
@@ -487,7 +491,7 @@ const json: Target = {
         const value = decodeJson<unknown>(bytes, shape as never, ids[0] as HostId)
         // An accepted value must be accepted again after encoding.
         decodeJson<unknown>(encodeJson(value), shape as never, ids[0] as HostId)
-        if (shape === relayedHalf) isSignedByAuthor(value as RelayedHalf)
+        if (shape === relayedHalf) isSignedByAuthor(value as RelayedKeyShare)
         taken = true
       } catch (error: unknown) {
         if (!(error instanceof ViolinError) || error.code !== 'refused') throw error
@@ -511,7 +515,7 @@ const guard = (): RequestVerifier =>
 
 const ownerRequests: Target = {
   name: 'owner request',
-  enters: ['daemon/membership/owner-request.ts RequestVerifier'],
+  enters: ['daemon/peers/owner-request.ts RequestVerifier'],
   form: 'json',
   samples: [encodeJson(sealed)],
   maxBytes: 4096,
@@ -538,7 +542,7 @@ const self = { identity: { id: ids[0] as HostId }, addresses: [] } as unknown as
 
 const stored: Target = {
   name: 'remembered addresses',
-  enters: ['daemon/membership/known-peers.ts knownPeers'],
+  enters: ['daemon/peers/known-peers.ts knownPeers'],
   form: 'json',
   samples: [encodeJson(['/ip4/192.0.2.1/tcp/4780'])],
   maxBytes: 4096,

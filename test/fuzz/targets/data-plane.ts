@@ -14,13 +14,13 @@ import {
   readControlItems,
   writeControlItem,
   type ControlItem
-} from '#frame/control.ts'
-import { DatagramSplitter } from '#frame/datagram-stream.ts'
-import { datagramHeaderBytes, datagramType, isDatagram, maxDatagramBytes } from '#frame/datagram.ts'
+} from '#frame/trunk/control.ts'
+import { DatagramSplitter } from '#frame/trunk/datagram-stream.ts'
+import { datagramHeaderBytes, datagramType, isDatagram, maxDatagramBytes } from '#frame/trunk/datagram.ts'
 import { DropCounters } from '#frame/drops.ts'
 import { ethernetHeaderBytes, formatMac, maxFrameBytes, parseMac } from '#frame/ethernet.ts'
 import { checkOffload, FrameSplitter, hasOffload, maxUdpPackets, offloadHeaderBytes } from '#frame/offload.ts'
-import { Packer, dataHeaderBytes } from '#frame/packer.ts'
+import { Packer, dataHeaderBytes } from '#frame/trunk/packer.ts'
 import {
   parseBlocks,
   blockType,
@@ -32,19 +32,19 @@ import {
   setBlockInterface,
   statisticsBlock
 } from '#frame/pcapng.ts'
-import { RepairDecoder, RepairEncoder } from '#frame/repair.ts'
-import { ReplayWindow, replayWindow } from '#frame/replay-window.ts'
+import { RepairDecoder, RepairEncoder } from '#frame/trunk/repair.ts'
+import { ReplayWindow, replayWindow } from '#frame/trunk/replay-window.ts'
 import { UdpCoalescer } from '#frame/udp-coalescer.ts'
-import { FragmentPool, Unpacker, assemblyBytes } from '#frame/unpacker.ts'
-import { deriveTrunkSession, createTrunkHalf } from '#slice/trunk-keys.ts'
-import { decodeKeys, encodeKeys, hostKeyBytes } from '#slice/forwarder/host-key.ts'
-import { decodeTrainReport, encodeTrainReport, TrainReceiver } from '#slice/forwarder/path-rate.ts'
-import { PathMtu } from '#slice/forwarder/path-mtu.ts'
-import { readReplicatedFrame, trailerBytes, writeTrailer } from '#slice/forwarder/replicated-frame.ts'
-import { UnderlayPaths } from '#slice/forwarder/underlay-paths.ts'
-import { generateDhKey } from '#slice/forwarder/key-schedule.ts'
-import { sealing } from '#slice/forwarder/datagram-cipher.ts'
-import { phaseMs, TrunkSession } from '#slice/forwarder/trunk-session.ts'
+import { FragmentPool, Unpacker, assemblyBytes } from '#frame/trunk/unpacker.ts'
+import { deriveTrunkSession, createKeyShare } from '#slice/trunk-keys.ts'
+import { decodeKeys, encodeKeys, hostKeyBytes } from '#slice/forwarder/base/host-key.ts'
+import { decodeTrainReport, encodeTrainReport, TrainReceiver } from '#slice/forwarder/paths/path-rate.ts'
+import { PathMtu } from '#slice/forwarder/paths/path-mtu.ts'
+import { readReplicatedFrame, trailerBytes, writeTrailer } from '#slice/forwarder/base/replicated-frame.ts'
+import { UnderlayPaths } from '#slice/forwarder/paths/underlay-paths.ts'
+import { generateDhKey } from '#slice/forwarder/crypto/key-schedule.ts'
+import { sealing } from '#slice/forwarder/crypto/datagram-cipher.ts'
+import { phaseMs, TrunkSession } from '#slice/forwarder/crypto/trunk-session.ts'
 import { allocate } from '#syscalls/libc.ts'
 import { type Target, bytesOf, same, text } from '../target.ts'
 import { openDatagram } from '../../slice/forwarder/open-datagram.ts'
@@ -106,7 +106,7 @@ function itemBytes(items: readonly ControlItem[]): Uint8Array {
 
 const items: Target = {
   name: 'control items',
-  enters: ['frame/control.ts readControlItems'],
+  enters: ['frame/trunk/control.ts readControlItems'],
   form: 'bytes',
   samples: [
     itemBytes([{ type: 1, lan: 0xdead_beef, body: encodeMessage(messages[2] as ElectionMessage) }]),
@@ -129,7 +129,7 @@ const items: Target = {
 
 const rekeys: Target = {
   name: 'rekey',
-  enters: ['frame/control.ts decodeRekey'],
+  enters: ['frame/trunk/control.ts decodeRekey'],
   form: 'bytes',
   samples: [encodeRekey({ phase: 1, answer: true, publicKey: new Uint8Array(32).fill(7) })],
   maxBytes: 128,
@@ -144,7 +144,7 @@ const rekeys: Target = {
 
 const losses: Target = {
   name: 'reported loss',
-  enters: ['frame/control.ts decodeLoss'],
+  enters: ['frame/trunk/control.ts decodeLoss'],
   form: 'bytes',
   samples: [encodeLoss(0.05), encodeLoss(0)],
   maxBytes: 16,
@@ -159,7 +159,7 @@ const losses: Target = {
 
 const dataPort: Target = {
   name: 'announced data port',
-  enters: ['frame/control.ts decodePort'],
+  enters: ['frame/trunk/control.ts decodePort'],
   form: 'bytes',
   samples: [encodePort(4791)],
   maxBytes: 8,
@@ -174,7 +174,7 @@ const dataPort: Target = {
 
 const neighbours: Target = {
   name: 'reported neighbours',
-  enters: ['slice/forwarder/host-key.ts decodeKeys'],
+  enters: ['slice/forwarder/base/host-key.ts decodeKeys'],
   form: 'bytes',
   samples: [encodeKeys([term.host]), encodeKeys([])],
   maxBytes: 1_200,
@@ -189,7 +189,7 @@ const neighbours: Target = {
 
 const trainReports: Target = {
   name: 'report on the rate of a path',
-  enters: ['slice/forwarder/path-rate.ts decodeTrainReport'],
+  enters: ['slice/forwarder/paths/path-rate.ts decodeTrainReport'],
   form: 'bytes',
   samples: [encodeTrainReport({ train: 3, rate: 94_000_000 })],
   maxBytes: 16,
@@ -213,7 +213,7 @@ function replicatedFrame(count: number): Uint8Array {
 
 const replicated: Target = {
   name: 'replicated frame',
-  enters: ['slice/forwarder/replicated-frame.ts readReplicatedFrame'],
+  enters: ['slice/forwarder/base/replicated-frame.ts readReplicatedFrame'],
   form: 'bytes',
   samples: [replicatedFrame(0), replicatedFrame(3)],
   maxBytes: 1_500,
@@ -247,7 +247,7 @@ const repaired = repairedBlock()
 
 const repairs: Target = {
   name: 'repair of a trunk',
-  enters: ['frame/repair.ts RepairDecoder'],
+  enters: ['frame/trunk/repair.ts RepairDecoder'],
   form: 'bytes',
   samples: [repaired.repair],
   maxBytes: repairBytes + 20,
@@ -347,7 +347,7 @@ function packed(): Uint8Array[] {
 
 const frames: Target = {
   name: 'frames of a trunk',
-  enters: ['frame/unpacker.ts Unpacker'],
+  enters: ['frame/trunk/unpacker.ts Unpacker'],
   form: 'bytes',
   samples: packed(),
   maxBytes: plain.slotBytes + dataHeaderBytes + 64,
@@ -369,7 +369,7 @@ const frames: Target = {
 
 const replays: Target = {
   name: 'replay window',
-  enters: ['frame/replay-window.ts ReplayWindow'],
+  enters: ['frame/trunk/replay-window.ts ReplayWindow'],
   form: 'bytes',
   samples: [
     new Uint8Array(new Uint32Array([0, 1, 2, 5, 4, 3, 5, 70_000, 69_999, 4, 4_464, 4_465]).buffer),
@@ -409,8 +409,8 @@ function session(self: HostId, peer: HostId, own: Half, other: Half): TrunkSessi
   return new TrunkSession(memory, keys, 0)
 }
 
-type Half = ReturnType<typeof createTrunkHalf>
-const halves = [createTrunkHalf([]), createTrunkHalf([])] as const
+type Half = ReturnType<typeof createKeyShare>
+const halves = [createKeyShare([]), createKeyShare([])] as const
 const sender = session(alice, bob, halves[0], halves[1])
 let receiver = session(bob, alice, halves[1], halves[0])
 
@@ -429,7 +429,7 @@ let opened = new Set<string>()
 
 const datagrams: Target = {
   name: 'trunk datagram',
-  enters: ['frame/datagram.ts isDatagram', 'slice/forwarder/trunk-session.ts TrunkSession'],
+  enters: ['frame/trunk/datagram.ts isDatagram', 'slice/forwarder/crypto/trunk-session.ts TrunkSession'],
   form: 'bytes',
   samples: sealed,
   maxBytes: 2048,
@@ -458,7 +458,7 @@ const keyAnswer = encodeRekey({ phase: 1, answer: true, publicKey: generateDhKey
 
 const rekeyings: Target = {
   name: 'rekeying of a session',
-  enters: ['slice/forwarder/trunk-session.ts handleRekey'],
+  enters: ['slice/forwarder/crypto/trunk-session.ts handleRekey'],
   form: 'bytes',
   samples: [keyOffer, keyAnswer],
   maxBytes: 64,
@@ -486,7 +486,10 @@ const near = { ip: 0x0a00_0001, port: 4790 }
 /** The input is XORed with the correct answer, because its nonce is random. */
 const answers: Target = {
   name: 'answers to probes',
-  enters: ['slice/forwarder/underlay-paths.ts handleAnswer', 'slice/forwarder/path-mtu.ts handleAnswer'],
+  enters: [
+    'slice/forwarder/paths/underlay-paths.ts handleAnswer',
+    'slice/forwarder/paths/path-mtu.ts handleAnswer'
+  ],
   form: 'bytes',
   samples: [new Uint8Array(probeBytes)],
   maxBytes: 64,
@@ -586,7 +589,7 @@ const offloads: Target = {
 
 const tunnels: Target = {
   name: 'stream of datagrams',
-  enters: ['frame/datagram-stream.ts DatagramSplitter'],
+  enters: ['frame/trunk/datagram-stream.ts DatagramSplitter'],
   form: 'bytes',
   samples: [Uint8Array.of(0, 3, 1, 2, 3, 0, 1, 9), Uint8Array.of(0, 0, 0, 2, 7)],
   maxBytes: 4096,

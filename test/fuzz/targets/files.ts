@@ -14,13 +14,13 @@ import {
 } from '#core/spec/link.ts'
 import { MalformedDataError } from '#core/base/cbor.ts'
 import { decodeText } from '#core/base/text-file.ts'
-import { expandVariables, parseEnvFile } from '#topology/import/containerlab-variables.ts'
+import { expandVariables, parseEnvFile } from '#topology/import/formats/containerlab-variables.ts'
 import { Notes } from '#topology/import/foreign.ts'
-import { readGraphml } from '#topology/import/graphml.ts'
+import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { parseMac } from '#topology/import/mac.ts'
 import { formatAddress6, parseAddress, parseAddress6 } from '#topology/import/subnets.ts'
 import { parseTopology } from '#topology/parse.ts'
-import { parseScenario } from '#topology/scenario.ts'
+import { parseScenario } from '#topology/scenario/scenario.ts'
 import { graphml } from '../../topology/import/samples.ts'
 import { bytesOf, same, type Target, text } from '../target.ts'
 
@@ -42,6 +42,7 @@ const manifests: Target = {
   form: 'bytes',
   samples: [
     encodeManifest({
+      format: 1,
       entries: [
         { kind: 'folder', path: 'bin' },
         { kind: 'file', path: 'bin/sh', executable: true, bytes: 5 },
@@ -49,7 +50,14 @@ const manifests: Target = {
       ],
       pieces: [new Uint8Array(32)]
     }),
-    encodeManifest({ entries: [], pieces: [] })
+    encodeManifest({
+      format: 2,
+      entries: [
+        { kind: 'file', path: 'a', executable: false, bytes: 0, modified: 1_700_000_000 },
+        { kind: 'hard-link', path: 'b', target: 'a', modified: 1_700_000_000 }
+      ],
+      pieces: []
+    })
   ],
   maxBytes: Math.min(4096, imageLimits.manifestBytes),
   weight: 1,
@@ -71,7 +79,7 @@ const lab = parseTopology(
 
 const scenarios: Target = {
   name: 'scenario',
-  enters: ['topology/scenario.ts parseScenario'],
+  enters: ['topology/scenario/scenario.ts parseScenario'],
   form: 'text',
   samples: [
     readFileSync(new URL('../../../examples/experiment/cut.yaml', import.meta.url)),
@@ -97,7 +105,7 @@ steps:
 
 const graphs: Target = {
   name: 'GraphML',
-  enters: ['topology/import/graphml.ts readGraphml'],
+  enters: ['topology/import/formats/graphml.ts readGraphml'],
   form: 'text',
   samples: [bytesOf(graphml)],
   maxBytes: 4096,
@@ -181,8 +189,8 @@ const texts: Target = {
 const variables: Target = {
   name: 'variables of containerlab',
   enters: [
-    'topology/import/containerlab-variables.ts parseEnvFile',
-    'topology/import/containerlab-variables.ts expandVariables'
+    'topology/import/formats/containerlab-variables.ts parseEnvFile',
+    'topology/import/formats/containerlab-variables.ts expandVariables'
   ],
   form: 'text',
   samples: ['A=1\nexport B="two" # words\r\n', 'C=${A:-${B}} $A $$ ${D:+x}\n'].map(bytesOf),

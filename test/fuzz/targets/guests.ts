@@ -5,13 +5,13 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import type { Mac } from '#core/base/ids.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import type { Arena } from '#slice/forwarder/port.ts'
+import type { Arena } from '#slice/forwarder/base/port.ts'
 import { adaptImages } from '#slice/machines/netns/memory-images.ts'
 import { unpackMemory } from '#slice/machines/netns/memory.ts'
 import { ConsoleDevice } from '#slice/vhost/console-device.ts'
 import { openVhostPort } from '#slice/vhost/net-port.ts'
 import { allocate } from '#syscalls/libc.ts'
-import { unpack } from '../../../src/cli/unpack.ts'
+import { unpack } from '../../../src/cli/streams/unpack.ts'
 import {
   Guest,
   HandLoop,
@@ -269,7 +269,7 @@ function summed(archive: Uint8Array): Buffer {
 
 const archives: Target = {
   name: 'archive from an entity',
-  enters: ['cli/unpack.ts unpack'],
+  enters: ['cli/streams/unpack.ts unpack'],
   form: 'bytes',
   samples: [
     Buffer.concat([

@@ -13,7 +13,8 @@ import {
   maxSessionPayload,
   sessionFrameType
 } from '#core/base/session.ts'
-import { encodeBody, methods, sessionRequest } from '#api/methods.ts'
+import { encodeBody } from '#api/methods.ts'
+import { requests, sessionRequest } from '#api/requests.ts'
 import { maxLineBytes } from '#slice/contract.ts'
 import { parseLease } from '#daemon/doors/dhcp-client.ts'
 import { LineSplitter, decodeLine, encodeLine } from '#slice/json-lines.ts'
@@ -21,11 +22,11 @@ import { Agent } from '#slice/machines/uml/agent.ts'
 import { TelnetDecoder, encodeSize, encodeTelnet } from '#slice/machines/uml/telnet.ts'
 import { VhostProtocolError } from '#slice/vhost/fault.ts'
 import { headerBytes, parseHeader, parseMessage, request } from '#slice/vhost/protocol.ts'
-import { formatIp, parseIp } from '#syscalls/socket-address.ts'
+import { formatIp, parseIp } from '#syscalls/sockets/socket-address.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { parseAddress } from '#mesh/addresses.ts'
-import { receiveOutput } from '../../../src/cli/session.ts'
-import { parseDuration } from '../../../src/cli/duration.ts'
+import { receiveOutput } from '../../../src/cli/streams/session.ts'
+import { parseDuration } from '../../../src/cli/base/duration.ts'
 import { type Target, bytesOf, text } from '../target.ts'
 
 const frame = (type: number, payload: string | Uint8Array): Uint8Array =>
@@ -90,7 +91,7 @@ const nowhere = (): Writable => new Writable({ write: (_chunk, _encoding, done) 
 
 const sessionEnds: Target = {
   name: 'end of a session',
-  enters: ['cli/session.ts drain'],
+  enters: ['cli/streams/session.ts drain'],
   form: 'bytes',
   samples: sessionSamples.slice(1),
   maxBytes: 4096,
@@ -277,7 +278,7 @@ const api: Target = {
       return false
     }
     let taken = sessionRequest.safeParse(value).success
-    for (const { request: schema } of Object.values(methods)) {
+    for (const schema of Object.values(requests)) {
       const parsed = (schema as z.ZodType).safeParse(value)
       if (!parsed.success) continue
       assert.ok((schema as z.ZodType).safeParse(JSON.parse(encodeBody(parsed.data))).success)
@@ -333,8 +334,8 @@ const words: Target = {
     'core/base/ipv6.ts parseIpv6',
     'core/base/ipv6.ts parseSubnet6',
     'core/base/networks.ts parseNetwork',
-    'syscalls/socket-address.ts parseIp',
-    'cli/duration.ts parseDuration'
+    'syscalls/sockets/socket-address.ts parseIp',
+    'cli/base/duration.ts parseDuration'
   ],
   form: 'text',
   samples: ['192.168.1.1', '10.0.0.0/8', 'fd00:1::7', 'fd00:1::/64', '24h', '1.5m', '500ms'].map(bytesOf),

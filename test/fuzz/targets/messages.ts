@@ -2,22 +2,24 @@
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { decodeJson, encodeJson, type JsonMessages, maxJsonBytes } from '#daemon/local/wire.ts'
-import { coordinateMessages } from '#daemon/membership/coordinates.ts'
+import { coordinateMessages } from '#daemon/peers/coordinates.ts'
 import { joinTimeMessages } from '#daemon/membership/join-confirmation.ts'
-import { loadMessages } from '#daemon/membership/loads.ts'
-import { reachabilityMessages } from '#daemon/membership/reachability.ts'
-import { datagramRelayMessages } from '#daemon/runtime/datagram-relay.ts'
+import { loadMessages } from '#daemon/peers/loads.ts'
+import { reachabilityMessages } from '#daemon/nat/reachability.ts'
+import { datagramRelayMessages } from '#daemon/relay/datagram-relay.ts'
 import { handoffMessages } from '#daemon/runtime/handoff.ts'
-import { imageMessages } from '#daemon/runtime/image-exchange.ts'
-import { trunkPathMessages } from '#daemon/runtime/trunk-paths.ts'
-import { trunkRelayMessages } from '#daemon/runtime/trunk-relay.ts'
-import { trunkMessages } from '#daemon/runtime/trunks.ts'
-import { networkMessages } from '#daemon/violins/network-admission.ts'
-import { offerMessages } from '#daemon/violins/offers.ts'
-import { pointerMessages } from '#daemon/violins/pointers.ts'
-import { sliceReportMessages } from '#daemon/violins/slice-reports.ts'
-import { statusMessages } from '#daemon/violins/statuses.ts'
-import { eventMessages } from '#daemon/violins/violin-events.ts'
+import { imageMessages } from '#daemon/images/image-exchange.ts'
+import { trunkPathMessages } from '#daemon/trunks/trunk-paths.ts'
+import { trunkRelayMessages } from '#daemon/trunks/handshake-relay.ts'
+import { trunkMessages } from '#daemon/trunks/trunks.ts'
+import { networkMessages } from '#daemon/networks/network-admission.ts'
+import { offerMessages } from '#daemon/networks/offers.ts'
+import { pointerMessages } from '#daemon/status/pointers.ts'
+import { sliceReportMessages } from '#daemon/status/slice-reports.ts'
+import { keptMessages } from '#daemon/files/kept-handover.ts'
+import { snapshotMessages } from '#daemon/files/snapshots.ts'
+import { statusMessages } from '#daemon/status/statuses.ts'
+import { eventMessages } from '#daemon/status/violin-events.ts'
 import type { Target } from '../target.ts'
 
 /** By protocol. */
@@ -37,6 +39,8 @@ export const jsonMessages: JsonMessages = {
   ...pointerMessages,
   ...sliceReportMessages,
   ...statusMessages,
+  ...keptMessages,
+  ...snapshotMessages,
   ...eventMessages
 }
 

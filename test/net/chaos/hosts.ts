@@ -59,7 +59,7 @@ function stalled(processes: readonly ProcessId[]): () => Promise<void> {
   }
 }
 
-function slicesOf(host: LabHost): ProcessId[] {
+export function slicesOf(host: LabHost): ProcessId[] {
   const daemon = new Set(host.daemonProcesses().map(({ pid }) => pid))
   return host
     .processes()

@@ -8,7 +8,7 @@ import { argumentsOf } from '#lab/processes.ts'
 import type { LabHost } from '#lab/host.ts'
 import { close, libc } from '#syscalls/libc.ts'
 import { inNetworkNamespace } from '#syscalls/netns.ts'
-import { openUdp } from '#syscalls/udp.ts'
+import { openUdp } from '#syscalls/sockets/udp.ts'
 
 const port = 9_000
 /** Disables the error queue (ip(7), IP_RECVERR) that trunk sockets use, because it crashes a socket of Node. */

@@ -1,6 +1,9 @@
 /**
  * Hosts of a lab at several sites: each site has a router of its own to an Internet of namespaces, with or without a
  * NAT. All private networks have the same addresses, as most homes do.
+ *
+ * This Internet has public addresses, because libp2p treats the ranges for documentation and benchmarks as private. No
+ * link leads from it to the machine's own network.
  */
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -28,6 +31,8 @@ type Translation = 'cone' | 'symmetric'
 export interface Site {
   readonly nat: Nat
   readonly hosts: readonly string[]
+  /** Its hosts also have public addresses of both IP versions at which packets vanish, as behind a firewall. */
+  readonly hasDeadAddresses?: boolean
 }
 
 const internet = 'net'
@@ -37,6 +42,7 @@ const blocked: Partial<Record<Nat, readonly string[]>> = {
   https: ['meta l4proto udp', 'tcp dport != 443']
 }
 const lan = '192.168.1'
+const dead = { ipv4: '44.9', ipv6: '2a02:44:dead', count: 4 }
 
 export class Sites implements AsyncDisposable {
   readonly lab: Lab
@@ -48,6 +54,8 @@ export class Sites implements AsyncDisposable {
 
   private constructor(lab: Lab) {
     this.lab = lab
+    // The lab removes its own hosts when this process ends.
+    process.once('exit', this.#deleteNamespaces)
   }
 
   /** Connects the hosts, and starts no daemon. Needs root. */
@@ -55,7 +63,9 @@ export class Sites implements AsyncDisposable {
     const names = sites.flatMap(({ hosts }) => hosts)
     const made = new Sites(await Lab.create(names.map((name) => ({ name, delayMs: nearMs }))))
     try {
-      made.#addRouter(internet)
+      const router = made.#addRouter(internet)
+      for (const network of [`${dead.ipv4}.0.0/16`, `${dead.ipv6}::/48`])
+        ip('-n', router, 'route', 'add', 'blackhole', network)
       for (const site of sites) made.#connect(site)
       return made
     } catch (error: unknown) {
@@ -141,10 +151,15 @@ export class Sites implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.lab[Symbol.asyncDispose]()
+    process.off('exit', this.#deleteNamespaces)
+    this.#deleteNamespaces()
+  }
+
+  readonly #deleteNamespaces = (): void => {
     for (const namespace of this.#namespaces) ip('netns', 'del', namespace)
   }
 
-  #connect({ nat, hosts }: Site): void {
+  #connect({ nat, hosts, hasDeadAddresses = false }: Site): void {
     if (nat === 'public' || nat === 'ipv6') {
       for (const name of hosts) {
         const { namespace } = this.lab.host(name)
@@ -166,8 +181,20 @@ export class Sites implements AsyncDisposable {
       // The lab's own network is not part of this one.
       host.disconnect()
       ip('-n', host.namespace, 'address', 'flush', 'dev', 'eth0')
+      if (hasDeadAddresses) this.#addDeadAddresses(host)
       if (nat === 'forwarded' && name === hosts[0]) this.forward(host)
       if (nat === 'one-to-one') this.forward(host, 'all')
+    }
+  }
+
+  #addDeadAddresses(host: LabHost): void {
+    const { namespace } = host
+    const number = this.lab.hosts.indexOf(host) + 1
+    ip('-n', namespace, 'link', 'add', 'dead', 'up', 'type', 'veth', 'peer', 'name', 'dead-end')
+    ip('-n', namespace, 'link', 'set', 'dead-end', 'up')
+    for (let i = 1; i <= dead.count; i++) {
+      ip('-n', namespace, 'address', 'add', `${dead.ipv4}.${number}.${i}/32`, 'dev', 'dead')
+      ip('-n', namespace, 'address', 'add', `${dead.ipv6}:${number}::${i}/128`, 'dev', 'dead', 'nodad')
     }
   }
 
@@ -183,7 +210,7 @@ export class Sites implements AsyncDisposable {
 
   /** Gives a namespace its device `wan`, with an address and a default route. */
   #joinInternet(namespace: string): string {
-    const subnet = `198.18.${++this.#links}`
+    const subnet = `44.1.${++this.#links}`
     const router = `${this.#name}-${internet}`
     const outer = `to${this.#links}`
     ip('-n', namespace, 'link', 'add', 'wan', 'type', 'veth', 'peer', 'name', outer, 'netns', router)
@@ -234,7 +261,7 @@ export class Sites implements AsyncDisposable {
 
   /** Adds IPv6 to the link that was made last. */
   #addIpv6(namespace: string): void {
-    const subnet = `2001:db8:${this.#links}:`
+    const subnet = `2a02:44:${this.#links}:`
     const add = (where: string, address: string, device: string): void =>
       ip('-n', where, 'address', 'add', `${address}/64`, 'dev', device, 'nodad')
     add(`${this.#name}-${internet}`, `${subnet}:1`, `to${this.#links}`)

@@ -4,7 +4,7 @@
  * attack.
  */
 import { loadIdentity } from '#daemon/local/identity.ts'
-import { loadHost } from '#daemon/membership/host.ts'
+import { loadHost } from '#daemon/peers/host.ts'
 import { attacks, halfOpen } from './attacks.ts'
 import { eclipse } from './eclipse.ts'
 import { rogueMember } from './member.ts'

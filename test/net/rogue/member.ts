@@ -13,7 +13,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { encode } from 'it-length-prefixed'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import { protocolPrefix } from '#mesh/node.ts'
-import { initiateExchange } from '#mesh/membership-exchange.ts'
+import { initiateExchange } from '#mesh/membership/membership-exchange.ts'
 import type { Connection, Stream, StreamHandler } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 

@@ -5,7 +5,7 @@ import { type JoinedLink, slotProofBytes, wholeSeconds } from '#core/admission/l
 import { mintToken } from '#core/admission/token.ts'
 import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
 import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '#daemon/local/crypto.ts'
-import type { Host } from '#daemon/membership/host.ts'
+import type { Host } from '#daemon/peers/host.ts'
 import { type Rogue, type RogueOptions, rogueMember, reportConnected } from './member.ts'
 import { type Attack, ask, syncMessageWith, dayMs, hostBody, meshTopic, signUnchecked } from './records.ts'
 

@@ -2,8 +2,8 @@
 import { setTimeout } from 'node:timers/promises'
 import { lpStream } from '@libp2p/utils'
 import type { StreamHandler } from '@libp2p/interface'
-import { parseJson } from '#daemon/local/wire.ts'
-import type { RelayedHalf } from '#daemon/runtime/relayed-trunk-half.ts'
+import { parseJsonBytes } from '#daemon/local/wire.ts'
+import type { RelayedKeyShare } from '#daemon/trunks/relayed-key-share.ts'
 import { protocolPrefix } from '#mesh/node.ts'
 import { type Rogue, rogueMember, reportConnected } from './member.ts'
 import { type Attack, ask } from './records.ts'
@@ -56,5 +56,5 @@ export async function replayHalves(attack: Omit<Attack, 'rogue'>): Promise<Recor
 }
 
 function hasHalf(answer: Uint8Array): boolean {
-  return (parseJson(answer) as RelayedHalf).half !== null
+  return (parseJsonBytes(answer) as RelayedKeyShare).half !== null
 }

@@ -2,11 +2,11 @@
 import { randomBytes } from 'node:crypto'
 import { ascii, hex } from '#core/base/derive.ts'
 import type { HostId, PublicKey, Signer, ViolinId, WallTime } from '#core/base/ids.ts'
-import type { ViolinBody } from '#core/records/bodies.ts'
+import type { ViolinBody } from '#core/records/format/bodies.ts'
 import type { ViolinRecord } from '#core/records/record.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '#daemon/local/crypto.ts'
-import type { Host } from '#daemon/membership/host.ts'
+import type { Host } from '#daemon/peers/host.ts'
 import { type Attack, allRecords, ask, syncMessageWith, dayMs, meshTopic, signUnchecked } from './records.ts'
 
 /** Names of the VIOLINs that it founds: one with its own owner key only, one also with the victim's. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { test } from 'node:test'
 import type { LanKey } from '#core/base/ids.ts'
-import { ClockJumps, restoreMs, suspendMs } from '#slice/forwarder/clock-jumps.ts'
+import { ClockJumps, restoreMs, suspendMs } from '#slice/forwarder/crypto/clock-jumps.ts'
 import { bootClockMs } from '#syscalls/clock.ts'
 import { World } from './world.ts'
 

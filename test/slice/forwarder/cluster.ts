@@ -8,8 +8,8 @@ import { fileURLToPath } from 'node:url'
 import { hostKeyOf, lanKeyOf } from '#core/base/derive.ts'
 import { switchCandidates, trunkPeers } from '#core/run/reconcile.ts'
 import type { HostId, HostKey, LanKey, ViolinId } from '#core/base/ids.ts'
-import type { TrunkHalf } from '#slice/contract.ts'
-import type { LanReport } from '#slice/forwarder/contract.ts'
+import type { KeyShare } from '#slice/contract.ts'
+import type { LanReport } from '#slice/forwarder/base/contract.ts'
 import type { FlowEnd } from './flow.ts'
 import type { Answer, Order } from './host-process.ts'
 import { inNamespace, type Site, Underlay } from './underlay.ts'
@@ -43,7 +43,7 @@ export class Cluster implements AsyncDisposable {
   readonly hosts: ClusterHost[] = []
   readonly #underlay: Underlay
   readonly #checks = new Set<() => void>()
-  readonly #offers = new Map<string, (half: TrunkHalf) => void>()
+  readonly #offers = new Map<string, (half: KeyShare) => void>()
 
   readonly #options: ClusterOptions
 
@@ -249,7 +249,7 @@ export class Cluster implements AsyncDisposable {
     send(right, { kind: 'join', peer: left.id, half: leftHalf })
   }
 
-  #offer(host: ClusterHost, peer: ClusterHost): Promise<TrunkHalf> {
+  #offer(host: ClusterHost, peer: ClusterHost): Promise<KeyShare> {
     return new Promise((resolve) => {
       this.#offers.set(`${host.id} ${peer.id}`, resolve)
       send(host, { kind: 'offer', peer: peer.id })

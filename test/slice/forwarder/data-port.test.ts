@@ -1,8 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { PathCandidate, PathKind } from '#slice/forwarder/underlay-paths.ts'
-import { keepAliveMs, maxMissed, pathKind, probeTimeoutMs, spareMs } from '#slice/forwarder/underlay-paths.ts'
-import { DataPort } from '#slice/forwarder/data-port.ts'
+import type { PathCandidate, PathKind } from '#slice/forwarder/paths/underlay-paths.ts'
+import {
+  keepAliveMs,
+  maxMissed,
+  pathKind,
+  probeTimeoutMs,
+  spareMs
+} from '#slice/forwarder/paths/underlay-paths.ts'
+import { DataPort } from '#slice/forwarder/paths/data-port.ts'
 
 const pathOf = (kind: PathKind) => ({ port: 4790, kind }) as PathCandidate
 const path = pathOf(pathKind.direct)

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { createCipheriv } from 'node:crypto'
 import { after, test } from 'node:test'
 import * as fc from 'fast-check'
-import { datagramHeaderBytes, datagramOverheadBytes, writeHeader } from '#frame/datagram.ts'
-import { DatagramBatch, DatagramKey, maxBatchedDatagrams } from '#slice/forwarder/datagram-cipher.ts'
+import { datagramHeaderBytes, datagramOverheadBytes, writeHeader } from '#frame/trunk/datagram.ts'
+import { DatagramBatch, DatagramKey, maxBatchedDatagrams } from '#slice/forwarder/crypto/datagram-cipher.ts'
 import { allocate, free } from '#syscalls/libc.ts'
 
 const slotBytes = 2048

@@ -2,7 +2,7 @@
  * A program that exits with status 42 while its forwarder is blocked.
  */
 import type { HostKey } from '#core/base/ids.ts'
-import { startForwarder } from '#slice/forwarder/forwarder.ts'
+import { startForwarder } from '#slice/forwarder-client/forwarder.ts'
 
 startForwarder({
   self: '0011223344556677' as HostKey,

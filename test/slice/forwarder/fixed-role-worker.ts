@@ -5,10 +5,10 @@ import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_thread
 import type { ElectionMessage } from '#core/election/message.ts'
 import type { ElectionEffect, ElectionInput, Tag } from '#core/election/types.ts'
 import type { HostKey } from '#core/base/ids.ts'
-import type { Command, ForwarderStart } from '#slice/forwarder/contract.ts'
-import type { Elector } from '#slice/forwarder/lans.ts'
+import type { Command, ForwarderStart } from '#slice/forwarder/base/contract.ts'
+import type { Elector } from '#slice/forwarder/lans/lans.ts'
 import { ForwarderLoop } from '#slice/forwarder/loop.ts'
-import { openTapSource } from '#slice/forwarder/ports.ts'
+import { openTapSource } from '#slice/forwarder/ports/ports.ts'
 
 const port = parentPort
 if (port === null) throw new Error('runs in a worker thread')

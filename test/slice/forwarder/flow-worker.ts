@@ -6,9 +6,9 @@ import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_thread
 import { parseIpv4 } from '#core/base/ipv4.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { allocate, close } from '#syscalls/libc.ts'
-import { ReceiveBatch, SendBatch } from '#syscalls/mmsg.ts'
+import { ReceiveBatch, SendBatch } from '#syscalls/sockets/mmsg.ts'
 import { inNetworkNamespace } from '#syscalls/netns.ts'
-import { openUdp } from '#syscalls/udp.ts'
+import { openUdp } from '#syscalls/sockets/udp.ts'
 import type { FlowAnswer, FlowOrder, FlowPlan, OneWay } from './flow.ts'
 
 /** Datagrams in a row in each direction, sent after a mark, that prove a working path. */

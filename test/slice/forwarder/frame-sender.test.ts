@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { controlType } from '#frame/control.ts'
+import { controlType } from '#frame/trunk/control.ts'
 import { offloadAt, offloadHeaderBytes, segmentation } from '#frame/offload.ts'
 import { type Node, Nodes } from './loopback.ts'
 

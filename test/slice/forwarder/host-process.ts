@@ -5,25 +5,25 @@
 import { createHash } from 'node:crypto'
 import { hostKeyOf } from '#core/base/derive.ts'
 import type { HostId, LanKey, Mac, ViolinId } from '#core/base/ids.ts'
-import type { TrunkHalf } from '#slice/contract.ts'
-import type { Command, Report } from '#slice/forwarder/contract.ts'
-import { deriveTrunkSession, createTrunkHalf, type LocalHalf } from '#slice/trunk-keys.ts'
-import { startForwarder } from '#slice/forwarder/forwarder.ts'
+import type { KeyShare } from '#slice/contract.ts'
+import type { Command, Report } from '#slice/forwarder/base/contract.ts'
+import { deriveTrunkSession, createKeyShare, type LocalHalf } from '#slice/trunk-keys.ts'
+import { startForwarder } from '#slice/forwarder-client/forwarder.ts'
 import { inNetworkNamespace } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
-import { openUdp } from '#syscalls/udp.ts'
+import { openUdp } from '#syscalls/sockets/udp.ts'
 import type { Site } from './underlay.ts'
 
 export type Order =
   | { readonly kind: 'offer'; readonly peer: HostId }
-  | { readonly kind: 'join'; readonly peer: HostId; readonly half: TrunkHalf }
+  | { readonly kind: 'join'; readonly peer: HostId; readonly half: KeyShare }
   | { readonly kind: 'port'; readonly lan: LanKey }
   /** Announces the port of another host under a higher claim, with a machine on `eth1`. */
   | { readonly kind: 'forge'; readonly lan: LanKey; readonly mac: Mac }
   | { readonly kind: 'command'; readonly command: Command }
 
 export type Answer =
-  | { readonly kind: 'offered'; readonly peer: HostId; readonly half: TrunkHalf }
+  | { readonly kind: 'offered'; readonly peer: HostId; readonly half: KeyShare }
   | { readonly kind: 'report'; readonly report: Report }
 
 const [self, violin, siteText] = process.argv.slice(2) as [HostId, ViolinId, string]
@@ -52,7 +52,7 @@ const forwarder = startForwarder({
 process.on('message', (order: Order) => {
   switch (order.kind) {
     case 'offer': {
-      const own = createTrunkHalf([{ ip: site.underlayIp, port: socket.port }])
+      const own = createKeyShare([{ ip: site.underlayIp, port: socket.port }])
       offers.set(order.peer, own)
       tell({ kind: 'offered', peer: order.peer, half: own.half })
       return

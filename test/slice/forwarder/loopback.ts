@@ -2,13 +2,13 @@
 import { createHash } from 'node:crypto'
 import { hostKeyOf } from '#core/base/derive.ts'
 import type { HostId, HostKey, ViolinId } from '#core/base/ids.ts'
-import type { TrunkSessionParams } from '#slice/forwarder/contract.ts'
-import { deriveTrunkSession, createTrunkHalf } from '#slice/trunk-keys.ts'
-import { allocateBuffers, type Buffers } from '#slice/forwarder/buffers.ts'
-import { Trunks } from '#slice/forwarder/trunks.ts'
-import { TrunkSocket } from '#slice/forwarder/trunk-socket.ts'
+import type { TrunkSessionParams } from '#slice/forwarder/base/contract.ts'
+import { deriveTrunkSession, createKeyShare } from '#slice/trunk-keys.ts'
+import { allocateBuffers, type Buffers } from '#slice/forwarder/base/buffers.ts'
+import { Trunks } from '#slice/forwarder/trunks/trunks.ts'
+import { TrunkSocket } from '#slice/forwarder/trunks/trunk-socket.ts'
 import { close } from '#syscalls/libc.ts'
-import { openUdp, type UdpSocket } from '#syscalls/udp.ts'
+import { openUdp, type UdpSocket } from '#syscalls/sockets/udp.ts'
 
 const violin = 'ab'.repeat(32) as ViolinId
 export const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest()
@@ -124,7 +124,7 @@ export class Nodes implements Disposable {
 export function agreed(left: Node, right: Node, reachable: boolean): TrunkSessionParams[] {
   const at = (node: Node): { ip: string; port: number }[] =>
     reachable ? [{ ip: '127.0.0.1', port: node.socket.port }] : []
-  const [ours, theirs] = [createTrunkHalf(at(left)), createTrunkHalf(at(right))]
+  const [ours, theirs] = [createKeyShare(at(left)), createKeyShare(at(right))]
   const ends = [
     { self: left, peer: right, own: ours, other: theirs },
     { self: right, peer: left, own: theirs, other: ours }

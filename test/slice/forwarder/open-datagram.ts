@@ -1,7 +1,7 @@
 /** Opens one datagram in the memory of its session. */
-import { datagramOverheadBytes } from '#frame/datagram.ts'
-import { DatagramBatch } from '#slice/forwarder/datagram-cipher.ts'
-import type { TrunkSession } from '#slice/forwarder/trunk-session.ts'
+import { datagramOverheadBytes } from '#frame/trunk/datagram.ts'
+import { DatagramBatch } from '#slice/forwarder/crypto/datagram-cipher.ts'
+import type { TrunkSession } from '#slice/forwarder/crypto/trunk-session.ts'
 
 const batch = new DatagramBatch('open')
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { datagramOverheadBytes, maxDatagramBytes, relayKeyBytes } from '#frame/datagram.ts'
+import { datagramOverheadBytes, maxDatagramBytes, relayKeyBytes } from '#frame/trunk/datagram.ts'
 import {
   baseDatagramBytes,
   PathMtu,
@@ -9,7 +9,7 @@ import {
   sizeConfirmMs,
   sizeMaxMissed,
   sizeTimeoutMs
-} from '#slice/forwarder/path-mtu.ts'
+} from '#slice/forwarder/paths/path-mtu.ts'
 
 function started(): PathMtu {
   const size = new PathMtu()

@@ -1,10 +1,6 @@
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
 import { test } from 'node:test'
-import { RateMeasurement, TrainReceiver } from '#slice/forwarder/path-rate.ts'
-import { inNetworkNamespace } from '#syscalls/netns.ts'
-import { Nodes } from './loopback.ts'
-import { inNamespace, Underlay } from './underlay.ts'
+import { RateMeasurement, TrainReceiver } from '#slice/forwarder/paths/path-rate.ts'
 
 const datagramBytes = 1_472
 
@@ -52,41 +48,4 @@ test('measures a path that loses datagrams, but not the last ones', () => {
 
 test('reports no rate if no train is answered', () => {
   assert.equal(measure(20e6, 0.05, () => true).rate, null)
-})
-
-const isAble = process.getuid?.() === 0 && existsSync('/usr/sbin/tc')
-
-test('a trunk measures a real path of 20 Mbit/s', { skip: isAble ? false : 'needs root and tc' }, () => {
-  using underlay = new Underlay('vr-')
-  const { host } = underlay.site(1)
-  inNamespace(host, 'ip', 'link', 'set', 'lo', 'up', 'mtu', '1500')
-  inNamespace(
-    host,
-    'tc',
-    'qdisc',
-    'add',
-    'dev',
-    'lo',
-    ...'root tbf rate 20mbit burst 3200 limit 1mb'.split(' ')
-  )
-  inNetworkNamespace(`/run/netns/${host}`, () => {
-    using nodes = new Nodes()
-    const [left, right] = [nodes.add('Left'), nodes.add('Right')]
-    nodes.connect(left, right, true)
-    // The trunks find their path in virtual time, and measure it in real time.
-    const virtualMs = 5_000
-    nodes.run(virtualMs)
-    const startMs = performance.now() - virtualMs
-    left.trunks.measureRate(right.key)
-    const rate = (): number | null | undefined => left.trunks.reports()[0]?.rate
-    while (rate() === null && performance.now() - startMs < virtualMs + 10_000)
-      for (const { trunks } of nodes.all) {
-        trunks.begin(performance.now() - startMs, 0)
-        trunks.receive()
-        trunks.tick()
-        trunks.send()
-      }
-    const mbps = (rate() ?? 0) / 1e6
-    assert.ok(mbps > 16 && mbps < 25, `${mbps} Mbit/s`)
-  })
 })

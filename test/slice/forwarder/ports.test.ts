@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import type { LanKey, Mac } from '#core/base/ids.ts'
-import { allocateBuffers } from '#slice/forwarder/buffers.ts'
+import { allocateBuffers } from '#slice/forwarder/base/buffers.ts'
 import { offloadHeaderBytes } from '#frame/offload.ts'
-import { type Arena, type Port, type PortEvents } from '#slice/forwarder/port.ts'
-import { MachinePorts, type MachinePortsEvents } from '#slice/forwarder/ports.ts'
+import { type Arena, type Port, type PortEvents } from '#slice/forwarder/base/port.ts'
+import { MachinePorts, type MachinePortsEvents } from '#slice/forwarder/ports/ports.ts'
 import { free } from '#syscalls/libc.ts'
 
 const buffers = allocateBuffers()

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostKey } from '#core/base/ids.ts'
-import type { Lan } from '#slice/forwarder/lans.ts'
-import { replicatedTag, writeTrailer } from '#slice/forwarder/replicated-frame.ts'
-import { Replication } from '#slice/forwarder/replication.ts'
+import type { Lan } from '#slice/forwarder/lans/lans.ts'
+import { replicatedTag, writeTrailer } from '#slice/forwarder/base/replicated-frame.ts'
+import { Replication } from '#slice/forwarder/lans/replication.ts'
 import { type Node, Nodes } from './loopback.ts'
 
 const frameBytes = 60

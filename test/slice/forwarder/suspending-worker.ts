@@ -5,9 +5,9 @@
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { Election } from '#core/election/election.ts'
 import { decodeMessage, encodeMessage } from '#core/election/message.ts'
-import type { Command, ForwarderStart } from '#slice/forwarder/contract.ts'
+import type { Command, ForwarderStart } from '#slice/forwarder/base/contract.ts'
 import { ForwarderLoop } from '#slice/forwarder/loop.ts'
-import { openTapSource } from '#slice/forwarder/ports.ts'
+import { openTapSource } from '#slice/forwarder/ports/ports.ts'
 
 const suspendedMs = 300
 

@@ -8,8 +8,8 @@ import { hostKeyOf, lanKeyOf } from '#core/base/derive.ts'
 import type { HostId, LanKey, Mac, ViolinId } from '#core/base/ids.ts'
 import { descriptorsOf, openTrunkSockets } from '#daemon/slices/trunk-socket.ts'
 import type { ThreadSockets } from '#slice/contract.ts'
-import { ForwarderClient } from '#slice/forwarder-client.ts'
-import { createTrunkHalf, deriveTrunkSession } from '#slice/trunk-keys.ts'
+import { ForwarderClient } from '#slice/forwarder-client/client.ts'
+import { createKeyShare, deriveTrunkSession } from '#slice/trunk-keys.ts'
 import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespace } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
@@ -38,10 +38,10 @@ export class ThreadedHosts implements AsyncDisposable {
     this.#lans = Array.from({ length: lans }, (_, thread) => lanKeyOf(hash, `lan${thread}`))
     this.hosts = [this.#add(1, threads), this.#add(2, threads)]
     const [left, right] = this.hosts
-    const halves = [left, right].map(({ underlayIp, port }) => createTrunkHalf([{ ip: underlayIp, port }]))
+    const halves = [left, right].map(({ underlayIp, port }) => createKeyShare([{ ip: underlayIp, port }]))
     const [leftHalf, rightHalf] = halves as [
-      ReturnType<typeof createTrunkHalf>,
-      ReturnType<typeof createTrunkHalf>
+      ReturnType<typeof createKeyShare>,
+      ReturnType<typeof createKeyShare>
     ]
     for (const [self, peer, own, { half: peerHalf }] of [
       [left, right, leftHalf, rightHalf],

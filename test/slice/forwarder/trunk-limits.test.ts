@@ -1,13 +1,13 @@
 /** Limits of the work and the datagrams that a peer can cause with a datagram. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type ControlItem, controlType, encodeRekey, writeControlItem } from '#frame/control.ts'
-import { datagramType, maxDatagramBytes } from '#frame/datagram.ts'
-import type { TrunkSessionParams } from '#slice/forwarder/contract.ts'
-import { sealing } from '#slice/forwarder/datagram-cipher.ts'
-import { maxPhaseMs, minPhaseMs, TrunkSession } from '#slice/forwarder/trunk-session.ts'
-import { plaintextAt } from '#slice/forwarder/trunk-socket.ts'
-import { ReceiveBatch, SendBatch } from '#syscalls/mmsg.ts'
+import { type ControlItem, controlType, encodeRekey, writeControlItem } from '#frame/trunk/control.ts'
+import { datagramType, maxDatagramBytes } from '#frame/trunk/datagram.ts'
+import type { TrunkSessionParams } from '#slice/forwarder/base/contract.ts'
+import { sealing } from '#slice/forwarder/crypto/datagram-cipher.ts'
+import { maxPhaseMs, minPhaseMs, TrunkSession } from '#slice/forwarder/crypto/trunk-session.ts'
+import { plaintextAt } from '#slice/forwarder/trunks/trunk-socket.ts'
+import { ReceiveBatch, SendBatch } from '#syscalls/sockets/mmsg.ts'
 import { agreed, loopback, Nodes } from './loopback.ts'
 
 const receiveSlots = 32

@@ -3,25 +3,20 @@ import { after, test } from 'node:test'
 import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, HostKey, ViolinId } from '#core/base/ids.ts'
-import { datagramHeaderBytes, datagramType, threadShift } from '#frame/datagram.ts'
-import type { TrunkHalf } from '#slice/contract.ts'
-import type { TrunkSessionParams } from '#slice/forwarder/contract.ts'
-import {
-  createTrunkHalf,
-  deriveThreadSession,
-  deriveTrunkSession,
-  type LocalHalf
-} from '#slice/trunk-keys.ts'
-import { sealing } from '#slice/forwarder/datagram-cipher.ts'
+import { datagramHeaderBytes, datagramType, threadShift } from '#frame/trunk/datagram.ts'
+import type { KeyShare } from '#slice/contract.ts'
+import type { TrunkSessionParams } from '#slice/forwarder/base/contract.ts'
+import { createKeyShare, deriveThreadSession, deriveTrunkSession, type LocalHalf } from '#slice/trunk-keys.ts'
+import { sealing } from '#slice/forwarder/crypto/datagram-cipher.ts'
 import {
   maxPhaseMs,
   minPhaseMs,
   phaseMs,
   previousPhaseMs,
   TrunkSession
-} from '#slice/forwarder/trunk-session.ts'
-import { generateDhKey } from '#slice/forwarder/key-schedule.ts'
-import { encodeRekey } from '#frame/control.ts'
+} from '#slice/forwarder/crypto/trunk-session.ts'
+import { generateDhKey } from '#slice/forwarder/crypto/key-schedule.ts'
+import { encodeRekey } from '#frame/trunk/control.ts'
 import { allocate, free } from '#syscalls/libc.ts'
 import { openDatagram } from './open-datagram.ts'
 
@@ -38,7 +33,7 @@ const there = [{ ip: '10.0.0.2', port: 2 }]
 
 function agree(
   violins: readonly [ViolinId, ViolinId] = [violin, violin],
-  halves: readonly [LocalHalf, LocalHalf] = [createTrunkHalf(here), createTrunkHalf(there)]
+  halves: readonly [LocalHalf, LocalHalf] = [createKeyShare(here), createKeyShare(there)]
 ): readonly [TrunkSessionParams, TrunkSessionParams] {
   const side = (self: HostId, peer: HostId, own: 0 | 1): TrunkSessionParams =>
     deriveTrunkSession({
@@ -88,8 +83,8 @@ test('both sides derive the same secrets, one of them the initiator', () => {
 })
 
 test('halves that both have an ML-KEM part derive a secret that X25519 alone does not give', () => {
-  const offer = createTrunkHalf(here, null)
-  const answer = createTrunkHalf(there, offer.half)
+  const offer = createKeyShare(here, null)
+  const answer = createKeyShare(there, offer.half)
   assert.ok(offer.half.kem !== undefined && answer.half.kem !== undefined)
   const [left, right] = agree(undefined, [offer, answer])
   assert.deepEqual([left.sendKey, left.chainKey], [right.receiveKey, right.chainKey])
@@ -101,7 +96,7 @@ test('halves that both have an ML-KEM part derive a secret that X25519 alone doe
   const [classical] = agree(undefined, [bare(offer), bare(answer)])
   assert.notDeepEqual(classical.sendKey, left.sendKey)
   // Another ciphertext for the same X25519 keys gives another secret.
-  const other = createTrunkHalf(there, offer.half)
+  const other = createKeyShare(there, offer.half)
   const [changed] = agree(undefined, [
     offer,
     { ...answer, half: { ...answer.half, kem: other.half.kem ?? '' } }
@@ -110,8 +105,8 @@ test('halves that both have an ML-KEM part derive a secret that X25519 alone doe
 })
 
 test('a half with an ML-KEM part agrees with one of an earlier release, by X25519 alone', () => {
-  const offer = createTrunkHalf(here, null)
-  for (const answer of [createTrunkHalf(there), createTrunkHalf(there, createTrunkHalf(here).half)]) {
+  const offer = createKeyShare(here, null)
+  for (const answer of [createKeyShare(there), createKeyShare(there, createKeyShare(here).half)]) {
     assert.equal(answer.half.kem, undefined)
     for (const halves of [[offer, answer] as const, [answer, offer] as const]) {
       const [left, right] = agree(undefined, halves)
@@ -126,9 +121,9 @@ test('halves of another VIOLIN derive other secrets', () => {
 })
 
 test('rejects an invalid half', () => {
-  const own = createTrunkHalf([], null)
-  const good = createTrunkHalf([]).half
-  const bad: TrunkHalf[] = [
+  const own = createKeyShare([], null)
+  const good = createKeyShare([]).half
+  const bad: KeyShare[] = [
     { ...good, publicKey: 'zz' },
     { ...good, publicKey: '00'.repeat(32) },
     { ...good, index: 0 },
@@ -136,7 +131,7 @@ test('rejects an invalid half', () => {
     { ...good, index: 1.5 },
     { ...good, kem: '00' },
     // A key where a ciphertext belongs.
-    { ...good, kem: createTrunkHalf([], null).half.kem ?? '' }
+    { ...good, kem: createKeyShare([], null).half.kem ?? '' }
   ]
   for (const peerHalf of bad) {
     assert.throws(

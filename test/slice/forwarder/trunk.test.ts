@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { maxTapMtu } from '#frame/ethernet.ts'
-import type { Report } from '#slice/forwarder/contract.ts'
+import type { Report } from '#slice/forwarder/base/contract.ts'
 import { inNamespace, run } from './underlay.ts'
 import { World } from './world.ts'
 

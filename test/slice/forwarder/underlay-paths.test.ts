@@ -10,8 +10,8 @@ import {
   probeTimeoutMs,
   relayIp,
   searchMs
-} from '#slice/forwarder/underlay-paths.ts'
-import { maxAnswerAgeMs } from '#slice/forwarder/pending-probes.ts'
+} from '#slice/forwarder/paths/underlay-paths.ts'
+import { maxAnswerAgeMs } from '#slice/forwarder/paths/pending-probes.ts'
 
 const near = { ip: 0x0a000001, port: 1000 }
 const far = { ip: 0x0a000002, port: 2000 }

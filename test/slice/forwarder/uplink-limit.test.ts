@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { maxLimitBytes, UplinkLimit } from '#slice/forwarder/uplink-limit.ts'
+import { maxLimitBytes, UplinkLimit } from '#slice/forwarder/trunks/uplink-limit.ts'
 
 /** Bytes of a datagram on the wire, and of its memory in the kernel. */
 const wireBytes = 1_460

@@ -5,10 +5,10 @@ import type { HostId, LanKey, Mac } from '#core/base/ids.ts'
 import { Election } from '#core/election/election.ts'
 import { decodeMessage, encodeMessage } from '#core/election/message.ts'
 import { offloadHeaderBytes } from '#frame/offload.ts'
-import type { Command } from '#slice/forwarder/contract.ts'
+import type { Command } from '#slice/forwarder/base/contract.ts'
 import { ForwarderLoop } from '#slice/forwarder/loop.ts'
-import type { OpenPort } from '#slice/forwarder/ports.ts'
-import { pauseMicroseconds, WakeModeration } from '#slice/forwarder/wake-moderation.ts'
+import type { OpenPort } from '#slice/forwarder/ports/ports.ts'
+import { pauseMicroseconds, WakeModeration } from '#slice/forwarder/ports/wake-moderation.ts'
 import { closeEventfd, openEventfd, wake } from '#syscalls/eventfd.ts'
 
 const self = hostKeyOf({ sha256: () => new Uint8Array(32) }, 'host' as HostId)

@@ -5,13 +5,13 @@
 import { createHash } from 'node:crypto'
 import { hostKeyOf, lanKeyOf } from '#core/base/derive.ts'
 import type { HostId, HostKey, LanKey, ViolinId } from '#core/base/ids.ts'
-import type { Report } from '#slice/forwarder/contract.ts'
-import { deriveTrunkSession, createTrunkHalf } from '#slice/trunk-keys.ts'
-import { type Forwarder, startForwarder } from '#slice/forwarder/forwarder.ts'
+import type { Report } from '#slice/forwarder/base/contract.ts'
+import { deriveTrunkSession, createKeyShare } from '#slice/trunk-keys.ts'
+import { type Forwarder, startForwarder } from '#slice/forwarder-client/forwarder.ts'
 import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespace } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
-import { openUdp } from '#syscalls/udp.ts'
+import { openUdp } from '#syscalls/sockets/udp.ts'
 import { inNamespace, type Site, Underlay } from './underlay.ts'
 
 const hash = {
@@ -77,8 +77,8 @@ export class World implements AsyncDisposable {
 
   /** Creates a session between two hosts, as their daemons do. */
   connect(left: TestHost, right: TestHost, authForMs = 3_600_000): void {
-    const leftHalf = createTrunkHalf([{ ip: left.underlayIp, port: left.port }])
-    const rightHalf = createTrunkHalf([{ ip: right.underlayIp, port: right.port }])
+    const leftHalf = createKeyShare([{ ip: left.underlayIp, port: left.port }])
+    const rightHalf = createKeyShare([{ ip: right.underlayIp, port: right.port }])
     for (const [self, peer, own, other] of [
       [left, right, leftHalf, rightHalf],
       [right, left, rightHalf, leftHalf]

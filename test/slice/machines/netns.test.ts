@@ -9,6 +9,7 @@ import type { Duplex } from 'node:stream'
 import { type TestContext, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { HostId, Mac, ViolinId } from '#core/base/ids.ts'
+import { silentLog } from '#core/base/log.ts'
 import {
   encodeSessionFrame,
   SessionDecoder,
@@ -16,8 +17,9 @@ import {
   type SessionRequest
 } from '#core/base/session.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import { machineMemoryProtocol } from '#daemon/membership/host.ts'
-import { MachineMemory, type MachineMemoryParts } from '#daemon/runtime/machine-memory.ts'
+import { environmentOf } from '#slice/machines/guest-setup.ts'
+import { machineMemoryProtocol } from '#daemon/peers/host.ts'
+import { MachineMemory, type MachineMemoryParts } from '#daemon/files/machine-memory.ts'
 import { criuProblem } from '#daemon/slices/frozen-machine.ts'
 import type { EntityState, SliceEntity } from '#slice/contract.ts'
 import type { Machine } from '#slice/machines/contract.ts'
@@ -80,6 +82,7 @@ async function start(
     },
     events: {
       up: () => void reported.push('up'),
+      killed: () => undefined,
       state: (state, reason, warnings = []) => {
         reported.push(state, ...warnings)
         if (state === 'running' || state === 'failed') resolve({ state, reason })
@@ -243,6 +246,19 @@ test('a link inside an entity does not lead its files to the host', needs, async
   await caller.end()
   assert.match(caller.stdout.toString(), /renamed/)
   assert.deepEqual(await readdir(outside), [])
+})
+
+test('a file of an entity does not remove one whose name only adds an ending', needs, async (context) => {
+  const files = ['/srv/k.new', '/srv/k'].map((path) => ({
+    path,
+    mode: 0o644,
+    data: Buffer.from(`${path}\n`)
+  }))
+  const { machine, settled } = await start(context, { files })
+  await settled
+  const caller = await Caller.open(machine, { argv: ['sh', '-c', 'ls -A /srv; cat /srv/*'] })
+  await caller.end()
+  assert.equal(caller.stdout.toString(), 'k\nk.new\n/srv/k\n/srv/k.new\n')
 })
 
 test('a session transfers a megabyte unchanged in both directions', needs, async (context) => {
@@ -417,6 +433,31 @@ test('the files of an entity are limited by its memory', needs, async (context) 
   assert.match(caller.stderr.toString(), /No space left/)
 })
 
+test('`env:` reaches programs inside unchanged, and none that enter the jail', needs, async (context) => {
+  // The loader of nsenter would print an error. The other names are those of variables in the launchers.
+  const env = { LD_PRELOAD: '/none.so', fd: 'a "b" $c\n', name: '', IFS: 'x' }
+  const { machine, settled } = await start(context, { env })
+  await settled
+  const caller = await Caller.open(machine, { argv: ['cat', '/proc/self/environ', '/proc/self/cmdline'] })
+  assert.equal(await caller.end(), 0)
+  assert.equal(caller.stderr.toString(), '')
+  const words = caller.stdout.toString().split('\0')
+  const all = Object.entries(environmentOf(specEntity('m1', { env }), null)).map((pair) => pair.join('='))
+  assert.deepEqual(words.slice(0, -4).toSorted(), all.toSorted())
+  assert.equal(words.at(-4), 'cat')
+})
+
+test("a program in PATH is preferred to busybox's, also with a terminal", needs, async (context) => {
+  const files = [{ path: '/usr/local/bin/ls', mode: 0o755, data: Buffer.from('#!/bin/sh\necho own') }]
+  const { machine, settled } = await start(context, { files, env: { PATH: '/usr/local/bin:/bin' } })
+  await settled
+  for (const more of [{}, { terminal: { rows: 24, columns: 80 } }]) {
+    const caller = await Caller.open(machine, { argv: ['ls'], ...more })
+    assert.equal(await caller.end(), 0)
+    assert.equal(caller.stdout.toString().trim(), 'own')
+  }
+})
+
 test('stopping an entity ends all its processes, even those that ignore signals', needs, async (context) => {
   const { machine, settled } = await start(context, { run: 'trap "" HUP TERM INT; setsid sleep 65432 &' })
   await settled
@@ -425,17 +466,24 @@ test('stopping an entity ends all its processes, even those that ignore signals'
   await machine.stop()
   assert.equal(await session.end(), 137)
   assert.match(session.stderr.toString(), /was stopped or moved to another host/)
+  assert.deepEqual(await commandsWith('65432'), [])
+})
+
+/** Returns the command lines of this machine that contain a text. */
+async function commandsWith(text: string): Promise<string[]> {
   const left = []
   for (const pid of await readdir('/proc')) {
     const command = /^\d+$/.test(pid) ? await readFile(`/proc/${pid}/cmdline`, 'latin1').catch(() => '') : ''
-    if (command.includes('65432')) left.push(command)
+    if (command.includes(text)) left.push(command)
   }
-  assert.deepEqual(left, [])
-})
+  return left
+}
 
 test('an entity can be stopped while it starts', needs, async (context) => {
-  const { machine } = await start(context)
+  const { machine, reported } = await start(context, { run: 'exec sleep 65433' })
   await machine.stop()
+  assert.ok(!reported.includes('running') && !reported.includes('failed'), reported.join())
+  assert.deepEqual(await commandsWith('65433'), [])
 })
 
 interface TwoHosts {
@@ -479,7 +527,7 @@ function twoHosts(machine: Machine, folder: string): TwoHosts {
     records,
     slices: { get: () => slice },
     folder,
-    log: console.error
+    log: silentLog
   }
   const create = (mesh: object): MachineMemory =>
     new MachineMemory({ ...parts, mesh } as unknown as MachineMemoryParts)

@@ -1,5 +1,5 @@
 /**
- * Starts real virtual machines in a temporary folder, with Debian's kernel. To test another one, set UML_KERNEL to its
+ * Starts real virtual machines in a temporary folder, with the default kernel. To test another one, set UML_KERNEL to its
  * path.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -15,7 +15,7 @@ import { kernelProgram } from '#images/find-kernel.ts'
 import { ImageStore } from '#images/store.ts'
 import { buildTiny } from '#images/tiny.ts'
 import type { SliceEntity } from '#slice/contract.ts'
-import type { PortSource } from '#slice/forwarder/contract.ts'
+import type { PortSource } from '#slice/forwarder/base/contract.ts'
 import type { Machine, StartMachine } from '#slice/machines/contract.ts'
 import { startUml } from '#slice/machines/uml/uml.ts'
 import { specEntity } from '../../core/topologies.ts'
@@ -101,6 +101,7 @@ function startGuest(
     tap: () => Promise.reject(new Error('a virtual machine has no TAP')),
     events: {
       up: () => undefined,
+      killed: (programs, limitMiB) => void warnings.push(`killed ${programs} at ${limitMiB}`),
       state: (state, reason, more = []) => {
         states.push([state, reason])
         warnings.push(...more)

@@ -213,6 +213,7 @@ test('root in a guest sees only the jail of the host, and cannot write to it', p
     './initrd',
     './lib/x86_64-linux-gnu/libc.so.6',
     './lib64/ld-linux-x86-64.so.2',
+    './lib64/preload.so',
     './usr/bin/linux.uml'
   ])
   assert.match(stderr.toString(), /touch: x: Read-only file system/)
@@ -247,6 +248,14 @@ test('an entity with a missing vNIC fails and says so', patience, async () => {
     if (source.kind === 'vhost-user') closeSync(source.listenFd)
   })
   assert.match(await failing.until('failed'), /network could not be set up: .*there is no vNIC/)
+})
+
+test('reports a program that the kernel kills for lack of memory', patience, async () => {
+  await using small = await world.start({ name: 'small' })
+  await small.until('running')
+  assert.equal((await run(small.machine, ['sh', '-c', 'tail /dev/zero'])).status, 137)
+  while (small.warnings.length === 0) await run(small.machine, ['true'])
+  assert.match(small.warnings.join(), /^killed 1 at \d+$/)
 })
 
 test('a kernel panic fails the entity with its message, and ends its sessions', patience, async () => {
@@ -307,4 +316,18 @@ test('an unprivileged user can run machines, even inside a bubblewrap', patience
     })
     assert.equal(out.toString(), 'uid=0(root) gid=0(root)\nstopped\n')
   }
+})
+
+test('machines boot on a processor with AMX', patience, () => {
+  const source = fileURLToPath(new URL('./amx-host.c', import.meta.url))
+  const program = fileURLToPath(new URL('./uml-one.ts', import.meta.url))
+  const amxHost = join(world.folder, 'amx-host')
+  execFileSync('gcc', ['-o', amxHost, source])
+  const out = execFileSync(amxHost, [process.execPath, program]).toString()
+  assert.match(out, /^uid=0\(root\) gid=0\(root\)\nstopped\nrejected [01]\n$/)
+})
+
+test('the default kernel keeps the users of a guest apart', patience, async (t) => {
+  if (process.env['UML_KERNEL'] !== undefined) return t.skip('needs the default kernel')
+  assert.doesNotMatch((await run(guest.machine, ['cat', '/proc/cmdline'])).stdout.toString(), /seccomp|^$/)
 })

@@ -6,7 +6,7 @@ import type { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { finished } from 'node:stream/promises'
 import { type ConsoleDevice, Consoles } from '#slice/vhost/consoles.ts'
-import { listenUnix } from '#syscalls/unix-socket.ts'
+import { listenUnix } from '#syscalls/sockets/unix-socket.ts'
 import { type Machine, Machines } from './machines.ts'
 
 const maxPorts = 8

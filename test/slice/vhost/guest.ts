@@ -13,12 +13,18 @@ import {
   writeSync
 } from 'node:fs'
 import { join } from 'node:path'
-import type { DescriptorWatcher } from '#slice/forwarder/port.ts'
+import type { DescriptorWatcher } from '#slice/forwarder/base/port.ts'
 import { request } from '#slice/vhost/protocol.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { closeEventfd, openEventfd, wake } from '#syscalls/eventfd.ts'
 import { close, SyscallError } from '#syscalls/libc.ts'
-import { acceptUnix, connectUnix, listenUnix, receiveBytes, sendBytes } from '#syscalls/unix-socket.ts'
+import {
+  acceptUnix,
+  connectUnix,
+  listenUnix,
+  receiveBytes,
+  sendBytes
+} from '#syscalls/sockets/unix-socket.ts'
 
 /** The guest's physical memory starts here; the front end sees it elsewhere. */
 export const guestBase = 0x1c45000

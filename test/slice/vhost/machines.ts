@@ -1,14 +1,16 @@
 /**
- * User-Mode Linux machines for tests: Debian's kernel, an initrd of busybox with modules and one script, and
+ * User-Mode Linux machines for tests: the default kernel, an initrd of busybox with modules and one script, and
  * devices that connect to sockets in a folder of the test's own. To use another kernel, set UML_KERNEL to its path.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type ArchiveEntry, newcArchive, parentFolders } from '#images/newc.ts'
+import { debianKernel, findGuestSystem } from '#images/system.ts'
 
-const modulesRoot = '/usr/lib/uml/modules'
+const system = findGuestSystem()
+const kernelFiles = system.kernel ?? debianKernel
 /** A machine boots in 1.5 s; a busy host takes longer. */
 const bootMs = 60_000
 
@@ -54,7 +56,22 @@ export class Machines implements AsyncDisposable {
     const number = this.#children.length
     const initrd = join(this.folder, `initrd${number}`)
     writeFileSync(initrd, initialFiles(options))
-    const jail = ['--dev-bind', '/', '/', '--proc', '/proc', '--unshare-pid', '--die-with-parent', '--']
+    const libraries = (['loader', 'libc'] as const).flatMap((part) => [
+      '--ro-bind',
+      kernelFiles[part],
+      realpathSync(debianKernel[part])
+    ])
+    const jail = [
+      '--dev-bind',
+      '/',
+      '/',
+      ...libraries,
+      '--proc',
+      '/proc',
+      '--unshare-pid',
+      '--die-with-parent',
+      '--'
+    ]
     const kernel = [
       `mem=${options.memoryMiB ?? 64}M`,
       `initrd=${initrd}`,
@@ -67,13 +84,13 @@ export class Machines implements AsyncDisposable {
     const devices = options.devices?.map((device) => `virtio_uml.device=${device}`) ?? []
     const network = options.namespace === undefined ? [] : ['ip', 'netns', 'exec', options.namespace]
     const machine = [
-      process.env['UML_KERNEL'] ?? 'linux.uml',
+      process.env['UML_KERNEL'] ?? kernelFiles.kernel,
       ...kernel,
       ...names,
       ...devices,
       ...(options.kernelArguments ?? [])
     ]
-    const [program = 'bwrap', ...argv] = [...network, 'bwrap', ...jail, 'setarch', '-R', ...machine]
+    const [program = 'setarch', ...argv] = [...network, 'setarch', '-R', 'bwrap', ...jail, ...machine]
     const child = spawn(program, argv, {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { PATH: '/usr/bin:/bin', TMPDIR: '/dev/shm' }
@@ -156,8 +173,8 @@ export class Machine {
 }
 
 function initialFiles({ script, files = [] }: MachineOptions): Uint8Array {
-  const version = readdirSync(modulesRoot)[0] ?? ''
-  const kernel = join(modulesRoot, version, 'kernel')
+  const version = readdirSync(kernelFiles.modules)[0] ?? ''
+  const kernel = join(kernelFiles.modules, version, 'kernel')
   const modules = [
     'net/core/failover',
     'drivers/net/net_failover',
@@ -171,7 +188,7 @@ function initialFiles({ script, files = [] }: MachineOptions): Uint8Array {
       mode: 0o755
     })),
     { kind: 'character', path: 'dev/console', mode: 0o600, major: 5, minor: 1 },
-    file('bin/busybox', readFileSync('/usr/bin/busybox')),
+    file('bin/busybox', readFileSync(system.busybox)),
     ...modules.map((path) => file(`${path.split('/').at(-1)}.ko`, readFileSync(join(kernel, `${path}.ko`)))),
     file('init', Buffer.from(prelude + script)),
     ...files

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Report } from '#slice/forwarder/contract.ts'
+import type { Report } from '#slice/forwarder/base/contract.ts'
 import { Machines } from './machines.ts'
 import { macOf, Network } from './network.ts'
 

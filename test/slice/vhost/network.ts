@@ -4,9 +4,9 @@
 import { lanMtu } from '#core/spec/spec.ts'
 import { join } from 'node:path'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
-import type { Report } from '#slice/forwarder/contract.ts'
-import { type Forwarder, startForwarder } from '#slice/forwarder/forwarder.ts'
-import { listenUnix } from '#syscalls/unix-socket.ts'
+import type { Report } from '#slice/forwarder/base/contract.ts'
+import { type Forwarder, startForwarder } from '#slice/forwarder-client/forwarder.ts'
+import { listenUnix } from '#syscalls/sockets/unix-socket.ts'
 
 const self = '0011223344556677' as HostKey
 const lan = 7 as LanKey

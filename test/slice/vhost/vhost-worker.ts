@@ -4,7 +4,7 @@
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { Election } from '#core/election/election.ts'
 import { decodeMessage, encodeMessage } from '#core/election/message.ts'
-import type { Command, ForwarderStart } from '#slice/forwarder/contract.ts'
+import type { Command, ForwarderStart } from '#slice/forwarder/base/contract.ts'
 import { ForwarderLoop } from '#slice/forwarder/loop.ts'
 import { openMachinePort } from '#slice/vhost/open-port.ts'
 

@@ -6,18 +6,18 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import { frrDaemons } from '#core/routing/frr.ts'
 import { encodeCbor } from '#core/base/cbor.ts'
-import { packSpec } from '#core/records/packed-spec.ts'
+import { packSpec } from '#core/records/format/packed-spec.ts'
 import { maxRecordBytes } from '#core/records/record.ts'
-import { specToWire } from '#core/records/spec-body.ts'
+import { specToWire } from '#core/records/format/spec-body.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { imagesOf, isRouting, memoryMiBOf } from '#topology/import/container.ts'
-import { readContainerlab } from '#topology/import/containerlab.ts'
+import { readContainerlab } from '#topology/import/formats/containerlab.ts'
 import { type ForeignLab, Notes } from '#topology/import/foreign.ts'
 import type { LocalFile } from '#topology/files.ts'
-import { readGraphml } from '#topology/import/graphml.ts'
-import { readKathara } from '#topology/import/kathara.ts'
-import { readTopotest } from '#topology/import/topotest.ts'
+import { readGraphml } from '#topology/import/formats/graphml.ts'
+import { readKathara } from '#topology/import/formats/kathara.ts'
+import { readTopotest } from '#topology/import/formats/topotest.ts'
 import { writeTopology } from '#topology/import/write.ts'
 import { parseTopology } from '#topology/parse.ts'
 import type { FileEntity } from '#topology/schema.ts'
@@ -381,6 +381,20 @@ iface eth1 inet static
       '! gr\u00fcezi\nrouter bgp 1\n no bgp ebgp-requires-policy\n no bgp network import-check\n neighbor 10.1.0.2 remote-as 2\n'
     )
     assert.equal(scripts['lab.files/f/frr.conf'], lab['f/etc/frr/frr.conf'])
+  })
+
+  it('keeps the bytes of its files, which only `apply` converts', () => {
+    const lab = { 'lab.conf': 'pc[0]=A\n', 'pc/etc/motd': 'hi\r\n', 'pc/srv/reply': 'hi\r\n' }
+    const { topology } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    const [pc] = topology.entities
+    assert.deepEqual(
+      pc?.files.map(({ data }) => Buffer.from(data).toString()),
+      ['hi\n', 'hi\r\n']
+    )
+    assert.deepEqual(
+      pc?.written?.files?.map(({ path }) => path),
+      ['/etc/motd']
+    )
   })
 
   it('is read in the encodings of its files, or rejected with the name of an unknown one', () => {

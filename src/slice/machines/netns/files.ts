@@ -1,14 +1,6 @@
 /** Writes files inside a jail without running a program there. */
-import {
-  chmodSync,
-  closeSync,
-  constants,
-  mkdirSync,
-  openSync,
-  renameSync,
-  rmSync,
-  writeFileSync
-} from 'node:fs'
+import { randomBytes } from 'node:crypto'
+import { chmodSync, closeSync, constants, mkdirSync, openSync, renameSync, writeFileSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { SyscallError } from '#syscalls/libc.ts'
@@ -24,10 +16,8 @@ export function writeInside(jail: Jail, { path, mode, data }: EntityFile): void 
   try {
     const folder = openOrCreate(root, dirname(path))
     try {
-      const [file, temporary] = ['', '.new'].map(
-        (suffix) => `/proc/self/fd/${folder}/${basename(path)}${suffix}`
-      ) as [string, string]
-      rmSync(temporary, { force: true })
+      const file = `/proc/self/fd/${folder}/${basename(path)}`
+      const temporary = `/proc/self/fd/${folder}/${temporaryName()}`
       writeFileSync(temporary, data, { flag: 'wx' })
       // The umask of this process would restrict a mode that is set at creation.
       chmodSync(temporary, mode & 0o7777)
@@ -38,6 +28,11 @@ export function writeInside(jail: Jail, { path, mode, data }: EntityFile): void 
   } finally {
     closeSync(root)
   }
+}
+
+/** Returns a name that no file of the user has. */
+export function temporaryName(): string {
+  return `.violin-${randomBytes(8).toString('hex')}`
 }
 
 function openOrCreate(root: number, path: string): number {

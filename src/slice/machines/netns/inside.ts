@@ -1,39 +1,49 @@
 /**
- * Starts programs in a running jail, with pipes or a terminal as standard streams. Uses util-linux's nsenter, because
- * busybox's would run its own commands instead of the image's.
+ * Starts programs in a running jail, with pipes or a terminal as standard streams.
  */
 import type { ChildProcess, StdioOptions } from 'node:child_process'
-import { closeSync, writeFileSync } from 'node:fs'
+import { closeSync, readSync, writeFileSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { ViolinError } from '#core/base/errors.ts'
+import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
-import { openPipe } from '#syscalls/pipe.ts'
+import { stallTimer } from '#process/stall.ts'
+import { openPipe, pipeBytes } from '#syscalls/pipe.ts'
 import type { Jail } from './jail.ts'
+import { launchInside } from './launcher.ts'
 
-const nsenterPath = '/usr/bin/nsenter'
-/** Maximum number of characters kept of a program's output. */
-const keptOutputLength = 4_000
+/** Maximum number of characters kept of a program's output, which is also the length of an entity's run log. */
+const keptOutputLength: number = 64 * 1024
+/** Maximum number of characters of output in an error. */
+const errorOutputLength = 4_000
 
 /** Environment of a program in the jail. */
 export interface ProgramContext {
   readonly env: Record<string, string>
   /** Working directory; absent: the root. */
   readonly folder?: string
+  /** The standard streams are a terminal, which becomes the controlling one. */
+  readonly hasTerminal?: true
 }
 
 /** Starts a program in the jail, in its own process group ({@link signalGroup}). The caller must end it. */
 export function spawnInside(
   jail: Jail,
   argv: readonly string[],
-  { env, folder = '/' }: ProgramContext,
+  { env, folder = '/', hasTerminal }: ProgramContext,
   stdio: StdioOptions
 ): ChildProcess {
   const join = [
     ...['--target', String(jail.pid), '--user', '--mount', '--uts', '--ipc', '--net', '--pid', '--cgroup'],
     ...['--preserve-credentials', `--wdns=${folder}`, '--']
   ]
-  const [program, ...args] = [...jail.prefix, nsenterPath, ...join, ...argv] as [string, ...string[]]
-  const child = spawn(program, args, { stdio, env, detached: true, cwd: '/' })
+  const launch = launchInside(jail.tools, argv, env)
+  const inside = hasTerminal === true ? [`${jail.tools}/setsid`, '-c', ...launch.argv] : launch.argv
+  const [program, ...args] = [...jail.prefix, programPath('nsenter'), ...join, ...inside] as [
+    string,
+    ...string[]
+  ]
+  const child = spawn(program, args, { stdio, env: launch.env, detached: true, cwd: '/' })
   if (child.pid !== undefined) preferForOomKill(child.pid)
   return child
 }
@@ -44,6 +54,8 @@ export interface PipedProgram {
   readonly stdin: Socket
   readonly stdout: Socket
   readonly stderr: Socket
+  /** Returns the output that the pipes contain now, without waiting for the event loop. */
+  readonly readRest: () => Buffer[]
 }
 
 /** Starts a program with pipes. The caller must end it and the streams. */
@@ -55,13 +67,27 @@ export function spawnWithPipes(jail: Jail, argv: readonly string[], context: Pro
     Socket
   ]
   const childEnds = [input.read, output.write, errors.write]
+  const readRest = (): Buffer[] => [readPipe(stdout, output.read), readPipe(stderr, errors.read)]
   try {
-    return { child: spawnInside(jail, argv, context, childEnds), stdin, stdout, stderr }
+    return { child: spawnInside(jail, argv, context, childEnds), stdin, stdout, stderr, readRest }
   } catch (error: unknown) {
     for (const stream of [stdin, stdout, stderr]) stream.destroy()
     throw error
   } finally {
     for (const fd of childEnds) closeSync(fd)
+  }
+}
+
+/** Returns the content of a stream's pipe, which the stream has made non-blocking. */
+function readPipe(stream: Socket, fd: number): Buffer {
+  // A destroyed stream has closed its descriptor, whose number may be in use again.
+  if (stream.destroyed) return Buffer.alloc(0)
+  const data = Buffer.allocUnsafe(pipeBytes)
+  try {
+    return data.subarray(0, readSync(fd, data))
+  } catch (error: unknown) {
+    if ((error as NodeJS.ErrnoException).code === 'EAGAIN') return Buffer.alloc(0)
+    throw error
   }
 }
 
@@ -96,7 +122,7 @@ export interface RunOptions extends ProgramContext {
  * of output if the program fails or does not end in time.
  */
 export async function runInside(jail: Jail, argv: readonly string[], options: RunOptions): Promise<string> {
-  const { child, stdin, stdout, stderr } = spawnWithPipes(jail, argv, options)
+  const { child, stdin, stdout, stderr, readRest } = spawnWithPipes(jail, argv, options)
   let output = ''
   const keep = (chunk: Buffer): void => {
     output = (output + chunk.toString()).slice(-keptOutputLength)
@@ -106,16 +132,21 @@ export async function runInside(jail: Jail, argv: readonly string[], options: Ru
   stdin.on('error', () => undefined)
   stdin.end(options.input ?? '')
   const { promise, resolve, reject } = Promise.withResolvers<string | null>()
-  const timer = setTimeout(() => resolve(`did not end in ${options.timeoutMs} ms`), options.timeoutMs)
+  using _timer = stallTimer(
+    options.timeoutMs,
+    () => [child.pid],
+    (ms) => resolve(`did not end in ${ms} ms`)
+  )
   child.once('error', reject)
   // Do not wait for `close`: the program's background processes may keep the pipes open.
-  child.once('exit', (status, signal) => {
-    // The program's last output arrives after this event.
-    setImmediate(() => resolve(status === 0 ? null : `ended with ${signal ?? `status ${status}`}`))
-  })
+  child.once('exit', (status, signal) =>
+    resolve(status === 0 ? null : `ended with ${signal ?? `status ${status}`}`)
+  )
   void jail.ended.then(() => resolve('all its processes ended'))
   try {
     const failure = await promise
+    // Node reports all ended children at once, also those whose output it has not polled yet.
+    for (const chunk of readRest()) keep(chunk)
     if (failure === null) return output
     signalGroup(child, 'SIGKILL')
     const name = argv.slice(0, 2).join(' ')
@@ -125,11 +156,10 @@ export async function runInside(jail: Jail, argv: readonly string[], options: Ru
       'correct the topology file and apply it again'
     )
   } finally {
-    clearTimeout(timer)
     for (const stream of [stdin, stdout, stderr]) stream.destroy()
   }
 }
 
 function lastLines(text: string): string {
-  return text.trim().split('\n').slice(-3).join(' | ')
+  return text.slice(-errorOutputLength).trim().split('\n').slice(-3).join(' | ')
 }

@@ -9,15 +9,18 @@ import { mkdir, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
-import { busyboxCommands, busyboxPath } from '#images/busybox.ts'
+import { busyboxCommands } from '#images/busybox.ts'
 import { attributesPath } from '#images/container/attributes.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsFolder } from '#images/layout.ts'
+import { busyboxPath, usualBusyboxPath } from '#process/guest-system.ts'
+import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
+import { stallTimer } from '#process/stall.ts'
 import { limitMemory, removeMemoryGroup } from '../control-groups.ts'
+import { keptMount, keptRootScript } from './kept-root.ts'
 import { memoryMounts, type SavedMemory } from './memory.ts'
 
-const bwrapPath = '/usr/bin/bwrap'
 /** Time for a jail to start. */
 const startTimeoutMs = 20_000
 /** Maximum number of characters kept of bubblewrap's error output. */
@@ -53,6 +56,8 @@ export interface Jail {
 export interface JailOptions {
   readonly hostname: string
   readonly memoryMiB: number
+  /** Limit for programs and files together; null: none. */
+  readonly limitMiB: number | null
   /** Folder of links for /bin ({@link makeTools}). */
   readonly tools: string
   /** Folder with the image's root file system; null: busybox alone. */
@@ -61,12 +66,17 @@ export interface JailOptions {
   readonly program: Pick<ImageProgram, 'folder' | 'volumes'> | null
   /** Saved programs that continue in the jail; null: none. */
   readonly memory: SavedMemory | null
+  /** Folder on the host's disk for the changed files; absent: they are in the tmpfs. */
+  readonly kept?: string | undefined
 }
 
 /** Starts a jail and waits until its root file system is ready. Throws ViolinError `boot-failed`, `tool-missing`. */
 export async function startJail(options: JailOptions): Promise<Jail> {
-  const prefix = limitMemory(options.hostname, options.memoryMiB)
-  const [program, ...args] = [...prefix, bwrapPath, ...jailArguments(options)] as [string, ...string[]]
+  const prefix = limitMemory(options.hostname, options.limitMiB)
+  const [program, ...args] = [...prefix, programPath('bwrap'), ...jailArguments(options)] as [
+    string,
+    ...string[]
+  ]
   const init = spawn(program, args, {
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
     cwd: '/'
@@ -112,7 +122,7 @@ export async function makeTools(folder: string): Promise<string> {
   const staging = `${target}.new`
   await rm(staging, { recursive: true, force: true })
   await mkdir(staging, { recursive: true, mode: 0o755 })
-  for (const name of [...commands, 'busybox']) await symlink(busyboxPath, join(staging, name))
+  for (const name of [...commands, 'busybox']) await symlink(usualBusyboxPath, join(staging, name))
   await rm(target, { recursive: true, force: true })
   await rename(staging, target)
   return target
@@ -126,7 +136,8 @@ function jailArguments(options: JailOptions): string[] {
     ['--size', String(bytes), '--tmpfs', '/', '--proc', '/proc', '--dev', '/dev', '--dir', '/run'],
     ['--perms', '1777', '--dir', '/tmp', '--chdir', '/'],
     options.memory === null ? [] : memoryMounts(options.memory),
-    options.image === null ? tinyRoot(options.tools) : imageRoot(options.image, options.program)
+    options.kept === undefined ? [] : ['--bind', options.kept, keptMount],
+    options.image === null ? tinyRoot(options) : imageRoot(options.image, options)
   ].flat()
 }
 
@@ -135,17 +146,18 @@ function jailArguments(options: JailOptions): string[] {
  * `sleep`. Neither process has descriptors from outside of the jail, which could not be saved with its memory. The
  * signals of busybox's `halt`, `poweroff` and `reboot` end the machine.
  */
-function firstProcessScript(tools: string): string {
+function firstProcessScript(tools: string, { kept }: JailOptions): string {
   const wait = `while :; do ${tools}/sleep 2000000 & wait $!; done`
-  return `echo up; exec < /dev/null > /dev/null 2>&1; trap exit USR1 USR2 TERM; ${wait}`
+  const prepare = kept === undefined ? '' : `(${keptRootScript(tools)}) && cd / || exit; `
+  return `${prepare}echo up; exec < /dev/null > /dev/null 2>&1; trap exit USR1 USR2 TERM; ${wait}`
 }
 
 /** Returns bubblewrap's arguments for a root with only busybox, and for the first process. */
-function tinyRoot(tools: string): string[] {
+function tinyRoot(options: JailOptions): string[] {
   return [
     // Create the parent folders here: bubblewrap would create them without access for other users.
-    ['--dir', '/usr', '--dir', '/usr/bin', '--ro-bind', busyboxPath, busyboxPath],
-    ['--ro-bind', tools, '/bin', '--symlink', 'bin', '/sbin'],
+    ['--dir', '/usr', '--dir', '/usr/bin', '--ro-bind', busyboxPath, usualBusyboxPath],
+    ['--ro-bind', options.tools, '/bin', '--symlink', 'bin', '/sbin'],
     [
       '--dir',
       '/etc',
@@ -159,7 +171,7 @@ function tinyRoot(tools: string): string[] {
       '/run',
       '/var/run'
     ],
-    ['--', '/bin/sh', '-c', firstProcessScript('/bin')]
+    ['--', '/bin/sh', '-c', firstProcessScript('/bin', options)]
   ].flat()
 }
 
@@ -168,17 +180,19 @@ function tinyRoot(tools: string): string[] {
  * read-only. All other files are copied, so that the entity can change them. (An overlay would need a user id for each
  * owner of the image's files, but the namespace has only one.)
  */
-function imageRoot(image: string, program: JailOptions['program']): string[] {
+function imageRoot(image: string, options: JailOptions): string[] {
+  const { program } = options
   const top = readdirSync(image, { withFileTypes: true })
   const links = top.filter((entry) => entry.isSymbolicLink())
   const copied = top.filter((entry) => !entry.isSymbolicLink() && !notCopied.has(entry.name))
   const tools = `/${toolsFolder}`
   const script = [
-    `umask 022 && ${tools}/cp -dR "$@" /`,
+    // The copy keeps hard links and times. It cannot keep the owner, who has no id in the namespace.
+    `umask 022 && { ${tools}/cp -a "$@" / 2>&1 || echo 'cp failed'; } | { ! ${tools}/grep -v 'preserve ownership' >&2; }`,
     `${tools}/umount ${imageMount}`,
     `${tools}/rmdir ${imageMount}`,
     ...(program === null ? [] : [`{ ${containerFiles}; } 2>/dev/null`]),
-    `{ ${firstProcessScript(tools)}; }`
+    `{ ${firstProcessScript(tools, options)}; }`
   ]
   return [
     ['--dir', '/usr', '--dir', '/usr/local'],
@@ -239,7 +253,11 @@ async function firstProcess(init: Init): Promise<number> {
         { cause }
       )
     )
-  const timer = setTimeout(() => fail(`bubblewrap did not answer in ${startTimeoutMs} ms`), startTimeoutMs)
+  using _timer = stallTimer(
+    startTimeoutMs,
+    () => [init.pid],
+    (ms) => fail(`bubblewrap did not answer in ${ms} ms`)
+  )
   // The process id and the first output arrive on different pipes, in any order.
   let isUp = false
   const check = (): void => {
@@ -258,9 +276,9 @@ async function firstProcess(init: Init): Promise<number> {
     isUp = true
     check()
   })
-  init.once('error', (error) => fail(`${bwrapPath}: ${error.message}`, error))
+  init.once('error', (error) => fail(`bwrap: ${error.message}`, error))
   init.once('close', () => fail(errorOutput.trim().split('\n')[0] ?? 'bubblewrap ended'))
-  return promise.finally(() => clearTimeout(timer))
+  return await promise
 }
 
 function closeAll(...fds: number[]): void {

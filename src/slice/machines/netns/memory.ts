@@ -7,14 +7,13 @@ import { existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } fr
 import { mkdir, rm, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
-import { busyboxPath } from '#images/busybox.ts'
+import { busyboxPath } from '#process/guest-system.ts'
+import { findProgram } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
 import { runInside } from './inside.ts'
 import type { Jail } from './jail.ts'
 import { adaptImages } from './memory-images.ts'
 
-/** One in /usr/local wins over Debian's, which is too old in Debian 12. */
-export const criuPath: string = existsSync('/usr/local/sbin/criu') ? '/usr/local/sbin/criu' : '/usr/sbin/criu'
 /**
  * Maximum time between the request for the memory and its use. The former host lets the programs continue if they do
  * not run here after {@link frozenMs}.
@@ -54,7 +53,7 @@ cd /proc/sys/net && grep -s . ipv4/ip_forward ipv4/tcp_congestion_control ipv4/c
 
 /** Returns a script that packs the run-time files of programs, which a start creates anew. */
 export function packRunScript(tools: string): string {
-  return `PATH=${tools}; cd / && find run dev/shm ! -path run/violin/started ! -type s | cpio -o -H newc 2>/dev/null`
+  return `PATH=${tools}; set -o pipefail; cd / && find run dev/shm ! -path run/violin/started ! -type s | cpio -o -H newc 2>/dev/null`
 }
 
 /** The saved programs of a machine. */
@@ -89,9 +88,10 @@ export async function unpackMemory(archive: string, folder: string): Promise<Sav
 
 /** Returns bubblewrap's arguments that mount criu, its libraries and the images. */
 export function memoryMounts({ folder }: SavedMemory): string[] {
-  if (!existsSync(criuPath) || !existsSync(loader)) return []
+  const criu = findProgram('criu')
+  if (criu === null || !existsSync(loader)) return []
   return [
-    ['--dir', mount, '--ro-bind', folder, `${mount}/images`, '--ro-bind', criuPath, `${mount}/criu`],
+    ['--dir', mount, '--ro-bind', folder, `${mount}/images`, '--ro-bind', criu, `${mount}/criu`],
     ['--ro-bind', dirname(realpathSync(loader)), `${mount}/lib`]
   ].flat()
 }
@@ -106,7 +106,7 @@ export async function restoreMemory(jail: Jail, { firstProcess }: SavedMemory): 
 PATH=${tools}
 difference=$(echo "$state" | diff -U 0 ${mount}/images/${archiveNames.network} - | sed -n 4p)
 [ "$difference" = '' ] || { echo "$difference"; exit; }
-cd / && cpio -idmu < ${mount}/images/${archiveNames.run} 2>/dev/null
+cd / && cpio -idmu < ${mount}/images/${archiveNames.run} 2>/dev/null || exit
 echo ${firstProcess} > /proc/sys/kernel/ns_last_pid`
   const difference = (await runScript(jail, prepare)).trim()
   if (difference !== '')

@@ -9,9 +9,10 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { firewallPath } from '#core/routing/config-paths.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
+import { limitsPrograms } from '#core/spec/memory.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import type { SliceSpec } from '#slice/contract.ts'
-import { nicChanges } from '../change.ts'
+import { nicChanges } from '#core/run/machine-change.ts'
 import {
   imageFolder,
   imageProgram,
@@ -20,12 +21,15 @@ import {
   type StartMachine,
   warningsFrom
 } from '../contract.ts'
-import { writeInside } from './files.ts'
+import { temporaryName, writeInside } from './files.ts'
 import { type ProgramContext, runInside } from './inside.ts'
 import { type Jail, makeTools, startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { failSession, serveSession } from './session.ts'
 import { changeScript, environmentOf, hostsFile, networkScript } from '../guest-setup.ts'
+import { limitMemory } from '../control-groups.ts'
+import { watchMemoryKills } from '../memory-kills.ts'
+import { keptSetup } from '../kept-setup.ts'
 import { programScript, programStopMs } from '../program-script.ts'
 
 /** Time for one step of the configuration. */
@@ -33,7 +37,7 @@ const stepTimeoutMs = 20_000
 /** Time for the start script, and for the entity's own `run` script. */
 const runTimeoutMs = 300_000
 
-/** Its time is that of the start (src/daemon/runtime/moved-files.ts). */
+/** Marker file: newer files count as changed when the machine moves (src/daemon/files/moved-files.ts). */
 const startedPath = '/run/violin/started'
 
 /** Output of the entity's own `run` script, as in `uml` entities. */
@@ -91,6 +95,7 @@ class NetnsMachine implements Machine {
     await this.#started
     const jail = this.#jail
     if (jail === null || !this.#running) throw new Error('the machine is not running')
+    if (limitOf(entity) !== limitOf(this.#entity)) limitMemory(entity.name, limitOf(entity))
     const { removed, added } = nicChanges(this.#entity, entity)
     // The kernel removes a TAP when its last descriptor is closed.
     for (const { name } of removed) this.#setup.detach(name)
@@ -119,10 +124,22 @@ class NetnsMachine implements Machine {
     const image = imageFolder(this.#setup)
     const { name, memoryMiB } = entity
     const memory = await this.#savedMemory()
-    const jail = await startJail({ hostname: name, memoryMiB, tools, image, program: this.#program, memory })
+    const limitMiB = limitOf(entity)
+    const jail = await startJail({
+      hostname: name,
+      memoryMiB,
+      limitMiB,
+      tools,
+      image,
+      program: this.#program,
+      memory,
+      kept: this.#setup.kept
+    })
     this.#jail = jail
     if (this.#stopping) return jail.kill()
     void jail.ended.then(() => this.#fail('all its processes ended'))
+    const endWatch = watchMemoryKills(name, (kills) => events.killed(kills, limitOf(this.#entity)))
+    void jail.ended.then(endWatch)
     for (const { name } of entity.nics) await this.#addNic(jail, name)
     const warnings = await this.#configure(jail, memory)
     if (this.#stopping || this.#failed) return
@@ -148,8 +165,7 @@ class NetnsMachine implements Machine {
     const isFiltered = entity.files.some(({ path }) => path === firewallPath)
     if (!isFiltered && memory === null) up()
     await this.#writeNames(jail, names)
-    for (const file of entity.files) await writeFile(jail, file, step)
-    await this.#restoreFiles(jail)
+    await this.#writeFiles(jail)
     let problem = ''
     if (memory !== null) {
       problem = await this.#continuePrograms(jail, memory)
@@ -192,13 +208,23 @@ class NetnsMachine implements Machine {
     }
   }
 
+  /** Writes the files of the topology, and those from the former host. */
+  async #writeFiles(jail: Jail): Promise<void> {
+    const { entity, kept } = this.#setup
+    const step = { env: { PATH: jail.tools }, timeoutMs: stepTimeoutMs }
+    const { files, script } = kept === undefined ? { files: entity.files, script: null } : keptSetup(entity)
+    for (const file of files) await writeFile(jail, file, { ...step, env: this.#env })
+    if (script === null) await this.#restoreFiles(jail)
+    else await runInside(jail, [`${jail.tools}/sh`, '-e'], { ...step, input: Buffer.from(script) })
+  }
+
   /** Marks the time from which files count as changed, and restores those from the former host. */
   async #restoreFiles(jail: Jail): Promise<void> {
     writeInside(jail, { path: startedPath, mode: 0o644, data: new Uint8Array(0) })
     const { movedFiles } = this.#setup
     if (movedFiles === null) return
     const options = { env: { PATH: jail.tools }, input: await readFile(movedFiles), timeoutMs: runTimeoutMs }
-    const script = 'umask 0; cd / && gunzip -c | cpio -idu'
+    const script = 'set -o pipefail; umask 0; cd / && gunzip -c | cpio -idu'
     await runInside(jail, [`${jail.tools}/sh`, '-c', script], options)
   }
 
@@ -240,6 +266,10 @@ class NetnsMachine implements Machine {
   }
 }
 
+function limitOf(entity: SpecEntity): number | null {
+  return limitsPrograms(entity) ? entity.memoryMiB : null
+}
+
 async function writeFile(
   jail: Jail,
   file: EntityFile,
@@ -251,8 +281,16 @@ async function writeFile(
     // The path may be on another file system of the jail, or read-only. Try again with a program inside the jail: it
     // can write the file or reports the reason.
   }
-  const script = 'mkdir -p "$(dirname "$1")" && cat > "$1.new" && chmod "$2" "$1.new" && mv "$1.new" "$1"'
-  const argv = ['/bin/sh', '-c', script, 'sh', file.path, (file.mode & 0o7777).toString(8)]
+  const script = 'mkdir -p "$(dirname "$1")" && cat > "$3" && chmod "$2" "$3" && mv "$3" "$1"'
+  const argv = [
+    '/bin/sh',
+    '-c',
+    script,
+    'sh',
+    file.path,
+    (file.mode & 0o7777).toString(8),
+    join(dirname(file.path), temporaryName())
+  ]
   await runInside(jail, argv, { ...step, input: file.data })
 }
 

@@ -17,6 +17,7 @@ import {
 } from '#core/base/session.ts'
 import { openPseudoterminal, resizeTerminal } from '#syscalls/pty.ts'
 import { signalGroup, type PipedProgram, type ProgramContext, spawnInside, spawnWithPipes } from './inside.ts'
+import { pipeBytes } from '#syscalls/pipe.ts'
 import type { Jail } from './jail.ts'
 
 /** Time between SIGHUP and SIGKILL for a program whose caller has disconnected. */
@@ -26,8 +27,6 @@ const emptyAfterMs = 200
 /** Explains the end of a session with a machine that was stopped. */
 const stoppedNotice =
   'violin: the machine was stopped or moved to another host; run the command again when it runs\n'
-/** Capacity of a pipe or a terminal (pipe(7)). */
-const pipeBytes = 65_536
 
 /** Serves a session. The stream ends with `exit`, or with `failed` if the program cannot be started. */
 export function serveSession(
@@ -77,8 +76,7 @@ function serveWithTerminal(
   const terminal = new ReadStream(master)
   // EIO marks the end of the output: the kernel reports it when the last program closes the terminal.
   terminal.on('error', () => terminal.destroy())
-  // `setsid -c` makes the terminal the controlling one.
-  const child = spawnInside(jail, [`${jail.tools}/setsid`, '-c', ...argv], context, [slave, slave, slave])
+  const child = spawnInside(jail, argv, { ...context, hasTerminal: true }, [slave, slave, slave])
   closeSync(slave)
   terminal.on('drain', () => stream.resume())
   forward(terminal, sessionFrameType.stdout, stream)

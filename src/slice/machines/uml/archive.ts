@@ -1,7 +1,7 @@
 /**
  * Creates the archive that turns the image `tiny` into an entity. The guest's kernel unpacks the archive over the
- * image. It contains the network configuration, names, environment, files and scripts. For other images, the files are
- * in a second archive inside the first one, and the guest unpacks them after it has mounted its root. Pure.
+ * image. It contains the network configuration, names, environment, files and scripts. For other images and with `keep:`, the
+ * files are in a second archive inside the first one, and the guest unpacks them after it has mounted its root. Pure.
  */
 import { ViolinError } from '#core/base/errors.ts'
 import { quote } from '#core/base/shell.ts'
@@ -12,11 +12,12 @@ import { tinyFolders, tinyLinks } from '#images/layout.ts'
 import { type ArchiveEntry, newcArchive, parentFolders } from '#images/newc.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 import { environmentOf, hostsFile, networkScript } from '../guest-setup.ts'
+import { keptSetup } from '../kept-setup.ts'
 import { programScript } from '../program-script.ts'
 
 /** The inputs of the archive. */
 export interface ArchiveInput {
-  readonly entity: SpecEntity & Pick<SliceEntity, 'start'>
+  readonly entity: SpecEntity & Pick<SliceEntity, 'start' | 'generated'>
   readonly macs: ReadonlyMap<string, Mac>
   readonly names: SliceSpec['names']
   /** The program of its image; null: none. */
@@ -52,9 +53,12 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
     text('etc/hosts', hostsFile(entity.name, input.names)),
     text('etc/motd', motd(entity))
   ]
-  if (entity.image.hash === null)
+  const kept = entity.keptSince === undefined ? null : keptSetup(entity)
+  if (kept !== null) scripts.push(text('violin/keep', kept.script))
+  if (entity.image.hash === null && kept !== null) scripts.push(text('violin/tiny', ''))
+  if (entity.image.hash === null && kept === null)
     return newcArchive([...scripts, ...texts, ...entity.files.flatMap(tinyEntries)])
-  const files = newcArchive([...texts, ...entity.files.map(imageEntry)])
+  const files = newcArchive([...texts, ...(kept ?? entity).files.map(imageEntry)])
   return newcArchive([...scripts, { kind: 'file', path: 'violin/files', mode: 0o644, data: files }])
 }
 

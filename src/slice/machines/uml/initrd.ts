@@ -5,6 +5,7 @@ import { pipeline } from 'node:stream/promises'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { ViolinError } from '#core/base/errors.ts'
+import { tinyNames } from '#images/layout.ts'
 
 /**
  * Writes `target` from the image `tiny` in the folder `images` and the entity's archive. The kernel accepts only one
@@ -12,7 +13,7 @@ import { ViolinError } from '#core/base/errors.ts'
  */
 export async function writeInitrd(images: string, archive: Uint8Array, target: string): Promise<void> {
   const packed = await promisify(gzip)(archive)
-  const image = join(images, 'tiny', 'initrd.img')
+  const image = join(images, 'tiny', tinyNames.current, tinyNames.initrd)
   try {
     await pipeline(createReadStream(image), createWriteStream(target, { mode: 0o600 }), { end: false })
   } catch (error: unknown) {

@@ -1,31 +1,37 @@
 /**
  * Runs one User-Mode Linux process in a jail. UML is no security boundary: a program in a guest may take over the process
  * of its kernel. The jail contains only linux.uml, the C library, the initrd, the image and the sockets of its
- * devices, all read-only, and a size-limited tmpfs for the guest's memory.
+ * devices, all read-only, and a size-limited tmpfs for the guest's memory. A machine with `keep:` can also write its disk.
  */
 import type { ChildProcess } from 'node:child_process'
-import { realpathSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { Readable } from 'node:stream'
-import { ViolinError } from '#core/base/errors.ts'
+import type { MachineKernel } from '#images/find-kernel.ts'
+import { debianKernel } from '#images/system.ts'
+import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
 import { processorGroupCommand } from '../control-groups.ts'
 import { commandKernel } from './mconsole.ts'
 
 export interface JailOptions {
-  /** The kernel of this host's images; null: Debian's. */
-  readonly kernel: string | null
+  readonly kernel: MachineKernel
   readonly initrd: string
+  /** Called when the guest's kernel kills programs for lack of memory. */
+  readonly onMemoryKill: (programs: number) => void
   /** Folder of the image with its root file system; null: the initrd is the root. */
   readonly image: string | null
   /** Folder of the devices' sockets, mounted at {@link jailSockets}. */
   readonly sockets: string
+  /** The disk for changed files; absent: they are in memory. */
+  readonly disk?: string | undefined
   readonly memoryMiB: number
   /** Further arguments of the kernel, such as its devices. */
   readonly kernelArguments: readonly string[]
 }
 
 export interface Jail {
+  /** The process outside of the jail; undefined: it could not be started. */
+  readonly pid: number | undefined
   /** Resolves with the reason when all processes of the jail have ended. */
   readonly ended: Promise<string>
   /** Returns the last lines of the console, or those around a kernel panic, joined to one line. */
@@ -39,11 +45,11 @@ export interface Jail {
 /** Folder of the devices' sockets inside the jail. */
 export const jailSockets = '/s'
 
-const umlPath = '/usr/bin/linux.uml'
-const loaderPath = '/lib64/ld-linux-x86-64.so.2'
-const libcPath = '/lib/x86_64-linux-gnu/libc.so.6'
+/** The kernel prints this as an error, so also with `quiet` (mm/oom_kill.c). */
+const memoryKillMessage = 'Out of memory: Killed process'
 const initrdInside = '/initrd'
-const modulesPath = '/usr/lib/uml/modules'
+const diskInside = '/kept/disk'
+const preloadInside = '/lib64/preload.so'
 /** Niceness of virtual machines, so that the forwarder and the host's own programs get the processor first. */
 const niceness = 10
 /**
@@ -62,7 +68,14 @@ const longestLine = 160
 
 /** Starts a machine. It dies with the calling thread, which must be the main one. */
 export function startJail(options: JailOptions): Jail {
-  const start = ['/usr/bin/nice', '-n', String(niceness), '/usr/bin/setarch', '-R', '/usr/bin/bwrap']
+  const start = [
+    programPath('nice'),
+    '-n',
+    String(niceness),
+    programPath('setarch'),
+    '-R',
+    programPath('bwrap')
+  ]
   const [program, ...argv] = [...processorGroupCommand(), ...start, ...jailArguments(options)] as [
     string,
     ...string[]
@@ -74,11 +87,15 @@ export function startJail(options: JailOptions): Jail {
   let console = ''
   // Always read the output, because a full pipe would block the guest's kernel.
   for (const output of [child.stdout, child.stderr] as Readable[])
-    output.on(
-      'data',
-      (chunk: Buffer) => (console = (console + chunk.toString('latin1')).slice(-keptConsoleLength))
-    )
+    output.on('data', (chunk: Buffer) => {
+      // A chunk can end inside the message.
+      const unsearched = console.slice(1 - memoryKillMessage.length) + chunk.toString('latin1')
+      if (unsearched.includes(memoryKillMessage))
+        options.onMemoryKill(unsearched.split(memoryKillMessage).length - 1)
+      console = (console + chunk.toString('latin1')).slice(-keptConsoleLength)
+    })
   return {
+    pid: child.pid,
     ended: untilEnded(child),
     lastLines: () => lastLines(console),
     command: (text) => child.pid !== undefined && commandKernel(child.pid, text),
@@ -103,47 +120,42 @@ function jailArguments({
   initrd,
   image,
   sockets,
+  disk,
   memoryMiB,
   kernelArguments
 }: JailOptions): string[] {
+  const mountsRoot = image !== null || disk !== undefined
   const bind = (source: string, target: string): string[] => ['--ro-bind', source, target]
   return [
     ['--unshare-all', '--cap-drop', 'ALL', '--die-with-parent', '--new-session', '--hostname', 'uml'],
-    bind(kernel ?? realpath(umlPath), umlPath),
-    [loaderPath, libcPath].flatMap((path) => bind(realpath(path), path)),
+    (['kernel', 'loader', 'libc'] as const).flatMap((part) => bind(kernel[part], debianKernel[part])),
+    bind(kernel.preload, preloadInside),
     ['--size', String((memoryMiB + tmpfsSlackMiB) * 2 ** 20), '--tmpfs', '/tmp'],
     [...bind(initrd, initrdInside), ...bind(sockets, jailSockets)],
     // The image with its manifest, and the kernel's modules. The guest's script src/guest/root mounts them by hostfs.
-    image === null ? [] : [...bind(dirname(image), '/image'), ...bind(realpath(modulesPath), '/modules')],
+    image === null ? [] : bind(dirname(image), '/image'),
+    mountsRoot ? bind(kernel.modules, '/modules') : [],
+    disk === undefined ? [] : ['--bind', disk, diskInside],
     ['--dev-bind', '/dev/null', '/dev/null', '--dev-bind', '/dev/urandom', '/dev/urandom'],
     // bubblewrap's own root is a tmpfs without a limit.
     ['--remount-ro', '/', '--chdir', '/tmp', '--clearenv', '--setenv', 'TMPDIR', '/tmp'],
     // The host's kernel would end the guest's processes: they lack the memory that glibc registers for rseq(2).
     ['--setenv', 'GLIBC_TUNABLES', 'glibc.pthread.rseq=0'],
-    ['--', umlPath, `mem=${memoryMiB}M`, `initrd=${initrdInside}`, 'uml_dir=/tmp', 'umid=vm'],
+    ['--setenv', 'LD_PRELOAD', preloadInside],
+    ['--', debianKernel.kernel, `mem=${memoryMiB}M`, `initrd=${initrdInside}`, 'uml_dir=/tmp', 'umid=vm'],
     ['con=null', 'con0=null,fd:1', 'ssl=null', 'quiet', 'panic=-1'],
-    // Since Linux 6.16 the kernel can run programs with seccomp(2), which is faster than ptrace(2). With `auto` it uses
-    // ptrace on hosts that lack what it needs. Older kernels ignore this.
-    ['seccomp=auto'],
+    // Since Linux 6.16 the kernel can run programs with seccomp(2), which is faster than ptrace(2), but lets each of them
+    // become root. With `auto` it uses ptrace on hosts that lack what it needs. Older kernels ignore this.
+    kernel.isChosen ? ['seccomp=auto'] : [],
     // No legacy terminals: the kernel starts a thread for /sbin/hotplug for each new device. With 512 legacy terminals,
     // one boot in ten failed to fork its first process.
     ['pty.legacy_count=0', `initcall_blacklist=${skippedInit.join(',')}`],
     // Without a root device the initial file system is a tmpfs, limited to half of the memory. With one it is a ramfs,
     // in which a large file exhausts the memory.
     ['root='],
-    image === null ? [] : ['rdinit=/lib/violin/root'],
+    mountsRoot ? ['rdinit=/lib/violin/root'] : [],
     kernelArguments
   ].flat()
-}
-
-function realpath(path: string): string {
-  try {
-    return realpathSync(path)
-  } catch (error: unknown) {
-    throw new ViolinError('tool-missing', `${path} is missing`, 'apt-get install user-mode-linux', {
-      cause: error
-    })
-  }
 }
 
 /** Removes register dumps, traces and control characters from a console's output. */

@@ -6,7 +6,7 @@
  * reply.
  */
 import { closeSync, constants, fstatSync, openSync } from 'node:fs'
-import { openDatagramSocket, sendDatagram } from '#syscalls/descriptors.ts'
+import { openDatagramSocket, sendDatagram } from '#syscalls/sockets/descriptors.ts'
 import { close } from '#syscalls/libc.ts'
 import { childrenOf } from '../children.ts'
 

@@ -1,7 +1,7 @@
 /** The sockets to which UML's virtio devices connect. They exist before the boot and are read-only in the jail. */
 import { closeSync, constants, mkdirSync, openSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { listenUnix } from '#syscalls/unix-socket.ts'
+import { listenUnix } from '#syscalls/sockets/unix-socket.ts'
 
 /** UML runs as the same user as this process. No other user may connect. */
 const socketMode = 0o600

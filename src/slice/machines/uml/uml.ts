@@ -8,13 +8,14 @@ import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { quote } from '#core/base/shell.ts'
-import { findKernel } from '#images/find-kernel.ts'
+import { machineKernel } from '#images/find-kernel.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { lanMtu, maxNicsPerEntity, type SpecEntity } from '#core/spec/spec.ts'
+import { type StallTimer, stallTimer } from '#process/stall.ts'
 import type { SliceSpec } from '#slice/contract.ts'
 import type { ConsoleDevice } from '../../vhost/consoles.ts'
-import { nicChanges } from '../change.ts'
+import { nicChanges } from '#core/run/machine-change.ts'
 import { imageFolder, imageProgram, type Machine, type MachineSetup, type StartMachine } from '../contract.ts'
 import { changeScript, hostsFile } from '../guest-setup.ts'
 import { programStopMs } from '../program-script.ts'
@@ -28,12 +29,14 @@ import { listenAll, replaceSocket } from './sockets.ts'
 
 /** Minimum memory for Debian's kernel with vNICs and sessions. */
 export const minMemoryMiB = 64
-/** Time for a boot. It usually takes 1.5 s, but much longer while other machines boot. */
+/** Time for a boot. It usually takes 1.5 s. */
 const bootTimeoutMs = 90_000
 /** Time for the entity's own `run` script. */
 const runTimeoutMs = 300_000
 /** Time for a guest to halt before it is killed. */
 const haltTimeoutMs = 3_000
+/** Further time for a guest to write its disk. */
+const diskSyncMs = 20_000
 /** Devices for vNICs that are added later: a running machine cannot get new devices. */
 const spareNics = 4
 /**
@@ -67,7 +70,7 @@ class UmlMachine implements Machine {
   #sockets = ''
   /** The agent handles one upload at a time. */
   #lastRequest: Promise<void> = Promise.resolve()
-  #deadline: NodeJS.Timeout | undefined
+  #deadline: StallTimer | undefined
   /** Longer with an image whose program must end first. */
   #haltTimeoutMs = haltTimeoutMs
 
@@ -98,7 +101,7 @@ class UmlMachine implements Machine {
   async stop(): Promise<void> {
     const halting = this.#phase === 'up' || this.#phase === 'running'
     if (this.#phase !== 'failed') this.#phase = 'stopping'
-    clearTimeout(this.#deadline)
+    this.#deadline?.cancel()
     this.#sessions?.end(`${this.#setup.entity.name} is being stopped`)
     if (halting) this.#agent?.halt()
     else this.#jail?.kill()
@@ -125,7 +128,8 @@ class UmlMachine implements Machine {
     const initrd = join(folder, 'initrd.img')
     const program = imageProgram(this.#setup)
     if (program !== null) this.#haltTimeoutMs += programStopMs
-    const { movedFiles } = this.#setup
+    const { movedFiles, kept } = this.#setup
+    if (kept !== undefined) this.#haltTimeoutMs += diskSyncMs
     const moved = movedFiles === null ? null : await readFile(movedFiles)
     await writeInitrd(images, entityArchive({ ...this.#setup, program, moved }), initrd)
     this.#consoles = useConsoles()
@@ -162,10 +166,22 @@ class UmlMachine implements Machine {
     const devices = [`console:${consoleDevice}`, ...networkDevices]
     const kernelArguments = devices.map((device) => `virtio_uml.device=${jailSockets}/${device}`)
     const image = imageFolder(this.#setup)
-    const kernel = findKernel(this.#setup.images)
-    const jail = startJail({ kernel, initrd, image, sockets, memoryMiB, kernelArguments })
+    const kernel = machineKernel(this.#setup.images)
+    let killed = 0
+    const onMemoryKill = (programs: number): void =>
+      this.#setup.events.killed((killed += programs), memoryMiB)
+    const jail = startJail({
+      kernel,
+      initrd,
+      image,
+      sockets,
+      disk: this.#setup.kept,
+      memoryMiB,
+      onMemoryKill,
+      kernelArguments
+    })
     void jail.ended.then((outcome) => this.#fail(`${outcome}: ${jail.lastLines() || 'no console output'}`))
-    this.#failAfter(bootTimeoutMs, () => `it did not boot in ${bootTimeoutMs} ms: ${jail.lastLines()}`)
+    this.#failAfter(bootTimeoutMs, (ms) => `it did not boot in ${ms} ms: ${jail.lastLines()}`)
     return jail
   }
 
@@ -175,11 +191,11 @@ class UmlMachine implements Machine {
         if (this.#phase !== 'booting') return
         this.#phase = 'up'
         this.#setup.events.up()
-        this.#failAfter(runTimeoutMs, () => `its run script did not end in ${runTimeoutMs} ms`)
+        this.#failAfter(runTimeoutMs, (ms) => `its run script did not end in ${ms} ms`)
       },
       ready: (warnings) => {
         if (this.#phase !== 'up') return
-        clearTimeout(this.#deadline)
+        this.#deadline?.cancel()
         this.#phase = 'running'
         this.#setup.events.state('running', '', warnings)
       },
@@ -190,10 +206,14 @@ class UmlMachine implements Machine {
     }
   }
 
-  /** Sets the deadline of the current phase. */
-  #failAfter(timeMs: number, reason: () => string): void {
-    clearTimeout(this.#deadline)
-    this.#deadline = setTimeout(() => this.#fail(reason()), timeMs)
+  /** Sets the time-out of the current phase, which is extended while the machine works. */
+  #failAfter(timeMs: number, reason: (waitedMs: number) => string): void {
+    this.#deadline?.cancel()
+    this.#deadline = stallTimer(
+      timeMs,
+      () => [this.#jail?.pid],
+      (ms) => this.#fail(reason(ms))
+    )
   }
 
   /**
@@ -251,7 +271,7 @@ class UmlMachine implements Machine {
   #fail(reason: string): void {
     if (this.#phase === 'stopping' || this.#phase === 'failed') return
     this.#phase = 'failed'
-    clearTimeout(this.#deadline)
+    this.#deadline?.cancel()
     this.#jail?.kill()
     this.#sessions?.end(reason)
     this.#setup.events.state('failed', reason)

@@ -1,0 +1,307 @@
+/** The schema of each request of the API. The server checks requests with it. */
+import * as z from 'zod'
+import type { ContainerSettings } from '#core/spec/container.ts'
+import { drivers, machineDrivers } from '#core/spec/drivers.ts'
+import { maxSnapshotMs, minSnapshotMs, specLimits } from '#core/spec/limits.ts'
+import { maxPublishedPorts } from '#core/spec/published-port.ts'
+import type { Shape } from '#core/base/fields.ts'
+import { type LinkParameter, linkParameters, type LinkSettings } from '#core/spec/link.ts'
+import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import {
+  jetwayModes,
+  maxLanMtu,
+  minLanMtu,
+  lanServices,
+  maxNicsPerEntity,
+  maxThreads,
+  placementPolicies,
+  restartPolicies,
+  type RoutingRule,
+  routingModes,
+  ruleProtocols,
+  type Topology,
+  type TopologyEntity,
+  type TopologyLan,
+  type TopologyNic
+} from '#core/spec/spec.ts'
+import type { NetworkOptions } from './contract.ts'
+import { maxBodyBytes, type Method, type Request } from './methods.ts'
+
+/**
+ * Maximum number of vLANs, and of entities, in a topology. The limits of a record are lower (docs/reference/limits.md).
+ */
+const maxNamed = 1_024
+const maxTimeoutMs: number = 24 * 3600 * 1000
+
+const name = z.string().min(1).max(256)
+const words = z.array(z.string().max(specLimits.text)).max(specLimits.words)
+const timeoutMs = z.int().min(0).max(maxTimeoutMs)
+const noFields = z.strictObject({})
+const captured = z.union([z.strictObject({ lan: name }), z.strictObject({ entity: name, nic: name })])
+
+const networkOptions = {
+  routes: z.array(name).max(64).exactOptional(),
+  acceptRoutes: z.boolean().exactOptional()
+} satisfies Shape<NetworkOptions>
+
+/** The content of a file, which requests contain as base64. */
+const bytes = z
+  .base64()
+  .max(maxBodyBytes)
+  .transform((text) => new Uint8Array(Buffer.from(text, 'base64')))
+
+const linkNumber = (parameter: LinkParameter): z.ZodExactOptional<z.ZodInt> =>
+  z.int().min(0).max(linkParameters[parameter].max).exactOptional()
+
+/** Numbers of a link; zero removes a setting. */
+const linkNumbers = {
+  delayUs: linkNumber('delay'),
+  jitterUs: linkNumber('jitter'),
+  lossPpm: linkNumber('loss'),
+  duplicatePpm: linkNumber('duplicate'),
+  reorderPpm: linkNumber('reorder'),
+  rateBps: linkNumber('rate'),
+  queueFrames: linkNumber('queue'),
+  seed: linkNumber('seed')
+} satisfies Shape<Omit<LinkSettings, 'down'>>
+const link = z.strictObject({ ...linkNumbers, down: z.literal(true).exactOptional() })
+
+const files = z
+  .array(z.strictObject({ path: z.string().max(4_096), mode: z.int().min(0).max(0o7777), data: bytes }))
+  .max(256)
+const script = z.string().max(65_536)
+const memoryMiB = z.int().min(1).max(1_048_576)
+
+export const topology: z.ZodType<Topology> = z.strictObject({
+  name,
+  lans: z
+    .array(
+      z.strictObject({
+        name,
+        subnet: name.exactOptional(),
+        ipv6: name.exactOptional(),
+        mtu: z.int().min(minLanMtu).max(maxLanMtu).exactOptional(),
+        reliability: z.literal('fec').exactOptional(),
+        services: z.partialRecord(z.enum(lanServices), z.string().max(256)).exactOptional(),
+        vswitch: z.array(name).max(64),
+        gateway: name.exactOptional()
+      } satisfies Shape<TopologyLan>)
+    )
+    .max(maxNamed),
+  entities: z
+    .array(
+      z.strictObject({
+        name,
+        kind: z.enum(['host', 'router', 'jetway']),
+        driver: z.enum(drivers),
+        image: name,
+        memoryMiB,
+        limitsPrograms: z.boolean().exactOptional(),
+        on: name.exactOptional(),
+        restart: z.enum(restartPolicies).exactOptional(),
+        keep: z.literal(true).exactOptional(),
+        snapshotSeconds: z
+          .int()
+          .min(minSnapshotMs / 1_000)
+          .max(maxSnapshotMs / 1_000)
+          .exactOptional(),
+        after: z.array(name).max(maxNamed).exactOptional(),
+        near: z.array(name).max(maxNamed).exactOptional(),
+        apart: z.array(name).max(maxNamed).exactOptional(),
+        nics: z
+          .array(
+            z.strictObject({
+              name,
+              lan: name,
+              ip: name.exactOptional(),
+              ipv6: name.exactOptional(),
+              link: link.exactOptional()
+            } satisfies Shape<TopologyNic>)
+          )
+          .max(maxNicsPerEntity),
+        env: z.record(z.string().max(256), z.string().max(65_536)),
+        files,
+        run: script.exactOptional(),
+        written: z
+          .strictObject({
+            files: files.exactOptional(),
+            run: script.exactOptional(),
+            memoryMiB: memoryMiB.exactOptional()
+          })
+          .exactOptional(),
+        container: z
+          .strictObject({
+            entrypoint: words.exactOptional(),
+            command: words.exactOptional(),
+            user: name.exactOptional(),
+            services: z.literal('none').exactOptional()
+          } satisfies Shape<ContainerSettings>)
+          .exactOptional(),
+        routing: z.enum(routingModes).exactOptional(),
+        multicast: z.enum(['pim']).exactOptional(),
+        nat: name.exactOptional(),
+        rules: z
+          .array(
+            z.strictObject({
+              from: name.exactOptional(),
+              to: name.exactOptional(),
+              proto: z.enum(ruleProtocols).exactOptional(),
+              port: z.int().min(1).max(65_535).exactOptional(),
+              via: name
+            } satisfies Shape<RoutingRule>)
+          )
+          .max(64)
+          .exactOptional(),
+        click: name.exactOptional(),
+        anycast: z.array(name).max(64).exactOptional(),
+        jetway: z
+          .strictObject({
+            mode: z.enum(jetwayModes),
+            bridge: z.string().max(15),
+            ports: z.array(name).min(1).max(maxPublishedPorts).exactOptional(),
+            enabled: z.boolean().exactOptional()
+          })
+          .exactOptional()
+      } satisfies Shape<Omit<TopologyEntity, 'by' | 'imageHash'>>)
+    )
+    .max(maxNamed),
+  rendezvous: name.exactOptional(),
+  placement: z.enum(placementPolicies).exactOptional(),
+  threads: z.int().min(2).max(maxThreads).exactOptional()
+} satisfies Shape<Topology>)
+topology.register(z.globalRegistry, { id: 'Topology' })
+
+const update = z.boolean().exactOptional()
+
+export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
+  about: noFields,
+  hosts: noFields,
+  checkNetwork: noFields,
+  ping: z.strictObject({ host: name }),
+  invite: z.strictObject({
+    // The daemon checks the limits of validity and uses, with readable errors.
+    expiresMs: z.number(),
+    uses: z.number(),
+    role: z.enum(['member', 'admin']),
+    for: name.exactOptional(),
+    withoutNetworkKey: z.boolean().exactOptional()
+  } satisfies Shape<Request<'invite'>>),
+  cancelInvite: z.strictObject({ token: z.string().max(65_536) } satisfies Shape<Request<'cancelInvite'>>),
+  revoke: z.strictObject({
+    host: name,
+    andBelow: z.boolean().exactOptional(),
+    dryRun: z.boolean().exactOptional()
+  } satisfies Shape<Request<'revoke'>>),
+  refuse: z.strictObject({
+    owner: name,
+    undo: z.boolean().exactOptional(),
+    everywhere: z.boolean().exactOptional()
+  } satisfies Shape<Request<'refuse'>>),
+  plan: z.strictObject({ topology, update } satisfies Shape<Request<'plan'>>),
+  apply: z.strictObject({ topology, update, wait: z.boolean(), timeoutMs } satisfies Shape<Request<'apply'>>),
+  topology: z.strictObject({ name } satisfies Shape<Request<'topology'>>),
+  list: noFields,
+  show: z.strictObject({ name, here: z.boolean().exactOptional() } satisfies Shape<Request<'show'>>),
+  watch: z.strictObject({ name } satisfies Shape<Request<'watch'>>),
+  stats: z.strictObject({ name } satisfies Shape<Request<'stats'>>),
+  config: z.strictObject({ name } satisfies Shape<Request<'config'>>),
+  wait: z.strictObject({ name, for: z.enum(['running', 'gone']), timeoutMs } satisfies Shape<
+    Request<'wait'>
+  >),
+  delete: z.strictObject({ name, timeoutMs } satisfies Shape<Request<'delete'>>),
+  migrate: z.strictObject({ violin: name, lan: name, to: name.exactOptional() } satisfies Shape<
+    Request<'migrate'>
+  >),
+  move: z.strictObject({ violin: name, entity: name, to: name, timeoutMs } satisfies Shape<Request<'move'>>),
+  addNic: z.strictObject({
+    violin: name,
+    entity: name,
+    lan: name,
+    ip: name.exactOptional(),
+    timeoutMs
+  } satisfies Shape<Request<'addNic'>>),
+  removeNic: z.strictObject({ violin: name, entity: name, nic: name, timeoutMs } satisfies Shape<
+    Request<'removeNic'>
+  >),
+  images: noFields,
+  pullImage: z.strictObject({ image: name, from: name.exactOptional() } satisfies Shape<
+    Request<'pullImage'>
+  >),
+  removeImage: z.strictObject({ image: name } satisfies Shape<Request<'removeImage'>>),
+  jetway: z.strictObject({ violin: name, jetway: name, open: z.boolean(), timeoutMs } satisfies Shape<
+    Request<'jetway'>
+  >),
+  setJetwayPermission: z.strictObject({
+    owner: name,
+    undo: z.boolean().exactOptional(),
+    bridges: z.array(z.string().max(15)).max(64).exactOptional(),
+    reach: z.array(z.string().max(18)).max(256).exactOptional()
+  } satisfies Shape<Request<'setJetwayPermission'>>),
+  attach: z.strictObject({
+    violin: name,
+    lan: name,
+    ip: name.exactOptional(),
+    vhost: name.exactOptional(),
+    driver: z.enum(machineDrivers).exactOptional()
+  } satisfies Shape<Request<'attach'>>),
+  networks: noFields,
+  network: z.strictObject({ name } satisfies Shape<Request<'network'>>),
+  createNetwork: z.strictObject({
+    name,
+    subnet: name.exactOptional(),
+    approve: z.boolean().exactOptional(),
+    ...networkOptions
+  } satisfies Shape<Request<'createNetwork'>>),
+  joinNetwork: z.strictObject({ name: name.exactOptional(), ...networkOptions } satisfies Shape<
+    Request<'joinNetwork'>
+  >),
+  leaveNetwork: z.strictObject({ name } satisfies Shape<Request<'leaveNetwork'>>),
+  offer: z.strictObject({
+    violin: name,
+    lan: name,
+    to: name,
+    withdraw: z.boolean().exactOptional()
+  } satisfies Shape<Request<'offer'>>),
+  detach: z.strictObject({ violin: name.exactOptional(), lan: name.exactOptional() } satisfies Shape<
+    Request<'detach'>
+  >),
+  power: z.strictObject({
+    violin: name,
+    entity: name,
+    on: z.boolean(),
+    reset: z.boolean().exactOptional(),
+    timeoutMs
+  } satisfies Shape<Request<'power'>>),
+  link: z.strictObject({
+    violin: name,
+    entity: name,
+    nic: name,
+    reset: z.boolean().exactOptional(),
+    set: z.strictObject(linkNumbers).exactOptional(),
+    down: z.boolean().exactOptional(),
+    timeoutMs
+  } satisfies Shape<Request<'link'>>),
+  drain: z.strictObject({ off: z.boolean(), timeoutMs } satisfies Shape<Request<'drain'>>),
+  events: z.strictObject({ follow: z.boolean(), violin: name.exactOptional() } satisfies Shape<
+    Request<'events'>
+  >),
+  leave: z.strictObject({ stop: z.boolean() } satisfies Shape<Request<'leave'>>),
+  captureHosts: z.strictObject({ violin: name, what: captured } satisfies Shape<Request<'captureHosts'>>)
+}
+
+/** The request in the first frame of a session. */
+export const sessionRequest: z.ZodType<SessionRequest | CaptureRequest> = z.union([
+  z.strictObject({
+    violin: name,
+    entity: name,
+    argv: z.array(z.string().max(65_536)).max(4_096),
+    terminal: z
+      .strictObject({ rows: z.int().min(1).max(65_535), columns: z.int().min(1).max(65_535) })
+      .exactOptional()
+  }),
+  z.strictObject({
+    violin: name,
+    host: name,
+    capture: captured
+  })
+])

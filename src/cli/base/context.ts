@@ -1,0 +1,94 @@
+/** The context of all commands: the host's folder, its daemon, and the report of errors. */
+import { join, resolve } from 'node:path'
+import { createInterface } from 'node:readline/promises'
+import type { CommandContext } from '@stricli/core'
+import { connectApi } from '#api/client.ts'
+import type { Service } from '#api/contract.ts'
+import { defaultTimeouts } from '#api/response-timeouts.ts'
+import { errorCodes, errorData, ViolinError } from '#core/base/errors.ts'
+import { printable } from '#core/base/printable.ts'
+import { lines, report, reportLine } from '#terminal/print.ts'
+import { daemonRemedies, defaultDir } from './systemd.ts'
+
+export interface Context extends CommandContext {
+  /** Folder of the host. */
+  readonly dir: string
+  readonly debug: boolean
+  /** The daemon of that folder; its methods throw `not-running` if none runs. */
+  readonly service: Service
+}
+
+/** Options that all commands accept, and the remaining arguments. */
+export interface GlobalOptions {
+  readonly dir: string
+  readonly debug: boolean
+  readonly args: readonly string[]
+}
+
+/**
+ * Removes `--dir DIR` and `--debug` from the arguments before `--`, and moves a `--json` that precedes the command
+ * behind the command's flags. Throws `usage`.
+ */
+export function parseGlobalOptions(args: readonly string[], env: NodeJS.ProcessEnv): GlobalOptions {
+  const rest: string[] = []
+  let dir = env['VIOLIN_DIR']
+  let debug = false
+  for (let index = 0; index < args.length; index++) {
+    const arg = args[index] as string
+    if (arg === '--') {
+      rest.push(...args.slice(index))
+      break
+    }
+    if (arg === '--debug') debug = true
+    else if (arg.startsWith('--dir=')) dir = arg.slice('--dir='.length)
+    else if (arg === '--dir') {
+      dir = args[++index]
+      if (dir === undefined) throw new ViolinError('usage', '--dir needs a folder', 'violin --dir DIR …')
+    } else rest.push(arg)
+  }
+  if (rest[0] === '--json' && rest.length > 1) rest.splice(endOfFlags(rest), 0, ...rest.splice(0, 1))
+  return { dir: resolve(dir === undefined || dir === '' ? defaultDir() : dir), debug, args: rest }
+}
+
+/** Returns the index that `--`, or the end of the words, has after the first word is removed. */
+function endOfFlags(words: readonly string[]): number {
+  const escape = words.indexOf('--')
+  return (escape < 0 ? words.length : escape) - 1
+}
+
+export function createContext(options: GlobalOptions, stdio: CommandContext['process']): Context {
+  return {
+    process: stdio,
+    dir: options.dir,
+    debug: options.debug,
+    service: connectApi(
+      join(options.dir, 'api.sock'),
+      (text) => reportLine(`violin: ${text}`),
+      defaultTimeouts,
+      () => daemonRemedies(options.dir)
+    )
+  }
+}
+
+/** Prints an error with its remedy in one line, and the stack with `--debug`. Returns the exit status. */
+export function reportError(error: unknown, debug: boolean): number {
+  const data = errorData(error)
+  reportLine(`violin: ${`${data.message}; ${data.remedy}`.replaceAll(/\s*\n\s*/g, ' ')}`)
+  if (debug && error instanceof Error) report(lines(`${error.stack ?? ''}\n`))
+  return errorCodes[data.code]
+}
+
+/** Asks for confirmation at a terminal. Without a terminal, the command is taken as confirmed. */
+export async function confirm(question: string, yes: boolean): Promise<void> {
+  if (yes || !process.stdin.isTTY) return
+  const terminal = createInterface({ input: process.stdin, output: process.stderr })
+  // Ctrl-D and Ctrl-C close the terminal without an answer.
+  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')))
+  try {
+    const answer = await Promise.race([terminal.question(`${printable(question)} [y/N] `), closed])
+    if (!/^y(es)?$/i.test(answer.trim()))
+      throw new ViolinError('refused', 'not confirmed', 'answer y, or use --yes')
+  } finally {
+    terminal.close()
+  }
+}

@@ -1,0 +1,83 @@
+/** Starts the other programs of this package: the daemon and the lab. */
+import { existsSync } from 'node:fs'
+import { text } from 'node:stream/consumers'
+import { fileURLToPath } from 'node:url'
+import { errorFrom, type ErrorData, ViolinError } from '#core/base/errors.ts'
+import { spawn } from '#process/spawn.ts'
+
+function pathOf(program: 'daemon' | 'lab'): string {
+  const url = import.meta.url.endsWith('.ts')
+    ? new URL(`../../${program}/main.ts`, import.meta.url)
+    : new URL(`./${program}.js`, import.meta.url)
+  return fileURLToPath(url)
+}
+
+/** A program with its arguments, as `spawn` takes them. */
+export interface ProgramCommand {
+  readonly program: string
+  readonly args: readonly string[]
+}
+
+/** Returns the command that runs the daemon's or the lab's program. */
+export function programCommand(program: 'daemon' | 'lab', args: readonly string[]): ProgramCommand {
+  const path = pathOf(program)
+  if (!existsSync(path)) {
+    throw new ViolinError('tool-missing', `${path} is missing`, 'reinstall violin')
+  }
+  return { program: process.execPath, args: [...nodeFlags(program), path, ...args] }
+}
+
+/**
+ * Replaces this process by another program, so that the parent of `violin daemon` (a shell or
+ * systemd) controls the daemon directly.
+ */
+export function replaceProcess(program: 'daemon' | 'lab', args: readonly string[]): never {
+  const command = programCommand(program, args)
+  if (process.execve === undefined) {
+    throw new ViolinError(
+      'tool-missing',
+      `Node ${process.version} is too old`,
+      'run bin/violin, which uses the right version'
+    )
+  }
+  return process.execve(command.program, [command.program, ...command.args], process.env)
+}
+
+/** Runs a task of the daemon's program that needs no running daemon. Throws its error. `signal` asks it to end. */
+export async function runDaemonTask(
+  task: 'init' | 'id' | 'join' | 'build' | 'kernel' | 'import' | 'pull' | 'pull-lab' | 'doctor',
+  dir: string,
+  options: object,
+  signal?: AbortSignal
+): Promise<unknown> {
+  const child = spawn(process.execPath, [pathOf('daemon'), task, '--dir', dir], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+    // Downloads use the proxies and logins of the user.
+    env: process.env
+  })
+  signal?.addEventListener('abort', () => child.kill('SIGTERM'), { once: true })
+  child.stdin.on('error', () => {})
+  child.stdin.end(JSON.stringify(options))
+  const answer = await text(child.stdout)
+  const line = parseResult(answer)
+  if (line.error !== undefined) throw errorFrom(line.error)
+  if (!('ok' in line))
+    throw new ViolinError('internal', `${task} returned no result`, 'run it again with --debug')
+  return line.ok
+}
+
+/**
+ * Returns the Node flags of a program. A small young generation saves a third of the daemon's memory, and costs little
+ * because the daemon is mostly idle.
+ */
+function nodeFlags(program: 'daemon' | 'lab'): readonly string[] {
+  return program === 'daemon' ? ['--max-semi-space-size=1'] : []
+}
+
+function parseResult(line: string): { readonly ok?: unknown; readonly error?: ErrorData } {
+  try {
+    return JSON.parse(line) as { ok?: unknown; error?: ErrorData }
+  } catch {
+    return {}
+  }
+}

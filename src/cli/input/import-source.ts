@@ -1,0 +1,161 @@
+/** Detects the format of a lab and reads it. Labs are untrusted input, so all sizes are limited. */
+import { lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { basename, dirname, join, resolve, sep } from 'node:path'
+import { reasonOf, ViolinError } from '#core/base/errors.ts'
+import { decodeText } from '#core/base/text-file.ts'
+import { looksLikeContainerlab, readContainerlab } from '#topology/import/formats/containerlab.ts'
+import type { Folder, ForeignLab, Notes } from '#topology/import/foreign.ts'
+import { readGraphml } from '#topology/import/formats/graphml.ts'
+import { readKathara } from '#topology/import/formats/kathara.ts'
+import { readTopotest } from '#topology/import/formats/topotest.ts'
+
+/** Maximum size of the main file of a lab; the largest graph of the Topology Zoo has half a MiB. */
+const maxSourceBytes: number = 4 * 1024 * 1024
+/** Maximum size of other files; a record cannot contain larger ones. */
+const maxFileBytes: number = 256 * 1024
+/** Maximum number of files and folders, and their maximum depth. */
+const maxEntries = 10_000
+const maxDepth = 24
+
+const remedy = 'choose a Kathará folder, a *.clab.yml or a .graphml file'
+
+/** Reads a lab of any supported format. Throws ViolinError. */
+export function readSource(source: string, notes: Notes): ForeignLab {
+  const path = isFolder(source) ? mainFileOf(source) : source
+  const folder = dirname(path)
+  if (isKathara(path)) return readKathara(readFolder(folder), folder, notes, basename(resolve(folder)))
+  const data = readBounded(path)
+  if (isGraph(path)) return readGraphml(decodeXml(data, path), path, notes)
+  const text = decodeText(data, path)
+  if (isTopotest(path)) return readTopotest(text, path, readFolder(folder), folder, notes)
+  if (isContainerlab(path, text)) return readContainerlab(text, path, readFolder(folder), notes, process.env)
+  throw new ViolinError('usage', `${source} is not a supported lab`, remedy)
+}
+
+/** Reads a lab from standard input, with the files of this folder; null: it is no lab. Throws ViolinError. */
+export function readLabInput(data: Uint8Array, name: string, notes: Notes): ForeignLab | null {
+  const head = new TextDecoder('latin1').decode(data.subarray(0, 4_096))
+  if (/<graphml[\s>]/.test(head)) return readGraphml(decodeXml(data, name), name, notes)
+  const text = decodeText(data, name)
+  if (looksLikeContainerlab(text)) return readContainerlab(text, name, readFolder('.'), notes, process.env)
+  if (!/^[\w.-]+\[\d+\]\s*=/m.test(text)) return null
+  throw new ViolinError(
+    'usage',
+    `${name} is the lab.conf of a Kathará lab, which has more files`,
+    'apply its folder: violin apply FOLDER'
+  )
+}
+
+/** Returns whether a file has the name of a Kathará lab, a graph or an FRR topology test. */
+export function isNamedAsLab(path: string): boolean {
+  return isKathara(path) || isGraph(path) || isTopotest(path)
+}
+
+export function isContainerlab(path: string, text: string): boolean {
+  return /\.ya?ml$/i.test(path) && looksLikeContainerlab(text)
+}
+
+function isKathara(path: string): boolean {
+  return basename(path) === 'lab.conf'
+}
+
+function isTopotest(path: string): boolean {
+  return /^test_.*\.py$/.test(basename(path))
+}
+
+function isGraph(path: string): boolean {
+  return /\.(graphml|xml)$/i.test(path)
+}
+
+function isFolder(source: string): boolean {
+  try {
+    return statSync(source).isDirectory()
+  } catch (error: unknown) {
+    throw new ViolinError('usage', `${source} cannot be read: ${reasonOf(error)}`, remedy, {
+      cause: error
+    })
+  }
+}
+
+function mainFileOf(folder: string): string {
+  const names = readdirSync(folder)
+  const found = names.includes('lab.conf')
+    ? ['lab.conf']
+    : names.filter((name) => /\.clab\.ya?ml$|\.graphml$|^test_.*\.py$/.test(name))
+  const [single] = found
+  if (single !== undefined && found.length === 1) return join(folder, single)
+  throw new ViolinError(
+    'usage',
+    `${folder} contains ${found.length === 0 ? 'no lab.conf and no *.clab.yml' : `${found.length} labs`}`,
+    remedy
+  )
+}
+
+function readBounded(path: string): Uint8Array {
+  try {
+    const info = statSync(path)
+    if (!info.isFile()) throw new Error('not a regular file')
+    if (info.size > maxSourceBytes) throw new Error(`larger than ${maxSourceBytes} bytes`)
+    return readFileSync(path)
+  } catch (error: unknown) {
+    throw new ViolinError('usage', `${path} cannot be read: ${reasonOf(error)}`, remedy, {
+      cause: error
+    })
+  }
+}
+
+/** Decodes XML by its byte-order mark or declaration. */
+function decodeXml(data: Uint8Array, path: string): string {
+  const head = new TextDecoder('latin1').decode(data.subarray(0, 200))
+  const encoding = /^<\?xml[^>]*\sencoding\s*=\s*["']([\w.:-]+)["']/.exec(head)?.[1] ?? 'utf-8'
+  if (/^utf-?(8|16)$/i.test(encoding)) return decodeText(data, path)
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(data)
+  } catch {
+    throw new ViolinError('usage', `${path} is not ${encoding}, which it declares`, 'save it as UTF-8')
+  }
+}
+
+/** Lists the files below a folder; `skipped` lists special files and links to the outside. */
+function readFolder(root: string): Folder {
+  const real = realpathSync(root)
+  const files: string[] = []
+  const skipped: { path: string; why: string }[] = []
+  let entries = 0
+  const walk = (folder: string, depth: number): void => {
+    for (const name of readdirSync(join(root, folder)).toSorted()) {
+      const path = folder === '' ? name : `${folder}/${name}`
+      if (name === '.git') continue
+      if (++entries > maxEntries || depth > maxDepth)
+        throw new ViolinError(
+          'too-large',
+          `${root} has more than ${maxEntries} files, or folders ${maxDepth} deep`,
+          'import a folder that contains only the lab'
+        )
+      const why = rejectionReason(join(root, path), real)
+      if (why !== null) skipped.push({ path, why })
+      else if (lstatSync(join(root, path)).isDirectory()) walk(path, depth + 1)
+      else files.push(path)
+    }
+  }
+  walk('', 0)
+  const read = (path: string): { readonly data: Uint8Array; readonly mode: number } => {
+    const info = statSync(join(root, path))
+    return { data: readFileSync(join(root, path)), mode: (info.mode & 0o111) === 0 ? 0o644 : 0o755 }
+  }
+  return { files, skipped, read }
+}
+
+function rejectionReason(path: string, root: string): string | null {
+  try {
+    const link = lstatSync(path).isSymbolicLink()
+    const info = statSync(path)
+    if (link && !realpathSync(path).startsWith(`${root}${sep}`)) return 'a link to a target outside the lab'
+    if (link && info.isDirectory()) return 'a link to a folder'
+    if (!info.isFile() && !info.isDirectory()) return 'not a regular file'
+    if (info.isFile() && info.size > maxFileBytes) return `larger than ${maxFileBytes} bytes`
+    return null
+  } catch (error: unknown) {
+    return reasonOf(error)
+  }
+}

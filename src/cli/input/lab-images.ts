@@ -1,0 +1,75 @@
+/** Gets the container images of labs, so that their nodes run them. */
+import type { Service } from '#api/contract.ts'
+import { errorData } from '#core/base/errors.ts'
+import { imageNameOf } from '#core/spec/image-reference.ts'
+import { ProgressLine } from '#terminal/progress-line.ts'
+import type { MissingImages } from '#topology/import/container.ts'
+import type { Context } from '../base/context.ts'
+import { runDaemonTask } from '../base/program.ts'
+import { daemonRemedies } from '../base/systemd.ts'
+
+/** Whether images are pulled that this host does not have. */
+export const pullPolicies = ['missing', 'never'] as const
+export type PullPolicy = (typeof pullPolicies)[number]
+
+const remedy = 'import it: violin image import FILE'
+
+/** Gets images, and returns those that this host cannot have. */
+export type GetImages = (images: readonly string[]) => Promise<MissingImages>
+
+/** Returns a function that pulls the missing images: from members, or else from their registries, all at the same time. */
+export function pullImages({ service, dir }: Pick<Context, 'service' | 'dir'>): GetImages {
+  return async (images) => {
+    const missing = await missingFrom(service, images)
+    if (missing === null)
+      return new Map(
+        images.map((image) => [image, `no daemon is running here; ${daemonRemedies(dir).start}`])
+      )
+    const elsewhere = await pullFromMembers(service, missing)
+    if (elsewhere.length === 0) return new Map()
+    const failures = (await runDaemonTask('pull-lab', dir, { images: elsewhere })) as Record<string, string>
+    return new Map(Object.entries(failures).map(([image, why]) => [image, `${why}; ${remedy}`]))
+  }
+}
+
+/** Returns a function that pulls no images. */
+export function findImages(service: Pick<Service, 'images'>): GetImages {
+  return async (images) => {
+    const missing = (await missingFrom(service, images)) ?? images
+    const why = 'this host does not have it; download it: violin image pull'
+    return new Map(missing.map((image) => [image, `${why} ${image}`]))
+  }
+}
+
+/** Returns the images that this host does not have; null: its daemon does not run. */
+async function missingFrom(
+  service: Pick<Service, 'images'>,
+  images: readonly string[]
+): Promise<readonly string[] | null> {
+  if (images.length === 0) return []
+  try {
+    const names = new Set((await service.images({})).flatMap((row) => (row.bytes === null ? [] : row.names)))
+    return images.filter((image) => !names.has(imageNameOf(image)))
+  } catch (error: unknown) {
+    if (errorData(error).code === 'not-running') return null
+    throw error
+  }
+}
+
+/** Returns the images that no member has. */
+async function pullFromMembers(service: Service, images: readonly string[]): Promise<string[]> {
+  using progress = new ProgressLine(`looking for ${images.join(', ')}`)
+  const missing = await Promise.all(
+    images.map(async (image) => {
+      try {
+        for await (const row of service.pullImage({ image }))
+          if (row.kind === 'step') progress.show(`${image}: ${row.text}`)
+        return []
+      } catch {
+        // Its registry may have it, and otherwise gives the reason.
+        return [image]
+      }
+    })
+  )
+  return missing.flat()
+}

@@ -1,0 +1,225 @@
+/** Finds and reads the topology file of `apply`, `plan` and `run`. */
+import { existsSync, readdirSync, statSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { ViolinError } from '#core/base/errors.ts'
+import { tinyImage } from '#core/spec/image.ts'
+import { imageNameOf, parseReference } from '#core/spec/image-reference.ts'
+import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
+import { decodeText } from '#core/base/text-file.ts'
+import type { Service } from '#api/contract.ts'
+import { limitsPrograms, limitsProgramsField } from '#core/spec/memory.ts'
+import type { ImageRow } from '#api/results.ts'
+import type { DeclaredFile, LocalFile, ReadFile } from '#topology/files.ts'
+import { type ForeignLab, Notes } from '#topology/import/foreign.ts'
+import { imagesOf } from '#topology/import/container.ts'
+import { writeTopology } from '#topology/import/write.ts'
+import { type ParseOptions, parseTopology } from '#topology/parse.ts'
+import { openSource } from '#topology/include.ts'
+import type { ReadTopology } from '#topology/scenario/scenario.ts'
+import { declaredVariables } from '#topology/variables.ts'
+import { reportNotes } from './import-notes.ts'
+import { findImages, type GetImages } from './lab-images.ts'
+import { isContainerlab, isNamedAsLab, readLabInput, readSource } from './import-source.ts'
+import { maxReadBytes, readFileAt, readLocal } from '../base/user-file.ts'
+
+/** Name of standard input in messages. */
+const inputName = 'standard input'
+
+/** The text of a topology, and access to its files. */
+interface TopologyText {
+  readonly text: string
+  /** Its name in messages. */
+  readonly file: string
+  readonly readFile: ReadFile
+}
+
+/** A lab of another tool. */
+interface OpenedLab {
+  readonly lab: ForeignLab
+  /** Its name in messages. */
+  readonly source: string
+  readonly notes: Notes
+}
+
+/** Settings that replace those of the file. */
+interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver'> {
+  /** Pulls a container image that this host does not have; absent: the topology is refused. */
+  readonly pullImage?: (image: string) => Promise<void>
+  /** Gets the images of a lab; absent: only those that this host has. */
+  readonly getImages?: GetImages
+}
+
+/**
+ * Reads a topology file, standard input (`-`), or the only `*.violin.yaml` of a folder (default: this one). Imports
+ * labs of other tools. Checks the images if a daemon is given as `service`. Throws ViolinError.
+ */
+export async function readTopology(
+  file: string | undefined,
+  service?: Pick<Service, 'images'>,
+  { pullImage, getImages, ...settings }: ReadOptions = {}
+): Promise<Topology> {
+  const opened = file === '-' ? openInput(await readInput()) : openTopology(file ?? findTopologyFile('.'))
+  const { text, ...source } =
+    'lab' in opened
+      ? await convertLab(opened, getImages ?? findImages(service ?? { images: () => Promise.resolve([]) }))
+      : opened
+  const options = { ...source, ...settings }
+  return service === undefined
+    ? parseTopology(text, options)
+    : parseWithImages(text, options, service, pullImage)
+}
+
+/**
+ * Parses a topology, and checks that the host of the daemon has its images. Calls `pullImage` for container images that
+ * it lacks. Throws ViolinError.
+ */
+export async function parseWithImages(
+  text: string,
+  options: ParseOptions,
+  service: Pick<Service, 'images'>,
+  pullImage?: (image: string) => Promise<void>
+): Promise<Topology> {
+  const topology = parseTopology(text, options)
+  if (topology.entities.every(({ image }) => image === tinyImage.name)) return topology
+  const rows = await service.images({})
+  const images = new Set(rows.flatMap(({ names, bytes }) => (bytes === null ? [] : names)))
+  if (pullImage !== undefined)
+    for (const image of new Set(topology.entities.map((entity) => entity.image))) {
+      if (parseReference(image) === null || images.has(imageNameOf(image))) continue
+      await pullImage(image)
+      images.add(imageNameOf(image))
+    }
+  const checked = parseTopology(text, { ...options, images })
+  return { ...checked, entities: withNeededMemory(checked.entities, await service.images({})) }
+}
+
+/** Gives `netns` entities with container images at least the memory for the files of these images. */
+function withNeededMemory(entities: readonly TopologyEntity[], rows: readonly ImageRow[]): TopologyEntity[] {
+  const neededMiB = new Map(rows.flatMap((row) => row.names.map((name) => [name, row.neededMiB ?? 0])))
+  return entities.map((entity) => {
+    const needed = neededMiB.get(imageNameOf(entity.image)) ?? 0
+    const { driver, memoryMiB, written } = entity
+    if (driver !== 'netns' || needed <= memoryMiB) return entity
+    const { limitsPrograms: _, ...raised } = {
+      ...entity,
+      memoryMiB: needed,
+      written: { ...written, memoryMiB }
+    }
+    const field = limitsProgramsField(raised, limitsPrograms(entity))
+    return field === undefined ? raised : { ...raised, limitsPrograms: field }
+  })
+}
+
+function openTopology(source: string): TopologyText | OpenedLab {
+  const isFolder = existsSync(source) && statSync(source).isDirectory()
+  if (isFolder && topologyFilesIn(source).length === 0) return importLab(source)
+  const file = isFolder ? findTopologyFile(source) : source
+  if (isNamedAsLab(file)) return importLab(file)
+  const text = readText(file)
+  return isContainerlab(file, text) ? importLab(file) : { text, file, readFile: readBeside(dirname(file)) }
+}
+
+/** Returns the topology or lab of standard input, whose files are in this folder. */
+function openInput(data: Uint8Array): TopologyText | OpenedLab {
+  const notes = new Notes()
+  const lab = readLabInput(data, inputName, notes)
+  if (lab !== null) return { lab, source: inputName, notes }
+  return { text: decodeText(data, inputName), file: inputName, readFile: readBeside('.') }
+}
+
+function importLab(source: string): OpenedLab {
+  const notes = new Notes()
+  return { lab: readSource(source, notes), source, notes }
+}
+
+/** Converts a lab of another tool, and prints notes about parts that were not imported. */
+async function convertLab({ lab, source, notes }: OpenedLab, getImages: GetImages): Promise<TopologyText> {
+  const missingImages = await getImages(imagesOf(lab))
+  const { yaml, files } = writeTopology(lab, notes, { filesFolder: 'files', missingImages })
+  reportNotes(notes)
+  const readFile = (local: string): LocalFile => {
+    const file = files.get(local)
+    if (file === undefined) throw new Error('not a file of the lab')
+    return file
+  }
+  return { text: yaml, file: `${source} as a topology`, readFile }
+}
+
+function readBeside(folder: string): ReadFile {
+  return (local) => readLocal(resolve(folder, local))
+}
+
+/**
+ * Reads a topology file with those variables of `settings` that it declares. Calls `onTopology` with its content, and `onFile`
+ * with each file that it uses. Throws ViolinError.
+ */
+export function readTopologyAndFiles(
+  path: string,
+  settings: Pick<ParseOptions, 'variables' | 'driver'>,
+  onFile: (local: string, data: Uint8Array) => void,
+  onTopology: (data: Uint8Array) => void
+): ReadTopology {
+  const data = readFileAt(path, 'choose a topology file')
+  onTopology(data)
+  const text = decodeText(data, path)
+  const readFile: ReadFile = (local) => {
+    const file = readLocal(resolve(dirname(path), local))
+    onFile(local, file.data)
+    return file
+  }
+  const defaults = declaredVariables(openSource(text, path, readFile))
+  const variables = new Map([...(settings.variables ?? [])].filter(([name]) => defaults.has(name)))
+  return {
+    topology: parseTopology(text, { ...settings, file: path, readFile, variables }),
+    variables: new Map([...defaults, ...variables])
+  }
+}
+
+/** A file inside an entity, and its local path relative to the topology file. */
+export interface TopologyPath extends DeclaredFile {
+  readonly entity: string
+}
+
+/** Reads a topology file, and lists the files of its entities. Throws ViolinError. */
+export function readTopologyPaths(file: string): {
+  readonly topology: Topology
+  readonly paths: readonly TopologyPath[]
+} {
+  const paths: TopologyPath[] = []
+  const topology = parseTopology(readText(file), {
+    file,
+    readFile: readBeside(dirname(file)),
+    onFiles: (entities, declared) => paths.push(...entities.map((entity) => ({ entity, ...declared })))
+  })
+  return { topology, paths }
+}
+
+async function readInput(): Promise<Uint8Array> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
+    chunks.push(chunk)
+    bytes += chunk.length
+    // The parser rejects the text with the exact limit.
+    if (bytes > maxReadBytes) break
+  }
+  return Buffer.concat(chunks)
+}
+
+function readText(path: string): string {
+  return decodeText(readFileAt(path, 'choose a topology file'), path)
+}
+
+/** Returns the only `*.violin.yaml` of a folder. `command` takes such a file. Throws ViolinError `usage`. */
+export function findTopologyFile(folder: string, command: string = 'violin apply'): string {
+  const found = existsSync(folder) ? topologyFilesIn(folder) : []
+  const [only] = found
+  if (only !== undefined && found.length === 1) return join(folder, only)
+  const count = found.length === 0 ? 'no *.violin.yaml is' : `${found.length} *.violin.yaml are`
+  const place = folder === '.' ? 'this folder' : folder
+  throw new ViolinError('usage', `${count} in ${place}`, `specify the topology file: ${command} FILE`)
+}
+
+function topologyFilesIn(folder: string): string[] {
+  return readdirSync(folder).filter((name) => name.endsWith('.violin.yaml'))
+}

@@ -1,0 +1,74 @@
+/** Chooses the addresses of a machine that other hosts should try, and their order. */
+import { formatIpv4 } from '../base/ipv4.ts'
+import { type Network, overlaps, parseNetwork } from '../base/networks.ts'
+import { isPrivateIp } from './endpoint.ts'
+
+/** An address of a network interface. */
+export interface LocalAddress {
+  readonly device: string
+  readonly ip: string
+  /** The address with the length of its prefix, such as `192.0.2.7/24`. */
+  readonly cidr: string
+}
+
+/** The router of the default IPv4 route, and this machine's address in the router's network. */
+export interface DefaultRoute {
+  readonly gateway: string
+  readonly local: string
+}
+
+/** IFA_F_TEMPORARY, IFA_F_DADFAILED and IFA_F_DEPRECATED of linux/if_addr.h. */
+const shortLivedFlags = 0x01 | 0x08 | 0x20
+
+/** Finds the default route in the text of /proc/net/route, which lists the lowest metric first. Null: there is none. */
+export function findDefaultRoute(table: string, addresses: readonly LocalAddress[]): DefaultRoute | null {
+  for (const line of table.split('\n').slice(1)) {
+    const [device, destination, router = '', , , , , mask] = line.split('\t')
+    if (destination !== '00000000' || mask !== '00000000' || /^0*$/.test(router)) continue
+    // The kernel prints the four bytes as a little-endian number.
+    const gateway = formatIpv4(Number.parseInt((router.match(/../g) ?? []).toReversed().join(''), 16))
+    const ofDevice = addresses.filter((address) => address.device === device && !address.ip.includes(':'))
+    // Some providers give a server a /32 and a router outside of it.
+    const local = ofDevice.find(({ cidr }) => contains(cidr, gateway)) ?? ofDevice[0]
+    if (local !== undefined) return { gateway, local: local.ip }
+  }
+  return null
+}
+
+/**
+ * Returns the addresses with the most promising one first: public before private ones, and in each class the address of
+ * the default route before those of containers and virtual machines. IPv6 addresses that will soon be gone are left out,
+ * unless their device has no other. `ipv6Table` is the text of /proc/net/if_inet6.
+ */
+export function rankAddresses(
+  addresses: readonly LocalAddress[],
+  route: DefaultRoute | null,
+  ipv6Table: string
+): string[] {
+  const shortLived = shortLivedAddresses(ipv6Table)
+  const isShortLived = ({ ip }: LocalAddress): boolean =>
+    ip.includes(':') && shortLived.has(parseNetwork(ip)?.first ?? -1n)
+  const stable = addresses.filter((address) => address.ip.includes(':') && !isShortLived(address))
+  const isReplaced = (address: LocalAddress): boolean =>
+    isShortLived(address) &&
+    stable.some(({ device, ip }) => device === address.device && isPrivateIp(ip) === isPrivateIp(address.ip))
+  const rank = (ip: string): number =>
+    (isPrivateIp(ip) ? 4 : 0) + (ip.includes(':') ? 2 : 0) + (ip === route?.local ? 0 : 1)
+  return addresses
+    .filter((address) => !isReplaced(address))
+    .map(({ ip }) => ip)
+    .toSorted((a, b) => rank(a) - rank(b))
+}
+
+function shortLivedAddresses(ipv6Table: string): ReadonlySet<bigint> {
+  const rows = ipv6Table.matchAll(/^([\da-f]{32}) \S+ \S+ \S+ ([\da-f]+) /gm)
+  const shortLived = [...rows].filter(
+    ([, , flags = '']) => (Number.parseInt(flags, 16) & shortLivedFlags) !== 0
+  )
+  return new Set(shortLived.map(([, digits = '']) => BigInt(`0x${digits}`)))
+}
+
+function contains(cidr: string, ip: string): boolean {
+  const network = parseNetwork(cidr)
+  return network !== null && overlaps(network, parseNetwork(ip) as Network)
+}

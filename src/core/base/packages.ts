@@ -1,0 +1,76 @@
+/** The programs of the host that VIOLIN runs, and the packages that contain them in each family of distributions. Pure. */
+
+export const packageManagers = ['apt-get', 'dnf', 'pacman', 'zypper', 'apk'] as const
+export type PackageManager = (typeof packageManagers)[number]
+
+const installCommands: Readonly<Record<PackageManager, string>> = {
+  'apt-get': 'apt-get install',
+  dnf: 'dnf install',
+  pacman: 'pacman -S',
+  zypper: 'zypper install',
+  apk: 'apk add'
+}
+
+/** The usual name of a package, and the names that differ from it; null: these distributions have no such package. */
+type Package = { readonly name: string } & Readonly<Partial<Record<PackageManager, string | null>>>
+
+const utilLinux = { name: 'util-linux', apk: 'util-linux-misc' } as const
+const systemd = { name: 'systemd', apk: null } as const
+
+export type HostProgram =
+  | 'bwrap'
+  | 'conntrack'
+  | 'criu'
+  | 'gpgv'
+  | 'ip'
+  | 'journalctl'
+  | 'mke2fs'
+  | 'mmdebstrap'
+  | 'nft'
+  | 'nice'
+  | 'nsenter'
+  | 'setarch'
+  | 'setpriv'
+  | 'sh'
+  | 'systemctl'
+  | 'systemd-run'
+  | 'tar'
+  | 'taskset'
+  | 'timeout'
+  | 'true'
+  | 'unshare'
+  | 'xz'
+
+const packages: Readonly<Record<HostProgram, Package>> = {
+  bwrap: { name: 'bubblewrap' },
+  conntrack: { name: 'conntrack-tools', 'apt-get': 'conntrack' },
+  criu: { name: 'criu', apk: null },
+  gpgv: { name: 'gpgv', dnf: 'gnupg2', pacman: 'gnupg', zypper: 'gpg2' },
+  ip: { name: 'iproute2', dnf: 'iproute' },
+  journalctl: systemd,
+  mke2fs: { name: 'e2fsprogs' },
+  mmdebstrap: { name: 'mmdebstrap', dnf: null, pacman: null, zypper: null, apk: null },
+  nft: { name: 'nftables' },
+  nice: { name: 'coreutils' },
+  nsenter: utilLinux,
+  setarch: utilLinux,
+  setpriv: { name: 'util-linux', apk: 'setpriv' },
+  sh: { name: 'bash', 'apt-get': 'dash', apk: 'busybox-binsh' },
+  systemctl: systemd,
+  'systemd-run': systemd,
+  tar: { name: 'tar' },
+  taskset: utilLinux,
+  timeout: { name: 'coreutils' },
+  true: { name: 'coreutils' },
+  unshare: utilLinux,
+  xz: { name: 'xz', 'apt-get': 'xz-utils' }
+}
+
+/** Returns the command that installs a program, or advice if there is none. `manager` is null if it is unknown. */
+export function installCommand(program: HostProgram, manager: PackageManager | null): string {
+  const known = packages[program]
+  if (manager === null) return `install ${known.name}`
+  const name = known[manager]
+  if (name === null) return `install ${known.name} from its source`
+  return `${installCommands[manager]} ${name ?? known.name}`
+}

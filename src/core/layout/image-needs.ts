@@ -1,0 +1,63 @@
+/**
+ * Decides whether a host can run an image. A host publishes its architecture and its formats of images as protocols of
+ * its record, because every release accepts further protocols.
+ */
+import { type ImageFormat, imageFormats } from '../spec/image.ts'
+
+/** The properties of an image that limit its hosts. */
+export interface ImageNeeds {
+  /** Such as `amd64`; null: unknown. */
+  readonly architecture: string | null
+  readonly format: ImageFormat
+}
+
+/** The images that a host can run. */
+export interface ImageSupport {
+  /** Null: the host has a release before 0.3.0, and may have any. */
+  readonly architecture: string | null
+  readonly formats: readonly number[]
+}
+
+type Protocols = readonly { readonly name: string; readonly versions: readonly number[] }[]
+
+const formatsProtocol = 'image'
+const architecturePrefix = 'architecture-'
+
+/** Returns the protocols that a host of this release adds to its record. */
+export function imageProtocols(architecture: string): Protocols {
+  return [
+    { name: formatsProtocol, versions: imageFormats },
+    { name: `${architecturePrefix}${architecture}`, versions: [1] }
+  ]
+}
+
+export function imageSupportOf({ protocols }: { readonly protocols: Protocols }): ImageSupport {
+  const named = protocols.find(({ name }) => name.startsWith(architecturePrefix))
+  // User-Mode Linux exists only for amd64.
+  const implied = protocols.some(({ name }) => name === 'driver-uml') ? 'amd64' : null
+  return {
+    architecture: named?.name.slice(architecturePrefix.length) ?? implied,
+    formats: protocols.find(({ name }) => name === formatsProtocol)?.versions ?? [1]
+  }
+}
+
+/** Returns why a host cannot run an image, as the end of a sentence that begins with the host's name; null: it can. */
+export function imageObjection(needs: ImageNeeds | undefined, host: ImageSupport | undefined): string | null {
+  if (needs === undefined || host === undefined) return null
+  if (needs.architecture !== null && host.architecture !== null && needs.architecture !== host.architecture)
+    return `is ${host.architecture}, but the image is for ${needs.architecture}`
+  return host.formats.includes(needs.format) ? null : 'has an older release that cannot read the image'
+}
+
+/** Returns the remedy if none of these hosts can run an image, and otherwise null. */
+export function imageRemedy(
+  needs: ImageNeeds | undefined,
+  hosts: readonly (ImageSupport | undefined)[]
+): string | null {
+  const [unfit] = hosts
+  if (needs === undefined || unfit === undefined) return null
+  if (hosts.some((host) => imageObjection(needs, host) === null)) return null
+  return imageObjection({ ...needs, architecture: null }, unfit) === null
+    ? `use a host that is ${needs.architecture}, or apply the file on one that is ${unfit.architecture}`
+    : 'upgrade violin there, or use another host'
+}

@@ -1,0 +1,417 @@
+/**
+ * Encodes an entity in a VIOLIN's record. Each text is checked by its own grammar, because it becomes part of a guest's
+ * configuration or of a path.
+ */
+import { fromFields } from '../../base/fields.ts'
+import { type ContainerSettings, isContainerUser } from '../../spec/container.ts'
+import { drivers, isMachine } from '../../spec/drivers.ts'
+import { hex, unhex } from '../../base/derive.ts'
+import type { HostId } from '../../base/ids.ts'
+import { type ImageHash, type ImageRef, tinyImage } from '../../spec/image.ts'
+import { type LinkSettings, linkParameters, mergeLinkSettings, linkSettingsOrNull } from '../../spec/link.ts'
+import {
+  type EntityFile,
+  type EntityKind,
+  type Jetway,
+  type RestartPolicy,
+  type RoutingRule,
+  type SpecEntity,
+  type SpecNic,
+  type SpecRoute,
+  jetwayModes,
+  maxNicsPerEntity,
+  restartPolicies,
+  routingModes,
+  ruleProtocols
+} from '../../spec/spec.ts'
+import { maxPublishedPorts, parsePublishedPort } from '../../spec/published-port.ts'
+import { maxNicName, maxSnapshotMs, minSnapshotMs, specLimits } from '../../spec/limits.ts'
+import { isAddress, isPrefix } from '../../base/address.ts'
+import {
+  MalformedDataError,
+  addUnique,
+  readBoolean,
+  readBytes,
+  readExtensibleMap,
+  readInteger,
+  readList,
+  readMap,
+  readName,
+  readOneOf,
+  readOpenMap,
+  readOptional,
+  readText
+} from '../../base/cbor.ts'
+import { isInterface, maxNameLength } from '../../base/name.ts'
+import { readHostIndexes } from './host-list.ts'
+
+const entityKinds: readonly EntityKind[] = ['host', 'router', 'jetway']
+/** The fields that every release writes. */
+const entityFields = [
+  'name',
+  'kind',
+  'driver',
+  'image',
+  'memoryMiB',
+  'nics',
+  'routes',
+  'env',
+  'files',
+  'run',
+  'hosts',
+  'pinned',
+  'restart',
+  'stopped',
+  'generation',
+  'routing',
+  'multicast',
+  'nat',
+  'rules',
+  'click',
+  'anycast',
+  'jetway',
+  'by'
+] as const
+
+/**
+ * The variable of a stopped entity that stores `waitsFor`. Release 0.1.0 would reject a record with a new field, and 0.2.0
+ * would refuse to apply a file to it.
+ */
+const waitsForVariable = 'VIOLIN_WAITS_FOR'
+
+/** Encodes an entity as plain data for CBOR. `indexesOf` returns the indexes of hosts in the record's list. */
+export function entityToWire(
+  entity: SpecEntity,
+  indexesOf: (hosts: readonly HostId[]) => readonly number[]
+): unknown {
+  return {
+    ...entity.unknown,
+    // Release 0.1.0 rejects a record with these fields.
+    ...(entity.limitsPrograms === undefined ? {} : { limitsPrograms: entity.limitsPrograms }),
+    ...(entity.snapshotSeconds === undefined ? {} : { snapshotSeconds: entity.snapshotSeconds }),
+    ...(entity.keptSince === undefined ? {} : { keptSince: entity.keptSince }),
+    ...({
+      name: entity.name,
+      kind: entity.kind,
+      driver: entity.driver,
+      image: imageToWire(entity.image),
+      memoryMiB: entity.memoryMiB,
+      nics: entity.nics.map(({ name, lan, ips, link, unknown }) => ({
+        ...unknown,
+        name,
+        lan,
+        ips,
+        link: linkToWire(link),
+        ...(link?.seed === undefined ? {} : { linkSeed: link.seed })
+      })),
+      routes: entity.routes.map(({ to, via }) => ({ to, via })),
+      env:
+        entity.waitsFor === undefined
+          ? entity.env
+          : { ...entity.env, [waitsForVariable]: entity.waitsFor.join(' ') },
+      files: entity.files.map(({ path, mode, data }) => ({ path, mode, data })),
+      run: entity.run,
+      hosts: indexesOf(entity.hosts),
+      pinned: entity.pinned,
+      restart: entity.restart,
+      stopped: entity.stopped === true,
+      generation: entity.generation,
+      ...(entity.container === undefined ? {} : { container: containerToWire(entity.container) }),
+      routing: entity.routing ?? null,
+      multicast: entity.multicast ?? null,
+      nat: entity.nat ?? null,
+      rules: (entity.rules ?? []).map(ruleToWire),
+      click: entity.click ?? null,
+      anycast: entity.anycast ?? [],
+      jetway: entity.jetway === undefined ? null : jetwayToWire(entity.jetway),
+      by: entity.by === undefined ? [] : indexesOf([entity.by])
+    } satisfies Record<
+      Exclude<
+        keyof SpecEntity,
+        'container' | 'limitsPrograms' | 'snapshotSeconds' | 'keptSince' | 'keptOn' | 'waitsFor' | 'unknown'
+      >,
+      unknown
+    >),
+    ...(entity.keptOn === undefined ? {} : { keptOn: indexesOf([entity.keptOn]) })
+  }
+}
+
+/** Decodes an entity. Throws {@link MalformedDataError}. */
+export function entityFromWire(
+  value: unknown,
+  hosts: readonly HostId[],
+  lans: ReadonlySet<string>
+): SpecEntity {
+  const { fields: wire, unknown: others = {} } = readExtensibleMap(value, 'entity', entityFields)
+  const { container, limitsPrograms, snapshotSeconds, keptSince, keptOn, ...unknown } = others
+  const stopped = readBoolean(wire.stopped, 'stopped')
+  const variables = envFromWire(wire.env)
+  const { [waitsForVariable]: awaited, ...ownVariables } = variables
+  const nicNames = new Set<string>()
+  const entity = fromFields<SpecEntity>({
+    name: readName(wire.name, 'name of an entity'),
+    kind: readOneOf(wire.kind, 'kind of entity', entityKinds),
+    driver: readOneOf(wire.driver, 'driver', drivers),
+    image: imageFromWire(wire.image),
+    memoryMiB: readInteger(wire.memoryMiB, 'memory', 1, specLimits.memoryMiB),
+    limitsPrograms: limitsPrograms === undefined ? undefined : readBoolean(limitsPrograms, 'limitsPrograms'),
+    nics: readList(wire.nics, 'nics', 0, maxNicsPerEntity).map((item) => {
+      const nic = nicFromWire(item, lans)
+      addUnique(nicNames, nic.name)
+      return nic
+    }),
+    routes: readList(wire.routes, 'routes', 0, specLimits.routes).map(routeFromWire),
+    env: stopped ? ownVariables : variables,
+    files: readList(wire.files, 'files', 0, specLimits.files).map(fileFromWire),
+    run: readLine(wire.run, 'run script'),
+    hosts: readHostIndexes(wire.hosts, hosts, 1, specLimits.hostsPerEntity),
+    pinned: readBoolean(wire.pinned, 'pinned'),
+    restart: readOneOf<RestartPolicy>(wire.restart, 'restart', restartPolicies),
+    snapshotSeconds: readOptional(snapshotSeconds ?? null, (seconds) =>
+      readInteger(seconds, 'snapshotSeconds', minSnapshotMs / 1_000, maxSnapshotMs / 1_000)
+    ),
+    keptSince: readOptional(keptSince ?? null, (version) =>
+      readInteger(version, 'keptSince', 1, Number.MAX_SAFE_INTEGER)
+    ),
+    keptOn: readOptional(keptOn ?? null, (list) => readHostIndexes(list, hosts, 1, 1)[0]),
+    stopped: stopped || undefined,
+    waitsFor: stopped ? awaited?.split(' ') : undefined,
+    generation: readInteger(wire.generation, 'generation', 0, specLimits.generation),
+    container: readOptional(container ?? null, containerFromWire),
+    routing: readOptional(wire.routing, (word) => readOneOf(word, 'routing', routingModes)),
+    multicast: readOptional(wire.multicast, (word) => readOneOf(word, 'multicast', ['pim'] as const)),
+    nat: readOptional(wire.nat, (lan) => readName(lan, 'the vLAN outside')),
+    rules: rulesFromWire(wire.rules),
+    click: readOptional(wire.click, programFromWire),
+    anycast: anycastFromWire(wire.anycast),
+    jetway: readOptional(wire.jetway, jetwayFromWire),
+    by: readHostIndexes(wire.by, hosts, 0, 1)[0],
+    unknown: Object.keys(unknown).length === 0 ? undefined : unknown
+  })
+  return checkJetwayEntity(entity)
+}
+
+function containerToWire({ entrypoint, command, user, services }: ContainerSettings): unknown {
+  return {
+    entrypoint: entrypoint ?? null,
+    command: command ?? null,
+    user: user ?? null,
+    services: services ?? null
+  }
+}
+
+function containerFromWire(value: unknown): ContainerSettings {
+  const { fields: wire } = readExtensibleMap(value, 'container', [
+    'entrypoint',
+    'command',
+    'user',
+    'services'
+  ])
+  const words = (list: unknown): string[] =>
+    readList(list, 'words of a program', 0, specLimits.words).map((word) =>
+      readLine(word, 'word of a program')
+    )
+  return fromFields<ContainerSettings>({
+    entrypoint: readOptional(wire.entrypoint, words),
+    command: readOptional(wire.command, words),
+    user: readOptional(wire.user, (text) => {
+      const user = readText(text, 'user', specLimits.text)
+      if (!isContainerUser(user)) throw new MalformedDataError('the user of a program is not valid')
+      return user
+    }),
+    services: readOptional(wire.services, (word) => readOneOf(word, 'services', ['none'] as const))
+  })
+}
+
+function anycastFromWire(value: unknown): SpecEntity['anycast'] {
+  const addresses = readList(value, 'anycast', 0, specLimits.anycast).map((item) => {
+    const address = readText(item, 'anycast', 45)
+    if (!isAddress(address)) throw new MalformedDataError('an anycast address is not an address')
+    return address
+  })
+  return addresses.length === 0 ? undefined : addresses
+}
+
+function ruleToWire({ from, to, proto, port, via }: RoutingRule): unknown {
+  return { from: from ?? null, to: to ?? null, proto: proto ?? null, port: port ?? null, via }
+}
+
+function rulesFromWire(value: unknown): SpecEntity['rules'] {
+  const rules = readList(value, 'rules', 0, specLimits.rules).map((item) => {
+    const wire = readMap(item, 'rule', ['from', 'to', 'proto', 'port', 'via'])
+    const network = (text: unknown): string => {
+      const network = readText(text, 'network of a rule', 49)
+      return isPrefix(network) ? network : readName(text, 'vLAN of a rule')
+    }
+    const via = readText(wire.via, 'via of a rule', 63)
+    return fromFields<RoutingRule>({
+      from: readOptional(wire.from, network),
+      to: readOptional(wire.to, network),
+      proto: readOptional(wire.proto, (word) => readOneOf(word, 'proto', ruleProtocols)),
+      port: readOptional(wire.port, (port) => readInteger(port, 'port', 1, 65_535)),
+      via: isAddress(via) ? via : readName(via, 'via of a rule')
+    })
+  })
+  return rules.length === 0 ? undefined : rules
+}
+
+/** Reads a path that is safe in a shell script. */
+function programFromWire(value: unknown): string {
+  const program = readText(value, 'program', specLimits.path)
+  if (!/^(\/[A-Za-z0-9][A-Za-z0-9._+-]*)+$/.test(program))
+    throw new MalformedDataError('the path of a program is not valid')
+  return program
+}
+
+function jetwayToWire({ mode, bridge, enabled, ports }: Jetway): unknown {
+  return { mode, bridge, enabled, ...(ports === undefined ? {} : { ports }) }
+}
+
+function jetwayFromWire(value: unknown): Jetway {
+  const { fields: wire, unknown = {} } = readExtensibleMap(value, 'jetway', ['mode', 'bridge', 'enabled'])
+  const mode = readOneOf(wire.mode, 'mode', jetwayModes)
+  const { ports, ...others } = unknown
+  if (Object.keys(others).length > 0 || (mode === 'ports') !== (ports !== undefined))
+    throw new MalformedDataError('the fields of a jetway do not fit its mode')
+  const bridge = readText(wire.bridge, 'bridge', maxNicName)
+  if (mode === 'bridge' ? !isInterface(bridge) : bridge !== '')
+    throw new MalformedDataError('the bridge is not a valid interface name')
+  const enabled = readBoolean(wire.enabled, 'enabled')
+  return { mode, bridge, enabled, ...(ports === undefined ? {} : { ports: portsFromWire(ports) }) }
+}
+
+function portsFromWire(value: unknown): string[] {
+  return readList(value, 'ports', 1, maxPublishedPorts).map((item) => {
+    const port = readText(item, 'port', specLimits.text)
+    if (parsePublishedPort(port) === null) throw new MalformedDataError('a published port is not valid')
+    return port
+  })
+}
+
+/** Checks that doors, and only these, have one vNIC, one pinned host and no machine. */
+function checkJetwayEntity(entity: SpecEntity): SpecEntity {
+  const { kind, driver, jetway, nics, hosts, pinned } = entity
+  const isJetway = kind === 'jetway'
+  if ((jetway !== undefined) !== isJetway || (isJetway && driver !== 'tap') || kind + driver === 'routertap')
+    throw new MalformedDataError('the driver of a jetway is not valid')
+  if (!isMachine(entity) && (nics.length !== 1 || hosts.length !== 1 || !pinned))
+    throw new MalformedDataError('a jetway or attachment must have one vNIC and one host')
+  return entity
+}
+
+/** Encodes an image by name and hash; null: `tiny`, which each host builds itself. */
+function imageToWire({ name, hash }: ImageRef): unknown {
+  return hash === null ? null : { name, hash: unhex(hash) }
+}
+
+function imageFromWire(value: unknown): ImageRef {
+  if (value === null) return tinyImage
+  const wire = readMap(value, 'image', ['name', 'hash'])
+  const name = readName(wire.name, 'name of an image')
+  if (name === tinyImage.name) throw new MalformedDataError('the image tiny must not have a hash')
+  return { name, hash: hex(readBytes(wire.hash, 'hash of an image', 32, 32)) as ImageHash }
+}
+
+function nicFromWire(value: unknown, lans: ReadonlySet<string>): SpecNic {
+  const { fields: wire, unknown: others = {} } = readExtensibleMap(value, 'nic', [
+    'name',
+    'lan',
+    'ips',
+    'link'
+  ])
+  const { linkSeed, ...unknown } = others
+  const name = readName(wire.name, 'name of a nic')
+  if (name.length > maxNicName) throw new MalformedDataError('name of a nic is too long')
+  const lan = readText(wire.lan, 'lan', maxNameLength)
+  if (!lans.has(lan)) throw new MalformedDataError('a vNIC refers to an unknown vLAN')
+  const ips = readList(wire.ips, 'ips', 0, specLimits.ipsPerNic).map((item) => {
+    const ip = readText(item, 'ip', 49)
+    if (!isPrefix(ip)) throw new MalformedDataError('the address of a vNIC has no prefix length')
+    return ip
+  })
+  const seed = linkSeed === undefined ? 0 : readInteger(linkSeed, 'linkSeed', 1, linkParameters.seed.max)
+  const link = linkSettingsOrNull(mergeLinkSettings(linkFromWire(wire.link) ?? {}, { seed }))
+  return {
+    ...{ name, lan, ips },
+    ...(link === null ? {} : { link }),
+    ...(Object.keys(unknown).length === 0 ? {} : { unknown })
+  }
+}
+
+/** The list of a link has a fixed length in all releases, so its seed is a field of the vNIC. */
+const listedParameters = Object.values(linkParameters).filter(({ field }) => field !== 'seed')
+
+/** Encodes a link as a list: its numbers in a fixed order, then whether the cable is unplugged; null: no settings. */
+function linkToWire(link: LinkSettings | undefined): unknown {
+  if (link === undefined || Object.keys(link).join() === 'seed') return null
+  return [...listedParameters.map(({ field }) => link[field] ?? 0), link.down === true]
+}
+
+function linkFromWire(value: unknown): LinkSettings | null {
+  if (value === null) return null
+  const parameters = listedParameters
+  const parts = readList(value, 'link', parameters.length + 1, parameters.length + 1)
+  const numbers = parameters.map(
+    ({ field, max }, index) => [field, readInteger(parts[index], field, 0, max)] as const
+  )
+  for (const [index, { field, least }] of parameters.entries()) {
+    const number = numbers[index]?.[1] as number
+    if (number > 0 && number < least) throw new MalformedDataError(`${field} is below ${least}`)
+  }
+  const down = readBoolean(parts.at(-1), 'down')
+  const link = linkSettingsOrNull({
+    ...mergeLinkSettings({}, Object.fromEntries(numbers)),
+    ...(down ? { down } : {})
+  })
+  if (link === null) throw new MalformedDataError('a link without settings')
+  return link
+}
+
+function routeFromWire(value: unknown): SpecRoute {
+  const wire = readMap(value, 'route', ['to', 'via'])
+  const to = readText(wire.to, 'to', 49)
+  const via = readText(wire.via, 'via', 45)
+  if (to !== 'default' && !isPrefix(to))
+    throw new MalformedDataError('the destination of a route is not a prefix')
+  if (!isAddress(via)) throw new MalformedDataError('the next hop of a route is not an address')
+  return { to, via }
+}
+
+function envFromWire(value: unknown): Readonly<Record<string, string>> {
+  const env: Record<string, string> = {}
+  for (const [name, text] of Object.entries(readOpenMap(value, 'env', specLimits.env))) {
+    if (!/^[A-Za-z_][A-Za-z0-9_]{0,254}$/.test(name)) throw new MalformedDataError('name of a variable')
+    // Avoids a plain assignment, because `__proto__` is a valid name of a variable.
+    Object.defineProperty(env, name, {
+      value: readLine(text, 'value of a variable'),
+      enumerable: true,
+      configurable: true,
+      writable: true
+    })
+  }
+  return env
+}
+
+function fileFromWire(value: unknown): EntityFile {
+  const wire = readMap(value, 'file', ['path', 'mode', 'data'])
+  const path = readText(wire.path, 'path', specLimits.path)
+  const parts = path.split('/')
+  const [before, ...steps] = parts
+  const isNormalised = before === '' && steps.every((step) => step !== '' && step !== '.' && step !== '..')
+  if (!isNormalised || hasControl(path))
+    throw new MalformedDataError('a path is not absolute or not normalised')
+  const mode = readInteger(wire.mode, 'mode', 0, 0o7777)
+  return { path, mode, data: readBytes(wire.data, 'data', 0, 65_536) }
+}
+
+/** Reads a text that may have several lines, but no NUL, which would end it in C programs. */
+function readLine(value: unknown, field: string): string {
+  const text = readText(value, field, specLimits.text)
+  if (text.includes('\0')) throw new MalformedDataError(`${field} has a NUL`)
+  return text
+}
+
+function hasControl(text: string): boolean {
+  for (const character of text) if (character < ' ' || character === '\x7f') return true
+  return false
+}

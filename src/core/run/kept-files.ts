@@ -1,0 +1,119 @@
+/**
+ * Decides where the files of a machine with `keep:` are. They are on exactly one host, which hands them over to the next.
+ * So the machine never starts from an outdated copy, and waits while that host does not answer.
+ */
+import { findByName } from '../base/find-by-name.ts'
+import type { HostId } from '../base/ids.ts'
+import type { RunState } from '../records/format/bodies.ts'
+import type { RunsRecord } from '../records/record.ts'
+import { nextVersion, type Spec, type SpecEntity } from '../spec/spec.ts'
+import { generationOf } from './claims.ts'
+
+/** What one host has of a machine's files. */
+export type KeptState =
+  | { readonly kind: 'none' }
+  /** `bytes`: their space on the disk. */
+  | { readonly kind: 'here'; readonly bytes: number }
+  /** It has all files, but does not know yet whether `from` has given them up. */
+  | { readonly kind: 'received'; readonly from: HostId }
+  | { readonly kind: 'moved'; readonly to: HostId }
+
+export type KeptPlace =
+  | { readonly kind: 'fetch'; readonly from: HostId; readonly bytes: number }
+  | { readonly kind: 'wait'; readonly host: HostId }
+  /** `lostOn`: the host that had files; null: the machine never had any. */
+  | { readonly kind: 'create'; readonly lostOn: HostId | null }
+
+/**
+ * Returns where a host without the files gets them. `states`: the answers of the hosts that may have them, null for no
+ * answer. `expected`: the host that has them according to the records.
+ */
+export function locateKeptFiles(
+  states: ReadonlyMap<HostId, KeptState | null>,
+  expected: HostId | undefined,
+  hasLeft: (host: HostId) => boolean
+): KeptPlace {
+  const suspects = expected === undefined ? [] : [expected]
+  for (const [host, state] of states) {
+    if (state?.kind === 'here') return { kind: 'fetch', from: host, bytes: state.bytes }
+    if (state?.kind === 'moved') suspects.unshift(state.to)
+    if (state?.kind === 'received') suspects.unshift(state.from, host)
+  }
+  const isUndecided = (host: HostId): boolean => {
+    const state = states.get(host) ?? null
+    return state === null ? !hasLeft(host) : state.kind === 'received'
+  }
+  const host = [...suspects, ...states.keys()].find(isUndecided)
+  return host === undefined ? { kind: 'create', lostOn: suspects[0] ?? null } : { kind: 'wait', host }
+}
+
+/** States that an entity reaches only on the host that has its files. */
+const statesWithFiles: ReadonlySet<RunState> = new Set(['booting', 'running', 'failed'])
+
+/** Returns the host that has the files of an entity according to the records; undefined: none is known. */
+export function expectedKeeper(
+  { name, generation, keptOn }: SpecEntity,
+  runs: ReadonlyMap<HostId, RunsRecord>
+): HostId | undefined {
+  const rows = [...runs].flatMap(([host, { body }]) => {
+    const row = findByName(body.entities, name)
+    const counts =
+      row !== undefined && statesWithFiles.has(row.state) && generationOf(row.claim) === generation
+    return counts ? [{ host, claim: row.claim }] : []
+  })
+  return rows.toSorted((a, b) => b.claim - a.claim)[0]?.host ?? keptOn
+}
+
+/** Returns a spec as it is signed for a version: with `keptSince` of new files, and with the hosts of existing ones. */
+export function withKeptPlaces(
+  spec: Spec,
+  version: number,
+  before: { readonly spec: Spec | null; readonly runs: ReadonlyMap<HostId, RunsRecord> } | null
+): Spec {
+  const entities = spec.entities.map((entity): SpecEntity => {
+    if (entity.keptSince === undefined) return entity
+    const { keptOn: _, ...rest } = entity
+    const former = findByName(before?.spec?.entities ?? [], entity.name)
+    // In a new generation, no claim from the time of other files suggests that its host has these.
+    if (before === null || former === undefined) return { ...rest, keptSince: version }
+    if (entity.keptSince === nextVersion)
+      return { ...rest, keptSince: version, generation: Math.max(entity.generation, former.generation + 1) }
+    // The claims of a host expire when it is off for a day.
+    const [first] = former.hosts
+    const keptOn = expectedKeeper(former, before.runs) ?? (first === entity.hosts[0] ? undefined : first)
+    return keptOn === undefined ? rest : { ...rest, keptOn }
+  })
+  return { ...spec, entities }
+}
+
+/** Returns the name of the folder (`netns`) or disk (`uml`) with the files of a machine. */
+export function keptName(entity: string, since: number): string {
+  return `${entity}.${since}`
+}
+
+/** Free space that machines with `keep:` leave on the disk of their host. */
+export const reservedDiskMiB = 256
+/** A machine that starts above a limit can grow by this much, so that its user can log in and delete files. */
+export const growthSlackMiB = 16
+
+export interface DiskUsage {
+  readonly usedMiB: number
+  /** Free space of the host's disk. */
+  readonly freeMiB: number
+}
+
+/** Returns why a machine with these files must not run; null: it may. `atStartMiB`: their size when it started. */
+export function usageProblem(
+  { usedMiB, freeMiB }: DiskUsage,
+  atStartMiB: number,
+  limitMiB: number
+): string | null {
+  const hasGrown = usedMiB > atStartMiB + growthSlackMiB
+  const tooLarge = `its files have ${usedMiB} MiB, above the limit of ${limitMiB} MiB on this host`
+  if (usedMiB > 2 * limitMiB) return `${tooLarge}; raise keptMiB in its settings.json, or use violin reset`
+  if (hasGrown && usedMiB > limitMiB)
+    return `${tooLarge}; use violin restart, and delete files in the machine`
+  if (hasGrown && freeMiB < reservedDiskMiB)
+    return `the disk of its host has only ${freeMiB} MiB free; free some space there, and use violin restart`
+  return null
+}

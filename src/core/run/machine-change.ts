@@ -1,0 +1,122 @@
+/**
+ * Decides whether a new desired state of an entity needs no change of its machine, a live change, or a restart. The plan
+ * of `apply` and the slice both decide here, so that the plan is what happens.
+ */
+import { livePaths } from '../routing/config-paths.ts'
+import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
+import type { SpecEntity, SpecNic } from '../spec/spec.ts'
+
+/** An entity with the files and the script that its host generates for its services. */
+export interface MachineSpec extends SpecEntity {
+  /** Shell script that starts its services, after its network and files are set up; absent: none. */
+  readonly start?: string
+  /** Paths of the `files` that the daemon generated from the topology; absent: none, or a daemon of release 0.1.0. */
+  readonly generated?: readonly string[]
+  /** The services that the topology requests (`Services.services`); absent: a daemon of release 0.1.0. */
+  readonly services?: readonly string[]
+}
+
+/**
+ * Whether a change of a field restarts the machine. `files` and the live part are compared separately. `start` is
+ * generated text, which may differ between releases, so `services` is compared instead. Fields of later releases are
+ * unknown here and ignored.
+ */
+const restarts: Readonly<Record<keyof MachineSpec, boolean>> = {
+  name: true,
+  kind: true,
+  driver: true,
+  image: true,
+  memoryMiB: true,
+  env: true,
+  run: true,
+  container: true,
+  stopped: true,
+  routing: true,
+  multicast: true,
+  nat: true,
+  click: true,
+  anycast: true,
+  jetway: true,
+  by: true,
+  services: true,
+  keptSince: true,
+  keptOn: false,
+  limitsPrograms: false,
+  files: false,
+  nics: false,
+  routes: false,
+  rules: false,
+  hosts: false,
+  pinned: false,
+  restart: false,
+  snapshotSeconds: false,
+  generation: false,
+  waitsFor: false,
+  start: false,
+  generated: false,
+  unknown: false
+}
+const restartFields = (Object.keys(restarts) as (keyof MachineSpec)[]).filter((field) => restarts[field])
+
+/** Returns the fields whose change restarts the machine; none if it keeps running. `files` stands for the user's files. */
+export function restartCauses(running: MachineSpec, desired: MachineSpec): (keyof MachineSpec)[] {
+  const [a, b] = comparable(running, desired)
+  const changed = restartFields.filter((field) => !isDeepEqual(a[field], b[field]))
+  return isDeepEqual(ownFiles(a), ownFiles(b)) ? changed : [...changed, 'files']
+}
+
+/** Returns the values whose change restarts the machine. */
+export function restartValues(machine: MachineSpec): unknown[] {
+  return [...restartFields.map((field) => machine[field]), ownFiles(machine)]
+}
+
+/** Returns whether two specs of an entity need the same machine, so that the machine needs no change. */
+export function needsSameMachine(one: MachineSpec, other: MachineSpec): boolean {
+  return restartCauses(one, other).length === 0 && hasSameLivePart(one, other)
+}
+
+/** Returns whether a running machine can be changed without a restart: only the live part of the spec differs. */
+export function isLiveChange(running: MachineSpec, desired: MachineSpec): boolean {
+  return restartCauses(running, desired).length === 0 && !hasSameLivePart(running, desired)
+}
+
+function hasSameLivePart(one: MachineSpec, other: MachineSpec): boolean {
+  const [a, b] = comparable(one, other)
+  return isDeepEqual(livePart(a), livePart(b))
+}
+
+/**
+ * A daemon of release 0.1.0 sends neither `services` nor `generated`. Machines must keep running after a rollback to
+ * that release. So services are not compared then, and the list of generated files on one side is used for both.
+ */
+function comparable(a: MachineSpec, b: MachineSpec): readonly [MachineSpec, MachineSpec] {
+  if (a.services !== undefined && b.services !== undefined) return [a, b]
+  const common = { services: [], generated: a.generated ?? b.generated ?? [] }
+  return [
+    { ...a, ...common },
+    { ...b, ...common }
+  ]
+}
+
+/** The live part: vNICs, routes, the limit of programs, and the generated files that services read again. */
+function livePart({ nics, routes, limitsPrograms, files, generated }: MachineSpec): unknown {
+  const live = files.filter(({ path }) => livePaths.includes(path) && generated?.includes(path))
+  return [withoutLinkSettings(nics), routes, limitsPrograms, live]
+}
+
+function ownFiles({ files, generated }: MachineSpec): MachineSpec['files'] {
+  return files.filter(({ path }) => generated?.includes(path) !== true)
+}
+
+/** Returns the vNICs that a change removes and adds. A vNIC that moves to another vLAN is in both lists. */
+export function nicChanges(
+  before: Pick<SpecEntity, 'nics'>,
+  after: Pick<SpecEntity, 'nics'>
+): { readonly removed: readonly SpecNic[]; readonly added: readonly SpecNic[] } {
+  const isIn = (nics: readonly SpecNic[], nic: SpecNic): boolean =>
+    nics.some(({ name, lan }) => name === nic.name && lan === nic.lan)
+  return {
+    removed: before.nics.filter((nic) => !isIn(after.nics, nic)),
+    added: after.nics.filter((nic) => !isIn(before.nics, nic))
+  }
+}

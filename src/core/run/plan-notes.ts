@@ -1,0 +1,48 @@
+/** Describes what the steps of a plan do not show: converted files, inherited values, and names that mislead. */
+import type { Inherited } from '../layout/inherited.ts'
+import type { Topology } from '../spec/spec.ts'
+import { type Change, startedBy } from './plan.ts'
+
+/** Number of entities that one note names. */
+const maxNames = 4
+
+/** Returns one sentence for each remark, with the entities to which it applies. */
+export function planNotes(
+  { entities }: Topology,
+  changes: readonly Change[],
+  inherited: readonly Inherited[]
+): string[] {
+  const started = startedBy(changes)
+  return grouped([
+    ...entities.flatMap(({ name, written = {} }) => {
+      const converted = [
+        ...(written.files ?? []).map(({ path }) => path),
+        ...(written.run === undefined ? [] : ['run'])
+      ]
+      if (converted.length === 0 || !started.has(name)) return []
+      return [{ name, text: `converted to Unix text (LF, no byte-order mark): ${converted.join(', ')}` }]
+    }),
+    ...inherited.map(({ entity: { name }, words }) => ({
+      name,
+      text: `kept from an earlier release: ${words.join(', ')}; \`violin apply --update\` renews these, which can restart the machine`
+    }))
+  ])
+}
+
+/** Warns of machines whose names no program looks up: inet_aton(3) accepts a single number as an address. */
+export function nameWarnings({ entities }: Topology): string[] {
+  const text =
+    'programs such as ping take a name that is a number for an IPv4 address; begin the name with a letter'
+  return grouped(entities.flatMap(({ name }) => (/^(?:\d+|0x[\da-f]+)$/.test(name) ? [{ name, text }] : [])))
+}
+
+function grouped(notes: readonly { readonly name: string; readonly text: string }[]): string[] {
+  return Array.from(
+    Map.groupBy(notes, ({ text }) => text),
+    ([text, group]) => {
+      const names = group.slice(0, maxNames).map(({ name }) => name)
+      const more = group.length > maxNames ? ` and ${group.length - maxNames} more` : ''
+      return `${names.join(', ')}${more}: ${text}`
+    }
+  )
+}

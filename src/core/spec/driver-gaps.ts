@@ -1,0 +1,54 @@
+/** Why a host lacks a driver. Hosts publish the cause, so that `apply` on another host can name it. Pure. */
+import { installCommand } from '../base/packages.ts'
+import { type DriverName, isMachine } from './drivers.ts'
+
+const programGaps = ['bwrap', 'setpriv', 'nsenter', 'nice', 'setarch'] as const
+/** A program of the host that a driver needs. */
+export type ProgramGap = (typeof programGaps)[number]
+export type DriverGap = 'root' | 'tun' | 'processor' | 'nested' | 'kernel' | ProgramGap
+export const driverGaps: readonly DriverGap[] = [
+  'root',
+  'tun',
+  'processor',
+  'nested',
+  'kernel',
+  ...programGaps
+]
+
+export interface GapText {
+  readonly cause: string
+  /** What the operator of that host can do. */
+  readonly remedy: string
+}
+
+const useNetns = 'use `driver: netns`'
+const texts: Readonly<Record<Exclude<DriverGap, ProgramGap>, GapText>> = {
+  root: { cause: 'its daemon does not run as root', remedy: 'run the daemon as root' },
+  tun: {
+    cause: '/dev/net/tun cannot be opened',
+    remedy: 'modprobe tun (a container needs --device /dev/net/tun)'
+  },
+  processor: { cause: 'there is no User-Mode Linux for its processor', remedy: useNetns },
+  nested: { cause: 'User-Mode Linux does not run inside itself', remedy: useNetns },
+  kernel: {
+    cause: 'the kernel of virtual machines is missing',
+    remedy: 'install VIOLIN again (in a checkout: npm run setup), and restart the daemon'
+  }
+}
+
+export function isProgramGap(gap: DriverGap): gap is ProgramGap {
+  return (programGaps as readonly string[]).includes(gap)
+}
+
+/** Describes a gap of any host, whose package manager is unknown. */
+export function describeGap(gap: DriverGap): GapText {
+  return isProgramGap(gap)
+    ? { cause: `${gap} is not installed`, remedy: installCommand(gap, null) }
+    : texts[gap]
+}
+
+/** Returns the end of a sentence that begins with the host's name. Hosts of older releases publish no gap. */
+export function describeLack(driver: DriverName, gap: DriverGap | undefined): string {
+  const lack = isMachine({ driver }) ? `has no ${driver} driver` : 'cannot create network devices'
+  return gap === undefined ? lack : `${lack}, because ${describeGap(gap).cause}`
+}

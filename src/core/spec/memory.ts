@@ -1,0 +1,35 @@
+/** The memory of machines: its defaults, and when it limits programs. */
+import { type ImageRef, tinyImage } from './image.ts'
+import type { SpecEntity } from './spec.ts'
+
+/** Default memory of a machine, MiB: enough for Debian's UML kernel. */
+const defaultMemoryMiB = 64
+/** Default memory with another image than `tiny`, MiB: enough for routing daemons. */
+const imageMemoryMiB = 96
+/** Default memory with the image `host`, MiB. A daemon and a slice need 95 MiB, and files can use half of the rest. */
+const hostMemoryMiB = 256
+
+/** Returns the memory of a machine whose file does not set it, MiB. Stored records rely on these values. */
+export function standardMemory(image: string): number {
+  if (image === tinyImage.name) return defaultMemoryMiB
+  return image === 'host' ? hostMemoryMiB : imageMemoryMiB
+}
+
+/** A resolved or unresolved entity. */
+type SizedEntity = Pick<SpecEntity, 'driver' | 'memoryMiB' | 'limitsPrograms'> & {
+  readonly image: string | ImageRef
+}
+
+/** Returns whether the memory of a `netns` entity limits its programs, and not only its files. */
+export function limitsPrograms(entity: SizedEntity): boolean {
+  const image = typeof entity.image === 'string' ? entity.image : entity.image.name
+  return entity.limitsPrograms ?? entity.memoryMiB !== standardMemory(image)
+}
+
+/** Returns the field `limitsPrograms` of an entity; undefined if its size implies the value, so that most records lack it. */
+export function limitsProgramsField(
+  size: Omit<SizedEntity, 'limitsPrograms'>,
+  isLimit: boolean
+): boolean | undefined {
+  return size.driver !== 'netns' || limitsPrograms(size) === isLimit ? undefined : isLimit
+}

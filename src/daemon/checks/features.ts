@@ -1,0 +1,106 @@
+/** Checks the programs of this machine, and the features of its kernel that only some VIOLINs need. */
+import { existsSync } from 'node:fs'
+import { errorData } from '#core/base/errors.ts'
+import { attachedRules } from '#core/doors/jetway-rules.ts'
+import { describeGap, type DriverGap } from '#core/spec/driver-gaps.ts'
+import { findProgram, installRemedy } from '#process/programs.ts'
+import { testNat } from '../doors/nat.ts'
+import { OwnedTable } from '../doors/tools.ts'
+import { criuProblem } from '../slices/frozen-machine.ts'
+import { type Check, failed, limited, passed } from './check.ts'
+
+const programs = [
+  ['bwrap', 'sandboxes machines and slices'],
+  ['ip', 'creates network namespaces and TAP devices'],
+  ['setpriv', 'drops privileges of slices'],
+  ['nft', 'firewall of jetways and attached hosts'],
+  ['conntrack', 'removes the flows of a closed jetway']
+] as const
+
+export function checkPrograms(): readonly Check[] {
+  return programs.map(([name, why]) => {
+    const path = findProgram(name)
+    return path === null ? failed(name, `not installed (${why})`, installRemedy(name)) : passed(name, path)
+  })
+}
+
+/** Opens the firewall table of an attached host and a jetway for a moment. `gap`: why there is no `tap` driver. */
+export async function checkDoors(
+  gap: DriverGap | undefined,
+  allowsJetways: boolean
+): Promise<readonly Check[]> {
+  if (gap === undefined) return [await networks(), await jetways(allowsJetways)]
+  const detail = gap === 'root' ? 'they need root' : `not available: ${describeGap(gap).cause}`
+  return ['networks', 'jetways'].map((name) => limited(name, detail))
+}
+
+/** Never fails: a host works without these. */
+export async function checkOptionalFeatures(): Promise<readonly Check[]> {
+  return [
+    multicast('IPv4', '/proc/net/ip_mr_vif', 'CONFIG_IP_MROUTE'),
+    multicast('IPv6', '/proc/net/ip6_mr_vif', 'CONFIG_IPV6_MROUTE'),
+    await movingMemory(),
+    imageBuilder()
+  ]
+}
+
+export function checkClock(): Check {
+  const now = new Date()
+  if (now.getUTCFullYear() >= 2026) return passed('clock', now.toISOString())
+  return failed('clock', now.toISOString(), 'set the clock: timedatectl set-ntp true')
+}
+
+async function networks(): Promise<Check> {
+  // No interface has this name, so the rules match no packet.
+  const device = `doctor${process.pid}`
+  const table = `violin_${device}`
+  try {
+    const rules = attachedRules({ table, device, reach: [], subnet: null })
+    await (await OwnedTable.open({ table: `inet ${table}`, rules, device, sources: [] })).close()
+    return passed('networks', 'the kernel accepts the firewall rules of an attached host')
+  } catch (error: unknown) {
+    const { code, message, remedy } = errorData(error)
+    const kernel = 'use Linux 5.13 or later with CONFIG_NF_TABLES_INET'
+    return limited(
+      'networks',
+      `this host cannot be attached: ${message}`,
+      code === 'internal' ? kernel : remedy
+    )
+  }
+}
+
+/** Can fail only if the operator permits jetways. */
+async function jetways(isPermitted: boolean): Promise<Check> {
+  const problem = await testNat().catch((error: unknown) => errorData(error).message)
+  if (problem === '') return passed('jetways', 'their traffic can leave this host')
+  if (isPermitted) return failed('jetways', problem, 'see docs/guides/jetway.md')
+  return limited('jetways', `none is allowed on this host, and none would work: ${problem}`)
+}
+
+function multicast(family: 'IPv4' | 'IPv6', table: string, option: string): Check {
+  const name = `${family} multicast`
+  if (existsSync(table)) return passed(name, 'the kernel can forward it for netns routers')
+  const instead =
+    family === 'IPv4' ? 'only uml routers can forward it' : 'no router on this host can forward it'
+  return limited(name, `the kernel is built without ${option}: ${instead} (docs/guides/multicast.md)`)
+}
+
+async function movingMemory(): Promise<Check> {
+  const problem = await criuProblem()
+  if (problem !== null)
+    return limited('moving memory', `programs of machines that move start again: ${problem}`)
+  return passed(
+    'moving memory',
+    'programs of netns machines continue here; with "moveMemory" in the settings, also those that move from here'
+  )
+}
+
+function imageBuilder(): Check {
+  const path = findProgram('mmdebstrap')
+  if (path !== null) return passed('image builder', path)
+  return limited(
+    'image builder',
+    'only `violin image build` needs mmdebstrap, which is not installed',
+    installRemedy('mmdebstrap')
+  )
+}

@@ -1,0 +1,125 @@
+/** Checks the folder of a host: its identity and settings, and the port and disk space that they need. */
+import { existsSync } from 'node:fs'
+import { statfs } from 'node:fs/promises'
+import { createServer } from 'node:net'
+import { totalmem } from 'node:os'
+import { dirname, join, resolve } from 'node:path'
+import { isServing } from '#api/client.ts'
+import { errorData } from '#core/base/errors.ts'
+import {
+  defaultListen,
+  findReadableSecrets,
+  type Identity,
+  loadIdentity,
+  loadRootSeed,
+  rootKeyFile
+} from '../local/identity.ts'
+import { Settings } from '../local/settings.ts'
+import { type Check, failed, failedBy, limited, passed } from './check.ts'
+
+/** Minimum free disk space. A host writes little, but must not lose the records that it signs. */
+const minFreeMiB = 64
+
+export interface FolderChecks {
+  readonly checks: readonly Check[]
+  /** The settings that a daemon would use; null: it would not start. */
+  readonly settings: Settings | null
+}
+
+export async function checkFolder(dir: string): Promise<FolderChecks> {
+  const [identity, identityCheck] = await readIdentity(dir)
+  const [settings, settingsCheck] = await readSettings(dir)
+  const keys = identity === null ? [] : [await rootKey(dir), await secrets(dir)]
+  const port = await meshPort(dir, identity?.listen ?? defaultListen)
+  return { checks: [identityCheck, ...keys, settingsCheck, port, await disk(dir)], settings }
+}
+
+/** Returns a folder, or the nearest one above it that exists. */
+export function existingFolder(dir: string): string {
+  const folder = resolve(dir)
+  return existsSync(folder) ? folder : existingFolder(dirname(folder))
+}
+
+async function readIdentity(dir: string): Promise<readonly [Identity | null, Check]> {
+  try {
+    const identity = await loadIdentity(dir)
+    return [identity, passed('identity', `${identity.name}, in ${dir}`)]
+  } catch (error: unknown) {
+    const { code, message, remedy } = errorData(error)
+    const isIntact = code === 'not-initialised' || code === 'needs-root'
+    return [null, (isIntact ? limited : failed)('identity', message, remedy)]
+  }
+}
+
+async function readSettings(dir: string): Promise<readonly [Settings | null, Check]> {
+  const path = join(dir, 'settings.json')
+  try {
+    const settings = await Settings.load(dir, Math.floor(totalmem() / 2 ** 20), { isReadOnly: true })
+    if (settings.error !== null)
+      return [settings, failed('settings', settings.notice ?? '', settings.error.remedy)]
+    return [settings, passed('settings', existsSync(path) ? `${path} is valid` : 'the defaults apply')]
+  } catch (error: unknown) {
+    return [null, failedBy('settings', error)]
+  }
+}
+
+async function rootKey(dir: string): Promise<Check> {
+  const path = rootKeyFile(dir)
+  if (!existsSync(path)) return passed('root key', 'not on this host')
+  if ((await loadRootSeed(dir)) === null)
+    return failed(
+      'root key',
+      `${path} is damaged`,
+      'restore it from a backup, or remove it (docs/guides/keys.md)'
+    )
+  return limited('root key', `stored in ${path}`, 'move it to offline storage (docs/guides/keys.md)')
+}
+
+async function secrets(dir: string): Promise<Check> {
+  const exposed = await findReadableSecrets(dir)
+  return exposed === null
+    ? passed('secrets', 'readable only by their owner')
+    : failed('secrets', exposed.what, exposed.remedy)
+}
+
+async function meshPort(dir: string, listen: readonly string[]): Promise<Check> {
+  if (await isServing(dir)) return passed('mesh port', `${listen[0] ?? ''} is in use (a daemon runs here)`)
+  for (const address of listen) {
+    const code = await listenError(address)
+    // The daemon also runs on a machine without IPv6.
+    if (code === null || (code !== 'EADDRINUSE' && address.startsWith('/ip6/::/'))) continue
+    const problem =
+      code === 'EADDRINUSE'
+        ? 'is in use'
+        : code === 'EACCES'
+          ? 'needs root'
+          : 'is not an address of this machine'
+    const remedy = existsSync(join(dir, 'identity'))
+      ? `change "listen" in ${join(dir, 'identity', 'host.json')}`
+      : 'choose another: violin init --listen /ip4/0.0.0.0/tcp/PORT'
+    return failed('mesh port', `${address} ${problem}`, remedy)
+  }
+  return passed('mesh port', `${listen[0] ?? ''} is free`)
+}
+
+/** Listens at a multiaddr for a moment. Returns the code of the error; null: it worked. */
+function listenError(address: string): Promise<string | null> {
+  const [, family, host, , port] = address.split('/')
+  return new Promise((resolve) => {
+    const probe = createServer()
+    probe.once('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message))
+    probe.listen({ host, port: Number(port), ipv6Only: family === 'ip6' }, () =>
+      probe.close(() => resolve(null))
+    )
+  })
+}
+
+async function disk(dir: string): Promise<Check> {
+  const folder = existingFolder(dir)
+  const { bavail, bsize } = await statfs(folder)
+  const freeMiB = Math.floor((bavail * bsize) / 2 ** 20)
+  const detail = `${freeMiB} MiB free for ${dir}`
+  return freeMiB >= minFreeMiB
+    ? passed('disk', detail)
+    : failed('disk', detail, `free disk space: df -h ${folder}`)
+}

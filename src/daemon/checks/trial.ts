@@ -1,0 +1,221 @@
+/** Starts a slice with one machine of each driver, by the code that `apply` uses, and runs programs in them. */
+import { EventEmitter, once } from 'node:events'
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import type { HostId } from '#core/base/ids.ts'
+import { hostGroupName, type GroupLimits } from '#core/run/control-groups.ts'
+import { missingLimits } from '#core/run/missing-limits.ts'
+import { jailRemedy } from '#core/run/start-failure.ts'
+import { describeGap, type DriverGap } from '#core/spec/driver-gaps.ts'
+import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
+import { tinyImage } from '#core/spec/image.ts'
+import { stallTimer } from '#process/stall.ts'
+import { type EntityStatus, retryNotice, type SliceSpec } from '#slice/contract.ts'
+import { localRemedy, type MissingDrivers } from '../peers/drivers.ts'
+import { groupSupport, lacksFile } from '../slices/control-groups.ts'
+import { defaultProgram } from '../slices/jail.ts'
+import type { Slice } from '../slices/slice.ts'
+import type { SlicesEvent } from '../slices/slices.ts'
+import { type Check, failed, limited, passed } from './check.ts'
+import { runInMachine } from './run-in-machine.ts'
+import { TrialHost } from './trial-host.ts'
+
+/** Time without progress after which the trial ends. The drivers report a machine that hangs earlier. */
+const trialTimeoutMs = 120_000
+const machineMemoryMiB = 64
+/** Memory of the trial's control groups, which is enough for both machines. */
+const trialMemoryMiB = 1_024
+/** The first pings can precede the election of the vSwitch. */
+const pingScript = 'for try in $(seq 30); do ping -c 1 -W 2 "$1" >/dev/null && exit; done; exit 1'
+const reportRemedy = 'report this, with the file that `violin bugreport` writes'
+/** The AppArmor profile in the Debian package, which has no folder `config`. */
+const debianProfile = '/usr/share/violin/violin.apparmor'
+/** Gaps that no operator has to mend. */
+const limitations: ReadonlySet<DriverGap> = new Set(['root', 'processor', 'nested'])
+
+export interface TrialOptions {
+  readonly dir: string
+  readonly missing: MissingDrivers
+  /** The operator's limits; null: the settings are invalid. */
+  readonly limits: GroupLimits | null
+  /** Ends the trial early. */
+  readonly signal: AbortSignal
+}
+
+/** Returns the checks of the slice, of each driver and of the limits. Leaves no process, file or group behind. */
+export async function runTrial({ dir, missing, limits, signal }: TrialOptions): Promise<readonly Check[]> {
+  const drivers = machineDrivers.filter((driver) => !missing.has(driver))
+  const gaps = machineDrivers.flatMap((driver) => gapCheck(driver, missing.get(driver)))
+  await using stack = new AsyncDisposableStack()
+  const reports = new Reports()
+  let host: TrialHost
+  let slice: Slice
+  try {
+    host = stack.use(await TrialHost.create(dir, trialLimits(limits)))
+    slice = await host.startSlice(dir, (event) => reports.add(event))
+    await slice.configure(trialSpec(host.id, drivers))
+  } catch (error: unknown) {
+    const untried = [...drivers.map(driverName), 'limits'].map((name) =>
+      limited(name, 'not tried without a slice')
+    )
+    return [startFailure('slice', error), ...gaps, ...untried]
+  }
+  const groups = checkLimits(host.id, slice)
+  const stalled = new AbortController()
+  stack.use(
+    stallTimer(
+      trialTimeoutMs,
+      () => [slice.pid],
+      (waitedMs) => stalled.abort(new ViolinError('timeout', `no answer in ${waitedMs} ms`, reportRemedy))
+    )
+  )
+  const ends = AbortSignal.any([signal, stalled.signal])
+  const machines = await Promise.all(drivers.map((driver) => checkMachine(slice, driver, reports, ends)))
+  const lan = machines.length > 1 && machines.every(({ ok }) => ok) ? [await checkLan(slice, ends)] : []
+  return [passed('slice', 'started in its jail'), ...machines, ...gaps, ...lan, ...groups]
+}
+
+/** The states of the trial's machines, as the slice reports them. */
+class Reports {
+  readonly #changes = new EventEmitter()
+  readonly #ended = new Map<string, EntityStatus>()
+  #death: string | null = null
+
+  add(event: SlicesEvent): void {
+    if (event.kind === 'died') this.#death = event.reason
+    else if (event.event.kind === 'entity') {
+      const { entity } = event.event
+      if (entity.state === 'running' || entity.state === 'failed') this.#ended.set(entity.name, entity)
+    }
+    this.#changes.emit('change')
+  }
+
+  /** Resolves when a machine runs. Throws ViolinError `boot-failed`, or the signal's reason. */
+  async booted(name: string, signal: AbortSignal): Promise<EntityStatus> {
+    for (;;) {
+      signal.throwIfAborted()
+      const status = this.#ended.get(name)
+      if (status?.state === 'running') return status
+      const reason =
+        status?.reason.replace(retryNotice, '') ??
+        (this.#death === null ? null : `the slice ended: ${this.#death}`)
+      if (reason !== null) throw new ViolinError('boot-failed', reason, reportRemedy)
+      await once(this.#changes, 'change', { signal }).catch(() => undefined)
+    }
+  }
+}
+
+/** Returns limits of the same kinds as the operator's, but large enough for the trial. */
+function trialLimits(limits: GroupLimits | null): GroupLimits {
+  return {
+    violins: 1,
+    cpus: limits?.cpus == null ? null : Math.max(1, limits.cpus),
+    memoryMiB: limits?.memoryMiB == null ? null : trialMemoryMiB,
+    ownerMemoryMiB: trialMemoryMiB
+  }
+}
+
+/** Returns one vLAN with a machine of each driver, which has the driver's name. */
+function trialSpec(host: HostId, drivers: readonly MachineDriver[]): SliceSpec {
+  const names = drivers.map((name, index) => ({ name, ip: `10.0.0.${index + 1}` }))
+  const entities = names.map(({ name, ip }) => ({
+    ...({ name, kind: 'host', driver: name, image: tinyImage, memoryMiB: machineMemoryMiB } as const),
+    ...{ nics: [{ name: 'eth0', lan: 'lan', ips: [`${ip}/24`] }], routes: [], env: {}, files: [], run: '' },
+    ...({ hosts: [host], pinned: true, restart: 'never', generation: 0, claim: 1 } as const)
+  }))
+  return {
+    name: 'doctor',
+    version: 1,
+    lans: [{ name: 'lan', subnet: '10.0.0.0/24', hosts: [host] }],
+    entities,
+    names,
+    peers: []
+  }
+}
+
+function driverName(driver: MachineDriver): string {
+  return `${driver} driver`
+}
+
+function gapCheck(driver: MachineDriver, gap: DriverGap | undefined): Check[] {
+  if (gap === undefined) return []
+  return [
+    (limitations.has(gap) ? limited : failed)(
+      driverName(driver),
+      gap === 'root' ? 'it needs root' : describeGap(gap).cause,
+      gap === 'root' ? '' : localRemedy(gap)
+    )
+  ]
+}
+
+async function checkMachine(
+  slice: Slice,
+  driver: MachineDriver,
+  reports: Reports,
+  signal: AbortSignal
+): Promise<Check> {
+  try {
+    const { bootMs } = await reports.booted(driver, signal)
+    if ((await runInMachine(slice, driver, ['uname'], signal)) !== 0)
+      return failed(driverName(driver), 'a machine booted, but a program failed in it', reportRemedy)
+    return passed(
+      driverName(driver),
+      `a machine booted in ${((bootMs ?? 0) / 1_000).toFixed(1)} s and ran a program`
+    )
+  } catch (error: unknown) {
+    return startFailure(driverName(driver), error)
+  }
+}
+
+async function checkLan(slice: Slice, signal: AbortSignal): Promise<Check> {
+  try {
+    if ((await runInMachine(slice, 'netns', ['sh', '-c', pingScript, 'sh', 'uml'], signal)) === 0)
+      return passed('vLAN', 'one machine pinged the other')
+    return failed('vLAN', 'one machine got no answer to its pings from the other', reportRemedy)
+  } catch (error: unknown) {
+    return startFailure('vLAN', error)
+  }
+}
+
+/** Returns the failed check with a remedy other than to run `doctor`. */
+function startFailure(name: string, error: unknown): Check {
+  const { code, message, remedy } = errorData(error)
+  const policy = {
+    isRoot: process.getuid?.() === 0,
+    hasAppArmorRule:
+      readKernel('sys/kernel/apparmor_restrict_unprivileged_userns') === '1' ||
+      existsSync('/etc/apparmor.d/bwrap-userns-restrict'),
+    hasZeroLimit: readKernel('sys/user/max_user_namespaces') === '0',
+    needsPrivilege: readKernel('sys/kernel/unprivileged_userns_clone') === '0'
+  }
+  const shipped = join(defaultProgram().root, 'config/violin.apparmor')
+  const profile = existsSync(shipped) ? shipped : debianProfile
+  const usual = code === 'internal' || remedy.includes('violin doctor') ? reportRemedy : remedy
+  return failed(
+    name,
+    message.replace(/; run `violin doctor`/, ''),
+    jailRemedy(message, policy, profile) ?? usual
+  )
+}
+
+/** Never fails, because a host can run trusted VIOLINs without limits. */
+function checkLimits(host: HostId, slice: Slice): readonly Check[] {
+  const missing = missingLimits(groupSupport(), {
+    commandLine: readKernel('cmdline'),
+    hasUncountedSwap: readKernel('swaps').includes('\n') && lacksFile('memory.max', 'memory.swap.max')
+  })
+  if (missing.length > 0) return missing.map(({ detail, remedy }) => limited('limits', detail, remedy))
+  if (!readKernel(`${slice.pid}/cgroup`).includes(hostGroupName(host)))
+    return [limited('limits', 'VIOLINs are not limited: the kernel refuses new groups in /sys/fs/cgroup')]
+  return [passed('limits', 'the kernel limits processor time, memory and processes of each VIOLIN')]
+}
+
+/** Returns a file of /proc; empty: this kernel does not have it. */
+function readKernel(path: string): string {
+  try {
+    return readFileSync(join('/proc', path), 'utf8').trim()
+  } catch {
+    return ''
+  }
+}

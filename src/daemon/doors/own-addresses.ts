@@ -1,0 +1,55 @@
+/**
+ * Reads the IPv4 addresses of this host, and notices when a door loses one. NetworkManager and systemd-networkd flush an
+ * interface that their configuration matches. Adding the address again would only start a fight.
+ */
+import * as z from 'zod'
+import { isIpv6, withoutPrefixLength } from '#core/layout/addresses.ts'
+import { ipJson, monitorNetwork } from './tools.ts'
+
+const addressRows = z.array(z.object({ addr_info: z.array(z.object({ local: z.string().optional() })) }))
+
+/** Returns the addresses of one interface, or of all. Throws ViolinError. */
+export async function ownAddresses(device?: string): Promise<ReadonlySet<string>> {
+  const rows = addressRows.parse(
+    await ipJson('-4', 'address', 'show', ...(device === undefined ? [] : ['dev', device]))
+  )
+  return new Set(rows.flatMap(({ addr_info: info }) => info.flatMap(({ local }) => local ?? [])))
+}
+
+/** Returns why an interface passes no traffic; empty: it has all `addresses`, or it is gone and its door closes. */
+export async function lostAddressReason(device: string, addresses: readonly string[]): Promise<string> {
+  const present = await ownAddresses(device).catch(() => null)
+  const lost = addresses.find((one) => !isIpv6(one) && present?.has(withoutPrefixLength(one)) === false)
+  if (lost === undefined) return ''
+  return `another program removed the address of ${device}; exclude it from NetworkManager and systemd-networkd (docs/guides/jetway.md), then restart the daemon`
+}
+
+/** Reports {@link lostAddressReason} after every change of this host's addresses, until the result is closed. */
+export function watchAddresses(
+  device: string,
+  addresses: readonly string[],
+  onBlocked: (why: string) => void
+): { close(): Promise<void> } {
+  let checking = Promise.resolve()
+  let isDue = false
+  let isClosed = false
+  const check = (): void => {
+    if (isDue || isClosed) return
+    isDue = true
+    checking = checking.then(async () => {
+      isDue = false
+      const why = await lostAddressReason(device, addresses)
+      if (!isClosed) onBlocked(why)
+    })
+  }
+  // The door also works without the monitor.
+  const monitor = monitorNetwork('addresses', check, () => undefined)
+  check()
+  return {
+    close() {
+      isClosed = true
+      monitor.close()
+      return checking
+    }
+  }
+}

@@ -1,0 +1,89 @@
+/** Creates the parts that keep, copy and move the files of machines. */
+import { join } from 'node:path'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import type { EventLog } from '../local/event-log.ts'
+import type { Settings } from '../local/settings.ts'
+import type { Host } from '../peers/host.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { Slices } from '../slices/slices.ts'
+import { FileLosses } from './file-losses.ts'
+import { KeptFiles } from './kept-files.ts'
+import { KeptHandover, type KeptHandoverParts } from './kept-handover.ts'
+import { KeptStore } from './kept-store.ts'
+import { MachineFiles } from './machine-files.ts'
+import { MachineMemory } from './machine-memory.ts'
+import { MovedFiles } from './moved-files.ts'
+import { Snapshots, type SnapshotsParts } from './snapshots.ts'
+
+interface Needs {
+  readonly dir: string
+  readonly host: Host
+  readonly records: Records
+  readonly mesh: Mesh
+  readonly peers: Peers
+  readonly slices: Slices
+  readonly settings: Settings
+  readonly eventLog: EventLog
+  readonly log: Log
+  readonly runtime: Runtime
+}
+
+/** What these parts need to know of the entities that this host runs. */
+interface Runtime {
+  isLost(host: HostId): boolean
+  claimOf: KeptHandoverParts['claimOf']
+  runsHere: SnapshotsParts['runsHere']
+  entitiesOf(violin: ViolinId): Parameters<MovedFiles['provide']>[1]
+  isUnused: KeptHandoverParts['isUnused']
+  onChange: () => void
+}
+
+export interface Files {
+  readonly movedFiles: MovedFiles
+  readonly keptFiles: KeptFiles
+}
+
+/** Creates the parts; `cleanup` closes them. */
+export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files {
+  const { dir, host, records, mesh, peers, slices, settings, eventLog, log, runtime } = needs
+  const { claimOf, runsHere, isUnused, onChange } = runtime
+  const common = {
+    ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange },
+    nameOf: (one: HostId): string => peers.nameOf(one),
+    isLost: (one: HostId): boolean => (peers.isFormerMember(one) ? !mesh.isMember(one) : runtime.isLost(one)),
+    isConnected: (one: HostId): boolean => mesh.isMember(one)
+  }
+  const files = new MachineFiles(common)
+  const snapshots = cleanup.adopt(
+    new Snapshots({
+      ...common,
+      files,
+      folder: join(dir, 'snapshots'),
+      runsHere,
+      onOwnCopy: (violin) => movedFiles.provide(violin, runtime.entitiesOf(violin))
+    }),
+    (one) => one.close()
+  )
+  const losses = cleanup.adopt(new FileLosses({ ...common, folder: join(dir, 'runs') }), (one) => one.close())
+  const folder = join(dir, 'moved')
+  const isAllowed = (): boolean => settings.moveMemory
+  const memory = new MachineMemory({ ...common, isSupported: host.savesMemory, isAllowed, folder })
+  const movedFiles: MovedFiles = new MovedFiles({ ...common, files, memory, snapshots, losses, folder })
+  const keeping = {
+    ...common,
+    isUnused,
+    store: new KeptStore(join(dir, 'kept'), slices),
+    hasLeft: (one: HostId): boolean => peers.isFormerMember(one) && !mesh.isMember(one)
+  }
+  const keptFiles = new KeptFiles({
+    ...keeping,
+    handover: new KeptHandover({ ...keeping, claimOf }),
+    losses,
+    limitMiB: () => settings.keptMiB,
+    connect: (one) => peers.connect(one)
+  })
+  return { movedFiles, keptFiles }
+}

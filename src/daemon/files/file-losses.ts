@@ -1,0 +1,155 @@
+/**
+ * Reports machines that start without files that they had, by an event and by a warning in their status. The last run of
+ * each machine is stored on disk, so that the loss is also noticed after a reboot.
+ */
+import { readdirSync, readFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import * as z from 'zod'
+import { hex } from '#core/base/derive.ts'
+import { errorData } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { type MachineSpec, restartValues } from '#core/run/machine-change.ts'
+import { makeFolder, replaceFile } from '#process/durable.ts'
+import type { EntityRun } from '#slice/contract.ts'
+import { crypto } from '../local/crypto.ts'
+import type { EventLog } from '../local/event-log.ts'
+import { encodeJson, parseJsonBytes } from '../local/wire.ts'
+import type { Records } from '../records/records.ts'
+
+/** The last run of a machine on this host. */
+interface LastRun {
+  readonly id: string
+  /** Digest of the settings whose change restarts the machine. The plan has announced that loss. */
+  readonly settings: string
+  /** Empty: it lost no files. */
+  readonly warning: string
+}
+
+const storedRuns = z.array(
+  z.tuple([z.string(), z.object({ id: z.string(), settings: z.string(), warning: z.string() })])
+)
+
+export interface FileLossesParts {
+  readonly self: HostId
+  readonly records: Records
+  readonly eventLog: EventLog
+  /** Folder with one file for each VIOLIN. */
+  readonly folder: string
+  readonly log: Log
+}
+
+export class FileLosses {
+  readonly #parts: FileLossesParts
+  readonly #runs = new Map<ViolinId, Map<string, LastRun>>()
+  /** Where the files were that machines will start without, by VIOLIN and entity. */
+  readonly #expected = new Map<string, string>()
+  readonly #unsaved = new Set<ViolinId>()
+  #saving: Promise<void> = Promise.resolve()
+  #isClosed = false
+
+  constructor(parts: FileLossesParts) {
+    this.#parts = parts
+    for (const violin of storedViolins(parts.folder)) {
+      const { data = [] } = storedRuns.safeParse(parseJsonBytes(readFileSync(join(parts.folder, violin))))
+      this.#runs.set(violin, new Map(data))
+    }
+  }
+
+  /** Resolves when all runs are stored. Stores no later ones. */
+  close(): Promise<void> {
+    this.#isClosed = true
+    return this.#saving
+  }
+
+  /** Returns whether a machine has run on this host, and its owner has not stopped it since. */
+  hasRun(violin: ViolinId, entity: string): boolean {
+    return this.#runs.get(violin)?.has(entity) === true
+  }
+
+  /** Returns the warning about the files of a running machine; empty: none. */
+  warningOf(violin: ViolinId, entity: string): string {
+    return this.#runs.get(violin)?.get(entity)?.warning ?? ''
+  }
+
+  /** Notes that the next start lacks files. `where` completes "the files that it had". */
+  expect(violin: ViolinId, entity: string, where: string): void {
+    this.#expected.set(`${violin} ${entity}`, where)
+  }
+
+  /** Handles that a machine runs. `isComplete`: it has got all files that it had. */
+  started(violin: ViolinView, machine: MachineSpec, run: EntityRun, isComplete: boolean): void {
+    const { name } = machine
+    const runs = this.#runs.get(violin.id) ?? new Map<string, LastRun>()
+    const last = runs.get(name)
+    const expected = this.#expected.get(`${violin.id} ${name}`)
+    if (last?.id === run.id && expected === undefined) return
+    this.#expected.delete(`${violin.id} ${name}`)
+    const settings = hex(crypto.sha256(encodeJson(restartValues(machine))).subarray(0, 8))
+    const isUnplanned = !isComplete && last?.settings === settings
+    const where = expected ?? (isUnplanned ? 'before it, its slice or its host ended' : null)
+    const hasCopy = !isComplete && run.origin !== null && machine.snapshotSeconds !== undefined
+    const until = run.origin?.at(-1)?.until
+    const copy = until === undefined ? 'in their last copy' : `at ${new Date(until).toISOString()}`
+    const loss = where === null ? '' : `without the files that it had ${where}`
+    const text = hasCopy ? `with the files that it had ${copy}` : loss
+    if (text !== '')
+      this.#parts.eventLog.add(hasCopy ? 'snapshot-used' : 'files-lost', violin, `${name} starts ${text}`)
+    runs.set(name, { id: run.id, settings, warning: text === '' ? '' : `it started ${text}` })
+    this.#runs.set(violin.id, runs)
+    this.#save(violin.id)
+  }
+
+  /** Forgets the machines that their owner has stopped or removed. Resolves when that is stored. */
+  prune(): Promise<void> {
+    const { records, self } = this.#parts
+    const isWanted = (violin: ViolinId, name: string): boolean => {
+      const current = records.view.violins.get(violin)
+      if (current === undefined) return records.missingRecordGraceMs(violin) > 0
+      const entity = findByName(current.spec?.entities ?? [], name)
+      return entity !== undefined && entity.stopped !== true && entity.hosts.includes(self)
+    }
+    for (const key of this.#expected.keys())
+      if (!isWanted(...(key.split(' ') as [ViolinId, string]))) this.#expected.delete(key)
+    for (const [violin, runs] of this.#runs) {
+      const unwanted = [...runs.keys()].filter((name) => !isWanted(violin, name))
+      for (const name of unwanted) runs.delete(name)
+      if (runs.size === 0) this.#runs.delete(violin)
+      if (unwanted.length > 0 || runs.size === 0) this.#save(violin)
+    }
+    return this.#saving
+  }
+
+  /** Stores the runs of a VIOLIN. Changes during one write share the next. */
+  #save(violin: ViolinId): void {
+    if (this.#isClosed || this.#unsaved.has(violin)) return
+    this.#unsaved.add(violin)
+    this.#saving = this.#saving.then(() => this.#write(violin))
+  }
+
+  async #write(violin: ViolinId): Promise<void> {
+    const { folder, log } = this.#parts
+    this.#unsaved.delete(violin)
+    const runs = this.#runs.get(violin)
+    try {
+      if (runs === undefined) return await rm(join(folder, violin), { force: true })
+      await makeFolder(folder, 0o700)
+      await replaceFile(join(folder, violin), encodeJson([...runs]), 0o600)
+    } catch (error: unknown) {
+      log.warn('runs not stored', { violin, reason: errorData(error).message })
+    }
+  }
+}
+
+/** Returns the VIOLINs that have an entry in a folder, which may not exist. */
+export function storedViolins(folder: string): ViolinId[] {
+  try {
+    return readdirSync(folder).filter((name) => hex256.test(name)) as ViolinId[]
+  } catch (error: unknown) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
+    throw error
+  }
+}

@@ -1,0 +1,225 @@
+/**
+ * Hands the files of a machine with `keep:` from one host to the next, so that exactly one of them may start it:
+ *
+ * 1. The former host stops the machine and sends the files. The new host stores them as `received`.
+ * 2. The new host asks for their release. The former host agrees only if the machine has not run since, notes `moved`,
+ *    and deletes its files. It gives the same answer if it is asked again.
+ * 3. The new host notes `here`, or deletes what it has received.
+ */
+import { randomBytes } from 'node:crypto'
+import type { Duplex } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
+import * as z from 'zod'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
+import type { KeptState } from '#core/run/kept-files.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import { usedBytes } from '#process/folder-jail.ts'
+import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
+import type { Records } from '../records/records.ts'
+import { keptFormatOf } from './kept-formats.ts'
+import { hostIdText, type KeptId, type KeptStore, keyOf } from './kept-store.ts'
+import { openMachineStream, sendOutput, serveMachineStream, sessionOutput } from './machine-files.ts'
+
+/** Time for an answer, for which a host may have to measure or delete many files. */
+const answerTimeoutMs = 60_000
+/** Time for a machine to stop, and for the new host to store its files after the last byte. Then the machine starts again. */
+const holdTimeoutMs = 120_000
+const stoppedCheckMs = 100
+
+const idFields = {
+  violin: z.string().regex(hex256) as unknown as z.ZodType<ViolinId>,
+  entity: z.string().max(128),
+  since: z.int().min(1)
+}
+const transferId = z.string().regex(/^[0-9a-f]{16}$/)
+const stateQuestion = z.strictObject(idFields)
+const releaseQuestion = z.strictObject({ ...idFields, transfer: transferId })
+const filesRequest = z.object({ ...idFields, transfer: transferId, claim: z.int().min(0) })
+const keptState: z.ZodType<KeptState> = z.union([
+  z.object({ kind: z.literal('none') }),
+  z.object({ kind: z.literal('here'), bytes: z.number().min(0) }),
+  z.object({ kind: z.literal('received'), from: hostIdText }),
+  z.object({ kind: z.literal('moved'), to: hostIdText })
+])
+const protocols = { state: 'kept-state', files: 'kept-files', release: 'kept-release' } as const
+export const keptMessages: JsonMessages = {
+  [protocols.state]: { question: stateQuestion, answer: keptState },
+  [protocols.release]: { question: releaseQuestion, answer: z.boolean() }
+}
+
+export interface KeptHandoverParts {
+  readonly records: Records
+  readonly mesh: Mesh
+  readonly store: KeptStore
+  /** Returns the claim under which this host runs an entity or will start it; 0: none. */
+  readonly claimOf: (violin: ViolinId, entity: string) => number
+  /** Returns whether no machine uses these files, and none will before `onChange` is called. */
+  readonly isUnused: (id: KeptId) => Promise<boolean>
+  /** Returns whether a host has left the mesh or was revoked, and is gone. */
+  readonly hasLeft: (host: HostId) => boolean
+  /** Called when a machine must stop, or can start again. */
+  readonly onChange: () => void
+  readonly log: Log
+}
+
+/** A machine that is stopped because its files are sent. */
+interface Hold {
+  readonly to: HostId
+  readonly transfer: string
+}
+
+export class KeptHandover {
+  readonly #parts: KeptHandoverParts
+  readonly #holds = new Map<string, Hold>()
+
+  constructor(parts: KeptHandoverParts) {
+    this.#parts = parts
+    const { mesh } = parts
+    serveJson(mesh, protocols.state, stateQuestion, (id) => this.ownState(id))
+    serveJson(mesh, protocols.release, releaseQuestion, ({ transfer, ...id }, to) =>
+      this.#release(id, { to, transfer })
+    )
+    serveMachineStream(mesh, protocols.files, filesRequest, (...request) => this.#send(...request))
+  }
+
+  /** Returns the host to which a machine's files are being sent; null: none. */
+  receiverOf(id: KeptId): HostId | null {
+    return this.#holds.get(keyOf(id))?.to ?? null
+  }
+
+  /** Returns what another host has of the files. Throws ViolinError. */
+  stateOn(host: HostId, id: KeptId): Promise<KeptState> {
+    return requestJson(
+      this.#parts.mesh,
+      host,
+      protocols.state,
+      id,
+      keptState,
+      AbortSignal.timeout(answerTimeoutMs)
+    )
+  }
+
+  /** Returns what this host has of the files. Completes an interrupted hand-over first, if the other host answers. */
+  async ownState(id: KeptId): Promise<KeptState> {
+    const { store, log } = this.#parts
+    if (store.noteOf(id).kind === 'received')
+      await this.#complete(id).catch((error: unknown) =>
+        log.warn('files not released', { ...id, reason: errorData(error).message })
+      )
+    const note = store.noteOf(id)
+    if (note.kind === 'received') return { kind: 'received', from: note.from }
+    if (note.kind === 'moved') return { kind: 'moved', to: note.to }
+    if (!store.has(id)) return { kind: 'none' }
+    const { folder, name } = store.entryOf(id)
+    return { kind: 'here', bytes: await usedBytes(folder, name) }
+  }
+
+  /** Takes the files over from a host, for a machine that this host has claimed. Throws ViolinError. */
+  async fetch(from: HostId, id: KeptId, { driver }: SpecEntity, maxBytes: number): Promise<void> {
+    const { mesh, store, records, claimOf } = this.#parts
+    // That host checks the request against the record.
+    await records.sync.run(from, [id.violin], AbortSignal.timeout(answerTimeoutMs))
+    const transfer = randomBytes(8).toString('hex')
+    const request = { ...id, transfer, claim: claimOf(id.violin, id.entity) }
+    await store.inTurn(id, async () => {
+      const stream = await openMachineStream(mesh, from, protocols.files, request)
+      try {
+        const note = { kind: 'received', from, transfer } as const
+        await store.add(
+          id,
+          (entry) => keptFormatOf(driver).unpack(entry, sessionOutput(stream, maxBytes)),
+          note
+        )
+      } finally {
+        stream.destroy()
+      }
+    })
+    await this.#complete(id)
+    if (!store.has(id)) throw new ViolinError('refused', 'the machine has run there again', 'it is retried')
+  }
+
+  /** Asks for the release of received files, and keeps or deletes them. Throws ViolinError if no answer arrives. */
+  async #complete(id: KeptId): Promise<void> {
+    const { mesh, store, hasLeft } = this.#parts
+    const note = store.noteOf(id)
+    if (note.kind !== 'received') return
+    const question = { ...id, transfer: note.transfer }
+    const isReleased =
+      hasLeft(note.from) ||
+      (await requestJson(
+        mesh,
+        note.from,
+        protocols.release,
+        question,
+        z.boolean(),
+        AbortSignal.timeout(answerTimeoutMs)
+      ))
+    await store.inTurn(id, async () => {
+      if (store.noteOf(id) !== note) return
+      await store.setNote(id, isReleased ? { kind: 'here' } : { kind: 'moved', to: note.from, transfer: '' })
+      if (!isReleased) await store.removeFiles(id)
+    })
+  }
+
+  async #send(
+    { transfer, claim, ...id }: z.infer<typeof filesRequest>,
+    stream: Duplex,
+    to: HostId
+  ): Promise<void> {
+    const { store, claimOf, isUnused, onChange } = this.#parts
+    const { driver } = this.#assertMayRun(id, to)
+    const hold = { to, transfer }
+    await store.inTurn(id, async () => {
+      if (!store.has(id) || claim <= claimOf(id.violin, id.entity))
+        throw new ViolinError(
+          'refused',
+          `${id.entity} does not move from there to this host`,
+          'it is retried'
+        )
+      this.#holds.set(keyOf(id), hold)
+    })
+    try {
+      onChange()
+      const signal = AbortSignal.timeout(holdTimeoutMs)
+      while (!(await isUnused(id))) await sleep(stoppedCheckMs, undefined, { signal })
+      await sendOutput(stream, keptFormatOf(driver).pack(store.entryOf(id)))
+      setTimeout(() => this.#endHold(id, hold), holdTimeoutMs).unref()
+    } catch (error: unknown) {
+      this.#endHold(id, hold)
+      throw error
+    }
+  }
+
+  /** Ends a hold, unless another has replaced it. Runs in turn, so that the machine cannot start during a release. */
+  #endHold(id: KeptId, hold: Hold): void {
+    const { store, onChange } = this.#parts
+    void store.inTurn(id, () => {
+      if (this.#holds.get(keyOf(id)) === hold && this.#holds.delete(keyOf(id))) onChange()
+      return Promise.resolve()
+    })
+  }
+
+  #release(id: KeptId, { to, transfer }: Hold): Promise<boolean> {
+    const { store } = this.#parts
+    return store.inTurn(id, async () => {
+      const hold = this.#holds.get(keyOf(id))
+      if (hold?.to === to && hold.transfer === transfer) {
+        await store.setNote(id, { kind: 'moved', to, transfer }).finally(() => this.#endHold(id, hold))
+        await store.removeFiles(id)
+      }
+      const note = store.noteOf(id)
+      // Without files, this host has nothing newer. It forgets the note together with the VIOLIN's record.
+      return note.kind === 'moved' ? note.to === to && note.transfer === transfer : note.kind === 'none'
+    })
+  }
+
+  #assertMayRun({ violin, entity: name, since }: KeptId, host: HostId): SpecEntity {
+    const entity = findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], name)
+    if (entity?.keptSince === since && entity.hosts.includes(host)) return entity
+    throw new ViolinError('refused', `the record there does not list this host for ${name}`, 'it is retried')
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * Stores the files of machines with `keep:` on this host, each with a note. The files count only while the note says so.
+ * Therefore a power cut during their creation, transfer or removal leaves no part of them in use.
+ */
+import { lstatSync, readdirSync, readFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import * as z from 'zod'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { keptName } from '#core/run/kept-files.ts'
+import { removeFile, replaceFile } from '#process/durable.ts'
+import { inFolder } from '#process/folder-jail.ts'
+import { run } from '#process/spawn.ts'
+import { encodeJson, parseJsonBytes } from '../local/wire.ts'
+import { keptFilesFolder } from '../slices/kept-folder.ts'
+import type { Slices } from '../slices/slices.ts'
+import { storedViolins } from './file-losses.ts'
+import { type KeptEntry, stagingPath } from './kept-formats.ts'
+
+/** Identifies the files of a machine from their creation to a reset. */
+export interface KeptId {
+  readonly violin: ViolinId
+  readonly entity: string
+  readonly since: number
+}
+
+/** `transfer` is the random id of the hand-over. */
+export type KeptNote =
+  | { readonly kind: 'none' | 'here' }
+  | { readonly kind: 'received'; readonly from: HostId; readonly transfer: string }
+  | { readonly kind: 'moved'; readonly to: HostId; readonly transfer: string }
+
+export const hostIdText: z.ZodType<HostId> = z.string().max(128) as unknown as z.ZodType<HostId>
+const keptNote: z.ZodType<KeptNote> = z.union([
+  z.object({ kind: z.enum(['none', 'here']) }),
+  z.object({ kind: z.literal('received'), from: hostIdText, transfer: z.string() }),
+  z.object({ kind: z.literal('moved'), to: hostIdText, transfer: z.string() })
+])
+
+export function keyOf({ violin, entity, since }: KeptId): string {
+  return `${violin} ${keptName(entity, since)}`
+}
+
+export class KeptStore {
+  readonly #folder: string
+  readonly #slices: Slices
+  readonly #notes = new Map<string, { readonly id: KeptId; readonly note: KeptNote }>()
+  /** The last change of each machine's files. */
+  readonly #turns = new Map<string, Promise<unknown>>()
+
+  constructor(folder: string, slices: Slices) {
+    this.#folder = folder
+    this.#slices = slices
+    for (const violin of storedViolins(folder))
+      for (const name of readdirSync(join(folder, violin))) {
+        const [, entity, since] = /^(.+)\.(\d+)\.json$/.exec(name) ?? []
+        if (entity === undefined) continue
+        const id = { violin, entity, since: Number(since) }
+        // A damaged note must not cause the deletion of files.
+        const { data = { kind: 'here' } } = keptNote.safeParse(
+          parseJsonBytes(readFileSync(this.#notePath(id)))
+        )
+        this.#notes.set(keyOf(id), { id, note: data })
+      }
+  }
+
+  all(): KeptId[] {
+    return Array.from(this.#notes.values(), ({ id }) => id)
+  }
+
+  noteOf(id: KeptId): KeptNote {
+    return this.#notes.get(keyOf(id))?.note ?? { kind: 'none' }
+  }
+
+  /** Returns whether the files belong to this host, and exist. */
+  has(id: KeptId): boolean {
+    const path = join(keptFilesFolder(this.#folder, id.violin), keptName(id.entity, id.since))
+    return this.noteOf(id).kind === 'here' && lstatSync(path, { throwIfNoEntry: false }) !== undefined
+  }
+
+  /** Returns the place of the files, whose folder then exists. */
+  entryOf({ violin, entity, since }: KeptId): KeptEntry {
+    this.#slices.openKeptFolder(violin)
+    return { folder: keptFilesFolder(this.#folder, violin), name: keptName(entity, since) }
+  }
+
+  /** Runs changes of one machine's files one after the other. The following methods must be called in turn. */
+  inTurn<T>(id: KeptId, work: () => Promise<T>): Promise<T> {
+    const key = keyOf(id)
+    const turn = (this.#turns.get(key) ?? Promise.resolve()).then(work, work)
+    this.#turns.set(key, turn)
+    return turn.finally(() => {
+      if (this.#turns.get(key) === turn) this.#turns.delete(key)
+    })
+  }
+
+  async setNote(id: KeptId, note: KeptNote): Promise<void> {
+    this.#slices.openKeptFolder(id.violin)
+    await replaceFile(this.#notePath(id), encodeJson(note), 0o600)
+    this.#notes.set(keyOf(id), { id, note })
+  }
+
+  /** Writes files that this host does not have, and then their note. Leaves none of them if that fails. */
+  async add(id: KeptId, write: (entry: KeptEntry) => Promise<void>, note: KeptNote): Promise<void> {
+    // By a note, the next daemon finds what an interrupted write has left.
+    if (this.noteOf(id).kind !== 'moved') await this.setNote(id, { kind: 'none' })
+    await this.removeFiles(id)
+    try {
+      await write(this.entryOf(id))
+    } catch (error: unknown) {
+      await this.removeFiles(id)
+      throw error
+    }
+    await this.setNote(id, note)
+  }
+
+  async removeFiles(id: KeptId): Promise<void> {
+    const entry = this.entryOf(id)
+    // No guest can change these files while they are deleted.
+    await rm(stagingPath(entry), { recursive: true, force: true })
+    if (lstatSync(join(entry.folder, entry.name), { throwIfNoEntry: false }) === undefined) return
+    await run(...inFolder(entry.folder, ['rm', '-rf', `./${entry.name}`]))
+  }
+
+  /** Removes the files with their note. */
+  async remove(id: KeptId): Promise<void> {
+    await this.removeFiles(id)
+    await removeFile(this.#notePath(id))
+    this.#notes.delete(keyOf(id))
+    await this.#slices.closeKeptFolder(id.violin)
+  }
+
+  #notePath({ violin, entity, since }: KeptId): string {
+    return join(this.#folder, violin, `${keptName(entity, since)}.json`)
+  }
+}

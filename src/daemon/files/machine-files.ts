@@ -1,0 +1,292 @@
+/**
+ * Copies the changed files of machines between hosts: a host fetches those of a machine that runs on another host, which
+ * packs them with a program inside the machine.
+ */
+import { createReadStream } from 'node:fs'
+import { chmod, open, rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import type { Duplex } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
+import { createGunzip } from 'node:zlib'
+import * as z from 'zod'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
+import {
+  encodeSessionFrame,
+  maxSessionPayload,
+  SessionDecoder,
+  sessionFrameType
+} from '#core/base/session.ts'
+import { printable } from '#core/base/printable.ts'
+import type { RunState } from '#core/records/format/bodies.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { livePaths, servicePaths } from '#core/routing/config-paths.ts'
+import { extendHistory } from '#core/run/file-history.ts'
+import { isMachine } from '#core/spec/drivers.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import { toolsFolder } from '#images/layout.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import { splice } from '#api/splice.ts'
+import { makeFolder, renameDurably, syncPath } from '#process/durable.ts'
+import { usualBusyboxPath } from '#process/guest-system.ts'
+import { encodeHistory } from '#slice/archive-history.ts'
+import type { EntityRun } from '#slice/contract.ts'
+import { firstLine } from '../local/first-line.ts'
+import { parseJsonBytes } from '../local/wire.ts'
+import { movedFilesProtocol as protocol } from '../peers/host.ts'
+import type { Records } from '../records/records.ts'
+import type { Slices } from '../slices/slices.ts'
+import { noMarkStatus, packScript } from './pack-script.ts'
+
+/** Maximum size of the compressed files of a machine that moves. */
+export const maxMovedBytes: number = 64 * 2 ** 20
+export const openTimeoutMs: number = 5_000
+
+/** Part of the error output of a failed program that is reported. */
+const maxProblemLength = 200
+/** Paths that every start creates anew. */
+const ownPaths = ['/proc', '/sys', '/dev', '/run', '/violin', '/etc/hosts', '/etc/hostname', '/etc/motd']
+/** The programs of the image `tiny`. Busybox is a file of the host, whose ctime changes when a slice starts. */
+const tinyPrograms = ['/bin', '/lib', usualBusyboxPath]
+
+export const machineRequest: z.ZodType<{ readonly violin: string; readonly entity: string }> = z.strictObject(
+  {
+    violin: z.string().regex(hex256),
+    entity: z.string().max(128)
+  }
+)
+
+export interface MachineFilesParts {
+  readonly self: HostId
+  readonly records: Records
+  readonly slices: Slices
+  readonly mesh: Mesh
+}
+
+export class MachineFiles {
+  readonly #parts: MachineFilesParts
+
+  constructor(parts: MachineFilesParts) {
+    this.#parts = parts
+    serveMachineStream(parts.mesh, protocol, machineRequest, async (request, stream, from) => {
+      const { history, session } = await this.#pack(request, from)
+      if (history.length > 0) stream.write(history)
+      splice(stream, session)
+    })
+  }
+
+  /** Returns the other host that runs an entity according to the records; null: there is none, or it has an old release. */
+  otherHost({ id }: ViolinView, entity: SpecEntity, isWanted: (host: HostId) => boolean): HostId | null {
+    const { records, self } = this.#parts
+    if (!isMachine(entity)) return null
+    // The record may still say that it boots there.
+    const isActive = (state: RunState): boolean => state !== 'failed' && state !== 'refused'
+    const running = [...(records.view.runs.get(id) ?? [])].flatMap(([host, { body }]) => {
+      const run = body.entities.find(({ name, state }) => name === entity.name && isActive(state))
+      return run === undefined || host === self || !isWanted(host) ? [] : [{ host, claim: run.claim }]
+    })
+    const [latest] = running.toSorted((a, b) => b.claim - a.claim)
+    if (latest === undefined) return null
+    return announces(records, latest.host, protocol) ? latest.host : null
+  }
+
+  /** Returns whether the record of a host says that an entity runs there. */
+  ranOn(host: HostId, violin: ViolinId, entity: string): boolean {
+    const rows = this.#parts.records.view.runs.get(violin)?.get(host)?.body.entities ?? []
+    return findByName(rows, entity)?.state === 'running'
+  }
+
+  /** Returns the connected other host that runs an entity; null: there is none, or it has an old release. */
+  connectedHost(violin: ViolinView, entity: SpecEntity): HostId | null {
+    return this.otherHost(violin, entity, (host) => this.#parts.mesh.isMember(host))
+  }
+
+  /** Opens a session with the changed files of an entity on a host, which may be this one. Throws ViolinError. */
+  async open(from: HostId, violin: ViolinId, entity: string): Promise<Duplex> {
+    const { mesh, self } = this.#parts
+    if (from !== self) return openMachineStream(mesh, from, protocol, { violin, entity })
+    const { history, session } = await this.#pack({ violin, entity }, self)
+    session.unshift(history)
+    return session
+  }
+
+  /** Starts to pack the changed files of an entity for a host that may run it. `history` precedes the session's frames. */
+  async #pack(
+    { violin, entity: name }: z.infer<typeof machineRequest>,
+    to: HostId
+  ): Promise<{ readonly history: Uint8Array; readonly session: Duplex }> {
+    const { records, slices } = this.#parts
+    const entity = findByName(records.view.violins.get(violin as ViolinId)?.spec?.entities ?? [], name)
+    const slice = slices.get(violin as ViolinId)
+    if (entity === undefined || !entity.hosts.includes(to) || slice === null)
+      throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
+    const tools = entity.image.hash === null ? '/bin' : `/${toolsFolder}`
+    // The topology's files come from its record, which may have changed.
+    const skipped = [
+      ...ownPaths,
+      ...(entity.image.hash === null ? tinyPrograms : []),
+      ...servicePaths,
+      ...livePaths,
+      ...entity.files.map(({ path }) => path)
+    ]
+    const argv = [`${tools}/sh`, '-c', `PATH=${tools}\n${packScript}`, 'sh', ...skipped]
+    const until = Date.now()
+    const runOf = async (): Promise<EntityRun | undefined> =>
+      findByName((await slice.call('status', {})).entities, name)?.run
+    const run = await runOf()
+    const session = await slice.session({ violin, entity: name, argv })
+    if ((await runOf().catch(() => null))?.id !== run?.id) {
+      session.destroy()
+      throw new ViolinError('refused', `${name} has just restarted`, 'it is retried')
+    }
+    if (run === undefined) return { history: new Uint8Array(0), session }
+    const history = encodeHistory(extendHistory(run.origin, { run: run.id, until }))
+    return { history: encodeSessionFrame(sessionFrameType.stdout, history), session }
+  }
+}
+
+/** Returns whether a host's record announces a protocol. */
+export function announces(records: Records, host: HostId, wanted: string): boolean {
+  return records.view.members.get(host)?.body.protocols.some(({ name }) => name === wanted) === true
+}
+
+/** Sends a request about a machine to a host. The stream returns session frames. Throws ViolinError. */
+export async function openMachineStream(
+  mesh: Mesh,
+  host: HostId,
+  name: string,
+  request: object
+): Promise<Duplex> {
+  const stream = await mesh.openStream(host, name, AbortSignal.timeout(openTimeoutMs))
+  stream.write(`${JSON.stringify(request)}\n`)
+  return stream
+}
+
+/** Serves the streams of {@link openMachineStream}. An error of `respond` ends the stream with the frame `failed`. */
+export function serveMachineStream<Q>(
+  mesh: Mesh,
+  name: string,
+  schema: z.ZodType<Q>,
+  respond: (request: Q, stream: Duplex, from: HostId) => Promise<void>
+): void {
+  const serve = async (stream: Duplex, from: HostId): Promise<void> => {
+    try {
+      const line = await firstLine(stream, AbortSignal.timeout(openTimeoutMs))
+      await respond(schema.parse(parseJsonBytes(Buffer.from(line))), stream, from)
+    } catch (error: unknown) {
+      const data = new TextEncoder().encode(JSON.stringify(errorData(error)))
+      if (stream.writable) stream.end(encodeSessionFrame(sessionFrameType.failed, data))
+    }
+  }
+  mesh.serveStream(name, (stream, from) => void serve(stream, from))
+}
+
+/** Sends bytes as the standard output of a session that succeeds. If `output` throws, the stream stays open. */
+export async function sendOutput(stream: Duplex, output: AsyncIterable<Uint8Array>): Promise<void> {
+  const frames = async function* (): AsyncGenerator<Uint8Array> {
+    for await (const chunk of output)
+      for (let at = 0; at < chunk.length; at += maxSessionPayload)
+        yield encodeSessionFrame(sessionFrameType.stdout, chunk.subarray(at, at + maxSessionPayload))
+  }
+  await pipeline(frames, stream, { end: false })
+  stream.end(encodeSessionFrame(sessionFrameType.exit, new Uint8Array(4)))
+}
+
+/**
+ * Stores the archive that a session sends, and replaces `path` only by a whole one. `beforeReplacing` gets the path of
+ * the received file. Returns false, and stores nothing, if the machine is not running yet or cannot tell what changed.
+ * Throws ViolinError.
+ */
+export async function receiveArchive(
+  openStream: () => Promise<Duplex>,
+  path: string,
+  beforeReplacing?: (received: string) => Promise<void>
+): Promise<boolean> {
+  await makeFolder(dirname(path), 0o700)
+  const partial = `${path}.new`
+  try {
+    if (!(await receive(await openStream(), partial))) return false
+    await assertWhole(partial)
+    // The user of the slice reads it, whatever the daemon's umask.
+    await chmod(partial, 0o644)
+    await syncPath(partial)
+    await beforeReplacing?.(partial)
+    await renameDurably(partial, path)
+    return true
+  } finally {
+    await rm(partial, { force: true })
+  }
+}
+
+/**
+ * Writes the standard output of a session to a file. Returns false if the machine is not running yet or
+ * cannot tell what changed. Throws ViolinError if the program fails or sends too much.
+ */
+export async function receive(
+  stream: Duplex,
+  path: string,
+  maxBytes: number = maxMovedBytes
+): Promise<boolean> {
+  await using file = await open(path, 'w', 0o644)
+  try {
+    for await (const bytes of sessionOutput(stream, maxBytes)) await file.writeFile(bytes)
+    return true
+  } catch (error: unknown) {
+    if (error instanceof ViolinError && error.code === 'not-running-here') return false
+    throw error
+  }
+}
+
+/**
+ * Returns the standard output of a session. Throws ViolinError if the program fails or sends too much, with the code
+ * `not-running-here` if the machine is not running yet or cannot tell what changed.
+ */
+export async function* sessionOutput(stream: Duplex, maxBytes: number): AsyncGenerator<Uint8Array> {
+  const decoder = new SessionDecoder()
+  let bytes = 0
+  let problem = ''
+  // Leaving the loop closes the stream.
+  for await (const chunk of stream as AsyncIterable<Uint8Array>)
+    for (const { type, payload } of decoder.push(chunk)) {
+      if (type === sessionFrameType.failed) throw sentError(payload)
+      if (type === sessionFrameType.exit) {
+        const status = Buffer.from(payload).readInt32BE(0)
+        if (status === 0) return
+        const why = printable(problem.split('\n')[0] || `status ${status}`, maxProblemLength)
+        const code = status === noMarkStatus ? 'not-running-here' : 'refused'
+        throw new ViolinError(code, `they could not be packed (${why})`, 'it is retried')
+      }
+      if (type === sessionFrameType.stderr)
+        problem = (problem + Buffer.from(payload).toString()).slice(0, maxProblemLength)
+      if (type !== sessionFrameType.stdout) continue
+      bytes += payload.length
+      if (bytes > maxBytes)
+        throw new ViolinError(
+          'too-large',
+          `they have more than ${maxBytes / 2 ** 20} MiB`,
+          'delete files in the machine, or keep it where it is'
+        )
+      yield payload
+    }
+  throw new ViolinError('refused', 'the connection ended', 'it is retried')
+}
+
+/** Throws ViolinError if an archive lacks its last entry: release 0.2.0 reports success although cpio has failed. */
+async function assertWhole(path: string): Promise<void> {
+  let end = Buffer.alloc(0)
+  await pipeline(createReadStream(path), createGunzip(), async (chunks: AsyncIterable<Buffer>) => {
+    for await (const chunk of chunks) end = Buffer.concat([end, chunk.subarray(-1_024)]).subarray(-1_024)
+  })
+  if (!/070701[0-9A-Fa-f]{104}TRAILER!!!\0+$/.test(end.toString('latin1')))
+    throw new ViolinError('refused', 'their archive is incomplete', 'it is retried')
+}
+
+/** Returns the error of the former host. */
+function sentError(payload: Uint8Array): ViolinError {
+  const { data } = z
+    .object({ code: z.string(), message: z.string().max(2_000) })
+    .safeParse(parseJsonBytes(payload))
+  const code = data?.code === 'not-running-here' ? data.code : 'refused'
+  return new ViolinError(code, printable(data?.message ?? 'it refused', 200), 'it is retried')
+}

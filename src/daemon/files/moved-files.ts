@@ -1,0 +1,241 @@
+/**
+ * Provides the files with which a machine starts on this host. If another host runs the machine, this host first fetches
+ * the files that changed since its start there. Otherwise a machine with `snapshot:` gets the newest copy of any host
+ * (snapshots.ts).
+ */
+import { existsSync, linkSync, renameSync, rmSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { errorData } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { generationOf, hostLossTimeoutMs } from '#core/run/claims.ts'
+import type { MachineSpec } from '#core/run/machine-change.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import { type EntityStatus, movedMemoryName } from '#slice/contract.ts'
+import type { Records } from '../records/records.ts'
+import type { Slices } from '../slices/slices.ts'
+import type { FileLosses } from './file-losses.ts'
+import { type MachineFiles, receiveArchive } from './machine-files.ts'
+import type { MachineMemory } from './machine-memory.ts'
+import type { Snapshots } from './snapshots.ts'
+
+const retryMs = 5_000
+/** Interval at which this host checks whether the hosts with copies are connected. */
+const connectedCheckMs = 200
+
+export interface MovedFilesParts {
+  readonly self: HostId
+  readonly records: Records
+  readonly files: MachineFiles
+  readonly memory: MachineMemory
+  readonly snapshots: Snapshots
+  readonly losses: FileLosses
+  readonly slices: Slices
+  /** Folder for the files until the machine runs. */
+  readonly folder: string
+  readonly nameOf: (host: HostId) => string
+  /** Returns whether a host has been silent for so long that others take over its entities. */
+  readonly isLost: (host: HostId) => boolean
+  readonly isConnected: (host: HostId) => boolean
+  /** Called when a machine can start, or when a transfer must be retried. */
+  readonly onChange: () => void
+  readonly log: Log
+}
+
+/** A transfer; `reason`: why the machine waits, empty when it has ended. */
+interface Transfer {
+  reason: string
+  /** The archive from the machine that ran on another host; null: there is none. */
+  path: string | null
+}
+
+export class MovedFiles {
+  readonly #parts: MovedFilesParts
+  readonly #transfers = new Map<string, Transfer>()
+  /** The lost host from which each entity was taken over. Its record still lists the entity at later starts. */
+  readonly #lostHosts = new Map<string, HostId>()
+  /** The other host whose record last listed each entity as running, and its claim. */
+  readonly #formerRuns = new Map<string, { readonly host: HostId; readonly claim: number }>()
+
+  constructor(parts: MovedFilesParts) {
+    this.#parts = parts
+    // Left by an earlier daemon.
+    rmSync(parts.folder, { recursive: true, force: true })
+    parts.records.onChange((changed) => {
+      if (changed.some(({ kind }) => kind === 'violin')) void this.prune()
+      for (const record of changed) if (record.kind === 'runs') this.#noteRuns(record.body.violin)
+    })
+    for (const violin of parts.records.view.runs.keys()) this.#noteRuns(violin)
+  }
+
+  /**
+   * Returns why an entity that this host will run must wait for its files; null: it can start. Starts to fetch them if
+   * another host may have them.
+   */
+  waitsFor(violin: ViolinView, entity: SpecEntity): string | null {
+    if (entity.keptSince !== undefined) return null
+    const { files, losses, nameOf, isLost } = this.#parts
+    const key = `${violin.id} ${entity.name}`
+    const existing = this.#transfers.get(key)
+    if (existing !== undefined) return existing.reason === '' ? null : existing.reason
+    // A host whose daemon restarts still runs the machine. The transfer fails then, and is retried.
+    const from = files.otherHost(violin, entity, (host) => !isLost(host))
+    const lost = from === null ? files.otherHost(violin, entity, isLost) : null
+    if (lost !== null && this.#lostHosts.get(key) !== lost)
+      losses.expect(violin.id, entity.name, `on ${nameOf(lost)}, which is lost`)
+    if (lost === null) this.#lostHosts.delete(key)
+    else this.#lostHosts.set(key, lost)
+    const former = from === null && lost === null ? this.#abandonedBy(violin.id, entity) : null
+    if (former !== null)
+      losses.expect(violin.id, entity.name, `on ${nameOf(former)}, which no longer runs it`)
+    if (from === null && entity.snapshotSeconds === undefined) return null
+    const reason = from === null ? 'looks for copies of its files' : `fetches its files from ${nameOf(from)}`
+    const transfer = { reason, path: null }
+    this.#transfers.set(key, transfer)
+    void this.#fetch(from, violin.id, entity, transfer)
+    return reason
+  }
+
+  /**
+   * Puts the files with which machines start into the folder from which their slice reads them. A copy stays there,
+   * because the slice restarts a failed machine by itself.
+   */
+  provide(violin: ViolinId, entities: readonly SpecEntity[]): void {
+    const folder = this.#parts.slices.get(violin)?.movedFolder
+    if (folder === undefined) return
+    for (const entity of entities) {
+      const moved = this.#transfers.get(`${violin} ${entity.name}`)?.path ?? null
+      setLink(join(folder, entity.name), moved ?? this.#parts.snapshots.ownCopy(violin, entity))
+      setLink(join(folder, movedMemoryName(entity.name)), moved === null ? null : memoryPath(moved))
+    }
+  }
+
+  /** Handles that a machine runs here: reports the files that it lacks, and deletes those that were fetched. */
+  started(violin: ViolinView, machine: MachineSpec, { run }: EntityStatus): void {
+    const { losses, snapshots } = this.#parts
+    const key = `${violin.id} ${machine.name}`
+    const transfer = this.#transfers.get(key)
+    this.#formerRuns.delete(key)
+    const hasCopy = transfer !== undefined && snapshots.ownCopy(violin.id, machine) !== null
+    // A slice of an older release does not report its runs.
+    losses.started(
+      violin,
+      machine,
+      run ?? { id: '', origin: hasCopy ? [] : null },
+      transfer?.path != null || machine.keptSince !== undefined
+    )
+    if (transfer?.reason !== '') return
+    this.#forget(key)
+    this.provide(violin.id, [machine])
+  }
+
+  /** Returns the warning about the files of a running machine; empty: none. */
+  warningOf(violin: ViolinId, entity: string): string {
+    return this.#parts.losses.warningOf(violin, entity)
+  }
+
+  /** Deletes all files of machines that their owner has stopped or removed, or that must run on other hosts. */
+  async prune(): Promise<void> {
+    const { snapshots, losses } = this.#parts
+    for (const [key, { reason }] of this.#transfers)
+      if (reason === '' && !this.#mayStartHere(key)) this.#forget(key)
+    for (const key of this.#formerRuns.keys()) if (!this.#mayStartHere(key)) this.#formerRuns.delete(key)
+    snapshots.prune()
+    await losses.prune()
+  }
+
+  #mayStartHere(key: string): boolean {
+    const { records, self } = this.#parts
+    const [violin, name] = key.split(' ') as [ViolinId, string]
+    const entity = findByName(records.view.violins.get(violin)?.spec?.entities ?? [], name)
+    return entity !== undefined && entity.hosts.includes(self) && entity.stopped !== true
+  }
+
+  #noteRuns(violin: ViolinId): void {
+    const { records, self } = this.#parts
+    for (const [host, { body }] of records.view.runs.get(violin) ?? [])
+      for (const { name, claim, state } of host === self ? [] : body.entities) {
+        const key = `${violin} ${name}`
+        if (state === 'running' && this.#mayStartHere(key)) this.#formerRuns.set(key, { host, claim })
+      }
+  }
+
+  /**
+   * Returns the host that ran a machine which is new here, although no record says so any more: that host has refused it,
+   * failed to restart it, or was revoked. Null: there is none.
+   */
+  #abandonedBy(violin: ViolinId, { name, generation }: SpecEntity): HostId | null {
+    const former = this.#formerRuns.get(`${violin} ${name}`)
+    if (former === undefined || this.#parts.losses.hasRun(violin, name)) return null
+    return generationOf(former.claim) === generation ? former.host : null
+  }
+
+  #forget(key: string): void {
+    const path = this.#transfers.get(key)?.path ?? null
+    this.#transfers.delete(key)
+    for (const one of path === null ? [] : [path, memoryPath(path)]) rmSync(one, { force: true })
+  }
+
+  async #fetch(from: HostId | null, violin: ViolinId, entity: SpecEntity, transfer: Transfer): Promise<void> {
+    const { nameOf, onChange, log } = this.#parts
+    const { name } = entity
+    try {
+      if (from !== null) transfer.path = await this.#fetchFromMachine(from, violin, entity)
+      if (transfer.path === null && entity.snapshotSeconds !== undefined)
+        await this.#fetchCopy(violin, entity)
+      transfer.reason = ''
+      onChange()
+    } catch (error: unknown) {
+      const { message } = errorData(error)
+      const files = from === null ? 'the copy of its files' : `its files from ${nameOf(from)}`
+      transfer.reason = `cannot fetch ${files}: ${message}`
+      log.warn('files not moved', { violin, entity: name, from, reason: message })
+      onChange()
+      setTimeout(() => {
+        this.#transfers.delete(`${violin} ${name}`)
+        onChange()
+      }, retryMs).unref()
+    }
+  }
+
+  /** Returns the path of the files of a machine on another host; null: it does not run there. */
+  async #fetchFromMachine(from: HostId, violin: ViolinId, entity: SpecEntity): Promise<string | null> {
+    const { files, memory, folder, losses, nameOf } = this.#parts
+    const path = join(folder, violin, entity.name)
+    // From here on the programs do not change their files.
+    await memory.fetch(from, violin, entity, memoryPath(path))
+    if (await receiveArchive(() => files.open(from, violin, entity.name), path)) return path
+    rmSync(memoryPath(path), { force: true })
+    if (files.ranOn(from, violin, entity.name)) losses.expect(violin, entity.name, `on ${nameOf(from)}`)
+    return null
+  }
+
+  /** Fetches the newest copy. After a power cut, the hosts with copies may start a little later than this one. */
+  async #fetchCopy(violin: ViolinId, entity: SpecEntity): Promise<void> {
+    const { snapshots, losses, isLost, isConnected, self } = this.#parts
+    const others = entity.hosts.filter((host) => host !== self)
+    const waitsUntil = performance.now() + (losses.hasRun(violin, entity.name) ? hostLossTimeoutMs : 0)
+    while (performance.now() < waitsUntil && others.some((host) => !isConnected(host) && !isLost(host)))
+      await sleep(connectedCheckMs, undefined, { ref: false })
+    await snapshots.fetchNewest(violin, entity, others.filter(isConnected))
+  }
+}
+
+/** Makes `path` a link to a file at once. Removes it if there is no such file. */
+function setLink(path: string, file: string | null): void {
+  if (file === null || !existsSync(file)) return rmSync(path, { force: true })
+  const next = join(dirname(path), '.next')
+  rmSync(next, { force: true })
+  linkSync(file, next)
+  renameSync(next, path)
+  // rename(2) does nothing if both names are links to one file.
+  rmSync(next, { force: true })
+}
+
+/** Returns the path of the archive with a machine's programs, next to that with its files. */
+function memoryPath(path: string): string {
+  return join(dirname(path), movedMemoryName(basename(path)))
+}

@@ -1,0 +1,235 @@
+/**
+ * Keeps copies of the changed files of machines with `snapshot:` that run on this host or may fail over to it. The copies
+ * stay on this host's disk, so that they outlive the machines and this daemon. A copy is replaced only by a descendant of
+ * it (core/run/file-history.ts). Otherwise it is set aside.
+ */
+import { createReadStream, existsSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { link, rename } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Duplex } from 'node:stream'
+import * as z from 'zod'
+import { errorData } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { descendsFrom, type FileHistory, newestCopy } from '#core/run/file-history.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import { readHistory } from '#slice/archive-history.ts'
+import type { EventLog } from '../local/event-log.ts'
+import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
+import { snapshotsProtocol as protocol } from '../peers/host.ts'
+import type { Records } from '../records/records.ts'
+import { fileHistory } from '../slices/schema.ts'
+import { storedViolins } from './file-losses.ts'
+import {
+  announces,
+  type MachineFiles,
+  machineRequest,
+  openMachineStream,
+  openTimeoutMs,
+  receiveArchive,
+  sendOutput,
+  serveMachineStream
+} from './machine-files.ts'
+
+/** Interval at which this host looks for copies that are due. */
+const checkMs = 5_000
+/** Pause after a failed copy. */
+const retryMs = 30_000
+/** Maximum number of copies of one machine that are set aside. The oldest is deleted. */
+export const maxAsideCopies = 3
+const asideMark = '.aside-'
+const listProtocol = 'snapshot-history'
+
+interface Copy {
+  readonly history: FileHistory
+  /** When it was taken, ms since 1970. */
+  readonly at: number
+}
+
+const storedCopy: z.ZodType<Copy | null> = z.object({ history: fileHistory, at: z.number() }).nullable()
+export const snapshotMessages: JsonMessages = {
+  [listProtocol]: { question: machineRequest, answer: storedCopy }
+}
+
+export interface SnapshotsParts {
+  readonly self: HostId
+  readonly records: Records
+  readonly files: MachineFiles
+  readonly mesh: Mesh
+  readonly eventLog: EventLog
+  readonly folder: string
+  readonly nameOf: (host: HostId) => string
+  /** Returns whether a machine runs on this host. */
+  readonly runsHere: (violin: ViolinId, entity: string) => boolean
+  /** Called after a copy of a machine on this host was stored. */
+  readonly onOwnCopy: (violin: ViolinId) => void
+}
+
+export class Snapshots {
+  readonly #parts: SnapshotsParts
+  /** When the next copy may begin after a failure, by path. */
+  readonly #retryAt = new Map<string, number>()
+  /** The last reported failure, by path. */
+  readonly #failures = new Map<string, string>()
+  readonly #timer: NodeJS.Timeout
+  /** The last transfer to each path. */
+  readonly #transfers = new Map<string, Promise<unknown>>()
+  #isChecking = false
+
+  constructor(parts: SnapshotsParts) {
+    this.#parts = parts
+    this.#timer = setInterval(() => void this.#check(), checkMs).unref()
+    serveJson(parts.mesh, listProtocol, machineRequest, (request, from) =>
+      this.#settledCopy(this.#pathFor(request, from))
+    )
+    serveMachineStream(parts.mesh, protocol, machineRequest, (request, stream, from) =>
+      sendOutput(stream, createReadStream(this.#pathFor(request, from)))
+    )
+  }
+
+  close(): void {
+    clearInterval(this.#timer)
+  }
+
+  /** Returns the path of this host's copy of a machine; null: there is none. */
+  ownCopy(violin: ViolinId, entity: SpecEntity): string | null {
+    const path = this.#pathOf(violin, entity)
+    return this.#isKept(entity) && existsSync(path) ? path : null
+  }
+
+  /**
+   * Makes the newest copy of these hosts this host's own. Throws ViolinError if one of them does not answer, or the
+   * transfer fails.
+   */
+  async fetchNewest(violin: ViolinId, entity: SpecEntity, hosts: readonly HostId[]): Promise<void> {
+    const { mesh, records, self } = this.#parts
+    const request = { violin, entity: entity.name }
+    const path = this.#pathOf(violin, entity)
+    const ask = async (host: HostId): Promise<Copy | null> =>
+      host === self
+        ? this.#settledCopy(path)
+        : requestJson(mesh, host, listProtocol, request, storedCopy, AbortSignal.timeout(openTimeoutMs))
+    const asked = [self, ...hosts.filter((host) => announces(records, host, protocol))]
+    const copies = await Promise.all(asked.map(async (host) => ({ host, copy: await ask(host) })))
+    const newest = newestCopy(copies.flatMap(({ host, copy }) => (copy === null ? [] : [{ host, ...copy }])))
+    if (newest === undefined || newest.host === self) return
+    await this.#store(violin, entity, () => openMachineStream(mesh, newest.host, protocol, request))
+  }
+
+  /** Deletes the copies of machines that are stopped or removed, or no longer run or fail over here. */
+  prune(): void {
+    const { folder, records } = this.#parts
+    for (const id of storedViolins(folder)) {
+      const violin = records.view.violins.get(id)
+      // After a start, the record may not be here yet.
+      if (violin === undefined && records.missingRecordGraceMs(id) > 0) continue
+      const entities = (violin?.spec?.entities ?? []).filter((entity) => this.#isKept(entity))
+      const kept = entities.map((entity) => this.#pathOf(id, entity))
+      const paths = readdirSync(join(folder, id)).map((name) => join(folder, id, name))
+      const unused = paths.filter((path) => !kept.some((one) => `${path}.`.startsWith(`${one}.`)))
+      for (const path of kept.length === 0 ? [join(folder, id)] : unused)
+        rmSync(path, { recursive: true, force: true })
+    }
+  }
+
+  /** Waits for a copy that is being stored. Otherwise the machine would start from the one before it. */
+  async #settledCopy(path: string): Promise<Copy | null> {
+    await this.#transfers.get(path)?.catch(() => undefined)
+    return copyAt(path)
+  }
+
+  /** A copy belongs to one image, because the files of another can differ. */
+  #pathOf(violin: ViolinId, { name, image }: SpecEntity): string {
+    return join(this.#parts.folder, violin, `${name}.${image.hash?.slice(0, 16) ?? image.name}`)
+  }
+
+  /** Returns the path of the copy that another host requests; empty: that host may not run the machine. */
+  #pathFor({ violin, entity: name }: z.infer<typeof machineRequest>, from: HostId): string {
+    const spec = this.#parts.records.view.violins.get(violin as ViolinId)?.spec
+    const entity = findByName(spec?.entities ?? [], name)
+    return entity?.hosts.includes(from) === true ? this.#pathOf(violin as ViolinId, entity) : ''
+  }
+
+  async #check(): Promise<void> {
+    if (this.#isChecking) return
+    this.#isChecking = true
+    try {
+      for (const violin of this.#parts.records.view.violins.values())
+        for (const entity of violin.spec?.entities ?? [])
+          if (this.#isKept(entity) && this.#isDue(violin.id, entity)) await this.#copy(violin, entity)
+      this.prune()
+    } finally {
+      this.#isChecking = false
+    }
+  }
+
+  #isKept({ snapshotSeconds, hosts, stopped }: SpecEntity): boolean {
+    return snapshotSeconds !== undefined && stopped !== true && hosts.includes(this.#parts.self)
+  }
+
+  #isDue(violin: ViolinId, entity: SpecEntity): boolean {
+    const path = this.#pathOf(violin, entity)
+    if ((this.#retryAt.get(path) ?? 0) > performance.now()) return false
+    const copiedAt = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
+    // A time in the future is from before the clock was corrected.
+    return Math.abs(Date.now() - copiedAt) >= (entity.snapshotSeconds ?? 0) * 1_000
+  }
+
+  async #copy(violin: ViolinView, entity: SpecEntity): Promise<void> {
+    const { files, eventLog, nameOf, self, runsHere, onOwnCopy } = this.#parts
+    const path = this.#pathOf(violin.id, entity)
+    const from = runsHere(violin.id, entity.name) ? self : files.connectedHost(violin, entity)
+    if (from === null) return
+    try {
+      // A machine that does not run yet is asked again at the next check.
+      const isStored = await this.#store(violin.id, entity, () => files.open(from, violin.id, entity.name))
+      if (isStored && from === self) onOwnCopy(violin.id)
+      this.#retryAt.delete(path)
+      this.#failures.delete(path)
+    } catch (error: unknown) {
+      this.#retryAt.set(path, performance.now() + retryMs)
+      const { message } = errorData(error)
+      if (this.#failures.get(path) === message) return
+      this.#failures.set(path, message)
+      const text = `the files of ${entity.name} could not be copied from ${nameOf(from)}: ${message}`
+      eventLog.add('snapshot-failed', { id: violin.id, name: violin.name }, text)
+    }
+  }
+
+  /** Receives a copy after all earlier transfers of it have ended. Returns and throws as `receiveArchive`. */
+  #store(violin: ViolinId, entity: SpecEntity, open: () => Promise<Duplex>): Promise<boolean> {
+    const path = this.#pathOf(violin, entity)
+    const receive = (): Promise<boolean> =>
+      receiveArchive(open, path, (received) => this.#setAsideUnlessAncestor(violin, entity, received))
+    const transfer = (this.#transfers.get(path) ?? Promise.resolve()).then(receive, receive)
+    this.#transfers.set(path, transfer)
+    return transfer.finally(() => {
+      if (this.#transfers.get(path) === transfer) this.#transfers.delete(path)
+    })
+  }
+
+  async #setAsideUnlessAncestor(id: ViolinId, entity: SpecEntity, received: string): Promise<void> {
+    const { eventLog, records } = this.#parts
+    const path = this.#pathOf(id, entity)
+    const former = copyAt(path)
+    const history = readHistory(received)
+    // The clock of a host can go back during a run.
+    const isSameRun = history.at(-1)?.run === former?.history.at(-1)?.run
+    if (former === null || isSameRun || descendsFrom(history, former.history)) return
+    const aside = (number: number): string => `${path}${asideMark}${number}`
+    for (let number = maxAsideCopies - 1; number > 0; number--)
+      if (existsSync(aside(number))) await rename(aside(number), aside(number + 1))
+    await link(path, aside(1))
+    const text = `${entity.name} did not start from its copy of ${new Date(former.at).toISOString()}, which stays in ${aside(1)}`
+    eventLog.add('snapshot-set-aside', records.view.violins.get(id) ?? null, text)
+  }
+}
+
+function copyAt(path: string): Copy | null {
+  const file = statSync(path, { throwIfNoEntry: false })
+  if (file === undefined) return null
+  const history = readHistory(path)
+  return { history, at: history.at(-1)?.until ?? Math.floor(file.mtimeMs) }
+}

@@ -1,0 +1,177 @@
+/**
+ * Transfers images between hosts in compressed parts: the manifest and the pieces. The receiver verifies each part with
+ * hashes from the owner, so any member can send it.
+ */
+import { promisify } from 'node:util'
+import { zstdCompress, zstdDecompress } from 'node:zlib'
+import * as z from 'zod'
+import { ViolinError } from '#core/base/errors.ts'
+import type { HostId } from '#core/base/ids.ts'
+import {
+  Extents,
+  type ImageHash,
+  imageHashOf,
+  imageLimits,
+  isImageHash,
+  pieceBytes
+} from '#core/spec/image.ts'
+import { isDigestName } from '#core/spec/image-reference.ts'
+import type { FetchPart } from '#images/pull.ts'
+import type { ImageStore, ImageMatch } from '#images/store.ts'
+import { readExtents } from '#images/tree.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import { crypto } from '../local/crypto.ts'
+import { type JsonMessages, serveJson, requestJson, decodeJson, encodeJson } from '../local/wire.ts'
+
+/** Time limit for one part. It permits paths with only 100 kB/s. */
+const partTimeoutMs = 30_000
+const lookupTimeoutMs = 3_000
+/**
+ * Size of the parts in which a long manifest is sent, compressed. All manifests of release 0.1.0 fit into one part.
+ */
+const manifestPartBytes: number = 1792 * 1024
+/** Maximum number of cached layouts of requested images. */
+const maxLayouts = 4
+/** Maximum number of images on a host that a name can match. */
+const maxMatches = 8
+
+const [compress, decompress] = [promisify(zstdCompress), promisify(zstdDecompress)]
+const imageHash = z.string().refine(isImageHash)
+const partRequest = z.strictObject({
+  image: imageHash,
+  /** Null: the manifest. */
+  piece: z.int().min(0).nullable(),
+  /** Offset in the compressed manifest. */
+  from: z.int().min(0).optional()
+})
+type PartRequest = z.infer<typeof partRequest>
+const matchRequest = z.strictObject({ word: z.string().max(64) })
+const imageMatches: z.ZodType<readonly ImageMatch[]> = z
+  .array(z.strictObject({ hash: imageHash, name: z.string().max(64).nullable() }))
+  .max(maxMatches)
+
+export const imageMessages: JsonMessages = {
+  image: { question: partRequest, answer: null },
+  'image-meaning': { question: matchRequest, answer: imageMatches }
+}
+
+export interface ImageAccess {
+  /** Returns whether a member may fetch an image, and find it by its name. */
+  readonly canFetch: (member: HostId, image: ImageHash) => Promise<boolean>
+  /** Returns whether the release of a member reads an image. A member that finds none asks the registry itself. */
+  readonly canRead: (member: HostId, image: ImageHash) => Promise<boolean>
+}
+
+export class ImageExchange {
+  readonly #mesh: Mesh
+  readonly #store: ImageStore
+  readonly #layouts = new Map<ImageHash, Extents>()
+  /** `MEMBER IMAGE` for each member that named the digest of a container image, and could pull it from its registry. */
+  readonly #permitted = new Set<string>()
+
+  constructor(mesh: Mesh, store: ImageStore, { canFetch, canRead }: ImageAccess) {
+    this.#mesh = mesh
+    this.#store = store
+    mesh.serve('image', { maxRequestBytes: 1_024 }, async (body, from) => {
+      const request = decodeJson(body, partRequest, from)
+      const { image, piece } = request
+      if (!this.#permitted.has(`${from} ${image}`) && !(await canFetch(from, image)))
+        throw new ViolinError(
+          'refused',
+          'the image is only for hosts of VIOLINs that use it',
+          'ask the operator of the host to add it to publicImages in settings.json'
+        )
+      if (piece === null && !(await canRead(from, image)))
+        throw new ViolinError('refused', 'the image needs a newer release', 'upgrade violin')
+      const packed = await compress(await this.#readPart(image, piece))
+      return piece === null ? packed.subarray(request.from ?? 0).subarray(0, manifestPartBytes) : packed
+    })
+    serveJson(mesh, 'image-meaning', matchRequest, async ({ word }, from) => {
+      const found: ImageMatch[] = []
+      for (const one of await store.match(word)) {
+        const isDigest = isDigestName(word) && one.name === word
+        if (isDigest) this.#permitted.add(`${from} ${one.hash}`)
+        if ((isDigest || (await canFetch(from, one.hash))) && (await canRead(from, one.hash))) found.push(one)
+      }
+      return found.slice(0, maxMatches)
+    })
+  }
+
+  /** Returns the images that match a name, or the beginning of a hash, on a member. Throws ViolinError. */
+  async matchesAt(host: HostId, word: string): Promise<readonly ImageMatch[]> {
+    const signal = answerTimeout(lookupTimeoutMs)
+    const matches = await requestJson(this.#mesh, host, 'image-meaning', { word }, imageMatches, signal)
+    return matches.filter(({ hash, name }) => (name === null ? hash.startsWith(word) : name === word))
+  }
+
+  /** Returns whether a host can prove that it has an image, by sending its manifest. */
+  async showsImage(host: HostId, image: ImageHash): Promise<boolean> {
+    const manifest = await this.#requestPart(host, image, null, answerTimeout(partTimeoutMs)).catch(
+      () => null
+    )
+    return manifest !== null && imageHashOf(manifest, crypto) === image
+  }
+
+  /**
+   * Returns a function that fetches parts of an image. It uses one host as long as that host sends valid data, then the
+   * next host.
+   */
+  partFetcher(image: ImageHash, hosts: () => readonly HostId[]): FetchPart {
+    const failedHosts = new Set<HostId>()
+    return async (piece, isValid, signal) => {
+      for (;;) {
+        signal.throwIfAborted()
+        const host = hosts().find((one) => !failedHosts.has(one))
+        if (host === undefined)
+          throw new ViolinError(
+            'image-missing',
+            'no reachable member has it',
+            'check with `violin image list` on other hosts'
+          )
+        const bytes = await this.#requestPart(host, image, piece, signal).catch(() => null)
+        if (bytes !== null && isValid(bytes)) return bytes
+        signal.throwIfAborted()
+        failedHosts.add(host)
+      }
+    }
+  }
+
+  async #requestPart(
+    host: HostId,
+    image: ImageHash,
+    piece: number | null,
+    signal: AbortSignal
+  ): Promise<Uint8Array> {
+    const request = (one: PartRequest): Promise<Uint8Array> => {
+      const anySignal = AbortSignal.any([signal, answerTimeout(partTimeoutMs)])
+      return this.#mesh.request(host, 'image', encodeJson(one), anySignal)
+    }
+    if (piece !== null) return decompress(await request({ image, piece }), { maxOutputLength: pieceBytes })
+    let packed = await request({ image, piece })
+    for (
+      let length = packed.length;
+      length === manifestPartBytes && packed.length < imageLimits.manifestBytes;
+    ) {
+      const part = await request({ image, piece, from: packed.length })
+      packed = Buffer.concat([packed, part])
+      length = part.length
+    }
+    return decompress(packed, { maxOutputLength: imageLimits.manifestBytes })
+  }
+
+  async #readPart(image: ImageHash, piece: number | null): Promise<Uint8Array> {
+    const cachedLayout = piece === null ? undefined : this.#layouts.get(image)
+    if (cachedLayout !== undefined && piece !== null)
+      return readExtents(this.#store.rootOf(image), cachedLayout.ofPiece(piece))
+    const stored = await this.#store.manifest(image)
+    if (stored === null)
+      throw new ViolinError('image-missing', 'this host does not have the image', 'ask another member')
+    if (piece === null) return stored.bytes
+    const layout = new Extents(stored.manifest.entries)
+    const [oldest] = this.#layouts.keys()
+    if (this.#layouts.size >= maxLayouts && oldest !== undefined) this.#layouts.delete(oldest)
+    this.#layouts.set(image, layout)
+    return readExtents(this.#store.rootOf(image), layout.ofPiece(piece))
+  }
+}

@@ -1,0 +1,151 @@
+/**
+ * Tracks which owners' VIOLINs can use the images of this host. Because an image hash is not secret, an owner must
+ * prove access to an image that this host stores for another owner: one of the owner's hosts must show the manifest.
+ */
+import type { HostId, PublicKey } from '#core/base/ids.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { canFetchImage, canUseImage, type ImageOrigin, usesImage } from '#core/run/image-access.ts'
+import type { ImageHash } from '#core/spec/image.ts'
+import type { ImageStore } from '#images/store.ts'
+import type { Store } from '#store/contract.ts'
+import type { Records } from '../records/records.ts'
+
+/** Section of the store with the owners of images; its keys are `IMAGE OWNER`. */
+const section = 'image-owners'
+/** Delay before the owner's hosts are asked again, if none of them showed the image. */
+const retryMs = 10_000
+
+export interface ImageOwnersParts {
+  /** The owner key of this host. */
+  readonly owner: PublicKey
+  readonly self: HostId
+  readonly store: ImageStore
+  readonly database: Store
+  readonly records: Pick<Records, 'view' | 'onChange'>
+  readonly publicImages: () => readonly string[]
+  /** Returns whether a host shows the manifest of an image. */
+  readonly showsImage: (host: HostId, image: ImageHash) => Promise<boolean>
+  /** Called when an owner can use a further image. */
+  readonly onChange: () => void
+}
+
+export class ImageOwners {
+  readonly #parts: ImageOwnersParts
+  readonly #owners = new Map<ImageHash, Set<PublicKey>>()
+  /** Checks by `IMAGE OWNER`. Null: the check is running; a timer: the pause after a failed check. */
+  readonly #checks = new Map<string, NodeJS.Timeout | null>()
+  #closed = false
+
+  constructor(parts: ImageOwnersParts) {
+    this.#parts = parts
+    for (const { key } of parts.database.entries(section)) {
+      const [image, owner] = key.split(' ') as [ImageHash, PublicKey]
+      this.#ownersOf(image).add(owner)
+    }
+    // Check in advance: this host may have to take over an entity while the owner's hosts are unreachable.
+    parts.records.onChange((changed) => {
+      for (const { kind, key } of changed) {
+        const violin = kind === 'violin' ? parts.records.view.violins.get(key as ViolinView['id']) : undefined
+        for (const { hosts, image } of violin?.spec?.entities ?? [])
+          if (violin !== undefined && image.hash !== null && hosts.includes(parts.self))
+            this.canUse(violin, image.hash)
+      }
+    })
+  }
+
+  close(): void {
+    this.#closed = true
+    for (const timer of this.#checks.values()) if (timer !== null) clearTimeout(timer)
+  }
+
+  /** Returns whether a VIOLIN can use an image of this host now; otherwise asks its owner's hosts to show the image. */
+  canUse(violin: ViolinView, image: ImageHash): boolean {
+    const { owner, store } = this.#parts
+    if (!store.has(image) || this.#ownersOf(image).has(violin.owner)) return true
+    if (violin.owner === owner) {
+      // If writing fails, as on a full disk, the entry is still in memory.
+      this.#add(image, owner).catch(() => undefined)
+      return true
+    }
+    const key = `${image} ${violin.owner}`
+    if (!this.#checks.has(key)) {
+      this.#checks.set(key, null)
+      this.#check(key, violin, image).catch(() => this.#pause(key))
+    }
+    return false
+  }
+
+  /** Returns whether a member can fetch an image from this host. */
+  async canFetch(member: HostId, image: ImageHash): Promise<boolean> {
+    const violins = [...this.#parts.records.view.violins.values()]
+    return canFetchImage(member, image, violins, await this.#originOf(image))
+  }
+
+  /** Stores which owners can use an image that was fetched for their VIOLINs. */
+  async addFetched(image: ImageHash): Promise<void> {
+    const violins = [...this.#parts.records.view.violins.values()]
+    const origin = await this.#originOf(image)
+    for (const violin of violins)
+      if (usesImage(violin, image) && canUseImage(violin.owner, image, violins, origin))
+        await this.#add(image, violin.owner)
+  }
+
+  /** Stores that the operator of this host pulled an image. */
+  async addOwn(image: ImageHash): Promise<void> {
+    await this.#add(image, this.#parts.owner)
+  }
+
+  async #check(key: string, violin: ViolinView, image: ImageHash): Promise<void> {
+    const { records, showsImage, onChange } = this.#parts
+    const canUse = canUseImage(
+      violin.owner,
+      image,
+      records.view.violins.values(),
+      await this.#originOf(image)
+    )
+    let isShown = canUse
+    for (const host of violin.ownerHosts) isShown ||= await showsImage(host, image)
+    if (isShown && !this.#closed) {
+      await this.#add(image, violin.owner)
+      this.#checks.delete(key)
+      return onChange()
+    }
+    this.#pause(key)
+  }
+
+  /** Permits a new check some time after a failed one. */
+  #pause(key: string): void {
+    if (this.#closed) return
+    const timer = setTimeout(() => {
+      this.#checks.delete(key)
+      this.#parts.onChange()
+    }, retryMs)
+    this.#checks.set(key, timer)
+  }
+
+  async #originOf(image: ImageHash): Promise<ImageOrigin> {
+    const { store, publicImages, owner } = this.#parts
+    const matches = await Promise.all(publicImages().map((word) => store.match(word)))
+    const isOwn = (await store.namesOf(image)).length > 0
+    const owners = new Set(this.#ownersOf(image))
+    // The image was built here, so the operator's own VIOLINs can use it.
+    if (isOwn) owners.add(owner)
+    return {
+      isPublic: matches.flat().some(({ hash }) => hash === image),
+      isOwn,
+      owners
+    }
+  }
+
+  async #add(image: ImageHash, owner: PublicKey): Promise<void> {
+    this.#ownersOf(image).add(owner)
+    const change = { section, key: `${image} ${owner}`, value: new Uint8Array(0) }
+    await this.#parts.database.write([change], { sync: true })
+  }
+
+  #ownersOf(image: ImageHash): Set<PublicKey> {
+    const owners = this.#owners.get(image) ?? new Set()
+    this.#owners.set(image, owners)
+    return owners
+  }
+}

@@ -1,0 +1,276 @@
+/** The guest images of this host: answers the commands about them, and provides those that entities need. */
+import { ViolinError, errorData } from '#core/base/errors.ts'
+import type { HostId, Signer } from '#core/base/ids.ts'
+import { type ImageHash, type ImageRef, tinyImage } from '#core/spec/image.ts'
+import { imageNameOf, isDigestName, parseReference } from '#core/spec/image-reference.ts'
+import { type ImageNeeds, imageSupportOf } from '#core/layout/image-needs.ts'
+import type { Limits } from '#core/layout/limits.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import type { ImageRow, Progress, RemovedImage } from '#api/results.ts'
+import { cancellable } from '#api/cancellable.ts'
+import { keptDays, listPartials, type PartialImage, removePartial, sweepPartials } from '#images/partial.ts'
+import type { PullProgress } from '#images/pull.ts'
+import type { ImageStore } from '#images/store.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import type { Store } from '#store/contract.ts'
+import type { EventLog } from '../local/event-log.ts'
+import type { Settings } from '../local/settings.ts'
+import { ImageExchange } from './image-exchange.ts'
+import { ImageLookup } from './image-lookup.ts'
+import { ImageOwners } from './image-owners.ts'
+import { LatestProgress, progressText, shortHash, sizeText } from './image-progress.ts'
+import { ImagePulls } from './image-pulls.ts'
+import { imageWarnings, isContainer, neededMemoryMiB } from './image-warnings.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import { type WantedImage, WantedImages } from './wanted-images.ts'
+
+/** Additional memory for the files that an entity writes. */
+const ownFilesMiB = 32
+
+export interface ImagesParts {
+  readonly store: ImageStore
+  readonly database: Store
+  /** The owner key of this host. */
+  readonly owner: Pick<Signer, 'publicKey'>
+  readonly mesh: Mesh
+  readonly records: Records
+  readonly peers: Peers
+  readonly eventLog: EventLog
+  readonly settings: Pick<Settings, 'insecureRegistries'>
+  readonly limits: () => Pick<Limits, 'imagesMiB' | 'publicImages'>
+}
+
+export class Images {
+  readonly #parts: ImagesParts
+  readonly #store: ImageStore
+  readonly #exchange: ImageExchange
+  readonly #pulls: ImagePulls
+  readonly #owners: ImageOwners
+  readonly #wanted: WantedImages
+  readonly #lookup: ImageLookup
+  /** Memory for the files of images, which never change. */
+  readonly #neededMiB = new Map<ImageHash, number>()
+  /** Events of {@link #canRead}, each of which is logged once. */
+  readonly #withheld = new Set<string>()
+  #changed: () => void = () => undefined
+
+  constructor(parts: ImagesParts) {
+    this.#parts = parts
+    this.#store = parts.store
+    this.#exchange = new ImageExchange(parts.mesh, parts.store, {
+      canFetch: (member, image) => this.#owners.canFetch(member, image),
+      canRead: (member, image) => this.#canRead(member, image)
+    })
+    this.#owners = new ImageOwners({
+      ...parts,
+      owner: parts.owner.publicKey,
+      self: parts.mesh.self,
+      publicImages: () => parts.limits().publicImages,
+      showsImage: async (host, image) => {
+        await parts.peers.connect(host).catch(() => undefined)
+        return this.#exchange.showsImage(host, image)
+      },
+      onChange: () => this.#changed()
+    })
+    this.#pulls = new ImagePulls({ ...parts, exchange: this.#exchange })
+    this.#lookup = new ImageLookup({ ...parts, exchange: this.#exchange })
+    this.#wanted = new WantedImages({
+      ...parts,
+      pulls: this.#pulls,
+      owners: this.#owners,
+      onChange: () => this.#changed()
+    })
+    parts.mesh.on(({ kind }) => {
+      if (kind === 'member-connected') this.#wanted.retryAll()
+    })
+  }
+
+  /** Sets the function to call when an image is complete or its download progressed. */
+  onChange(listener: () => void): void {
+    this.#changed = listener
+  }
+
+  close(): void {
+    this.#wanted.close()
+    this.#owners.close()
+    this.#pulls.close()
+  }
+
+  /** Returns the images of this host that have one of these names or references. */
+  async findByName(wanted: readonly string[]): Promise<ReadonlyMap<string, ImageHash>> {
+    const names = new Set(wanted)
+    names.delete(tinyImage.name)
+    const matches = await Promise.all(
+      Array.from(names, async (name) => [name, await this.#store.find(imageNameOf(name))] as const)
+    )
+    return new Map(matches.flatMap(([name, hash]) => (hash === null ? [] : [[name, hash]])))
+  }
+
+  /** Returns the needs of those images that this host has, by their keys. Throws `store-damaged`. */
+  async needsOf(
+    images: Iterable<readonly [string, ImageHash | null]>
+  ): Promise<ReadonlyMap<string, ImageNeeds>> {
+    const all = new Map<string, ImageNeeds>()
+    for (const [key, image] of images) {
+      const needs = image === null ? undefined : await this.#store.needsOf(image)
+      if (needs !== undefined) all.set(key, needs)
+    }
+    return all
+  }
+
+  /** Returns whether a member reads the format of an image. Logs the reason, because an older release cannot show it. */
+  async #canRead(member: HostId, image: ImageHash): Promise<boolean> {
+    const { records, peers, eventLog } = this.#parts
+    const { protocols = [] } = records.view.members.get(member)?.body ?? {}
+    const { format = 1 } = (await this.#store.needsOf(image)) ?? {}
+    if (imageSupportOf({ protocols }).formats.includes(format)) return true
+    const text = `${peers.nameOf(member)} has an older release, which cannot read the image ${shortHash(image)}; upgrade violin there`
+    if (!this.#withheld.has(text)) eventLog.add('image-withheld', null, text)
+    this.#withheld.add(text)
+    return false
+  }
+
+  /** As {@link WantedImages.set}. */
+  setWanted(images: ReadonlyMap<ImageHash, WantedImage>): ReadonlyMap<ImageHash, string> {
+    return this.#wanted.set(images)
+  }
+
+  /**
+   * Returns whether a VIOLIN can use an image of this host. If it cannot, the listener of {@link onChange} is called
+   * when this may have changed.
+   */
+  canUse(violin: ViolinView, image: ImageHash): boolean {
+    return this.#owners.canUse(violin, image)
+  }
+
+  /** Returns warnings about images that need more than the drivers of these entities give. */
+  warningsOf(entities: readonly SpecEntity[]): Promise<string[]> {
+    return imageWarnings(this.#store, entities)
+  }
+
+  async rows(): Promise<ImageRow[]> {
+    const stored = await this.#store.list()
+    const rows = await Promise.all(
+      stored.map(async (image): Promise<ImageRow> => {
+        const names = image.names.filter((name) => !isDigestName(name))
+        const neededMiB = await this.#containerMemoryMiB(image.hash)
+        const memory = neededMiB === null ? {} : { neededMiB }
+        return { ...image, names, ...memory, usedBy: this.#usersOf(image.hash), reason: '' }
+      })
+    )
+    const partials = new Map((await listPartials(this.#store)).map((partial) => [partial.hash, partial]))
+    const hashes = new Set([...this.#wanted.missing(), ...this.#pulls.images(), ...partials.keys()])
+    for (const { hash } of stored) hashes.delete(hash)
+    const incomplete = Array.from(hashes, (hash): ImageRow => ({
+      hash,
+      names: this.#namesOf(hash),
+      bytes: null,
+      files: null,
+      usedBy: this.#usersOf(hash),
+      reason: this.#wanted.find(hash)?.reason ?? this.#downloadState(hash, partials.get(hash) ?? null)
+    }))
+    return [...rows, ...incomplete]
+  }
+
+  /** Returns the memory that `netns` entities need with a container image; null if it is not a container image. */
+  async #containerMemoryMiB(image: ImageHash): Promise<number | null> {
+    if (!isContainer(this.#store, image)) return null
+    const neededMiB = this.#neededMiB.get(image) ?? (await neededMemoryMiB(this.#store, image))
+    this.#neededMiB.set(image, neededMiB)
+    return neededMiB + ownFilesMiB
+  }
+
+  /** Returns the names that waiting requests use for an image. */
+  #namesOf(image: ImageHash): string[] {
+    const wanted = this.#wanted.find(image)
+    return [...new Set([...(wanted === undefined ? [] : [wanted.name]), ...this.#pulls.namesOf(image)])]
+  }
+
+  #downloadState(image: ImageHash, partial: PartialImage | null): string {
+    const progress = this.#pulls.progressOf(image)
+    if (this.#pulls.has(image))
+      return progress === null ? 'downloading' : `downloading: ${sizeText(progress)}`
+    const { bytes = 0, totalBytes = null } = partial ?? {}
+    const position = totalBytes === null ? 'at the start' : `at ${sizeText({ bytes, totalBytes })}`
+    return `download interrupted ${position}; resume it: violin image pull ${shortHash(image)}`
+  }
+
+  /**
+   * Fetches an image from members, given by its hash or by its name on a member, and stores it under that name. Stops
+   * when the caller ends the iteration.
+   */
+  pull(nameOrHash: string, from: string | undefined): AsyncIterableIterator<Progress> {
+    return cancellable(({ signal }) => this.#runPull(nameOrHash, from, signal))
+  }
+
+  async *#runPull(
+    nameOrHash: string,
+    from: string | undefined,
+    signal: AbortSignal
+  ): AsyncGenerator<Progress, void, void> {
+    const { image, name, host } = await this.#lookup.onMembers(nameOrHash, from, signal)
+    const hosts = host === null ? [] : [host]
+    const latest = new LatestProgress()
+    const waiter = { name, onProgress: (progress: PullProgress) => latest.set(progress), signal }
+    const done = this.#pulls.wait(image, hosts, waiter).finally(() => latest.end())
+    // Prevent an unhandled rejection if the caller ends the iteration before `await done`.
+    done.catch(() => undefined)
+    for await (const progress of latest) yield { kind: 'step', text: progressText(image, progress) }
+    await done
+    await this.#owners.addOwn(image)
+    if (name !== null) await this.#store.name(name, image)
+    const reference = parseReference(nameOrHash) === null ? null : nameOrHash
+    if (reference !== null) await this.#store.name(imageNameOf(reference), image)
+    const provider = reference === null || host === null ? '' : `, from ${this.#parts.peers.nameOf(host)}`
+    yield {
+      kind: 'done',
+      text: `${reference ?? name ?? 'the image'} (${shortHash(image)}) is on this host${provider}`
+    }
+    this.#changed()
+  }
+
+  /** Removes an image that no known VIOLIN uses, or the partial image of an interrupted pull. Throws ViolinError. */
+  async remove(word: string): Promise<RemovedImage> {
+    const image = await this.#lookup.onThisHost(word)
+    const names = (await this.#store.namesOf(image)).filter((name) => !isDigestName(name))
+    const users = this.#usersOf(image)
+    if (users.length > 0)
+      throw new ViolinError(
+        'refused',
+        `${word} is used by ${users.join(', ')}`,
+        'delete them first, or change their image'
+      )
+    if (this.#pulls.has(image))
+      throw new ViolinError('refused', `${word} is being downloaded`, 'cancel the download first: Ctrl-C')
+    if (this.#store.has(image)) await this.#store.remove(image)
+    await removePartial(this.#store, image)
+    return { hash: image, names }
+  }
+
+  /** Removes the partial images of interrupted pulls that were not resumed for some days. */
+  async sweep(nowMs: number): Promise<void> {
+    const { eventLog } = this.#parts
+    const isUsed = (image: ImageHash): boolean => this.#pulls.has(image) || this.#wanted.has(image)
+    try {
+      for (const image of await sweepPartials(this.#store, nowMs, isUsed))
+        eventLog.add(
+          'image-dropped',
+          null,
+          `removed the partial image ${shortHash(image)}, whose download stopped ${keptDays} days ago`
+        )
+    } catch (error: unknown) {
+      eventLog.add('image-not-dropped', null, errorData(error).message)
+    }
+  }
+
+  /** Returns the names of the VIOLINs that use an image. */
+  #usersOf(image: ImageHash): string[] {
+    const uses = (spec: Spec | null): boolean =>
+      spec?.entities.some((entity: { readonly image: ImageRef }) => entity.image.hash === image) === true
+    return [...this.#parts.records.view.violins.values()]
+      .filter(({ spec }) => uses(spec))
+      .map(({ name }) => name)
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * Stores events as JSON lines in `events/current` of the host's folder. A full file replaces `events/previous`. Lines
+ * are written at once, so that they survive a kill of the daemon, but not synced, because no command acknowledges them.
+ */
+import { appendFileSync, mkdirSync, readFileSync, renameSync } from 'node:fs'
+import { join } from 'node:path'
+import * as z from 'zod'
+import type { EventRow } from '#api/results.ts'
+import { parseJsonBytes } from './wire.ts'
+
+export const eventsFolderName = 'events'
+
+export interface StoredEvent {
+  readonly row: EventRow
+  /** Id of the VIOLIN; null: an event of the host itself. */
+  readonly id: string | null
+}
+
+/** Kinds are not checked, because another release may have written the file. */
+const storedEvent = z.object({
+  row: z.object({ at: z.iso.datetime(), kind: z.string(), violin: z.string().nullable(), text: z.string() }),
+  id: z.string().nullable()
+})
+
+export class EventFile {
+  readonly #folder: string
+  readonly #maxLines: number
+  #lineCount = 0
+  /** Lines that wait for {@link open}, or for space on the disk. */
+  readonly #unwritten: string[] = []
+  /** Whether the file may end inside a line, after a power cut or a failed write. */
+  #isTorn = false
+  #isOpen = false
+
+  /** Only the daemon that has locked the store may use the file. */
+  constructor(dir: string, maxLines: number) {
+    this.#folder = join(dir, eventsFolderName)
+    this.#maxLines = maxLines
+  }
+
+  /** Returns the stored events, oldest first, and skips damaged ones. Must be called before {@link append}. */
+  load(): StoredEvent[] {
+    const [previous, current] = [this.#readLines('previous'), this.#readLines('current')]
+    this.#lineCount = current.filter((line) => line !== '').length
+    this.#isTorn = current.at(-1) !== ''
+    return [...previous, ...current].flatMap(
+      (line) => storedEvent.safeParse(parseJsonBytes(Buffer.from(line))).data ?? []
+    )
+  }
+
+  /** Never throws: an event that cannot be written now is written with a later one. */
+  append(event: StoredEvent): void {
+    if (this.#unwritten.push(JSON.stringify(event)) > this.#maxLines) this.#unwritten.shift()
+    if (this.#isOpen) this.#flush()
+  }
+
+  /** Starts to write, first the events that were appended so far. */
+  open(): void {
+    this.#isOpen = true
+    this.#flush()
+  }
+
+  close(): void {
+    this.#isOpen = false
+  }
+
+  #flush(): void {
+    try {
+      mkdirSync(this.#folder, { recursive: true, mode: 0o700 })
+      for (; this.#unwritten.length > 0; this.#unwritten.shift()) this.#write(this.#unwritten[0] as string)
+    } catch {
+      this.#isTorn = true
+    }
+  }
+
+  #write(line: string): void {
+    const path = join(this.#folder, 'current')
+    if (this.#lineCount >= this.#maxLines) {
+      this.#lineCount = 0
+      renameSync(path, join(this.#folder, 'previous'))
+    }
+    appendFileSync(path, `${this.#isTorn ? '\n' : ''}${line}\n`, { mode: 0o600 })
+    this.#isTorn = false
+    this.#lineCount++
+  }
+
+  #readLines(name: string): string[] {
+    try {
+      return readFileSync(join(this.#folder, name), 'utf8').split('\n')
+    } catch {
+      return ['']
+    }
+  }
+}

@@ -1,0 +1,50 @@
+/** Creates the parts that admit and revoke hosts. */
+import type { Log } from '#core/base/log.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import type { Store } from '#store/contract.ts'
+import type { EventLog } from '../local/event-log.ts'
+import type { Host } from '../peers/host.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import { Invites } from './invites.ts'
+import { JoinServer } from './join-server.ts'
+import { JoinTimes } from './join-times.ts'
+import { KnownJoins } from './known-joins.ts'
+import { Revocations } from './revocations.ts'
+
+interface Needs {
+  readonly dir: string
+  readonly host: Host
+  readonly records: Records
+  readonly store: Store
+  readonly mesh: Mesh
+  readonly peers: Peers
+  readonly eventLog: EventLog
+  readonly log: Log
+}
+
+export interface Membership {
+  readonly invites: Invites
+  readonly joinTimes: JoinTimes
+  readonly revocations: Revocations
+}
+
+export function createMembership({
+  dir,
+  host,
+  records,
+  store,
+  mesh,
+  peers,
+  eventLog,
+  log
+}: Needs): Membership {
+  const knownJoins = new KnownJoins(store, records.set, host.identity.host.publicKey)
+  const joinTimes = new JoinTimes({ records, mesh, store, eventLog })
+  const joinServer = new JoinServer({ host, records, peers, mesh, knownJoins, joinTimes, eventLog, log })
+  return {
+    joinTimes,
+    invites: new Invites({ dir, host, records, mesh, joinServer, eventLog, store }),
+    revocations: new Revocations({ dir, host, records, joinServer, knownJoins, eventLog, log })
+  }
+}

@@ -1,0 +1,74 @@
+/** Creates the parts that connect real hosts to vLANs. */
+import type { Mesh } from '#mesh/contract.ts'
+import type { Store } from '#store/contract.ts'
+import type { Doors } from '../doors/doors.ts'
+import type { Images } from '../images/images.ts'
+import type { EventLog } from '../local/event-log.ts'
+import type { Settings } from '../local/settings.ts'
+import type { Host } from '../peers/host.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { Reconciler } from '../runtime/reconciler.ts'
+import type { ViolinEditor } from '../violins/editor.ts'
+import { Attachments } from './attachments.ts'
+import { NetworkAdmission } from './network-admission.ts'
+import { NetworkMemberships } from './network-memberships.ts'
+import { NetworkNames } from './network-names.ts'
+import { Networks } from './networks.ts'
+import { Offers } from './offers.ts'
+import type { Status } from '../status/create.ts'
+
+interface Needs {
+  readonly dir: string
+  readonly host: Host
+  readonly records: Records
+  readonly store: Store
+  readonly settings: Settings
+  readonly mesh: Mesh
+  readonly doors: Doors
+  readonly peers: Peers
+  readonly images: Images
+  readonly reconciler: Reconciler
+  readonly changes: ViolinEditor
+  readonly eventLog: EventLog
+}
+
+export interface HostNetworks {
+  readonly offers: Offers
+  readonly attachments: Attachments
+  readonly networks: Networks
+  readonly admission: NetworkAdmission
+  readonly memberships: NetworkMemberships
+}
+
+/** Must run before the first reconciliation, because it reserves the attachments of this host's private networks. */
+export function createNetworks(
+  needs: Needs,
+  { violins, statuses, pointers }: Status,
+  cleanup: AsyncDisposableStack
+): HostNetworks {
+  const { dir, host, records, store, settings, mesh, doors, peers, images, reconciler, changes, eventLog } =
+    needs
+  const self = host.identity.id
+  const offers = new Offers({ self, violins, changes, records, peers, mesh, images })
+  const attaching = {
+    host,
+    records,
+    doors,
+    violins,
+    offers,
+    pointers,
+    peers,
+    mesh,
+    statuses,
+    reconciler,
+    eventLog
+  }
+  const attachments = new Attachments(attaching)
+  const memberships = new NetworkMemberships(store)
+  const admission = new NetworkAdmission({ self, records, peers, mesh, changes, memberships })
+  const names = new NetworkNames(() => settings.hostsFile, dir)
+  const networks = new Networks({ ...attaching, attachments, admission, memberships, names, changes })
+  cleanup.defer(() => networks.close())
+  return { offers, attachments, networks, admission, memberships }
+}

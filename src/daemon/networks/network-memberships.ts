@@ -1,0 +1,61 @@
+/** Remembers the networks of this host, so that it is attached to them again after a restart. */
+import * as z from 'zod'
+import type { ViolinId } from '#core/base/ids.ts'
+import { isName } from '#core/base/name.ts'
+import type { Store } from '#store/contract.ts'
+import { encodeJson, parseJsonBytes } from '../local/wire.ts'
+
+/** Section of the store; its keys are the ids of the networks' VIOLINs. */
+const section = 'networks'
+
+const stored = z.object({
+  entity: z.string().refine(isName).nullable(),
+  version: z.int(),
+  admits: z.enum(['members', 'offered']).nullable(),
+  routes: z.array(z.string()),
+  acceptsRoutes: z.boolean()
+})
+
+export interface NetworkMembership {
+  /** This host inside the network; null: it is not attached. */
+  readonly entity: string | null
+  /** First version of the VIOLIN that contains this host's entity. */
+  readonly version: number
+  /** Hosts that can join by request: all members, or those with an offer. Null: another host created the network. */
+  readonly admits: 'members' | 'offered' | null
+  /** Networks behind this host that it advertises to the other members. */
+  readonly routes: readonly string[]
+  /** Whether this host uses the routes that other members advertise. */
+  readonly acceptsRoutes: boolean
+}
+
+export class NetworkMemberships {
+  readonly #store: Store
+  readonly #rows = new Map<ViolinId, NetworkMembership>()
+
+  constructor(store: Store) {
+    this.#store = store
+    for (const { key, value } of store.entries(section)) {
+      const row = stored.safeParse(parseJsonBytes(value))
+      if (row.success) this.#rows.set(key as ViolinId, row.data)
+    }
+  }
+
+  get(violin: ViolinId): NetworkMembership | undefined {
+    return this.#rows.get(violin)
+  }
+
+  all(): readonly (readonly [ViolinId, NetworkMembership])[] {
+    return [...this.#rows]
+  }
+
+  async set(violin: ViolinId, row: NetworkMembership): Promise<void> {
+    this.#rows.set(violin, row)
+    await this.#store.write([{ section, key: violin, value: encodeJson(row) }], { sync: true })
+  }
+
+  async delete(violin: ViolinId): Promise<void> {
+    this.#rows.delete(violin)
+    await this.#store.write([{ section, key: violin, value: null }], { sync: true })
+  }
+}

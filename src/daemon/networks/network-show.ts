@@ -1,0 +1,121 @@
+/** Lists networks, and shows the paths from this host to the members of a network. */
+import { ViolinError } from '#core/base/errors.ts'
+import type { HostId } from '#core/base/ids.ts'
+import { withoutPrefixLength } from '#core/layout/addresses.ts'
+import { isAttached } from '#core/layout/doors.ts'
+import { offeredRoutes } from '#core/layout/networks.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import type { NetworkMember, NetworkRow, NetworkShow } from '#api/results.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import { pingHost } from '../peers/ping.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { TrunkStatus } from '#slice/contract.ts'
+import type { Slices } from '../slices/slices.ts'
+import type { NetworkAdmission } from './network-admission.ts'
+import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
+import type { Networks } from './networks.ts'
+import { trunkPathOf } from '../status/paths.ts'
+
+interface Parts {
+  readonly mesh: Mesh
+  readonly records: Records
+  readonly peers: Peers
+  readonly memberships: NetworkMemberships
+  readonly admission: NetworkAdmission
+  readonly slices: Slices
+  readonly networks: Pick<Networks, 'detachedReason'>
+}
+
+/** Returns the networks of this host and of connected members. */
+export async function listNetworks(parts: Parts): Promise<readonly NetworkRow[]> {
+  const { memberships, records, peers, admission } = parts
+  const ownNetworks = memberships.all().flatMap(([id, row]) => {
+    const violin = records.view.violins.get(id)
+    return violin?.spec == null ? [] : [rowOf(violin, row, parts)]
+  })
+  const others = (await admission.offered()).filter(({ id }) => !ownNetworks.some((one) => one.id === id))
+  const rows = [
+    ...ownNetworks,
+    ...others.map(({ id, name, owner, subnet, open }) => ({
+      name,
+      id,
+      owner: peers.nameOf(owner),
+      subnet,
+      address: null,
+      detached: null,
+      members: null,
+      open
+    }))
+  ]
+  return rows.toSorted((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : a.id < b.id ? -1 : 1))
+}
+
+/** Shows a network of this host, and pings its members. Throws ViolinError `not-running-here`. */
+export async function showNetwork(parts: Parts, name: string): Promise<NetworkShow> {
+  const { memberships, records, slices } = parts
+  const matches = memberships.all().flatMap(([id, row]) => {
+    const violin = records.view.violins.get(id)
+    return violin?.spec != null && (violin.name === name || id === name) ? [{ violin, row }] : []
+  })
+  const [match] = matches
+  if (match === undefined || matches.length > 1)
+    throw new ViolinError(
+      match === undefined ? 'not-running-here' : 'ambiguous-name',
+      match === undefined
+        ? `this host is not in a network ${name}`
+        : `this host is in ${matches.length} networks ${name}`,
+      match === undefined ? `join it: violin network join ${name}` : 'use an id: violin network list --json'
+    )
+  const { violin, row } = match
+  const attached = (violin.spec?.entities ?? []).filter(isAttached)
+  const status = await slices.get(violin.id)?.call('status', {})
+  const trunks = new Map(status?.trunks.map((trunk) => [trunk.peer, trunk]))
+  const members = await Promise.all(attached.map((entity) => memberOf(parts, entity, trunks)))
+  return { ...rowOf(violin, row, parts), members, acceptsRoutes: row.acceptsRoutes }
+}
+
+function rowOf(violin: ViolinView, row: NetworkMembership, { peers, networks }: Parts): NetworkRow {
+  const entities = violin.spec?.entities ?? []
+  const ownEntity = entities.find(({ name }) => name === row.entity)
+  return {
+    name: violin.name,
+    id: violin.id,
+    owner: peers.nameOf(violin.ownerHost),
+    subnet: violin.spec?.lans[0]?.subnet ?? null,
+    address: ownEntity === undefined ? null : addressOf(ownEntity),
+    detached: ownEntity === undefined ? null : networks.detachedReason(violin.id, ownEntity.name),
+    members: entities.filter(isAttached).length,
+    open: true
+  }
+}
+
+/**
+ * Returns the path to a member. Uses the trunk if there is one. In a large network, not all hosts have trunks with each
+ * other; then pings the member's daemon.
+ */
+async function memberOf(
+  { mesh, records, peers }: Parts,
+  entity: SpecEntity,
+  trunks: ReadonlyMap<HostId, TrunkStatus>
+): Promise<NetworkMember> {
+  const host = entity.hosts[0] as HostId
+  const self = host === mesh.self
+  const knownMember = { name: entity.name, host: peers.nameOf(host), self, address: addressOf(entity) }
+  const routes = offeredRoutes(entity)
+  if (self) return { ...knownMember, path: null, via: null, rttMs: null, routes }
+  const trunk = trunks.get(host)
+  const answer =
+    trunk?.up === true
+      ? trunkPathOf(trunk, (one) => peers.nameOf(one))
+      : // The ping throws if the host left the mesh and so has no record.
+        await pingHost({ mesh, records, peers }, host).catch(() => null)
+  const { path = 'none', via = null, rttMs = null } = answer ?? {}
+  return { ...knownMember, path, via, rttMs, routes }
+}
+
+function addressOf({ nics }: SpecEntity): string | null {
+  const address = nics[0]?.ips[0]
+  return address === undefined ? null : withoutPrefixLength(address)
+}

@@ -1,0 +1,247 @@
+/**
+ * Runs the failure detector: passes events of the mesh to it, sends and publishes its messages, and maintains
+ * connections to the watched hosts and to some distant hosts in the ring. These connections keep a mesh of any size
+ * connected.
+ */
+import { errorData } from '#core/base/errors.ts'
+import type { HostId, Instant, PublicKey, Signer } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
+import { type LivenessEffect, type PeerState, Liveness } from '#core/liveness/liveness.ts'
+import { type MessageBatch, decodeBatch, encodeBatch, maxMessageBytes } from '#core/liveness/message.ts'
+import { Ring } from '#core/liveness/ring.ts'
+import { tickMs } from '#core/liveness/settings.ts'
+import { AuthorRateLimit } from '#core/records/budget.ts'
+import type { SignedRecord } from '#core/records/record.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import type { Mesh, Verdict } from '#mesh/contract.ts'
+import { crypto } from '../local/crypto.ts'
+import type { EventLog } from '../local/event-log.ts'
+import { meshTopic } from '../records/record-gossip.ts'
+import type { Records } from '../records/records.ts'
+
+/**
+ * Number of connections from each host to distant hosts in the ring. With these, gossip reaches 10,000 hosts in five
+ * steps.
+ */
+const distantConnections = 8
+/** Interval for dialling missing connections. */
+const dialEveryMs = 3_000
+/**
+ * Interval for dialling a random dead host. This never stops, so that the halves of a partitioned mesh find each other
+ * again.
+ */
+const dialDeadEveryMs = 15_000
+const requestTimeoutMs = 5_000
+/** Maximum messages in one request. */
+const maxMessagesPerRequest = 16
+/** Number of neighbours that a starting host asks for the hosts that are known to be dead. */
+const maxNeighboursAsked = 2
+
+interface Options {
+  readonly self: HostId
+  readonly signer: Signer
+  readonly records: Records
+  readonly mesh: Mesh
+  readonly eventLog: EventLog
+  readonly nameOf: (host: HostId) => string
+  /** Connects to a host; rejects if that fails. */
+  readonly connect: (host: HostId) => Promise<void>
+  readonly log: Log
+}
+
+export class LivenessMonitor {
+  readonly #options: Options
+  readonly #ring: Ring
+  readonly #liveness: Liveness
+  readonly #budget = new AuthorRateLimit()
+  readonly #timers: readonly NodeJS.Timeout[]
+  readonly #unsubscribe: () => void
+  #neighboursAsked = 0
+
+  constructor(options: Options) {
+    const { self, signer, records, mesh } = options
+    const root: PublicKey = records.set.root
+    this.#options = options
+    this.#ring = new Ring(root, crypto)
+    this.#ring.add(self)
+    this.#liveness = new Liveness({
+      self,
+      root,
+      signer,
+      crypto,
+      ring: this.#ring,
+      lastContactAt: (host) => mesh.lastReceivedAt(host) as Instant | null,
+      now: now()
+    })
+    mesh.serve(
+      'liveness',
+      { maxRequestBytes: maxMessagesPerRequest * (maxMessageBytes + 3) + 16 },
+      (body, from) => Promise.resolve(this.#serve(body, from))
+    )
+    mesh.on(({ kind, peer }) => {
+      if (kind === 'member-connected') this.#connected(peer)
+    })
+    this.#unsubscribe = records.onChange((changed) => this.#membersChanged(changed))
+    records.onLivenessMessage((bytes, from) => this.#receivePublished(bytes, from))
+    this.#updateAllMembers()
+    this.#timers = [
+      setInterval(() => this.#apply(this.#liveness.tick(now())), tickMs),
+      setInterval(() => this.#dialMissing(), dialEveryMs),
+      setInterval(() => this.#dialDeadHost(), dialDeadEveryMs)
+    ]
+  }
+
+  /** Whether this host is probably partitioned. It then must not take over entities of other hosts. */
+  get isolated(): boolean {
+    return this.#liveness.isolated
+  }
+
+  stateOf(host: HostId): PeerState {
+    return this.#liveness.stateOf(host)
+  }
+
+  /** Returns for how long this host has had no contact with another host; null: the two are in contact. */
+  lostForMs(host: HostId): number | null {
+    return this.#liveness.lostForMs(host, now())
+  }
+
+  close(): void {
+    this.#unsubscribe()
+    for (const timer of this.#timers) clearInterval(timer)
+  }
+
+  #membersChanged(changed: readonly SignedRecord[]): void {
+    // A revocation may remove many members, and free slots for others.
+    if (changed.some(({ kind }) => kind === 'revocation')) return this.#updateAllMembers()
+    const hosts = changed.filter((record) => record.kind === 'host').map(({ body }) => body.host)
+    const changedHosts = hosts.filter((host) => this.#updateRing(host))
+    if (changedHosts.length > 0) this.#apply(this.#liveness.membersChanged(now()))
+  }
+
+  #updateAllMembers(): void {
+    const { members } = this.#options.records.view
+    for (const host of new Set([...members.keys(), ...this.#ring.hosts()])) this.#updateRing(host)
+    this.#apply(this.#liveness.membersChanged(now()))
+  }
+
+  /** Adds a member to the ring or removes a former one; returns whether the ring changed. */
+  #updateRing(host: HostId): boolean {
+    const member = this.#options.records.view.members.get(host)
+    const isMember = host === this.#options.self || (member !== undefined && !member.body.left)
+    return isMember ? this.#ring.add(host) : this.#ring.delete(host)
+  }
+
+  #connected(peer: HostId): void {
+    this.#apply(this.#liveness.connected(peer, now()))
+    if (this.#neighboursAsked < maxNeighboursAsked) void this.#requestDeaths(peer)
+  }
+
+  async #requestDeaths(peer: HostId): Promise<void> {
+    this.#neighboursAsked++
+    const answer = await this.#send(peer, { published: false, messages: [] })
+    const batch = answer === null ? null : decodeBatch(answer)
+    if (batch === null) this.#neighboursAsked--
+    else this.#apply(this.#liveness.importEvidence(batch.messages, now()), { silently: true })
+  }
+
+  #serve(body: Uint8Array, from: HostId): Uint8Array {
+    const batch = decodeBatch(body)
+    for (const bytes of batch?.messages ?? []) {
+      const { effects } = this.#liveness.receive(bytes, { from, published: batch?.published === true }, now())
+      this.#apply(effects)
+    }
+    const isRequest = batch?.messages.length === 0
+    return encodeBatch(isRequest ? this.#liveness.deathEvidence() : { published: false, messages: [] })
+  }
+
+  #receivePublished(bytes: Uint8Array, from: HostId): Verdict {
+    const { verdict, author, effects } = this.#liveness.receive(bytes, { from, published: true }, now())
+    this.#apply(effects)
+    const member = author === null ? undefined : this.#options.records.view.members.get(author)
+    if (verdict !== 'accept' || member === undefined) return verdict
+    // Liveness messages share the rate limit of records: this host does not relay messages of a member that floods the
+    // mesh.
+    return this.#budget.take(member.record.chain, performance.now()) ? 'accept' : 'ignore'
+  }
+
+  #apply(
+    effects: readonly LivenessEffect[],
+    { silently }: { readonly silently: boolean } = { silently: false }
+  ): void {
+    const { mesh, log } = this.#options
+    for (const effect of effects) {
+      switch (effect.kind) {
+        case 'send':
+          for (const host of effect.to) if (mesh.isMember(host)) void this.#send(host, effect.batch)
+          break
+        case 'publish':
+          mesh
+            .publish(meshTopic, effect.bytes)
+            .catch((error: unknown) =>
+              log.debug('liveness message not published', { reason: errorData(error).message })
+            )
+          break
+        case 'watch':
+          mesh.pingFrequently(effect.hosts)
+          this.#dialMissing()
+          break
+        case 'state':
+          if (!silently) this.#logState(effect)
+          break
+        case 'isolated':
+          this.#logIsolation(effect.isolated)
+      }
+    }
+  }
+
+  async #send(host: HostId, batch: MessageBatch): Promise<Uint8Array | null> {
+    const { mesh, log } = this.#options
+    const signal = answerTimeout(requestTimeoutMs)
+    return mesh.request(host, 'liveness', encodeBatch(batch), signal).catch((error: unknown) => {
+      log.debug('liveness message not delivered', { host, reason: errorData(error).message })
+      return null
+    })
+  }
+
+  #logState({ host, state, reason }: Extract<LivenessEffect, { kind: 'state' }>): void {
+    const { eventLog, nameOf } = this.#options
+    const name = nameOf(host)
+    if (state === 'suspect') eventLog.add('host-suspect', null, `${name} may be down: ${reason}`)
+    else if (state === 'dead') eventLog.add('host-lost', null, `${name} is down: ${reason}`)
+    else eventLog.add('host-back', null, `${name} is up: ${reason}`)
+  }
+
+  #logIsolation(isolated: boolean): void {
+    const text = isolated
+      ? 'lost contact with over a third of its peers; assuming this host is partitioned'
+      : 'back in contact with its peers'
+    this.#options.eventLog.add(isolated ? 'isolated' : 'rejoined', null, text)
+  }
+
+  #dialMissing(): void {
+    const { self, mesh } = this.#options
+    for (const host of new Set([
+      ...this.#liveness.watched,
+      ...this.#ring.distantPeers(self, distantConnections)
+    ])) {
+      if (!mesh.isMember(host) && this.stateOf(host) !== 'dead') this.#connect(host)
+    }
+  }
+
+  #dialDeadHost(): void {
+    const { dead } = this.#liveness
+    const host = dead[Math.floor(Math.random() * dead.length)]
+    if (host !== undefined) this.#connect(host)
+  }
+
+  #connect(host: HostId): void {
+    const { connect, log } = this.#options
+    connect(host).catch((error: unknown) =>
+      log.debug('host not reached', { host, reason: errorData(error).message })
+    )
+  }
+}
+
+function now(): Instant {
+  return performance.now() as Instant
+}

@@ -1,0 +1,251 @@
+/** Asks hosts for values that change too quickly for records: their load, and the entities that they would refuse. */
+import * as z from 'zod'
+import { expectedRunner } from '#core/run/claims.ts'
+import { expectedEntities } from '#core/layout/doors.ts'
+import { type ResourceClaim, type Limits, freeMemoryMiB, refusals } from '#core/layout/limits.ts'
+import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
+import { imageSupportOf } from '#core/layout/image-needs.ts'
+import type { PlacementHost } from '#core/layout/placement.ts'
+import { specLimits } from '#core/spec/limits.ts'
+import type { HostBody } from '#core/records/format/bodies.ts'
+import { drivers } from '#core/spec/drivers.ts'
+import { hostsPerEntity, jetwayModes, type Spec, type SpecEntity } from '#core/spec/spec.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import { driversOf, missingDriversOf } from './drivers.ts'
+import { currentLoad, type Host } from './host.ts'
+import type { Coordinates } from './coordinates.ts'
+import type { Records } from '../records/records.ts'
+import { text } from '../slices/schema.ts'
+import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
+
+const answerTimeoutMs = 1_500
+/** Time for an answer before a placement: a busy host answers late, and without an answer it gets no entities. */
+const placementTimeoutMs = 10_000
+
+const question = z.strictObject({})
+/** Load of one host. */
+export interface Load {
+  /** Number of entities that run or will run on the host. */
+  readonly entities: number
+  /** Runnable processes for each processor. */
+  readonly load: number
+  /** Memory that machines of the requesting owner may still use. */
+  readonly ownerFreeMiB: number
+}
+
+const load: z.ZodType<Load> = z.strictObject({
+  entities: z.number(),
+  load: z.number(),
+  ownerFreeMiB: z.number()
+})
+
+/** Asks whether a host would refuse entities. Current entities of the same VIOLIN do not count against its limits. */
+const refusalRequest = z.strictObject({
+  violin: z.string().regex(hex256).nullable(),
+  entities: z
+    .array(
+      z.strictObject({
+        name: text,
+        driver: z.enum(drivers),
+        image: text,
+        memoryMiB: z.int().min(0),
+        jetway: z.strictObject({ mode: z.enum(jetwayModes), bridge: text, enabled: z.boolean() }).nullable()
+      })
+    )
+    .max(specLimits.entities)
+})
+const refusalResponse = z.array(z.strictObject({ name: text, reason: text })).max(specLimits.entities)
+
+export const loadMessages: JsonMessages = {
+  load: { question, answer: load },
+  refusals: { question: refusalRequest, answer: refusalResponse }
+}
+
+/** An entity that all of its hosts would refuse. */
+export interface Refusal {
+  readonly entity: SpecEntity
+  readonly host: HostId
+  readonly reason: string
+}
+
+export class Loads {
+  readonly #host: Host
+  readonly #records: Records
+  readonly #mesh: Mesh
+  readonly #limits: () => Limits
+  readonly #coordinates: Coordinates
+
+  constructor(host: Host, records: Records, mesh: Mesh, limits: () => Limits, coordinates: Coordinates) {
+    this.#limits = limits
+    this.#coordinates = coordinates
+    this.#host = host
+    this.#records = records
+    this.#mesh = mesh
+    serveJson(mesh, 'load', question, (_question, from) => Promise.resolve(this.#localLoad(from)))
+    serveJson(mesh, 'refusals', refusalRequest, (request, from) =>
+      Promise.resolve(this.#localRefusals(request, from))
+    )
+  }
+
+  /**
+   * Finds an entity that all of its hosts would refuse because of their operators' limits. Returns it with the reason
+   * of its first host; null: there is no such entity. A host that does not answer, such as one with an older release,
+   * counts as accepting.
+   */
+  async findRefusal(violin: ViolinId | null, spec: Spec): Promise<Refusal | null> {
+    const entities = expectedEntities(spec)
+    /** For each entity the index of the host to ask next. */
+    const nextHostIndex = new Map(entities.map(({ name }) => [name, 0]))
+    const first = new Map<string, Refusal>()
+    for (let round = 0; round < hostsPerEntity; round++) {
+      const byHost = Map.groupBy(
+        entities,
+        ({ name, hosts }) => hosts[nextHostIndex.get(name) as number] as HostId
+      )
+      const answers = await Promise.all(
+        Array.from(byHost, async ([host, entitiesOfHost]) => ({
+          host,
+          reasons: await this.#requestRefusals(host, violin, entitiesOfHost)
+        }))
+      )
+      const refusals = answers.flatMap(({ host, reasons }) =>
+        (byHost.get(host) ?? []).flatMap((entity) => {
+          const reason = reasons.get(entity.name)
+          return reason === undefined ? [] : [{ entity, host, reason }]
+        })
+      )
+      if (refusals.length === 0) return null
+      for (const refusal of refusals) {
+        const { name, hosts, restart } = refusal.entity
+        if (!first.has(name)) first.set(name, refusal)
+        const next = (nextHostIndex.get(name) as number) + 1
+        if (restart !== 'failover' || next >= hosts.length) return first.get(name) as Refusal
+        nextHostIndex.set(name, next)
+      }
+    }
+    return null
+  }
+
+  async #requestRefusals(
+    host: HostId,
+    violin: ViolinId | null,
+    entities: readonly SpecEntity[]
+  ): Promise<ReadonlyMap<string, string>> {
+    const summaries = {
+      violin,
+      entities: entities.map(({ name, driver, image, memoryMiB, jetway = null }) => {
+        return { name, driver, image: image.name, memoryMiB, jetway }
+      })
+    }
+    const self = this.#host.identity.id
+    const signal = answerTimeout(answerTimeoutMs)
+    const rows =
+      host === self
+        ? this.#localRefusals(summaries, self)
+        : await requestJson(this.#mesh, host, 'refusals', summaries, refusalResponse, signal).catch(() => [])
+    return new Map(rows.map(({ name, reason }) => [name, reason]))
+  }
+
+  #localRefusals(
+    { violin, entities }: z.infer<typeof refusalRequest>,
+    from: HostId
+  ): z.infer<typeof refusalResponse> {
+    const { members, violins } = this.#records.view
+    const knownOwners = violins.get(violin as ViolinId)?.founding.owners
+    const owner = members.get(from)?.body.owner?.key
+    const id = (violin ?? '') as ViolinId
+    const others = this.#localClaims().filter((claim) => claim.violin !== id)
+    const theirs = entities.map(({ jetway, ...rest }) => (jetway === null ? rest : { ...rest, jetway }))
+    const claim = {
+      violin: id,
+      owners: knownOwners ?? (owner === undefined ? [] : [owner]),
+      ownerHost: from,
+      entities: theirs
+    }
+    const running = others.map((other) => ({ ...other, running: true }))
+    const reasons = refusals([...running, claim], this.#limits()).get(id) ?? new Map<string, string>()
+    return Array.from(reasons, ([name, reason]) => ({ name, reason }))
+  }
+
+  /** Returns the load of each host; null: the host does not answer. */
+  async ofAll(
+    hosts: readonly HostId[],
+    timeoutMs: number = answerTimeoutMs
+  ): Promise<ReadonlyMap<HostId, Load | null>> {
+    const self = this.#host.identity.id
+    const loadOf = (host: HostId): Promise<Load | null> =>
+      host === self
+        ? Promise.resolve(this.#localLoad(self))
+        : requestJson(this.#mesh, host, 'load', {}, load, answerTimeout(timeoutMs)).catch(() => null)
+    return new Map(await Promise.all(hosts.map(async (host) => [host, await loadOf(host)] as const)))
+  }
+
+  /** Returns members as input for the placement; without `hosts`, all of them. */
+  async placementHosts(hosts?: readonly HostId[]): Promise<PlacementHost[]> {
+    const members = [...this.#records.view.members.values()].filter(
+      ({ host }) => hosts === undefined || hosts.includes(host)
+    )
+    const coordinatesOf = members.map(({ host }) => this.#coordinates.of(host))
+    // Requests to hosts without a connection fail at once.
+    const loads = await this.ofAll(
+      members.map(({ host }) => host),
+      placementTimeoutMs
+    )
+    const coordinates = await Promise.all(coordinatesOf)
+    return members.map(({ host, body }, i) => {
+      const load = loads.get(host) ?? null
+      const why = body.left
+        ? 'has left the mesh'
+        : body.draining
+          ? 'is draining'
+          : load === null
+            ? 'does not answer'
+            : ''
+      return {
+        id: host,
+        name: body.name,
+        available: why === '',
+        unavailableWhy: why,
+        left: body.left,
+        ...this.#driversOf(body),
+        images: imageSupportOf(body),
+        freeMemoryMiB: load?.ownerFreeMiB ?? 0,
+        load: load?.entities ?? 0,
+        coordinate: coordinates[i] ?? null
+      }
+    })
+  }
+
+  /** This host's record can lag behind a driver that has just become available. */
+  #driversOf(body: HostBody): Pick<PlacementHost, 'drivers' | 'missingDrivers'> {
+    if (body.host !== this.#host.identity.id)
+      return { drivers: driversOf(body), missingDrivers: missingDriversOf(body) }
+    const missingDrivers = this.#host.missingDrivers()
+    return { drivers: drivers.filter((driver) => !missingDrivers.has(driver)), missingDrivers }
+  }
+
+  /** Returns the entities that run or will run on this host, according to its records. */
+  #localClaims(): ResourceClaim[] {
+    return [...this.#records.view.violins.values()].flatMap(({ id, spec, founding, ownerHost }) => {
+      const entities = spec?.entities.filter((entity) => this.#runsHere(id, entity)) ?? []
+      return entities.length === 0 ? [] : [{ violin: id, owners: founding.owners, ownerHost, entities }]
+    })
+  }
+
+  #localLoad(asking: HostId): Load {
+    const claims = this.#localClaims()
+    return {
+      entities: claims.reduce((sum, claim) => sum + claim.entities.length, 0),
+      load: currentLoad(),
+      // The owner's keys are not known before it signs the VIOLIN, so only its host counts here. The reconciler checks
+      // the keys later.
+      ownerFreeMiB: freeMemoryMiB(claims, { owners: [], ownerHost: asking }, this.#limits())
+    }
+  }
+
+  /** Returns whether this host runs or will run an entity, according to its records. */
+  #runsHere(violin: ViolinId, entity: SpecEntity): boolean {
+    return expectedRunner(this.#records.view.runs.get(violin) ?? new Map(), entity) === this.#host.identity.id
+  }
+}

@@ -1,0 +1,343 @@
+/**
+ * Maintains the connections to members, and reports the state of each host. Addresses come from records, from former
+ * connections, and from the DHT, in which every host publishes its record.
+ */
+import { hostIdOf, isHostId, publicKeyOf } from '#core/admission/host-id.ts'
+import { ViolinError, errorData } from '#core/base/errors.ts'
+import type { HostId, PublicKey } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
+import { findHost } from '#core/layout/placement.ts'
+import { isInvalidRecord, verifyRecord } from '#core/records/record.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import type { Store } from '#store/contract.ts'
+import type { HostRow } from '#api/results.ts'
+import { crypto } from '../local/crypto.ts'
+import type { EventLog } from '../local/event-log.ts'
+import { type Host, localMembership } from './host.ts'
+import type { Records } from '../records/records.ts'
+import { storeAddresses, withLastGood } from './known-peers.ts'
+import { Coordinates } from './coordinates.ts'
+import { LivenessMonitor } from './liveness.ts'
+
+/**
+ * Up to this number of members, every member is connected to all others. In a larger mesh, members are connected to
+ * their neighbours in a ring.
+ */
+const maxFullMesh = 64
+/** Interval for closing connections to hosts that are no longer members. */
+const checkEveryMs = 60_000
+/** Interval for dialling a lost host whose entities this host may have to start. */
+const redialAfterMs = 4_000
+const dialTimeoutMs = 5_000
+/** Maximum number of remembered names of revoked hosts. */
+const maxFormerNames = 1_024
+const lookupTimeoutMs = 5_000
+
+export class Peers {
+  readonly coordinates: Coordinates
+  readonly #host: Host
+  readonly #self: HostId
+  readonly #records: Records
+  readonly #store: Store
+  readonly #mesh: Mesh
+  readonly #eventLog: EventLog
+  readonly #log: Log
+  readonly #dialling = new Map<HostId, Promise<void>>()
+  readonly #liveness: LivenessMonitor
+  readonly #dialledAt = new Map<HostId, number>()
+  /** Names of hosts revoked since this daemon's start. */
+  readonly #formerNames = new Map<HostId, string>()
+  readonly #checkTimer: NodeJS.Timeout
+
+  constructor(options: {
+    readonly host: Host
+    readonly records: Records
+    readonly store: Store
+    readonly mesh: Mesh
+    readonly eventLog: EventLog
+    readonly log: Log
+  }) {
+    const { identity } = options.host
+    this.#host = options.host
+    this.#self = identity.id
+    this.#records = options.records
+    this.#store = options.store
+    this.#mesh = options.mesh
+    this.#eventLog = options.eventLog
+    this.#log = options.log
+    this.coordinates = new Coordinates(options.mesh)
+    this.#checkTimer = setInterval(() => this.#disconnectNonMembers(), checkEveryMs)
+    this.#liveness = new LivenessMonitor({
+      ...options,
+      self: identity.id,
+      signer: identity.host,
+      nameOf: (host) => this.nameOf(host),
+      connect: (host) => this.connect(host)
+    })
+    options.mesh.on((event) => {
+      if (event.kind === 'member-connected') void this.#saveAddresses(event.peer, event.addresses)
+    })
+    options.records.onChange((changed) => {
+      const hosts = changed.filter((record) => record.kind === 'host')
+      if (changed.some(({ kind }) => kind === 'revocation')) {
+        for (const { body } of hosts) this.#saveFormerName(body.host, body.name)
+        this.#disconnectNonMembers()
+      }
+      for (const { body } of hosts) this.#connectInSmallMesh(body.host)
+    })
+  }
+
+  close(): void {
+    clearInterval(this.#checkTimer)
+    this.coordinates.close()
+    this.#liveness.close()
+  }
+
+  /** Publishes this host's record in the DHT. */
+  async announce(record: Uint8Array, self: PublicKey): Promise<void> {
+    await this.#mesh
+      .putDhtValue(dhtKey(self), record, answerTimeout(lookupTimeoutMs))
+      .catch((error: unknown) => {
+        this.#log.debug('storing the record of this host in the DHT failed', {
+          reason: errorData(error).message
+        })
+      })
+  }
+
+  isConnected(host: HostId): boolean {
+    return host === this.#self || this.#mesh.isMember(host)
+  }
+
+  /** Connects to a member unless it is connected. Throws ViolinError `nobody-reachable`, `revoked`. */
+  async connect(host: HostId): Promise<void> {
+    if (this.isConnected(host)) return
+    if (localMembership(this.#host, this.#records) === 'revoked')
+      throw new ViolinError(
+        'revoked',
+        `this host was revoked: ${this.nameOf(host)} rejects its records`,
+        'ask an admin of the mesh for a new invite, and join in a new folder'
+      )
+    const running = this.#dialling.get(host)
+    if (running !== undefined) return running
+    const dialling = this.#dial(host).finally(() => this.#dialling.delete(host))
+    this.#dialling.set(host, dialling)
+    return dialling
+  }
+
+  /**
+   * Connects to the members with these names or ids, directly or through a relay, and ignores failures. Skips members
+   * that are known to be down, so that a command does not wait for them.
+   */
+  async connectNamed(namesOrIds: readonly string[]): Promise<void> {
+    const wanted = new Set(namesOrIds)
+    const named = [...this.#records.view.members.values()].filter(
+      ({ host, body }) => wanted.has(host) || wanted.has(body.name)
+    )
+    const living = named.filter(({ host }) => !['dead', 'left'].includes(this.stateOf(host)))
+    await Promise.allSettled(living.map(({ host }) => this.connect(host)))
+  }
+
+  /** Returns the display name of a host, also of a former member; its id if no name is known. */
+  nameOf(host: HostId): string {
+    const key = publicKeyOf(host)
+    const record = key === null ? null : this.#records.set.get('host', key, '')
+    return record?.body.name ?? this.#formerNames.get(host) ?? host
+  }
+
+  isRevoked(host: HostId): boolean {
+    return this.#records.membership.revokedAmong([host]).size > 0
+  }
+
+  /** Returns whether a host left the mesh or was revoked. */
+  isFormerMember(host: HostId): boolean {
+    return this.stateOf(host) === 'left' || this.isRevoked(host)
+  }
+
+  stateOf(host: HostId): HostRow['state'] {
+    if (this.#records.view.members.get(host)?.body.left === true) return 'left'
+    return this.#liveness.stateOf(host)
+  }
+
+  /**
+   * Whether this host lost contact with over a third of the watched hosts at once. It then assumes that it is
+   * partitioned, and takes over no entities.
+   */
+  get isolated(): boolean {
+    return this.#liveness.isolated
+  }
+
+  /**
+   * Returns for how long this host has had no contact with another host over libp2p. Null: the two are in contact, or
+   * this host disagrees with reports that the other one is lost. If the other host was never connected, the time counts
+   * from this daemon's start. Also dials the other host if it is not connected.
+   */
+  lostForMs(host: HostId): number | null {
+    const lostForMs = this.#liveness.lostForMs(host)
+    if (lostForMs === null) return null
+    const now = performance.now()
+    const isTried = this.isConnected(host) || now - (this.#dialledAt.get(host) ?? -Infinity) < redialAfterMs
+    if (!isTried && this.#records.view.members.has(host)) {
+      this.#dialledAt.set(host, now)
+      this.connect(host).catch((error: unknown) =>
+        this.#log.debug('host not reached', { host, reason: errorData(error).message })
+      )
+    }
+    return this.#liveness.stateOf(host) === 'dead' ? lostForMs : null
+  }
+
+  async #dial(host: HostId): Promise<void> {
+    const announced = this.#records.view.members.get(host)?.body.addresses ?? []
+    const dialError = await this.#tryDial(host, withLastGood(this.#store, host, announced))
+    if (dialError === null) return
+    // The host's address may have changed since its record arrived here.
+    const key = this.#records.view.members.get(host)?.key
+    const stored =
+      key === undefined
+        ? null
+        : await this.#mesh.getDhtValue(dhtKey(key), answerTimeout(lookupTimeoutMs)).catch(() => null)
+    if (key !== undefined && stored !== null) {
+      const record = parseHostRecord(dhtKey(key), stored, this.#records.set.root)
+      if (record !== null && (await this.#tryDial(host, record.addresses)) === null) return
+    }
+    throw new ViolinError(
+      'nobody-reachable',
+      `${this.nameOf(host)} cannot be reached: ${errorData(dialError).message}`,
+      'check that `violin daemon` runs there and that its port is reachable'
+    )
+  }
+
+  async #tryDial(host: HostId, addresses: readonly string[]): Promise<unknown> {
+    return this.#mesh.connect(host, addresses, answerTimeout(dialTimeoutMs)).then(
+      () => null,
+      (error: unknown) => error
+    )
+  }
+
+  /**
+   * Closes connections to hosts that were revoked, whose membership expired or that lost their slot. Such hosts cannot
+   * connect again.
+   */
+  #disconnectNonMembers(): void {
+    const members = this.#mesh.members()
+    const { membership, view } = this.#records
+    const revoked = membership.revokedAmong(members)
+    for (const peer of members) {
+      const name = this.nameOf(peer)
+      if (revoked.has(peer)) this.#eventLog.add('host-revoked', null, `${name} was revoked`)
+      else if (view.displaced.has(peer)) {
+        const holder = membership.slotHolderOf(peer)
+        const by = holder === null ? 'another host' : this.nameOf(holder)
+        this.#eventLog.add('host-displaced', null, `${name} lost its invite slot to ${by}`)
+      } else if (this.#hasLapsed(peer))
+        this.#eventLog.add('host-lapsed', null, `the membership of ${name} expired`)
+      else continue
+      this.#mesh
+        .hangUp(peer)
+        .catch((error: unknown) =>
+          this.#log.debug('closing a connection failed', { peer, reason: errorData(error).message })
+        )
+    }
+  }
+
+  #hasLapsed(peer: HostId): boolean {
+    const key = publicKeyOf(peer)
+    const chain = key === null ? null : this.#records.membership.chainOf(key)
+    return chain !== null && chain.endsAt <= this.#records.now
+  }
+
+  /**
+   * Dials a new member if the mesh is small. Does not use relays: if all members were behind NATs, one relay could not
+   * serve every pair. Only connections that liveness or a request needs are relayed.
+   */
+  #connectInSmallMesh(host: HostId): void {
+    const member = this.#records.view.members.get(host)
+    if (member === undefined || member.body.left || this.isConnected(host)) return
+    if (this.#records.view.members.size > maxFullMesh) return
+    const addresses = withLastGood(this.#store, host, member.body.addresses)
+    if (addresses.length === 0 || localMembership(this.#host, this.#records) === 'revoked') return
+    this.#mesh
+      .dial(addresses, answerTimeout(dialTimeoutMs))
+      .catch((error: unknown) =>
+        this.#log.debug('member not reached', { host, reason: errorData(error).message })
+      )
+  }
+
+  /** Remembers the names of revoked hosts, whose records are gone. */
+  #saveFormerName(host: HostId, name: string): void {
+    this.#formerNames.set(host, name)
+    const [oldest] = this.#formerNames.keys()
+    if (this.#formerNames.size > maxFormerNames && oldest !== undefined) this.#formerNames.delete(oldest)
+  }
+
+  async #saveAddresses(peer: HostId, dialled: readonly string[]): Promise<void> {
+    try {
+      await storeAddresses(this.#store, peer, dialled, await this.#mesh.addressesOf(peer))
+    } catch (error: unknown) {
+      this.#log.debug('storing the address of a peer failed', { peer, reason: errorData(error).message })
+    }
+  }
+}
+
+/** Finds a member by name or id. Throws ViolinError `unknown-host`, `ambiguous-name`. */
+export function findMember(
+  nameOrId: string,
+  { view }: Records
+): { readonly id: HostId; readonly name: string } {
+  const members = [...view.members.values()]
+  return findHost(
+    nameOrId,
+    members.map(({ host, body }) => ({ id: host, name: body.name, left: body.left }))
+  )
+}
+
+/**
+ * Returns the host that OWNER means in NAME@OWNER, given by name or id; null: no member has that name. Throws
+ * ViolinError `ambiguous-name` if several hosts have that name, because each may own a VIOLIN that this host does not
+ * know.
+ */
+export function findOwnerHost(nameOrId: string, records: Records): HostId | null {
+  if (isHostId(nameOrId)) return nameOrId
+  const isNamed = [...records.view.members.values()].some(({ body }) => body.name === nameOrId)
+  return isNamed ? findMember(nameOrId, records).id : null
+}
+
+function dhtKey(host: PublicKey): string {
+  return `host/${host}`
+}
+
+/** Returns the host record in a DHT value if it belongs to the key. */
+function parseHostRecord(
+  key: string,
+  value: Uint8Array,
+  root: PublicKey
+): { readonly version: number; readonly addresses: readonly string[] } | null {
+  const record = verifyRecord(value, root, crypto)
+  if (isInvalidRecord(record) || record.kind !== 'host' || key !== dhtKey(record.author)) return null
+  if (record.endsAt < Date.now() || record.body.host !== hostIdOf(record.author)) return null
+  return { version: record.version, addresses: record.body.addresses }
+}
+
+/** Returns whether a DHT key is the key of a host record. */
+export function isHostKey(key: string): boolean {
+  return key.startsWith(dhtKey('' as PublicKey))
+}
+
+/** Returns whether a DHT value is the host record of its key. */
+export function isValidHostRecord(key: string, value: Uint8Array, records: Records): boolean {
+  return parseHostRecord(key, value, records.set.root) !== null
+}
+
+/** Returns the index of the newest value. */
+export function newestHostRecord(key: string, values: readonly Uint8Array[], records: Records): number {
+  let best = 0
+  let bestVersion = -1
+  for (const [index, value] of values.entries()) {
+    const version = parseHostRecord(key, value, records.set.root)?.version ?? -1
+    if (version > bestVersion) {
+      best = index
+      bestVersion = version
+    }
+  }
+  return best
+}

@@ -1,0 +1,71 @@
+/** Creates the parts that make the slices of this host match the records. */
+import type { Log } from '#core/base/log.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import type { Doors } from '../doors/doors.ts'
+import type { Images } from '../images/images.ts'
+import type { EventLog } from '../local/event-log.ts'
+import type { Settings } from '../local/settings.ts'
+import type { Host } from '../peers/host.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { Slices } from '../slices/slices.ts'
+import { Claims } from './claims.ts'
+import { Handoffs } from './handoff.ts'
+import { Reconciler } from './reconciler.ts'
+import { createFiles } from '../files/create.ts'
+
+interface Needs {
+  readonly dir: string
+  readonly host: Host
+  readonly records: Records
+  readonly mesh: Mesh
+  readonly peers: Peers
+  readonly slices: Slices
+  readonly doors: Doors
+  readonly images: Images
+  readonly settings: Settings
+  readonly eventLog: EventLog
+  readonly log: Log
+}
+
+export interface Runtime {
+  readonly reconciler: Reconciler
+  readonly handoffs: Handoffs
+}
+
+/** Creates the parts; `cleanup` closes them. */
+export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runtime {
+  const { dir, host, records, mesh, peers, slices, doors, images, settings, eventLog, log } = needs
+  const claims = new Claims(host, records, peers, () => settings.limits, doors)
+  const files = createFiles(
+    {
+      ...{ dir, host, records, mesh, peers, slices, settings, eventLog, log },
+      runtime: {
+        isLost: (one) => claims.isLost(one),
+        claimOf: (violin, entity) => claims.activeClaim(violin, entity),
+        runsHere: (violin, entity) =>
+          reconciler.violins.get(violin)?.entities.get(entity)?.state === 'running',
+        entitiesOf: (violin) => reconciler.violins.get(violin)?.part?.entities ?? [],
+        isUnused: (id) => reconciler.isUnused(id),
+        onChange: () => reconciler.reconcile()
+      }
+    },
+    cleanup
+  )
+  const relays = (): boolean => settings.relay
+  const reconciler: Reconciler = new Reconciler(
+    host,
+    records,
+    slices,
+    claims,
+    doors,
+    eventLog,
+    images,
+    files,
+    relays
+  )
+  cleanup.defer(() => reconciler.close())
+  images.onChange(() => reconciler.reconcile())
+  mesh.on(() => reconciler.reconcile())
+  return { reconciler, handoffs: new Handoffs({ identity: host.identity, records, slices, peers, mesh }) }
+}

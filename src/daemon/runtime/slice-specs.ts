@@ -1,0 +1,60 @@
+/** Generates the configuration of slices from the records. */
+import { macOf } from '#core/base/derive.ts'
+import type { HostId } from '#core/base/ids.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import type { MacOf } from '#core/routing/dnsmasq.ts'
+import { type LocalPart, localPart, withoutHosts } from '#core/run/reconcile.ts'
+import type { Spec } from '#core/spec/spec.ts'
+import { crypto } from '../local/crypto.ts'
+import type { Records } from '../records/records.ts'
+import type { Claims } from './claims.ts'
+
+/** A configuration, and the record and claims from which it was generated. */
+interface GeneratedPart {
+  readonly hash: string
+  readonly claims: ReadonlyMap<string, number>
+  readonly part: LocalPart | null
+}
+
+export class SliceSpecs {
+  readonly #self: HostId
+  readonly #records: Records
+  readonly #claims: Claims
+  readonly #relays: () => boolean
+  /**
+   * The last configuration for each topology. It is cached, because generating it takes long for hundreds of entities.
+   */
+  readonly #parts = new WeakMap<Spec, GeneratedPart>()
+
+  constructor(self: HostId, records: Records, claims: Claims, relays: () => boolean) {
+    this.#relays = relays
+    this.#self = self
+    this.#records = records
+    this.#claims = claims
+  }
+
+  /** Returns the configuration for the entities that this host has claims for; null: nothing. */
+  of(violin: ViolinView, claims: ReadonlyMap<string, number>): LocalPart | null {
+    const { record, spec } = violin
+    const macs: MacOf = (entity, nic) => macOf(crypto, violin.id, entity, nic)
+    const { version, hash } = record
+    const self = this.#self
+    if (spec === null) return null
+    let cached = this.#parts.get(spec)
+    if (cached?.hash !== hash || !areSameClaims(cached.claims, claims)) {
+      cached = { hash, claims, part: localPart(self, { version, hash }, spec, claims, macs) }
+      this.#parts.set(spec, cached)
+    }
+    const { part } = cached
+    if (part === null) return null
+    // A blocked owner gets no ports, votes or trunks.
+    if (this.#claims.refusesOwnerOf(violin)) return { ...part, entities: [], lans: [], peers: [] }
+    const hosts = part.lans.flatMap(({ members }) => members)
+    const current = withoutHosts(part, this.#records.membership.revokedAmong(hosts))
+    return this.#relays() ? current : { ...current, relays: false }
+  }
+}
+
+function areSameClaims(claims: ReadonlyMap<string, number>, others: ReadonlyMap<string, number>): boolean {
+  return claims.size === others.size && [...claims].every(([name, claim]) => others.get(name) === claim)
+}

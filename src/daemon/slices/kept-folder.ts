@@ -1,0 +1,47 @@
+/**
+ * The folder in which a slice has the files of its machines with `keep:`. It outlives the slice, and so does the user id
+ * that owns it.
+ *
+ *     FOLDER/VIOLIN/            for the daemon only
+ *       ENTITY.SINCE.json       whether this host has the files (runtime/kept-store.ts)
+ *       files/ENTITY.SINCE      for the slice: a folder (`netns`) or a disk (`uml`)
+ */
+import { chownSync, existsSync, mkdirSync, readdirSync, rmdirSync, statSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import type { ViolinId } from '#core/base/ids.ts'
+import { inFolder } from '#process/folder-jail.ts'
+import { runSync } from '#process/spawn.ts'
+import { allocateUser, isSliceUser } from './user.ts'
+
+export function keptFilesFolder(folder: string, violin: ViolinId): string {
+  return join(folder, violin, 'files')
+}
+
+/**
+ * Creates the folder for a slice unless it exists. Returns the user id of the slice; null: the daemon is not root.
+ * `taken`: the ids of running slices.
+ */
+export function openKeptFolder(folder: string, violin: ViolinId, taken: ReadonlySet<number>): number | null {
+  const files = keptFilesFolder(folder, violin)
+  mkdirSync(files, { recursive: true, mode: 0o700 })
+  if (process.getuid?.() !== 0) return null
+  const { uid } = statSync(files)
+  if (isSliceUser(uid)) return uid
+  const owners = readdirSync(folder).flatMap(
+    (name) => statSync(keptFilesFolder(folder, name as ViolinId), { throwIfNoEntry: false })?.uid ?? []
+  )
+  const user = allocateUser(new Set([...taken, ...owners]))
+  // Files from a backup, or from a daemon of another user, have other owners.
+  const names = readdirSync(files).map((name) => `./${name}`)
+  if (names.length > 0) runSync(...inFolder(files, ['chown', '-hR', `${user}:${user}`, ...names], 0))
+  chownSync(files, user, user)
+  return user
+}
+
+/** Removes the folder of a VIOLIN without a slice, unless it has files of machines or notes about them. */
+export function closeKeptFolder(folder: string, violin: ViolinId): void {
+  const files = keptFilesFolder(folder, violin)
+  if (!existsSync(files) || readdirSync(files).length > 0 || readdirSync(dirname(files)).length > 1) return
+  rmdirSync(files)
+  rmdirSync(dirname(files))
+}

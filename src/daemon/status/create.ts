@@ -1,0 +1,72 @@
+/** Creates the parts that report the state of VIOLINs. */
+import * as z from 'zod'
+import type { Log } from '#core/base/log.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import type { EventLog } from '../local/event-log.ts'
+import type { Host } from '../peers/host.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { Reconciler } from '../runtime/reconciler.ts'
+import type { Slices } from '../slices/slices.ts'
+import type { PathRates } from '../trunks/path-rates.ts'
+import { Pointers } from './pointers.ts'
+import { SliceReports } from './slice-reports.ts'
+import { StateWaiter } from './state-waiter.ts'
+import { Statuses } from './statuses.ts'
+import { ViolinEvents } from './violin-events.ts'
+import { Violins } from './violins.ts'
+import { dropStatuses, sliceCounters, trunkStatuses } from '../slices/schema.ts'
+
+interface Needs {
+  readonly host: Host
+  readonly records: Records
+  readonly mesh: Mesh
+  readonly peers: Peers
+  readonly slices: Slices
+  readonly reconciler: Reconciler
+  readonly pathRates: PathRates
+  readonly eventLog: EventLog
+  readonly log: Log
+}
+
+export interface Status {
+  readonly statuses: Statuses
+  readonly violins: Violins
+  readonly waiting: StateWaiter
+  readonly pointers: Pointers
+  readonly violinEvents: ViolinEvents
+}
+
+/** Creates the parts; `cleanup` closes them. */
+export function createStatus(needs: Needs, cleanup: AsyncDisposableStack): Status {
+  const { host, records, mesh, peers, slices, reconciler, pathRates, eventLog, log } = needs
+  const self = host.identity.id
+  const statuses = new Statuses(self, records, reconciler, mesh)
+  const reporting = { self, records, slices, mesh }
+  const drops = new SliceReports({
+    ...reporting,
+    protocol: 'drops',
+    schema: dropStatuses,
+    read: async (slice) => (await slice.call('status', {})).drops ?? []
+  })
+  const trunks = new SliceReports({
+    ...reporting,
+    protocol: 'trunk-status',
+    schema: trunkStatuses,
+    read: async (slice) => pathRates.share((await slice.call('status', {})).trunks)
+  })
+  const counters = new SliceReports({
+    ...reporting,
+    protocol: 'counters',
+    schema: z.array(sliceCounters).max(1),
+    read: async (slice) => (slice.hello.counts === true ? [await slice.call('counters', {})] : [])
+  })
+  const violins = new Violins({ host, records, peers, statuses, drops, trunks, counters })
+  return {
+    statuses,
+    violins,
+    waiting: new StateWaiter({ violins, records, peers, statuses }),
+    pointers: cleanup.adopt(new Pointers({ host, records, mesh, peers, violins, log }), (one) => one.close()),
+    violinEvents: new ViolinEvents({ self, records, eventLog, mesh, nameOf: (one) => peers.nameOf(one) })
+  }
+}

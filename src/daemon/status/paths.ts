@@ -1,0 +1,88 @@
+/** Formats the status of trunks for people: the path of frames between the hosts of a VIOLIN. */
+import type { HostId } from '#core/base/ids.ts'
+import type { HostPing, ShowPath } from '#api/results.ts'
+import type { TrunkStatus } from '#slice/contract.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { PathRates } from '../trunks/path-rates.ts'
+import type { Slices } from '../slices/slices.ts'
+
+/** Returns the path of a trunk. Slices of release 0.1.0 report only whether a host of the VIOLIN relays. */
+export function trunkPathOf(
+  { up, path, relay, rttMs, jitterMs = null, loss = null, rate = null, datagramBytes }: TrunkStatus,
+  nameOf: (host: HostId) => string
+): Omit<ShowPath, 'hosts'> {
+  const kind = path ?? (relay === undefined ? 'direct' : 'relayed')
+  return {
+    path: up ? kind : 'none',
+    via: up && relay !== undefined ? nameOf(relay) : null,
+    rttMs: up ? rttMs : null,
+    datagramBytes: up ? (datagramBytes ?? null) : null,
+    jitterMs: up ? jitterMs : null,
+    loss: up ? loss : null,
+    rate: up ? rate : null
+  }
+}
+
+/** Returns the path of each VIOLIN's frames from this host to another one. */
+export async function framePaths(
+  {
+    slices,
+    pathRates,
+    records,
+    peers
+  }: {
+    readonly slices: Slices
+    readonly pathRates: PathRates
+    readonly records: Records
+    readonly peers: Peers
+  },
+  peer: HostId
+): Promise<NonNullable<HostPing['frames']>> {
+  const all = slices.all().map(async (slice) => {
+    const trunks = pathRates.share((await slice.call('status', {})).trunks)
+    const violin = records.view.violins.get(slice.violin)?.name ?? slice.violin
+    return trunks
+      .filter((trunk) => trunk.peer === peer)
+      .map((trunk) => ({ violin, ...trunkPathOf(trunk, (host) => peers.nameOf(host)) }))
+  })
+  // A slice that ended during the request has no path.
+  return (await Promise.all(all.map((one) => one.catch(() => [])))).flat()
+}
+
+/** Returns a function for the round trip of the frames between two hosts, in either direction; null: none is known. */
+export function measuredRoundTrips(
+  trunks: ReadonlyMap<HostId, readonly TrunkStatus[]>
+): (a: HostId, b: HostId) => number | null {
+  const from = (a: HostId, b: HostId): number | null => {
+    const trunk = trunks.get(a)?.find(({ peer }) => peer === b)
+    return trunk?.up === true ? trunk.rttMs : null
+  }
+  return (a, b) => from(a, b) ?? from(b, a)
+}
+
+/**
+ * Returns one row for each pair of hosts. If both hosts report the path, the first report counts, and the loss and the
+ * rate of the worse direction.
+ */
+export function showPaths(
+  trunks: ReadonlyMap<HostId, readonly TrunkStatus[]>,
+  nameOf: (host: HostId) => string
+): ShowPath[] {
+  const rows = new Map<string, ShowPath>()
+  for (const [host, statuses] of trunks) {
+    for (const status of statuses) {
+      const pair = [host, status.peer].toSorted().join(' ')
+      const row = { hosts: [nameOf(host), nameOf(status.peer)], ...trunkPathOf(status, nameOf) } as const
+      const first = rows.get(pair)
+      const losses = [first?.loss, row.loss].filter((loss) => loss != null)
+      const rates = [first?.rate, row.rate].filter((rate) => rate != null)
+      rows.set(pair, {
+        ...(first ?? row),
+        loss: losses.length === 0 ? null : Math.max(...losses),
+        rate: rates.length === 0 ? null : Math.min(...rates)
+      })
+    }
+  }
+  return [...rows.values()]
+}

@@ -1,0 +1,360 @@
+/**
+ * Combines a VIOLIN's record and the statuses of its hosts into the output of `violin show`. All functions are pure.
+ */
+import { publishedClaimHolder } from '#core/run/claims.ts'
+import { macOf } from '#core/base/derive.ts'
+import { expectedEntities, isAttached, openJetways } from '#core/layout/doors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import type { HostId } from '#core/base/ids.ts'
+import { formatLinkSettings } from '#core/spec/link.ts'
+import type { SupersededVersion } from '#core/records/lineage.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import type { MacOf } from '#core/routing/dnsmasq.ts'
+import { servicePaths } from '#core/routing/config-paths.ts'
+import { servicesOf } from '#core/routing/services.ts'
+import type { Jetway, Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
+import type { EntityConfig, Show, ShowEntity, ShowJetway, ShowLan, ViolinState } from '#api/results.ts'
+import { crypto } from '../local/crypto.ts'
+import type { EntityStatus } from '#slice/contract.ts'
+import { describeLost } from '../records/superseded-versions.ts'
+import type { HostStatus } from './statuses.ts'
+
+/** Status by host; null: the host does not answer; absent: it has not answered yet. */
+export type StatusMap = ReadonlyMap<HostId, HostStatus | null>
+
+/** Reason why a host is no longer a member. */
+export type MissingHost = 'left' | 'revoked'
+
+/**
+ * Returns the output of `violin show`. `nameOf` returns the display names of hosts. `goneOf` returns why a host is no
+ * longer a member. `lost`: a version signed on this host that another version superseded.
+ */
+export function buildShow(
+  violin: ViolinView,
+  statuses: StatusMap,
+  nameOf: (host: HostId) => string,
+  goneOf: (host: HostId) => MissingHost | null,
+  lost: SupersededVersion | null = null
+): Show {
+  const { spec } = violin
+  const entities = (spec?.entities ?? [])
+    .filter(({ jetway }) => jetway === undefined)
+    .map((entity) => {
+      const shown = showEntity(violin, entity, statuses, nameOf)
+      const missingHosts = entity.hosts.map(goneOf)
+      if (missingHosts.includes(null) || missingHosts.length === 0) return shown
+      // Keep the state: a revoked host may still run the entity, without contact to the mesh.
+      return missingHosts.includes('revoked')
+        ? { ...shown, reason: 'its hosts were revoked; apply the file again to place it' }
+        : {
+            ...shown,
+            state: 'stopped' as const,
+            reason: 'its hosts left the mesh; apply the file again to place it'
+          }
+    })
+  const lans = spec?.lans.map((lan) => showLan(violin, spec, lan, statuses, nameOf)) ?? []
+  return {
+    name: violin.name,
+    id: violin.id,
+    owner: ownerOf(violin, nameOf),
+    ownerKey: violin.owner,
+    hosts: [...violin.holders].map(nameOf),
+    state: stateOf(violin, statuses),
+    version: violin.version,
+    expiresAt: new Date(violin.record.endsAt).toISOString(),
+    lost: lost === null ? null : describeLost(lost, nameOf(lost.current.host)),
+    lans,
+    entities,
+    jetways: (spec?.entities ?? []).flatMap((entity) => showJetway(violin, entity, statuses, nameOf)),
+    offers: (spec?.offers ?? []).map(({ lan, to }) => ({ lan, to: nameOf(to) })),
+    stale: [...statuses]
+      .filter(([host, status]) => status === null && goneOf(host) === null)
+      .map(([host]) => nameOf(host))
+  }
+}
+
+/** Returns the generated configuration of each entity's services. */
+export function configOf(violin: ViolinView): EntityConfig[] {
+  const { spec } = violin
+  if (spec === null) return []
+  const macs: MacOf = (entity, nic) => macOf(crypto, violin.id, entity, nic)
+  return spec.entities.map((entity) => {
+    const { files, start } = servicesOf(spec, entity, macs)
+    const serviceFiles = entity.files.filter(({ path }) => servicePaths.includes(path))
+    const texts = [...files, ...serviceFiles].map(({ path, data }) => ({
+      path,
+      text: new TextDecoder().decode(data)
+    }))
+    return { entity: entity.name, files: texts, start }
+  })
+}
+
+/** Returns the part of the output that a guest host may see: the vLANs offered to it, and its own entities. */
+export function guestView(show: Show, guest: string): Show {
+  const offers = show.offers.filter(({ to }) => to === guest)
+  const entities = show.entities.filter(({ by }) => by === guest)
+  return {
+    ...show,
+    lans: show.lans
+      .filter(({ name }) => offers.some(({ lan }) => lan === name))
+      .map((lan) => ({
+        ...lan,
+        ports: lan.ports.filter(({ entity }) => entities.some(({ name }) => name === entity))
+      })),
+    entities,
+    jetways: [],
+    offers
+  }
+}
+
+/**
+ * Formats the owner of a VIOLIN. Lists all hosts with the owner's key in a fixed order, so that every host shows the
+ * same text.
+ */
+export function ownerOf({ ownerHosts }: ViolinView, nameOf: (host: HostId) => string): string {
+  return ownerHosts
+    .map(nameOf)
+    .toSorted((a, b) => (a < b ? -1 : 1))
+    .join(', ')
+}
+
+/** Returns the state of a whole VIOLIN. */
+export function stateOf(violin: ViolinView, statuses: StatusMap): ViolinState {
+  if (violin.spec === null)
+    return [...statuses.values()].some((status) => status?.runs !== null && status !== null)
+      ? 'stopping'
+      : 'gone'
+  const states = expectedEntities(violin.spec).map((entity) => entityState(violin, entity, statuses).state)
+  const switched = violin.spec.lans.every(
+    (lan) => lan.hosts.length === 0 || switchOf(lan.name, statuses).active !== null
+  )
+  if (states.every((state) => state === 'running') && switched) return 'running'
+  return states.some(
+    (state) => state === 'failed' || state === 'refused' || state === 'unreachable' || state === 'stopped'
+  )
+    ? 'degraded'
+    : 'starting'
+}
+
+/** State of an entity on the host that runs it or will run it. */
+export interface EntityState extends Pick<ShowEntity, 'state' | 'reason' | 'bootMs'> {
+  readonly host: HostId | null
+  /** Statuses of the entity's vNICs, by name. */
+  readonly nics: ReadonlyMap<string, EntityStatus['nics'][number]>
+  /** Whether the entity failed and its host will start it again. */
+  readonly again: boolean
+  readonly warnings: readonly string[]
+}
+
+/** Returns the state of one entity. If several hosts report it, prefers a running entity, then the highest claim. */
+export function entityState(violin: ViolinView, entity: SpecEntity, statuses: StatusMap): EntityState {
+  const { hosts } = entity
+  const none = { bootMs: null, nics: new Map<string, never>(), again: false, warnings: [] }
+  const reports = hosts.flatMap((host) => {
+    const status = statuses.get(host) ?? null
+    const report = status === null ? undefined : findByName(status.entities, entity.name)
+    const isCurrent = status !== null && status.holds >= violin.version && status.runs === violin.version
+    return report === undefined || !isCurrent ? [] : [{ host, report }]
+  })
+  if (entity.waitsFor !== undefined) {
+    const reason = waitingReason(violin, entity, statuses)
+    return { host: hosts[0] ?? null, state: 'pending', reason, ...none }
+  }
+  if (entity.stopped === true) {
+    const running = reports.find(({ report }) => report.state === 'running' || report.state === 'booting')
+    const state = running === undefined ? ('stopped' as const) : running.report.state
+    return { host: running?.host ?? hosts[0] ?? null, state, reason: 'stopped by its owner', ...none }
+  }
+  const usable = reports.filter(({ report }) => report.state !== 'failed' || report.again)
+  const [preferred] = usable.toSorted(
+    (a, b) =>
+      Number(b.report.state === 'running') - Number(a.report.state === 'running') ||
+      b.report.claim - a.report.claim
+  )
+  // If the claim's holder does not answer, its machine may still run, because machines keep running without a daemon.
+  // So ignore a stopped copy on another host, which had the entity earlier.
+  const claimant = publishedClaimHolder(violin.runs, entity)
+  const isSilent = claimant !== null && statuses.get(claimant) == null
+  if (preferred !== undefined && !(isSilent && preferred.report.state === 'stopped')) {
+    const { state, reason, bootMs, again, warnings = [] } = preferred.report
+    const nics = new Map(preferred.report.nics.map((nic) => [nic.name, nic]))
+    return { host: preferred.host, state, reason, bootMs, nics, again: state === 'failed' && again, warnings }
+  }
+  const unansweredState = (host: HostId): EntityState =>
+    statuses.has(host)
+      ? { host, state: 'unreachable', reason: 'its host does not answer', ...none }
+      : { host, state: 'pending', reason: 'its host has not answered yet', ...none }
+  if (isSilent) return unansweredState(claimant)
+  const first = hosts.find((host) => statuses.get(host) != null) ?? hosts[0] ?? null
+  if (first === null) return { host: null, state: 'pending', reason: 'no host selected', ...none }
+  if (statuses.get(first) == null) return unansweredState(first)
+  const [failure] = reports
+  const hasUntriedHost = hosts.some(
+    (host) =>
+      statuses.get(host) != null && !reports.some((one) => one.host === host) && entity.restart === 'failover'
+  )
+  if (failure !== undefined && !hasUntriedHost) {
+    const { reason } = failure.report
+    const state = reason.startsWith(refusedMark) ? ('refused' as const) : ('failed' as const)
+    const why = state === 'refused' ? reason.slice(refusedMark.length) : reason
+    return { host: failure.host, state, reason: why, ...none }
+  }
+  if (isAttached(entity))
+    return {
+      host: first,
+      state: 'stopped',
+      reason: 'no daemon holds the attachment; remove it: violin detach',
+      ...none
+    }
+  // An entity that does not fail over may still run on a host that does not answer.
+  const unreachable = hosts.find((host) => statuses.get(host) == null)
+  if (unreachable !== undefined && entity.restart !== 'failover') return unansweredState(unreachable)
+  const trouble = statuses.get(first)?.trouble ?? ''
+  const reason =
+    failure !== undefined
+      ? `failing over to the next host: ${failure.report.reason}`
+      : first !== hosts[0]
+        ? 'its host does not answer; the next host will start it'
+        : 'its host will start it'
+  return { host: first, state: 'pending', reason: trouble === '' ? reason : trouble, ...none }
+}
+
+/** Returns the entities that do not run yet, of those for which an entity waits. */
+export function awaitedBy(violin: ViolinView, { waitsFor = [] }: SpecEntity, statuses: StatusMap): string[] {
+  return waitsFor.filter((name) => {
+    const other = findByName(violin.spec?.entities ?? [], name)
+    if (other === undefined) return false
+    return other.stopped === true || entityState(violin, other, statuses).state !== 'running'
+  })
+}
+
+function waitingReason(violin: ViolinView, entity: SpecEntity, statuses: StatusMap): string {
+  const [first, ...others] = awaitedBy(violin, entity, statuses)
+  if (first === undefined) return 'the daemon of its owner will start it'
+  return `starts after ${first}${others.length === 0 ? '' : ` and ${others.length} more`}`
+}
+
+/** Prefix of the reason in the status of a refused entity. */
+const refusedMark = 'refused: '
+
+/** Returns the vSwitch of a vLAN, from the report with the highest term. */
+export function switchOf(
+  lan: string,
+  statuses: StatusMap
+): { readonly active: HostId | null; readonly standby: HostId | null; readonly term: number | null } {
+  let best: { active: HostId | null; standby: HostId | null; term: number } | null = null
+  for (const status of statuses.values()) {
+    const report = status?.switches.find((one) => one.lan === lan)
+    // Within a term, prefer a report that names the standby: it is newer.
+    if (report === undefined || report.active === null) continue
+    if (best === null || report.term > best.term || (report.term === best.term && best.standby === null)) {
+      best = { active: report.active, standby: report.standby, term: report.term }
+    }
+  }
+  return best ?? { active: null, standby: null, term: null }
+}
+
+function showEntity(
+  violin: ViolinView,
+  entity: SpecEntity,
+  statuses: StatusMap,
+  nameOf: (host: HostId) => string
+): ShowEntity {
+  const { state, reason, bootMs, nics, host, warnings } = entityState(violin, entity, statuses)
+  return {
+    name: entity.name,
+    kind: entity.kind === 'router' ? 'router' : 'host',
+    driver: entity.driver,
+    image: entity.image.name,
+    host: host === null ? null : nameOf(host),
+    hostId: host,
+    hosts: entity.hosts.map(nameOf),
+    restart: entity.restart,
+    ...(entity.keptSince === undefined ? {} : { keep: true }),
+    by: entity.by === undefined ? null : nameOf(entity.by),
+    state,
+    reason,
+    bootMs,
+    warnings,
+    nics: entity.nics.map((nic) => ({
+      name: nic.name,
+      lan: nic.lan,
+      mac: macOf(crypto, violin.id, entity.name, nic.name),
+      ips: [...(nics.get(nic.name)?.given ?? []), ...nic.ips],
+      up: nics.get(nic.name)?.up === true && nic.link?.down !== true,
+      link: formatLinkSettings(nic.link ?? {})
+    }))
+  }
+}
+
+/** Returns the remedy for a refused jetway: the command that permits it, and the host on which to run the command. */
+export function jetwayRemedy(
+  { owner }: Pick<ViolinView, 'owner'>,
+  { bridge }: Pick<Jetway, 'bridge'>,
+  host: string
+): string {
+  const flag = bridge === '' ? '' : ` --bridge ${bridge}`
+  return `ask its operator to run on ${host}: violin jetway allow ${owner}${flag} (docs/guides/jetway.md)`
+}
+
+function showJetway(
+  violin: ViolinView,
+  entity: SpecEntity,
+  statuses: StatusMap,
+  nameOf: (host: HostId) => string
+): ShowJetway[] {
+  const { name, jetway, nics, hosts } = entity
+  const [nic] = nics
+  if (jetway === undefined || nic === undefined) return []
+  const { mode, bridge, ports, enabled } = jetway
+  const isWanted = violin.spec !== null && openJetways(violin.spec).has(name)
+  const { state, reason, host } = entityState(violin, entity, statuses)
+  const blockedBy = enabled ? 'another bridge of this vLAN is open' : ''
+  return [
+    {
+      name,
+      lan: nic.lan,
+      mode,
+      bridge: mode === 'bridge' ? bridge : null,
+      ...(ports === undefined ? {} : { ports }),
+      host: nameOf(host ?? (hosts[0] as HostId)),
+      hostId: host ?? (hosts[0] as HostId),
+      ip: nic.ips[0] ?? null,
+      enabled,
+      state: isWanted ? openState(state) : 'shut',
+      reason: isWanted ? reason : blockedBy
+    }
+  ]
+}
+
+function openState(state: ShowEntity['state']): ShowJetway['state'] {
+  if (state === 'running') return 'open'
+  return state === 'pending' || state === 'booting' || state === 'stopped' ? 'opening' : state
+}
+
+function showLan(
+  violin: ViolinView,
+  spec: Spec,
+  { name, subnet, ipv6 }: SpecLan,
+  statuses: StatusMap,
+  nameOf: (host: HostId) => string
+): ShowLan {
+  const named = (host: HostId | null): string | null => (host === null ? null : nameOf(host))
+  const { active, standby, term } = switchOf(name, statuses)
+  return {
+    name,
+    subnet: subnet ?? null,
+    ipv6: ipv6 ?? null,
+    vswitch: { active: named(active), standby: named(standby), term },
+    ports: spec.entities.flatMap((entity) =>
+      entity.nics
+        .filter((nic) => nic.lan === name)
+        .map((nic) => ({
+          entity: entity.name,
+          nic: nic.name,
+          mac: macOf(crypto, violin.id, entity.name, nic.name),
+          host: named(entityState(violin, entity, statuses).host)
+        }))
+    )
+  }
+}

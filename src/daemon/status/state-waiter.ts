@@ -1,0 +1,270 @@
+/** Waits until hosts have applied a VIOLIN's record, and reports the reasons for a delay. */
+import { expectedEntities } from '#core/layout/doors.ts'
+import { startGroups, waitingIn, withoutWaiting } from '#core/layout/start-order.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import type { HostId, PublicKey } from '#core/base/ids.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import type { Progress, ViolinState } from '#api/results.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import { entityState, jetwayRemedy, stateOf, switchOf, type StatusMap } from './show.ts'
+import type { Statuses } from './statuses.ts'
+import { hostsOf, type Violins } from './violins.ts'
+
+export interface WaitingParts {
+  readonly violins: Violins
+  readonly records: Records
+  readonly peers: Peers
+  readonly statuses: Statuses
+}
+
+export class StateWaiter {
+  readonly #violins: Violins
+  readonly #records: Records
+  readonly #peers: Peers
+  readonly #statuses: Statuses
+
+  constructor(parts: WaitingParts) {
+    this.#violins = parts.violins
+    this.#records = parts.records
+    this.#peers = parts.peers
+    this.#statuses = parts.statuses
+  }
+
+  /**
+   * Reports the progress until this version runs. Does not wait for entities on unavailable hosts (`away`).
+   * Throws ViolinError `boot-failed`, `refused`, `timeout`.
+   */
+  async *waitUntilRunning(
+    original: ViolinView,
+    away: ReadonlyMap<string, string>,
+    deadline: AbortSignal,
+    timeoutMs: number
+  ): AsyncGenerator<Progress, void, void> {
+    let violin = withoutUnavailable(original, away)
+    const expected = inStartOrder(violin)
+    const reported = new Set<string>()
+    const hosts = hostsOf(original)
+    /** Entities that failed once. True: they were started again since. */
+    const failed = new Map<string, boolean>()
+    const nameOf = (host: HostId): string => this.#peers.nameOf(host)
+    let missing = describeMissing(violin, 'running', new Map(), nameOf)
+    for await (const statuses of this.#statuses.follow(hosts, violin.id, deadline)) {
+      const now = this.#records.view.violins.get(violin.id) ?? violin
+      if (now.record.hash !== violin.record.hash && continuesStart(now, original))
+        violin = withoutUnavailable(now, away)
+      let running = 0
+      for (const { name, waitsFor = [] } of expected) {
+        const entity = findByName(violin.spec?.entities ?? [], name) as SpecEntity
+        const { state, reason, bootMs, host, again, warnings } = entityState(violin, entity, statuses)
+        if (state === 'running') running++
+        // Hosts answer in any order, which need not be the order of the starts.
+        const isNext = waitsFor.every((one) => reported.has(one) || findByName(expected, one) === undefined)
+        if (state === 'running' && isNext && !reported.has(entity.name)) {
+          reported.add(entity.name)
+          const where = this.#peers.nameOf(host as HostId)
+          yield {
+            kind: 'step',
+            text: `${entity.name} runs on ${where}${bootMs === null ? '' : ` (${(bootMs / 1000).toFixed(1)} s)`}`
+          }
+          for (const warning of warnings) yield { kind: 'warning', text: `${entity.name}: ${warning}` }
+        }
+        if (state !== 'failed') {
+          if (failed.has(entity.name)) failed.set(entity.name, true)
+        } else if (again && failed.get(entity.name) !== true) {
+          // The host may be the cause of a first failure. After a second one, the cause is probably the topology.
+          if (!failed.has(entity.name))
+            yield { kind: 'warning', text: `${entity.name} did not start: ${reason}` }
+          failed.set(entity.name, false)
+        } else {
+          yield* notStarted(violin)
+          throw new ViolinError(
+            'boot-failed',
+            `${entity.name} did not start: ${reason}`,
+            `change the file and apply again, or remove it: violin delete ${violin.name}`
+          )
+        }
+        if (state !== 'refused') continue
+        yield* notStarted(violin)
+        throw refusalError(nameOf(host as HostId), entity, reason, violin.owner)
+      }
+      if (stateOf(violin, statuses) === 'running') return
+      missing = describeMissing(violin, 'running', statuses, nameOf)
+      yield { kind: 'waiting', text: `${running} of ${expected.length} are running; ${missing}` }
+      if (now.record.hash !== violin.record.hash) throw conflictError(now)
+    }
+    throw new ViolinError(
+      'timeout',
+      `${violin.name} is not running after ${formatSeconds(timeoutMs)}: ${missing}`,
+      `it continues to start in the background; see \`violin show ${violin.name}\``
+    )
+  }
+
+  /** Reports the progress until no reachable host runs any part of a deleted VIOLIN. Throws ViolinError `timeout`. */
+  async *waitUntilGone(
+    violin: ViolinView,
+    deadline: AbortSignal,
+    timeoutMs: number
+  ): AsyncGenerator<Progress, void, void> {
+    const hosts = hostsOf(violin)
+    for await (const statuses of this.#statuses.follow(hosts, violin.id, deadline)) {
+      // Do not wait for hosts that are disconnected now: they receive the deletion later.
+      const runningHosts = hosts.filter(
+        (host) => this.#peers.isConnected(host) && statuses.get(host)?.runs !== null
+      )
+      if (runningHosts.length > 0) {
+        const names = runningHosts.map((host) => this.#peers.nameOf(host)).join(', ')
+        yield {
+          kind: 'waiting',
+          text: `stopping ${violin.name} on ${runningHosts.length} of ${hosts.length} hosts: ${names}`
+        }
+        continue
+      }
+      const unreachable = hosts
+        .filter((host) => !this.#peers.isConnected(host) && !this.#peers.isFormerMember(host))
+        .map((host) => this.#peers.nameOf(host))
+      yield {
+        kind: 'done',
+        text:
+          unreachable.length === 0
+            ? `${violin.name} is gone`
+            : `${violin.name} is gone, except on ${unreachable.join(', ')} (unreachable)`
+      }
+      return
+    }
+    throw new ViolinError(
+      'timeout',
+      `${violin.name} is not gone everywhere after ${formatSeconds(timeoutMs)}`,
+      `see \`violin events\` on its hosts, or wait longer: violin wait ${violin.name} --for gone`
+    )
+  }
+
+  /** Resolves when the VIOLIN is in a state. Throws `unknown-violin`, and `timeout` with the missing parts. */
+  async wait(name: string, state: 'running' | 'gone', timeoutMs: number): Promise<{ state: ViolinState }> {
+    const deadline = AbortSignal.timeout(timeoutMs)
+    const violin = this.#violins.find(name, state === 'gone')
+    const hosts = hostsOf(violin)
+    const nameOf = (host: HostId): string => this.#peers.nameOf(host)
+    let missing = describeMissing(violin, state, new Map(), nameOf)
+    for await (const statuses of this.#statuses.follow(hosts, violin.id, deadline)) {
+      // Read the record again, because it may have changed.
+      const now = this.#records.view.violins.get(violin.id)
+      const reached = now === undefined ? 'gone' : stateOf(now, statuses)
+      // The VIOLIN is gone only if all hosts have answered: the others may still run it.
+      if (reached === state && (state === 'running' || statuses.size === hosts.length))
+        return { state: reached }
+      if (now === undefined || (now.spec === null && state === 'running'))
+        throw new ViolinError('unknown-violin', `${violin.name} was deleted`, 'see `violin list`')
+      missing = describeMissing(now, state, statuses, nameOf)
+    }
+    throw new ViolinError(
+      'timeout',
+      `${violin.name} is not ${state} after ${formatSeconds(timeoutMs)}: ${missing}`,
+      `see \`violin show ${violin.name}\``
+    )
+  }
+}
+
+/** Returns the error for an entity that a host refused or would refuse. */
+export function refusalError(
+  host: string,
+  { name, jetway }: Pick<SpecEntity, 'name' | 'jetway'>,
+  reason: string,
+  owner: PublicKey
+): ViolinError {
+  return new ViolinError(
+    'refused',
+    `${name} was refused by ${host}: ${reason}`,
+    jetway === undefined
+      ? 'place it on another host with `on:`, or reduce its memory'
+      : jetwayRemedy({ owner }, jetway, host)
+  )
+}
+
+/**
+ * Returns the error for a change that another version has replaced. That version was signed on this host, or on another
+ * host with the same owner key.
+ */
+export function conflictError({ name, version, spec }: ViolinView): ViolinError {
+  if (spec === null) return new ViolinError('refused', `${name} was deleted`, 'see `violin list`')
+  return new ViolinError(
+    'refused',
+    `${name} was changed again (version ${version})`,
+    `see \`violin show ${name}\`, and repeat the change if it is missing`
+  )
+}
+
+/** Returns the entities that must run, each after those for which it waits. */
+function inStartOrder({ spec }: ViolinView): SpecEntity[] {
+  const entities = spec === null ? [] : expectedEntities(spec)
+  const names = startGroups(entities.map(({ name, waitsFor = [] }) => ({ name, after: waitsFor }))).flat()
+  return names.map((name) => findByName(entities, name) as SpecEntity)
+}
+
+/** Returns whether a later version differs only in the entities that wait because of `after:`. */
+function continuesStart(later: ViolinView, { spec }: ViolinView): boolean {
+  return later.spec !== null && spec !== null && isDeepEqual(withoutWaiting(later.spec), withoutWaiting(spec))
+}
+
+function notStarted({ spec }: ViolinView): Progress[] {
+  const names = waitingIn(spec).map(({ name }) => name)
+  return names.length === 0
+    ? []
+    : [{ kind: 'warning', text: `${names.join(', ')}: not started, because of \`after:\`` }]
+}
+
+/**
+ * Returns the VIOLIN without entities on unavailable hosts (`away`), and without vLANs that only those entities use.
+ */
+function withoutUnavailable(violin: ViolinView, away: ReadonlyMap<string, string>): ViolinView {
+  if (violin.spec === null || away.size === 0) return violin
+  const entities = violin.spec.entities.filter(({ name }) => !away.has(name))
+  const used = new Set(entities.flatMap(({ nics }) => nics.map(({ lan }) => lan)))
+  const lans = violin.spec.lans.filter(({ name }) => used.has(name))
+  return { ...violin, spec: { ...violin.spec, entities, lans } }
+}
+
+/** Describes briefly why a VIOLIN is not in a state yet. */
+function describeMissing(
+  violin: ViolinView,
+  state: 'running' | 'gone',
+  statuses: StatusMap,
+  nameOf: (host: HostId) => string
+): string {
+  const missing =
+    state === 'gone' ? deletionBlockers(violin, statuses, nameOf) : startBlockers(violin, statuses)
+  return missing.slice(0, 4).join('; ')
+}
+
+function startBlockers(violin: ViolinView, statuses: StatusMap): string[] {
+  const notRunning = (violin.spec === null ? [] : expectedEntities(violin.spec)).flatMap((entity) => {
+    const { state, reason } = entityState(violin, entity, statuses)
+    return state === 'running' ? [] : [`${entity.name} is ${state}${reason === '' ? '' : ` (${reason})`}`]
+  })
+  const unswitched = (violin.spec?.lans ?? []).flatMap((lan) =>
+    lan.hosts.length > 0 && switchOf(lan.name, statuses).active === null ? [`${lan.name} has no vSwitch`] : []
+  )
+  return [...notRunning, ...unswitched]
+}
+
+/** Returns the hosts that delay the deletion. A host whose request failed does not count. */
+function deletionBlockers(
+  violin: ViolinView,
+  statuses: StatusMap,
+  nameOf: (host: HostId) => string
+): string[] {
+  if (violin.spec !== null) return ['it was not deleted']
+  return hostsOf(violin).flatMap((host) => {
+    const status = statuses.get(host)
+    if (status === undefined) return [`${nameOf(host)} has not answered yet`]
+    return status === null || status.runs === null ? [] : [`${nameOf(host)} has not stopped it`]
+  })
+}
+
+/** Formats a duration in seconds. */
+export function formatSeconds(ms: number): string {
+  return `${Math.round(ms / 1000)} s`
+}

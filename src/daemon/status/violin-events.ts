@@ -1,0 +1,123 @@
+/**
+ * Merges the events of a VIOLIN from all of its hosts, on request. The events of one host keep their order; those of
+ * several hosts are merged by time, then by host. The clock of core/base/event-clock.ts gives every event a later time
+ * than all events that its host already knew. So a change precedes its effects on other hosts.
+ */
+import * as z from 'zod'
+import { isGuestHost } from '#core/layout/doors.ts'
+import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
+import { printable } from '#core/base/printable.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import type { EventRow } from '#api/results.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import type { EventKind } from '../local/event-kinds.ts'
+import type { EventLog } from '../local/event-log.ts'
+import type { Records } from '../records/records.ts'
+import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
+
+/** Maximum number of events that one host returns, so that they fit into one answer. */
+const maxRows = 400
+/** Maximum length of an event's text in an answer. */
+const maxText = 400
+const answerTimeoutMs = 2_000
+
+/** Events of one host. */
+export type HostEvents = readonly { readonly at: string; readonly kind: string; readonly text: string }[]
+
+const question = z.strictObject({ violin: z.string().regex(hex256) })
+const rows: z.ZodType<HostEvents> = z
+  .array(z.strictObject({ at: z.iso.datetime(), kind: z.string().max(64), text: z.string().max(maxText) }))
+  .max(maxRows)
+export const eventMessages: JsonMessages = { events: { question, answer: rows } }
+
+export class ViolinEvents {
+  readonly #self: HostId
+  readonly #records: Records
+  readonly #eventLog: EventLog
+  readonly #mesh: Mesh
+  readonly #nameOf: (host: HostId) => string
+
+  constructor(parts: {
+    readonly self: HostId
+    readonly records: Records
+    readonly eventLog: EventLog
+    readonly mesh: Mesh
+    readonly nameOf: (host: HostId) => string
+  }) {
+    this.#self = parts.self
+    this.#records = parts.records
+    this.#eventLog = parts.eventLog
+    this.#mesh = parts.mesh
+    this.#nameOf = parts.nameOf
+    parts.records.onChange((changed) => {
+      for (const record of changed) parts.eventLog.observe(record.issuedAt)
+    })
+    serveJson(parts.mesh, 'events', question, (request, from) => {
+      const current = this.#records.view.violins.get(request.violin as ViolinId)
+      return Promise.resolve(
+        current !== undefined && mayRead(current, from) ? this.#localEvents(current) : []
+      )
+    })
+  }
+
+  /** Returns the events from all hosts, followed by an event for each host that did not answer. */
+  async *read(violin: ViolinView): AsyncGenerator<EventRow, void, void> {
+    const hosts = mayRead(violin, this.#self) ? [...violin.holders] : [this.#self]
+    const histories = await Promise.all(
+      hosts.map(async (host) => [host, await this.#request(host, violin)] as const)
+    )
+    yield* mergeEvents(
+      histories.flatMap(([host, history]) =>
+        history === null ? [] : [{ host: this.#nameOf(host), history }]
+      ),
+      violin.name
+    )
+    for (const [host, history] of histories) {
+      if (history !== null) continue
+      const name = this.#nameOf(host)
+      const text = `${name} does not answer; its events are missing`
+      const kind: EventKind = 'not-reached'
+      yield { at: new Date().toISOString(), kind, violin: violin.name, text, host: name }
+    }
+  }
+
+  #request(host: HostId, violin: ViolinView): Promise<HostEvents | null> {
+    if (host === this.#self) return Promise.resolve(this.#localEvents(violin))
+    const signal = answerTimeout(answerTimeoutMs)
+    return requestJson(this.#mesh, host, 'events', { violin: violin.id }, rows, signal).catch(() => null)
+  }
+
+  #localEvents(violin: ViolinView): HostEvents {
+    const latest = this.#eventLog.ofViolin(violin.id).slice(-maxRows)
+    return latest.map(({ at, kind, text }) => ({ at, kind, text: text.slice(0, maxText) }))
+  }
+}
+
+/**
+ * Returns whether a host may read the events. Guests may not. After a VIOLIN was deleted, only its owner may, because
+ * the record no longer shows which hosts are guests.
+ */
+function mayRead({ spec, ownerHosts, holders }: ViolinView, host: HostId): boolean {
+  return ownerHosts.includes(host) || (spec !== null && holders.has(host) && !isGuestHost(spec, host))
+}
+
+/** Merges events in the same order for all readers: by time, then by host; each host's events stay in order. */
+export function mergeEvents(
+  histories: readonly { readonly host: string; readonly history: HostEvents }[],
+  violin: string
+): readonly EventRow[] {
+  const all = histories.flatMap(({ host, history }) => {
+    let at = ''
+    return history.map((row) => {
+      // If the host's clock was set back, give later events the time of the last earlier one, so that their order
+      // stays.
+      at = row.at > at ? row.at : at
+      return { at, kind: row.kind, violin, text: printable(row.text, maxText), host }
+    })
+  })
+  // Sorting is stable: events with the same host and time keep their order.
+  return all.toSorted((a, b) =>
+    a.at < b.at ? -1 : a.at > b.at ? 1 : a.host < b.host ? -1 : a.host > b.host ? 1 : 0
+  )
+}

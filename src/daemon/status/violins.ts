@@ -1,0 +1,293 @@
+/** Finds, lists and shows the VIOLINs that this host knows. */
+import { setTimeout } from 'node:timers/promises'
+import { expectedEntities, isGuestHost } from '#core/layout/doors.ts'
+import { editableTopology } from '#core/layout/editable-topology.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import type { HostId } from '#core/base/ids.ts'
+import { describeMissingPaths, missingPaths } from '#core/run/paths.ts'
+import { namedHosts } from '#core/run/reconcile.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
+import type { EntityConfig, ListRow, Show, ShowPath, Stats } from '#api/results.ts'
+import type { Host } from '../peers/host.ts'
+import { findOwnerHost, type Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import {
+  guestView,
+  configOf,
+  entityState,
+  type MissingHost,
+  ownerOf,
+  buildShow,
+  stateOf,
+  type StatusMap
+} from './show.ts'
+import type { DropStatus, SliceCounters, TrunkStatus } from '#slice/contract.ts'
+import { mergeCounters } from './counters.ts'
+import type { SliceReports } from './slice-reports.ts'
+import { showPaths } from './paths.ts'
+import type { Statuses } from './statuses.ts'
+
+/** Time for two hosts to find a path, before a missing path is reported. */
+const pathGraceMs = 2_000
+
+export interface ViolinsParts {
+  readonly host: Host
+  readonly records: Records
+  readonly peers: Peers
+  readonly statuses: Statuses
+  readonly drops: SliceReports<DropStatus>
+  readonly trunks: SliceReports<TrunkStatus>
+  readonly counters: SliceReports<SliceCounters>
+}
+
+export class Violins {
+  readonly #host: Host
+  readonly #records: Records
+  readonly #peers: Peers
+  readonly #statuses: Statuses
+  readonly #drops: SliceReports<DropStatus>
+  readonly #trunks: SliceReports<TrunkStatus>
+  readonly #counters: SliceReports<SliceCounters>
+
+  constructor(parts: ViolinsParts) {
+    this.#host = parts.host
+    this.#records = parts.records
+    this.#peers = parts.peers
+    this.#statuses = parts.statuses
+    this.#drops = parts.drops
+    this.#trunks = parts.trunks
+    this.#counters = parts.counters
+  }
+
+  /**
+   * Finds a VIOLIN by name, id or name@owner. Throws `unknown-violin`, `ambiguous-name`, or `refused` if this release
+   * cannot read it.
+   */
+  find(nameOrId: string, alsoEnded = false): ViolinView {
+    const all = [...this.#records.view.violins.values()].filter(({ spec }) => alsoEnded || spec !== null)
+    const [name, owner] = nameOrId.split('@', 2) as [string, string | undefined]
+    const isOwned = owner === undefined ? () => true : this.#ownedBy(owner)
+    const named = all.filter(
+      (violin) =>
+        violin.id === nameOrId ||
+        (nameOrId.length >= 8 && violin.id.startsWith(nameOrId)) ||
+        (violin.name === name && isOwned(violin))
+    )
+    const existing = named.filter(({ spec }) => spec !== null)
+    const candidates = existing.length > 0 ? existing : named
+    const ownCandidates = candidates.filter((violin) => this.isMine(violin))
+    const match =
+      candidates.length === 1 ? candidates[0] : ownCandidates.length === 1 ? ownCandidates[0] : undefined
+    if (match !== undefined) return match
+    if (candidates.length > 1) {
+      const owned = candidates.map(({ name: one, ownerHost }) => `${one}@${this.#peers.nameOf(ownerHost)}`)
+      // NAME@OWNER can be ambiguous, too: hosts may share a name, and hosts with the same owner key own the same
+      // VIOLINs.
+      const byOwner = owner === undefined && new Set(owned).size === owned.length
+      const options = byOwner ? owned : candidates.map(({ id }) => id.slice(0, 12))
+      throw new ViolinError(
+        'ambiguous-name',
+        `${candidates.length} VIOLINs are named ${nameOrId}`,
+        `use ${byOwner ? 'the name with its owner' : 'its id'}: ${options.join(', ')}`
+      )
+    }
+    this.#records.unread.assertReadable(name)
+    const existingNames = all.flatMap((violin) => (violin.spec === null ? [] : [violin.name]))
+    const knownNames = [...new Set(existingNames)].toSorted()
+    throw new ViolinError(
+      'unknown-violin',
+      `this host knows no VIOLIN ${nameOrId}`,
+      knownNames.length === 0 ? 'create one: violin apply FILE' : `choose one of ${knownNames.join(', ')}`
+    )
+  }
+
+  /**
+   * Returns whether a VIOLIN belongs to an owner, given by key, or by name or id of a host. Throws `ambiguous-name`.
+   */
+  #ownedBy(owner: string): (violin: ViolinView) => boolean {
+    const host = findOwnerHost(owner, this.#records)
+    // A revoked host is no longer a member, but VIOLINs can still be found by its name.
+    const isOwnerHost = (one: HostId): boolean =>
+      host === null ? this.#peers.nameOf(one) === owner : one === host
+    return (violin) => violin.owner === owner || violin.ownerHosts.some(isOwnerHost)
+  }
+
+  /** Finds a VIOLIN that this host's owner may change. Throws `not-owner` as well. */
+  findOwned(nameOrId: string): ViolinView {
+    return this.assertOwned(this.find(nameOrId))
+  }
+
+  /** Returns the VIOLIN if this host's owner may change it. Throws `not-owner`. */
+  assertOwned(violin: ViolinView): ViolinView {
+    if (this.isMine(violin)) return violin
+    const owner = this.#peers.nameOf(violin.ownerHost)
+    const isGone = violin.ownerHosts.every((host) => this.#peers.stateOf(host) === 'left')
+    throw new ViolinError(
+      'not-owner',
+      `${violin.name} belongs to ${owner}${isGone ? ', which left the mesh' : ''}; only its owner can change it`,
+      isGone
+        ? `stop its entities on this host: violin refuse ${violin.name}`
+        : `run the command on ${owner}, or choose another name`
+    )
+  }
+
+  /** Returns the VIOLINs that only this host's owner key can change, each with the other hosts that have the key. */
+  listWithOneOwnerKey(): { readonly name: string; readonly others: readonly HostId[] }[] {
+    const self = this.#host.identity.id
+    return [...this.#records.view.violins.values()]
+      .filter((violin) => violin.spec !== null && this.isMine(violin) && violin.founding.owners.length === 1)
+      .map(({ name, ownerHosts }) => ({ name, others: ownerHosts.filter((host) => host !== self) }))
+  }
+
+  async list(): Promise<ListRow[]> {
+    const rows = await Promise.all(
+      [...this.#records.view.violins.values()]
+        .filter(({ spec }) => spec !== null)
+        .map(async (violin): Promise<ListRow> => {
+          const statuses = await this.statusesOf(violin)
+          const entities = expectedEntities({ entities: this.#visibleEntities(violin) })
+          const running = entities.filter(
+            (entity) => entityState(violin, entity, statuses).state === 'running'
+          )
+          return {
+            name: violin.name,
+            id: violin.id,
+            owner: ownerOf(violin, (host) => this.#peers.nameOf(host)),
+            state: stateOf(violin, statuses),
+            entities: entities.length,
+            running: running.length,
+            mine: this.isMine(violin)
+          }
+        })
+    )
+    return rows.toSorted((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : a.id < b.id ? -1 : 1))
+  }
+
+  async show(name: string): Promise<Show> {
+    const violin = this.find(name)
+    // A guest does not see the hosts.
+    const hosts = this.#isGuest(violin) ? [] : hostsOf(violin)
+    const [statuses, drops, trunks] = await Promise.all([
+      this.statusesOf(violin),
+      this.#drops.of(hosts, violin.id),
+      this.#trunks.of(hosts, violin.id)
+    ])
+    const shown = this.showWith(violin, statuses)
+    if (this.#isGuest(violin)) return shown
+    const rows = [...drops].flatMap(([host, counts]) =>
+      counts.map(({ reason, frames }) => ({ host: this.#peers.nameOf(host), reason, frames }))
+    )
+    return { ...(await this.#withPaths(violin, shown, trunks)), drops: rows }
+  }
+
+  /** Adds the paths of frames between hosts. A running VIOLIN whose hosts find no path to each other is degraded. */
+  async #withPaths(
+    violin: ViolinView,
+    shown: Show,
+    trunks: ReadonlyMap<HostId, readonly TrunkStatus[]>
+  ): Promise<Show> {
+    const pathsOf = (all: typeof trunks): readonly ShowPath[] =>
+      showPaths(all, (host) => this.#peers.nameOf(host))
+    let paths = pathsOf(trunks)
+    if (shown.state !== 'running' || missingPaths(paths, shown.stale).length === 0) return { ...shown, paths }
+    // Hosts that have just started may still be agreeing on trunk keys.
+    await setTimeout(pathGraceMs)
+    paths = pathsOf(await this.trunksOf(violin))
+    const trouble = describeMissingPaths(missingPaths(paths, shown.stale))
+    return trouble === '' ? { ...shown, paths } : { ...shown, state: 'degraded', paths, trouble }
+  }
+
+  /** Returns the counters of the hosts that answer. For a guest there are none. */
+  async stats(name: string): Promise<Stats> {
+    const violin = this.find(name)
+    const reports = await this.#counters.of(this.#isGuest(violin) ? [] : hostsOf(violin), violin.id)
+    return mergeCounters(reports, (host) => this.#peers.nameOf(host), new Date().toISOString())
+  }
+
+  /** Returns the state of a VIOLIN from the answers of its hosts, without the counters. */
+  showWith(violin: ViolinView, statuses: StatusMap): Show {
+    const missingHost = (host: HostId): MissingHost | null =>
+      this.#peers.stateOf(host) === 'left' ? 'left' : this.#peers.isRevoked(host) ? 'revoked' : null
+    const lost = this.#records.superseded.lost(violin)
+    const show = buildShow(violin, statuses, (host) => this.#peers.nameOf(host), missingHost, lost)
+    return this.#isGuest(violin) ? guestView(show, this.#peers.nameOf(this.#host.identity.id)) : show
+  }
+
+  /** Returns the host that runs or will run an entity. Throws `not-running-here` if the entity has no host yet. */
+  async findRunningHost(violin: ViolinView, entity: SpecEntity): Promise<HostId> {
+    const [first, ...others] = entity.hosts
+    // With a single host, no request is necessary.
+    if (first !== undefined && others.length === 0) return first
+    const connected = entity.hosts.filter((host) => this.#peers.isConnected(host))
+    const latest = await this.#statuses.ofAll(connected, violin.id)
+    const { host } = entityState(
+      violin,
+      entity,
+      new Map(entity.hosts.map((one) => [one, latest.get(one) ?? null]))
+    )
+    if (host !== null) return host
+    throw new ViolinError(
+      'not-running-here',
+      `${entity.name} has no host yet`,
+      `see \`violin show ${violin.name}\``
+    )
+  }
+
+  /** Returns the trunks of a VIOLIN, as its hosts report them. */
+  trunksOf(violin: ViolinView): Promise<ReadonlyMap<HostId, readonly TrunkStatus[]>> {
+    return this.#trunks.of(hostsOf(violin), violin.id)
+  }
+
+  /** Returns the current statuses of a VIOLIN on its hosts. */
+  statusesOf(violin: ViolinView): Promise<StatusMap> {
+    return this.#statuses.ofAll(hostsOf(violin), violin.id)
+  }
+
+  /**
+   * Returns whether this host's owner signed a version of a VIOLIN. Being listed as an owner is not enough, because the
+   * founder of a VIOLIN can list any key.
+   */
+  isMine(violin: ViolinView): boolean {
+    const { publicKey } = this.#host.identity.owner
+    return this.#records.set.get('violin', publicKey, violin.id) !== null
+  }
+
+  /**
+   * Returns the generated service configuration of a VIOLIN's entities; a guest sees only its own entities. Throws
+   * `unknown-violin`.
+   */
+  config(name: string): EntityConfig[] {
+    const violin = this.find(name)
+    const visibleNames = new Set(this.#visibleEntities(violin).map((entity) => entity.name))
+    return configOf(violin).filter(({ entity }) => visibleNames.has(entity))
+  }
+
+  /** Returns the topology of a VIOLIN that this host's owner may change. Throws as {@link findOwned}. */
+  topology(name: string): Topology {
+    const { members } = this.#records.view
+    const names = [...members.keys()].map((host) => this.#peers.nameOf(host))
+    // Two hosts can have the same name; a file then needs the id.
+    const wordOf = (host: HostId): string => {
+      const word = this.#peers.nameOf(host)
+      return names.filter((other) => other === word).length > 1 ? host : word
+    }
+    return editableTopology(this.findOwned(name).spec as Spec, wordOf)
+  }
+
+  /** Returns the entities that this host's owner may see: a guest sees only its own. */
+  #visibleEntities(violin: ViolinView): readonly SpecEntity[] {
+    const { id } = this.#host.identity
+    const entities = violin.spec?.entities ?? []
+    return this.#isGuest(violin) ? entities.filter(({ by }) => by === id) : entities
+  }
+
+  #isGuest(violin: ViolinView): boolean {
+    return violin.spec !== null && !this.isMine(violin) && isGuestHost(violin.spec, this.#host.identity.id)
+  }
+}
+
+/** Returns the hosts that run parts of a VIOLIN, or ran them when it was deleted. */
+export function hostsOf(violin: ViolinView): readonly HostId[] {
+  return violin.spec === null ? (violin.ended?.hosts ?? []) : namedHosts(violin.spec)
+}

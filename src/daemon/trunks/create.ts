@@ -1,0 +1,62 @@
+/** Creates the parts that agree on the keys of trunks and find their paths. */
+import type { Log } from '#core/base/log.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import { type Identity, listenPort } from '../local/identity.ts'
+import type { Settings } from '../local/settings.ts'
+import type { Records } from '../records/records.ts'
+import { DatagramRelay } from '../relay/datagram-relay.ts'
+import type { Programs } from '../slices/program-copy.ts'
+import type { Slices } from '../slices/slices.ts'
+import { watchForRestore } from './restored-machine.ts'
+import { TrunkAgreement } from './trunks.ts'
+
+interface Needs {
+  readonly identity: Identity
+  readonly records: Records
+  readonly slices: Slices
+  readonly mesh: Mesh
+  readonly settings: Settings
+  readonly programs: Programs
+  readonly log: Log
+}
+
+/** Creates the parts; `cleanup` closes them. */
+export function createTrunks(needs: Needs, cleanup: AsyncDisposableStack): TrunkAgreement {
+  const { identity, records, slices, mesh, settings, programs, log } = needs
+  const relays = (): boolean => settings.relay
+  const relay = cleanup.adopt(
+    new DatagramRelay({
+      ...{ mesh, ports: relayPorts(identity), log },
+      isPermitted: relays,
+      ...(programs.relay === undefined ? {} : { program: programs.relay })
+    }),
+    (one) => one.close()
+  )
+  const trunks = cleanup.adopt(
+    new TrunkAgreement({
+      self: identity.id,
+      signer: identity.host,
+      records,
+      slices,
+      mesh,
+      relay,
+      relays,
+      log
+    }),
+    (one) => one.close()
+  )
+  cleanup.use(
+    watchForRestore(() => {
+      log.debug('this machine was restored or cloned: trunks get new keys')
+      trunks.endSessions()
+    })
+  )
+  return trunks
+}
+
+/** Returns the UDP ports for relaying: first the number of the daemon's TCP port, then the ports of trunks. */
+function relayPorts(identity: Identity): { readonly first: number; readonly last: number }[] {
+  const { ports } = identity
+  const port = listenPort(identity) ?? ports.last
+  return [{ first: port, last: port }, ports]
+}

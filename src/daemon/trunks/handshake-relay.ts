@@ -1,0 +1,173 @@
+/**
+ * Exchanges key shares of trunks with hosts that this host does not reach. A third host of the VIOLIN relays the key shares,
+ * and its slice relays the datagrams. Before a key share is sent, the sender requests a nonce from the receiver (see
+ * relayed-trunk-half.ts).
+ */
+import { ViolinError, errorData } from '#core/base/errors.ts'
+import type { HostId, Signer, ViolinId } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import { shuffled } from '#mesh/connections/redial.ts'
+import type { KeyShare } from '#slice/contract.ts'
+import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
+import {
+  isSignedByAuthor,
+  nonceRequest,
+  proofOf,
+  receiptOf,
+  type RelayedKeyShare,
+  relayedHalf,
+  RelayedHalfGuard,
+  signHalf
+} from './relayed-key-share.ts'
+import { isUnknownField, withoutKem } from './trunk-fallback.ts'
+
+const protocol = 'trunk-by'
+export const trunkRelayMessages: JsonMessages = {
+  [protocol]: { question: relayedHalf, answer: relayedHalf }
+}
+/** Maximum number of relays to try, one after another. */
+const maxRelays = 3
+
+export interface TrunkRelayOptions {
+  readonly self: HostId
+  readonly signer: Signer
+  readonly mesh: Mesh
+  readonly log: Log
+  /** Returns whether the operator lets this host relay for others. */
+  readonly isPermitted: () => boolean
+  /** Returns the hosts with which this host may have a trunk. */
+  readonly coHosts: (violin: ViolinId) => ReadonlySet<HostId>
+  /**
+   * Returns whether a host supports nonces and ML-KEM. The answer comes from the host's signed record, so that a relay
+   * cannot force a downgrade.
+   */
+  readonly isCurrent: (host: HostId) => boolean
+  /**
+   * Returns this host's key share in answer to the key share that a peer offers. `offered` null: the peer asks this host to send
+   * its key share first. Throws ViolinError.
+   */
+  readonly answer: (violin: ViolinId, offered: KeyShare | null, from: HostId) => Promise<KeyShare | null>
+}
+
+export class HandshakeRelay {
+  readonly #options: TrunkRelayOptions
+  readonly #guard = new RelayedHalfGuard()
+
+  constructor(options: TrunkRelayOptions) {
+    this.#options = options
+    serveJson(options.mesh, protocol, relayedHalf, (request, from, signal) =>
+      request.to === options.self ? this.#answer(request, from) : this.#forward(request, from, signal)
+    )
+  }
+
+  /** Sends a key share to a peer, and returns the key share in the peer's answer. Throws ViolinError. */
+  async exchange(
+    violin: ViolinId,
+    peer: HostId,
+    half: KeyShare | null,
+    signal: AbortSignal
+  ): Promise<KeyShare | null> {
+    const { mesh, coHosts, isCurrent, log } = this.#options
+    const relays = [...coHosts(violin)].filter((host) => host !== peer && mesh.isMember(host))
+    let failure: unknown = null
+    for (const relay of shuffled(relays).slice(0, maxRelays)) {
+      try {
+        return await this.#exchangeThrough(relay, { violin, peer, half }, signal)
+      } catch (error: unknown) {
+        if (isUnknownField(error) && !(isCurrent(relay) && isCurrent(peer))) failure = error
+        log.debug('trunk key agreement through a relay failed', {
+          relay,
+          peer,
+          reason: errorData(error).message
+        })
+      }
+    }
+    throw (
+      failure ??
+      new ViolinError('nobody-reachable', `no relay reaches ${peer}`, 'it is retried automatically')
+    )
+  }
+
+  async #exchangeThrough(
+    relay: HostId,
+    {
+      violin,
+      peer,
+      half
+    }: { readonly violin: ViolinId; readonly peer: HostId; readonly half: KeyShare | null },
+    signal: AbortSignal
+  ): Promise<KeyShare | null> {
+    const { self, signer, mesh } = this.#options
+    const send = async (
+      sent: KeyShare | null,
+      answers: string
+    ): Promise<[RelayedKeyShare, RelayedKeyShare]> => {
+      const request = signHalf({ violin, from: self, to: peer, half: sent, answers }, signer)
+      const answer = await requestJson(mesh, relay, protocol, request, relayedHalf, signal)
+      if (answer.violin === violin && answer.from === peer && answer.to === self && isSignedByAuthor(answer))
+        return [request, answer]
+      throw new ViolinError(
+        'refused',
+        `${relay} relayed an answer that ${peer} did not sign`,
+        'it is retried automatically'
+      )
+    }
+    const [, { answers: nonce }] = await send(null, nonceRequest)
+    if (nonce !== null) {
+      const [request, answer] = await send(half, proofOf(nonce, relay))
+      return halfOf(answer, receiptOf(request))
+    }
+    if (this.#options.isCurrent(peer))
+      throw new ViolinError(
+        'refused',
+        `${relay} relayed an old answer of ${peer}`,
+        'it is retried automatically'
+      )
+    // A host of an earlier release does not know nonces. It treated the first message as a request to send its key share, so
+    // no second one is necessary.
+    if (half === null) return null
+    const [, answer] = await send(withoutKem(half), nonceRequest)
+    return halfOf(answer, half.publicKey)
+  }
+
+  /** Relays a request between two members that both may have trunks with this host. A request is relayed only once. */
+  #forward(request: RelayedKeyShare, from: HostId, signal: AbortSignal): Promise<RelayedKeyShare> {
+    const { mesh, coHosts, isPermitted } = this.#options
+    const { violin, to } = request
+    const hosts = coHosts(violin)
+    if (!isPermitted() || request.from !== from || !hosts.has(from) || !hosts.has(to) || !mesh.isMember(to))
+      throw new ViolinError(
+        'refused',
+        `this host cannot relay from ${from} to ${to}`,
+        'it is retried automatically'
+      )
+    return requestJson(mesh, to, protocol, request, relayedHalf, signal)
+  }
+
+  async #answer(request: RelayedKeyShare, relay: HostId): Promise<RelayedKeyShare> {
+    const { self, signer, mesh, coHosts, isCurrent, answer } = this.#options
+    const { violin, from, half: offered } = request
+    // Refuse relayed key shares of connected hosts, which can send their key shares directly.
+    if (mesh.isMember(from) || !coHosts(violin).has(relay) || !isSignedByAuthor(request))
+      throw new ViolinError(
+        'refused',
+        `${from} is directly connected, or its signature is invalid`,
+        'it is retried automatically'
+      )
+    const reply = (half: KeyShare | null, answers: string | null): RelayedKeyShare =>
+      signHalf({ violin, from: self, to: from, half, answers }, signer)
+    const isOld = request.answers === null && isCurrent(from)
+    if (isOld || !this.#guard.accept(request, relay, performance.now())) {
+      if (request.answers !== null) return reply(null, this.#guard.issue(request, relay, performance.now()))
+      throw new ViolinError('refused', `${from} already sent this message`, 'it is retried automatically')
+    }
+    const half = await answer(violin, offered, from)
+    return reply(half, request.answers === null ? (offered?.publicKey ?? null) : receiptOf(request))
+  }
+}
+
+function halfOf(answer: RelayedKeyShare, expected: string): KeyShare | null {
+  if (answer.answers === expected) return answer.half
+  throw new ViolinError('refused', `${answer.from} answered another request`, 'it is retried automatically')
+}

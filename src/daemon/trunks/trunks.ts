@@ -1,0 +1,268 @@
+/**
+ * Agrees on trunk sessions. The slices of two hosts create the keys. Their daemons exchange the public key shares over the
+ * mesh, which authenticates the sender, and only with hosts that the VIOLIN's record names. The host with the lower id
+ * sends its key share first; the other host can request this. Hosts that do not reach each other use a relay
+ * (trunk-relay.ts).
+ */
+import * as z from 'zod'
+import type { Log } from '#core/base/log.ts'
+import { trunkLeaseMs } from '#core/records/renewal.ts'
+import { lanMembers } from '#core/run/reconcile.ts'
+import { ViolinError, errorData } from '#core/base/errors.ts'
+import { hex256, type HostId, type Signer, type ViolinId } from '#core/base/ids.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import type { KeyShare } from '#slice/contract.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import { hasTrunkVersion } from '../peers/host.ts'
+import type { Records } from '../records/records.ts'
+import { keyShare } from '../slices/schema.ts'
+import type { Slices } from '../slices/slices.ts'
+import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
+import { withOutsideCandidates } from './outside-candidates.ts'
+import { sendHalf } from './trunk-fallback.ts'
+import type { DatagramRelay } from '../relay/datagram-relay.ts'
+import { TrunkPathFinder } from './trunk-paths.ts'
+import { HandshakeRelay } from './handshake-relay.ts'
+
+/**
+ * Lifetime of a session after the last agreement of the daemons. It is long, so that slices keep their trunks while a
+ * daemon is down.
+ */
+const authorityMs: number = 24 * 3600 * 1000
+const renewalIntervalMs: number = 3600 * 1000
+const retryMs = 1_000
+const agreeTimeoutMs = 8_000
+
+const question = z.strictObject({
+  violin: z.string().regex(hex256),
+  /** Null: the sender asks the peer to send its key share first. */
+  half: keyShare.nullable()
+})
+const reply = z.strictObject({ half: keyShare.nullable() })
+export const trunkMessages: JsonMessages = { trunk: { question, answer: reply } }
+
+export class TrunkAgreement {
+  readonly #self: HostId
+  readonly #records: Records
+  readonly #slices: Slices
+  readonly #mesh: Mesh
+  readonly #relay: HandshakeRelay
+  readonly #paths: TrunkPathFinder
+  readonly #log: Log
+  readonly #wanted = new Map<string, { readonly violin: ViolinId; readonly peer: HostId }>()
+  readonly #agreeing = new Set<string>()
+  readonly #timer: NodeJS.Timeout
+  readonly #renewal: NodeJS.Timeout
+
+  constructor(options: {
+    readonly self: HostId
+    /** The host's key. */
+    readonly signer: Signer
+    readonly records: Records
+    readonly slices: Slices
+    readonly mesh: Mesh
+    readonly relay: DatagramRelay
+    /** Returns whether the operator lets this host relay for others. */
+    readonly relays: () => boolean
+    readonly log: Log
+  }) {
+    const { self, signer, mesh, relay, log } = options
+    this.#self = self
+    this.#records = options.records
+    this.#slices = options.slices
+    this.#mesh = mesh
+    this.#log = log
+    serveJson(mesh, 'trunk', question, async ({ violin, half }, from) => ({
+      half: await this.#answer(violin as ViolinId, half, from)
+    }))
+    this.#relay = new HandshakeRelay({
+      self,
+      signer,
+      mesh,
+      log,
+      isPermitted: options.relays,
+      coHosts: (violin) => this.#coHosts(violin),
+      isCurrent: (host) => {
+        const member = this.#records.view.members.get(host)
+        return member !== undefined && hasTrunkVersion(member.body, 2)
+      },
+      answer: (violin, offered, from) => this.#answer(violin, offered, from)
+    })
+    this.#paths = new TrunkPathFinder({
+      self,
+      mesh,
+      relay,
+      log,
+      slices: this.#slices,
+      isCoHost: (violin, host) => this.#coHosts(violin).has(host),
+      authorityMs: (peer) => this.#authorityMs(peer)
+    })
+    mesh.on((event) => {
+      if (event.kind !== 'member-connected') return
+      this.#retry(event.peer)
+      this.#paths.memberConnected(event.peer)
+    })
+    this.#timer = setInterval(() => this.#retry(null), retryMs)
+    this.#renewal = setInterval(() => this.#renewAll(), renewalIntervalMs)
+  }
+
+  /** Agrees on a session that a slice requests. */
+  want(violin: ViolinId, peer: HostId): void {
+    this.#wanted.set(`${violin} ${peer}`, { violin, peer })
+    this.#try(violin, peer, true)
+  }
+
+  /** Ends all sessions at once; the slices request new ones. */
+  endSessions(): void {
+    for (const slice of this.#slices.all())
+      for (const peer of this.#coHosts(slice.violin))
+        slice.call('trunkRenew', { peer, authForMs: 0 }).catch((error: unknown) => {
+          this.#log.debug('ending a trunk session failed', { peer, reason: errorData(error).message })
+        })
+  }
+
+  /** Handles a slice's report about its path to a peer. */
+  pathChanged(violin: ViolinId, peer: HostId, isDirect: boolean): void {
+    this.#paths.pathChanged(violin, peer, isDirect)
+  }
+
+  close(): void {
+    this.#paths.close()
+    clearInterval(this.#timer)
+    clearInterval(this.#renewal)
+  }
+
+  /**
+   * Extends the sessions with connected hosts that the records still name. Agrees on new sessions with the hosts that
+   * are not connected.
+   */
+  #renewAll(): void {
+    for (const slice of this.#slices.all()) {
+      for (const peer of this.#coHosts(slice.violin)) {
+        if (!this.#mesh.isMember(peer)) {
+          this.#try(slice.violin, peer, true)
+          continue
+        }
+        slice.call('trunkRenew', { peer, authForMs: this.#authorityMs(peer) }).catch((error: unknown) => {
+          this.#log.debug('renewing a trunk failed', { peer, reason: errorData(error).message })
+        })
+      }
+    }
+  }
+
+  /** Retries all open requests, or those for one peer. */
+  #retry(peer: HostId | null): void {
+    for (const request of this.#wanted.values())
+      if (peer === null || request.peer === peer) this.#try(request.violin, request.peer, false)
+  }
+
+  /** Agrees on a session with a peer if it is connected. `mayRelay`: uses a relay if it is not connected. */
+  #try(violin: ViolinId, peer: HostId, mayRelay: boolean): void {
+    const key = `${violin} ${peer}`
+    if (!this.#coHosts(violin).has(peer) || this.#slices.get(violin) === null) {
+      this.#wanted.delete(key)
+      return
+    }
+    if (this.#agreeing.has(key) || !(mayRelay || this.#mesh.isMember(peer))) return
+    this.#agreeing.add(key)
+    this.#agree(violin, peer)
+      .then(
+        () => this.#wanted.delete(key),
+        (error: unknown) =>
+          this.#log.debug('trunk key agreement failed', { violin, peer, reason: errorData(error).message })
+      )
+      .finally(() => this.#agreeing.delete(key))
+  }
+
+  async #agree(violin: ViolinId, peer: HostId): Promise<void> {
+    const signal = answerTimeout(agreeTimeoutMs)
+    if (peer < this.#self) {
+      await this.#exchange(violin, peer, null, signal)
+      return
+    }
+    const slice = this.#slices.get(violin)
+    if (slice === null) return
+    const ownHalf = await slice.createKeyShare(peer, null)
+    const half = await sendHalf(ownHalf, (sent) => this.#exchange(violin, peer, sent, signal))
+    if (half === null)
+      throw new ViolinError(
+        'refused',
+        `${peer} did not answer the trunk key agreement`,
+        'it is retried automatically'
+      )
+    this.#paths.joined(violin, peer, ownHalf, half)
+    await slice.call('trunkJoin', {
+      peer,
+      ownIndex: ownHalf.index,
+      half: this.#withOutside(peer, half),
+      authUntilMs: this.#authorityMs(peer)
+    })
+  }
+
+  /** Sends a key share to a peer, and returns the key share in the peer's answer. Throws ViolinError. */
+  async #exchange(
+    violin: ViolinId,
+    peer: HostId,
+    half: KeyShare | null,
+    signal: AbortSignal
+  ): Promise<KeyShare | null> {
+    if (!this.#mesh.isMember(peer)) return this.#relay.exchange(violin, peer, half, signal)
+    return (await requestJson(this.#mesh, peer, 'trunk', { violin, half }, reply, signal)).half
+  }
+
+  /**
+   * Returns this host's key share in answer to the key share that a peer offers. `offered` null: the peer asks this host to send
+   * its key share first.
+   */
+  async #answer(violin: ViolinId, offered: KeyShare | null, from: HostId): Promise<KeyShare | null> {
+    const slice = this.#slices.get(violin)
+    if (slice === null || !this.#coHosts(violin).has(from)) {
+      throw new ViolinError(
+        'not-running-here',
+        'the two hosts share no trunk of this VIOLIN',
+        'it is retried automatically'
+      )
+    }
+    if (offered === null) {
+      if (this.#self < from) this.want(violin, from)
+      return null
+    }
+    const ownHalf = await slice.createKeyShare(from, offered)
+    this.#paths.joined(violin, from, ownHalf, offered)
+    await slice.call('trunkJoin', {
+      peer: from,
+      ownIndex: ownHalf.index,
+      half: this.#withOutside(from, offered),
+      authUntilMs: this.#authorityMs(from)
+    })
+    return ownHalf
+  }
+
+  /** Adds the announced addresses of a peer's record to its key share. */
+  #withOutside(peer: HostId, half: KeyShare): KeyShare {
+    return withOutsideCandidates(half, this.#records.view.members.get(peer)?.body.addresses ?? [])
+  }
+
+  /**
+   * Returns the remaining lifetime of a trunk. It ends when the membership of either host ends, and at most a day after
+   * the last agreement.
+   */
+  #authorityMs(peer: HostId): number {
+    const { members } = this.#records.view
+    const ends = [peer, this.#self].flatMap((host) => members.get(host)?.membershipEndsAt ?? [])
+    return trunkLeaseMs(ends, authorityMs, this.#records.now)
+  }
+
+  /** Returns the hosts that may have a trunk with this host, because the record assigns both to the same vLAN. */
+  #coHosts(violin: ViolinId): ReadonlySet<HostId> {
+    const spec = this.#records.view.violins.get(violin)?.spec ?? null
+    const hosts = new Set<HostId>()
+    for (const lan of spec?.lans ?? []) {
+      const members = lanMembers(spec as NonNullable<typeof spec>, lan.name)
+      if (members.includes(this.#self)) for (const host of members) hosts.add(host)
+    }
+    hosts.delete(this.#self)
+    for (const revoked of this.#records.membership.revokedAmong(hosts)) hosts.delete(revoked)
+    return hosts
+  }
+}

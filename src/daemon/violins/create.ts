@@ -1,0 +1,65 @@
+/** Creates the parts that carry out the changes of an owner. */
+import type { Store } from '#store/contract.ts'
+import type { Doors } from '../doors/doors.ts'
+import type { Images } from '../images/images.ts'
+import type { EventLog } from '../local/event-log.ts'
+import type { Host } from '../peers/host.ts'
+import type { Loads } from '../peers/loads.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { Handoffs } from '../runtime/handoff.ts'
+import { ViolinEditor } from './editor.ts'
+import { EntityChanges } from './entity-changes.ts'
+import { Jetways } from './jetways.ts'
+import { Moves } from './moves.ts'
+import { OrderedStarts } from './ordered-starts.ts'
+import type { Status } from '../status/create.ts'
+
+interface Needs {
+  readonly host: Host
+  readonly records: Records
+  readonly store: Store
+  readonly doors: Doors
+  readonly peers: Peers
+  readonly loads: Loads
+  readonly images: Images
+  readonly handoffs: Handoffs
+  readonly eventLog: EventLog
+}
+
+export interface Editing {
+  readonly changes: ViolinEditor
+  readonly moves: Moves
+  readonly jetways: Jetways
+  readonly entityChanges: EntityChanges
+}
+
+/** Creates the parts; `cleanup` closes them. */
+export function createEditing(
+  needs: Needs,
+  { statuses, violins, waiting }: Status,
+  cleanup: AsyncDisposableStack
+): Editing {
+  const { host, records, store, doors, peers, loads, images, handoffs, eventLog } = needs
+  const changes = new ViolinEditor({
+    host,
+    records,
+    store,
+    doors,
+    peers,
+    violins,
+    waiting,
+    loads,
+    images,
+    eventLog
+  })
+  cleanup.adopt(new OrderedStarts({ self: host.identity.id, records, statuses, changes, eventLog }), (one) =>
+    one.close()
+  )
+  return {
+    changes,
+    moves: new Moves({ records, peers, violins, changes, statuses, loads, handoffs, images }),
+    jetways: new Jetways({ changes, statuses, peers }),
+    entityChanges: new EntityChanges({ changes, statuses })
+  }
+}

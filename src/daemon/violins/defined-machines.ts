@@ -1,0 +1,51 @@
+/**
+ * Remembers the machines that this release defined on this host. A record does not name the release that read the topology
+ * file, and hosts of release 0.1.0 would reject such a field.
+ */
+import { hex } from '#core/base/derive.ts'
+import type { ViolinId } from '#core/base/ids.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import type { Store } from '#store/contract.ts'
+import { crypto } from '../local/crypto.ts'
+
+const section = 'defined-machines'
+
+export class DefinedMachines {
+  readonly #store: Store
+
+  constructor(store: Store) {
+    this.#store = store
+  }
+
+  /** Returns the entities that were defined by an earlier release, or on another host with this owner's key. */
+  others({ id, spec }: ViolinView): SpecEntity[] {
+    const digests = this.#digests(id)
+    return (spec?.entities ?? []).filter((entity) => !digests.has(digestOf(entity)))
+  }
+
+  /** Remembers the entities of a new version that this release defined, and forgets all others. */
+  async update({ id, spec }: ViolinView, isDefined: (entity: string) => boolean): Promise<void> {
+    const digests = (spec?.entities ?? []).filter(({ name }) => isDefined(name)).map(digestOf)
+    const value = digests.length === 0 ? null : Buffer.from(digests.join(' '))
+    await this.#store.write([{ section, key: id, value }], { sync: true })
+  }
+
+  #digests(violin: ViolinId): ReadonlySet<string> {
+    return new Set(
+      Buffer.from(this.#store.get(section, violin) ?? [])
+        .toString()
+        .split(' ')
+    )
+  }
+}
+
+/** Covers the values that can be inherited, so that a change by an earlier release after a rollback is noticed. */
+function digestOf({ name, image, memoryMiB, limitsPrograms, env, files, run }: SpecEntity): string {
+  const contents = files.map(({ path, data }) => [path, hex(crypto.sha256(data))])
+  const variables = Object.entries(env)
+    .map((entry) => entry.join('='))
+    .toSorted()
+  const text = JSON.stringify([name, image.hash, memoryMiB, limitsPrograms, variables, contents, run])
+  return hex(crypto.sha256(Buffer.from(text)).subarray(0, 8))
+}

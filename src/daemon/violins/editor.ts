@@ -1,0 +1,465 @@
+/** Creates, changes and deletes the VIOLINs of this host's owner. Signs their versions one after the other. */
+import { expectedRunner } from '#core/run/claims.ts'
+import { ascii, hex } from '#core/base/derive.ts'
+import { withGuests } from '#core/layout/doors.ts'
+import { errorData } from '#core/base/errors.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { findInherited, withInherited } from '#core/layout/inherited.ts'
+import { placeEntities, type PlacementHost } from '#core/layout/placement.ts'
+import { type Change, planChanges, startedBy } from '#core/run/plan.ts'
+import { nameWarnings, planNotes } from '#core/run/plan-notes.ts'
+import { namedHosts } from '#core/run/reconcile.ts'
+import { isBasedOn, signedVersionOf } from '#core/records/lineage.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { withoutWaiting, withStartOrder } from '#core/layout/start-order.ts'
+import type { Quality } from '#core/layout/best-places.ts'
+import { type Placement, resolveTopology } from '#core/layout/resolve.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
+import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
+import type { DriverName } from '#core/spec/drivers.ts'
+import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
+import type { Plan, Progress } from '#api/results.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import { checkFile } from '#slice/machines/uml/archive.ts'
+import type { Store } from '#store/contract.ts'
+import { crypto } from '../local/crypto.ts'
+import type { Doors } from '../doors/doors.ts'
+import type { EventLog } from '../local/event-log.ts'
+import type { Host } from '../peers/host.ts'
+import type { Images } from '../images/images.ts'
+import type { Loads } from '../peers/loads.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import { conflictError, refusalError, type StateWaiter } from '../status/state-waiter.ts'
+import { DefinedMachines } from './defined-machines.ts'
+import { readersOf } from './outdated-hosts.ts'
+import { entityState } from '../status/show.ts'
+import { ownerRevocationError } from '../membership/own-revocation.ts'
+import { type Content, draftVersion, type DraftParts } from './version-draft.ts'
+import type { Violins } from '../status/violins.ts'
+
+/** Time limit for sending a new version to a host. A host that takes longer is reported as unreachable. */
+const distributeTimeoutMs = 6_000
+
+/**
+ * Maximum number of other members that keep the deletion of a VIOLIN when its owner leaves the mesh. They pass the
+ * deletion on to hosts that are disconnected now.
+ */
+const maxDeletionHolders = 3
+
+/**
+ * Functions that throw ViolinError `refused` for a file that machines of a driver cannot receive. Null: they accept any
+ * file.
+ */
+const fileChecks: Readonly<Record<DriverName, typeof checkFile | null>> = {
+  uml: checkFile,
+  netns: null,
+  tap: null
+}
+
+interface Placed {
+  readonly placement: Placement
+  readonly spec: Spec
+  readonly changes: readonly Change[]
+}
+
+interface Planned {
+  readonly existing: ViolinView | null
+  readonly spec: Spec
+  readonly changes: readonly Change[]
+  /** Null: there are no new entities. */
+  readonly quality: Quality | null
+  /** A warning for each host that is skipped as too old. */
+  readonly skipped: readonly string[]
+  readonly notes: readonly string[]
+  /** Entities on unreachable hosts, each with the reason to report. */
+  readonly away: ReadonlyMap<string, string>
+}
+
+export interface ViolinEditorParts {
+  readonly host: Host
+  readonly records: Records
+  readonly peers: Peers
+  readonly violins: Violins
+  readonly waiting: StateWaiter
+  readonly loads: Loads
+  readonly eventLog: EventLog
+  readonly images: Images
+  readonly store: Store
+  readonly doors: Pick<Doors, 'assertPortsFree'>
+}
+
+export class ViolinEditor {
+  readonly #host: Host
+  readonly #records: Records
+  readonly #peers: Peers
+  readonly #violins: Violins
+  readonly #waiting: StateWaiter
+  readonly #loads: Loads
+  readonly #eventLog: EventLog
+  readonly #images: Images
+  readonly #doors: ViolinEditorParts['doors']
+  readonly #defined: DefinedMachines
+  readonly #draftParts: DraftParts
+  /** The change that started last; never rejects. */
+  #lastChange: Promise<unknown> = Promise.resolve()
+
+  constructor(parts: ViolinEditorParts) {
+    this.#host = parts.host
+    this.#records = parts.records
+    this.#peers = parts.peers
+    this.#violins = parts.violins
+    this.#waiting = parts.waiting
+    this.#loads = parts.loads
+    this.#eventLog = parts.eventLog
+    this.#images = parts.images
+    this.#doors = parts.doors
+    this.#defined = new DefinedMachines(parts.store)
+    this.#draftParts = parts
+  }
+
+  /** Returns the steps that `apply` would take now. Throws ViolinError if `apply` would. */
+  async plan(topology: Topology, update: boolean = false): Promise<Plan> {
+    const planned = await this.#resolve(topology, update)
+    const { existing } = planned
+    const { owner } = this.#host.identity
+    const spec = await this.#nextSpec(topology, planned)
+    if (existing === null || !isDeepEqual(existing.spec, spec))
+      this.#records.sign(draftVersion(this.#draftParts, existing, { spec, ended: null }), owner)
+    const refusal = await this.#loads.findRefusal(existing?.id ?? null, spec)
+    const plan = this.#formatPlan(topology, {
+      ...planned,
+      notes: [...planned.notes, ...nameWarnings(topology)]
+    })
+    if (refusal === null) return plan
+    const { entity, host, reason } = refusal
+    const { message, remedy } = refusalError(this.#peers.nameOf(host), entity, reason, owner.publicKey)
+    return { ...plan, refused: { message, remedy } }
+  }
+
+  /** Creates or changes a VIOLIN to match the topology; reports the progress until it runs. */
+  async *apply(
+    topology: Topology,
+    wait: boolean,
+    timeoutMs: number,
+    update: boolean = false
+  ): AsyncGenerator<Progress, void, void> {
+    const startedAt = performance.now()
+    const deadline = AbortSignal.timeout(timeoutMs)
+    const { planned, violin } = await this.#sign(topology, update)
+    yield { kind: 'plan', plan: this.#formatPlan(topology, planned) }
+    const unchanged =
+      planned.existing?.spec != null && isDeepEqual(withoutWaiting(planned.existing.spec), planned.spec)
+    const retries = unchanged && !isDeepEqual(withoutWaiting(violin.spec as Spec), planned.spec)
+    const outcome = violin === planned.existing ? 'is unchanged' : 'is signed and stored'
+    const text = `version ${violin.version} ${outcome}${retries ? '; failed entities are retried' : ''}`
+    yield { kind: 'step', text }
+    const unable = withoutMulticast6(planned.spec)
+    if (unable.length > 0)
+      yield {
+        kind: 'warning',
+        text: `${unable.join(', ')}: no IPv6 multicast, because the kernel of virtual machines does not support it; use \`driver: netns\``
+      }
+    for (const warning of [
+      ...nameWarnings(topology),
+      ...(await this.#images.warningsOf(planned.spec.entities))
+    ])
+      yield { kind: 'warning', text: warning }
+    yield* this.distribute(violin, planned.existing)
+    const { away } = planned
+    for (const [name, why] of away) {
+      const host = planned.spec.entities.find((entity) => entity.name === name)?.hosts[0]
+      // The host may be reachable but draining, and may be this host.
+      const later =
+        host !== undefined && this.#peers.isConnected(host)
+          ? 'changes that need a restart wait for `violin drain --off` there'
+          : 'it gets this version when it is reachable again'
+      yield { kind: 'warning', text: `${name} ${why}: ${later}` }
+    }
+    if (wait) yield* this.#waiting.waitUntilRunning(violin, away, deadline, timeoutMs)
+    const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
+    yield {
+      kind: 'done',
+      text: wait
+        ? `${topology.name} is running${away.size === 0 ? '' : `, except ${[...away.keys()].join(', ')}`} (${seconds} s)`
+        : `${topology.name} is starting`
+    }
+  }
+
+  /**
+   * Changes a VIOLIN of this host's owner, one change at a time, and returns the result. Throws ViolinError
+   * `not-owner`, `unknown-violin`, and what `edit` throws.
+   */
+  change(name: string, edit: (spec: Spec, violin: ViolinView) => Spec | Promise<Spec>): Promise<ViolinView> {
+    return this.#inTurn(async () => {
+      for (;;) {
+        const current = this.#violins.findOwned(name)
+        const spec = await edit(current.spec as Spec, current)
+        if (isDeepEqual(current.spec, spec)) return this.#acknowledge(current)
+        if (this.#isCurrent(current)) return this.#publish(current, { spec, ended: null })
+      }
+    })
+  }
+
+  /**
+   * Throws ViolinError `refused` if another host with this owner's key changed or deleted the VIOLIN after this
+   * version.
+   */
+  assertCurrent({ id, record }: ViolinView): void {
+    const now = this.#records.view.violins.get(id)
+    if (now === undefined || now.record.hash === record.hash) return
+    if (now.spec === null || !isBasedOn(now.record, signedVersionOf(record))) throw conflictError(now)
+  }
+
+  /**
+   * Returns whether a version is still the current one. Another host with this owner's key may have signed a later
+   * version meanwhile.
+   */
+  #isCurrent({ id, record }: ViolinView): boolean {
+    return this.#records.view.violins.get(id)?.record.hash === record.hash
+  }
+
+  /** Accepts the current version: the loss of a version that was signed here is no longer reported. */
+  #acknowledge(violin: ViolinView): ViolinView {
+    this.#records.superseded.acknowledge(violin)
+    return violin
+  }
+
+  /** Plans the changes for a topology, and signs the new version. */
+  #sign(
+    topology: Topology,
+    update: boolean
+  ): Promise<{ readonly planned: Planned; readonly violin: ViolinView }> {
+    return this.#inTurn(async () => {
+      for (;;) {
+        const planned = await this.#resolve(topology, update)
+        const { existing } = planned
+        const spec = await this.#nextSpec(topology, planned)
+        if (existing !== null && isDeepEqual(existing.spec, spec))
+          return { planned, violin: this.#acknowledge(existing) }
+        if (existing === null ? this.#findExisting(topology.name) !== null : !this.#isCurrent(existing))
+          continue
+        const violin = await this.#publish(existing, {
+          spec,
+          ended: null
+        })
+        const others = new Set(
+          existing === null || update ? [] : this.#defined.others(existing).map(({ name }) => name)
+        )
+        const started = startedBy(planned.changes)
+        await this.#defined.update(violin, (name) => started.has(name) || !others.has(name))
+        return { planned, violin }
+      }
+    })
+  }
+
+  /** Runs changes one at a time, because the later of two changes to the same version would discard the earlier one. */
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const turn = this.#lastChange.then(work)
+    this.#lastChange = turn.catch(() => undefined)
+    return turn
+  }
+
+  /**
+   * Returns the spec to sign. Failed entities get a new generation, so that they are retried, beginning with their first
+   * host. Entities with `after:` wait for those that do not run yet.
+   */
+  async #nextSpec(topology: Topology, { existing, spec, changes, away }: Planned): Promise<Spec> {
+    const statuses = existing === null ? new Map() : await this.#violins.statusesOf(existing)
+    const states = new Map(
+      existing === null
+        ? []
+        : spec.entities.map((entity) => [entity.name, entityState(existing, entity, statuses).state])
+    )
+    const starting = new Set(startedBy(changes))
+    const entities = spec.entities.map((entity): SpecEntity => {
+      const state = states.get(entity.name)
+      if (state !== 'failed' && state !== 'refused') return entity
+      starting.add(entity.name)
+      return { ...entity, generation: entity.generation + 1 }
+    })
+    const isRunning = (name: string): boolean => states.get(name) === 'running'
+    return withStartOrder({ ...spec, entities }, topology, {
+      former: existing?.spec ?? null,
+      starting,
+      away,
+      isRunning
+    })
+  }
+
+  /**
+   * Deletes a VIOLIN permanently; reports the progress until no reachable host runs any part of it. `isLeaving`: this
+   * host leaves the mesh afterwards, so other members also keep the deletion for hosts that are disconnected.
+   */
+  async *delete(name: string, timeoutMs: number, isLeaving = false): AsyncGenerator<Progress, void, void> {
+    const deadline = AbortSignal.timeout(timeoutMs)
+    // Runs in turn with changes, because a simultaneous change would sign another body for the same version.
+    const { violin, deletionHolders, end } = await this.#inTurn(async () => {
+      const violin = this.#violins.findOwned(name)
+      const hosts = namedHosts(violin.spec as Spec)
+      const deletionHolders = isLeaving ? this.#deletionHolders(hosts) : []
+      const ended = { name: violin.name, hosts: [...new Set([...hosts, ...deletionHolders])] }
+      const end = await this.#publish(violin, { spec: null, ended })
+      await this.#defined.update(end, () => false)
+      return { violin, deletionHolders, end }
+    })
+    yield { kind: 'step', text: 'the deletion is signed and stored' }
+    const names = deletionHolders.map((host) => this.#peers.nameOf(host)).join(', ')
+    const noHolders = `no other member can pass on the deletion; stop it there with \`violin refuse ${violin.name}\``
+    yield* this.distribute(
+      end,
+      violin,
+      isLeaving ? (names === '' ? noHolders : `${names} will pass on the deletion`) : undefined
+    )
+    yield* this.#waiting.waitUntilGone(violin, deadline, timeoutMs)
+  }
+
+  /**
+   * Returns members that keep a deletion, the VIOLIN's own hosts first. Returns none if all hosts of the VIOLIN are
+   * connected.
+   */
+  #deletionHolders(hosts: readonly HostId[]): readonly HostId[] {
+    const isAway = (host: HostId): boolean =>
+      !this.#peers.isConnected(host) && !this.#peers.isFormerMember(host)
+    if (!hosts.some(isAway)) return []
+    const others = [...this.#records.view.members.keys()].filter(
+      (host) => host !== this.#host.identity.id && this.#peers.isConnected(host)
+    )
+    const isOwn = (host: HostId): number => Number(hosts.includes(host))
+    return others.toSorted((a, b) => isOwn(b) - isOwn(a)).slice(0, maxDeletionHolders)
+  }
+
+  /** Sends the records to all holders of a version and of the previous version; reports hosts that were not reached. */
+  async *distribute(
+    violin: ViolinView,
+    before: ViolinView | null = null,
+    later = 'it gets the version when it is reachable again'
+  ): AsyncGenerator<Progress, void, void> {
+    const hosts = new Set([...violin.holders, ...(before?.holders ?? [])])
+    const signal = answerTimeout(distributeTimeoutMs)
+    const failures = await Promise.all(
+      [...hosts]
+        .filter((host) => host !== this.#host.identity.id && this.#peers.stateOf(host) !== 'left')
+        .map(async (host) => {
+          if (this.#peers.isRevoked(host))
+            return `${this.#peers.nameOf(host)} does not get the version: it was revoked`
+          try {
+            await this.#peers.connect(host)
+            await this.#records.sync.run(host, [violin.id], signal)
+            return null
+          } catch (error: unknown) {
+            return `${this.#peers.nameOf(host)} did not get the version: ${errorData(error).message}; ${later}`
+          }
+        })
+    )
+    for (const text of failures) if (text !== null) yield { kind: 'warning', text }
+  }
+
+  /** Sends a version to all holders, and logs those that receive it only later. */
+  async distributeInBackground(violin: ViolinView): Promise<void> {
+    for await (const progress of this.distribute(violin))
+      if (progress.kind === 'warning') this.#eventLog.add('not-told', violin, progress.text)
+  }
+
+  /** Throws ViolinError `revoked` if members reject records that this owner signs. */
+  #assertOwnerValid(): void {
+    const ownerError = ownerRevocationError(this.#host, this.#records)
+    if (ownerError !== null) throw ownerError
+  }
+
+  async #resolve(topology: Topology, update: boolean): Promise<Planned> {
+    this.#assertOwnerValid()
+    const existing = this.#findExisting(topology.name)
+    await this.#peers.connectNamed([
+      ...topology.entities.flatMap(({ on }) => on ?? []),
+      ...topology.lans.flatMap(({ vswitch }) => vswitch)
+    ])
+    const hosts = await this.#loads.placementHosts()
+    const formerSpec = existing?.spec == null ? null : withoutWaiting(existing.spec)
+    const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
+    const images = await this.#images.findByName(topology.entities.map(({ image }) => image))
+    const former = existing === null || update ? [] : this.#defined.others(existing)
+    let inherited = findInherited(completeTopology, former, images)
+    const keptImages = inherited.map(
+      ({ entity: { imageHash = null } }) => [imageHash ?? '', imageHash] as const
+    )
+    const needs = await this.#images.needsOf([...images, ...keptImages])
+    const rank = (name: string, host: HostId): string =>
+      hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
+    const runs = (existing && this.#records.view.runs.get(existing.id)) ?? new Map()
+    const place = (candidates: readonly PlacementHost[]): Placed => {
+      const wanted = withInherited(completeTopology, inherited)
+      const placement = placeEntities(wanted, candidates, formerSpec, rank, needs)
+      const spec = resolveTopology(wanted, placement, formerSpec, images)
+      const changes = planChanges(formerSpec, spec, placement, (entity) => expectedRunner(runs, entity))
+      // A machine that restarts anyway gets the current values.
+      const started = startedBy(changes)
+      const staying = inherited.filter(({ entity }) => !started.has(entity.name))
+      if (staying.length === inherited.length) return { placement, spec, changes }
+      inherited = staying
+      return place(candidates)
+    }
+    const first = place(hosts)
+    const readers = readersOf(first.spec, hosts, this.#records.view.members)
+    const { placement, spec, changes } = readers.hosts === null ? first : place(readers.hosts)
+    for (const { driver, image, files } of spec.entities)
+      for (const file of files) fileChecks[driver]?.(file, image)
+    await this.#doors.assertPortsFree(existing?.id ?? null, spec)
+    const away = new Map<string, string>()
+    for (const [name, one] of placement.entities) if (one.away) away.set(name, one.why)
+    const notes = planNotes(topology, changes, inherited)
+    const { quality = null } = placement
+    return { existing, spec, changes, quality, skipped: readers.skipped, notes, away }
+  }
+
+  /** Places the jetways that publish ports on this host. */
+  #publishHere(topology: Topology): Topology {
+    const on = this.#host.identity.id
+    const entities = topology.entities.map((entity) =>
+      entity.jetway?.mode === 'ports' ? { ...entity, on } : entity
+    )
+    return { ...topology, entities }
+  }
+
+  /** Returns the existing VIOLIN that `apply` would change; null: `apply` creates a new one. Throws `not-owner`. */
+  #findExisting(name: string): ViolinView | null {
+    const named = [...this.#records.view.violins.values()].filter(
+      (violin) => violin.spec !== null && violin.name === name
+    )
+    const mine = named.find((violin) => this.#violins.isMine(violin))
+    const other = named[0]
+    if (mine === undefined && other !== undefined) return this.#violins.assertOwned(other)
+    if (mine === undefined) this.#records.unread.assertReadable(name)
+    return mine ?? null
+  }
+
+  #formatPlan(topology: Topology, planned: Planned): Plan {
+    const steps = planned.changes.map((change) => ({
+      ...change,
+      hosts: change.hosts.map((host) => this.#peers.nameOf(host))
+    }))
+    const { quality, skipped, notes } = planned
+    return {
+      name: topology.name,
+      steps,
+      ...(quality === null ? {} : { placement: quality }),
+      ...(skipped.length === 0 ? {} : { skipped }),
+      ...(notes.length === 0 ? {} : { notes })
+    }
+  }
+
+  /** Signs and stores a version, or the deletion. Throws ViolinError `refused` if another version outranks it. */
+  async #publish(before: ViolinView | null, content: Content): Promise<ViolinView> {
+    this.#assertOwnerValid()
+    const draft = draftVersion(this.#draftParts, before, content)
+    const record = await this.#records.publish(draft, this.#host.identity.owner)
+    const violin = this.#records.view.violins.get(record.key as ViolinId) as ViolinView
+    if (violin.record.hash !== record.hash && content.spec !== null) throw conflictError(violin)
+    this.#eventLog.add(
+      content.spec === null ? 'deleted' : before === null ? 'created' : 'changed',
+      violin,
+      `version ${violin.version}`
+    )
+    return violin
+  }
+}

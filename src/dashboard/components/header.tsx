@@ -1,0 +1,63 @@
+/** The header: the chosen VIOLIN with its state in one sentence, the search, and the view. */
+import type { RefObject, VNode } from 'preact'
+import type { ListRow, Show } from '#api/results.ts'
+import { summarize } from '#picture/summary.ts'
+import { Find } from './find.tsx'
+import { Icon } from './icons.tsx'
+import type { Select } from '../state/selection.ts'
+import type { View } from '../state/view.ts'
+
+interface HeaderProps {
+  readonly violins: readonly ListRow[]
+  readonly violin: string
+  readonly pick: (id: string) => void
+  readonly show: Show
+  readonly select: Select
+  readonly findField: RefObject<HTMLInputElement | null>
+  readonly view: View
+  /** The owner of this host may edit the VIOLIN. */
+  readonly isMine: boolean
+}
+
+export function Header(props: HeaderProps): VNode {
+  const { violins, violin, pick, show, select, findField, view, isMine } = props
+  const { health, text, details } = summarize(show)
+  return (
+    <header>
+      <b class="brand">VIOLIN</b>
+      <select aria-label="VIOLIN" value={violin} onChange={({ currentTarget }) => pick(currentTarget.value)}>
+        {violins.map(({ id, name, owner }, _, all) => (
+          <option key={id} value={id}>
+            {all.filter((one) => one.name === name).length > 1 ? `${name} of ${owner}` : name}
+          </option>
+        ))}
+      </select>
+      <p class={`summary ${health}`} role="status">
+        <Icon name={health === 'broken' ? 'lost' : health === 'starting' ? 'starting' : 'good'} />
+        <span>{text}</span> <small>{details}</small>
+      </p>
+      <Find field={findField} show={show} select={select} />
+      <div class="views" role="group" aria-label="View">
+        <button aria-pressed={!view.isMap} onClick={() => view.setMap(false)}>
+          By host
+        </button>
+        <button aria-pressed={view.isMap} onClick={() => view.setMap(true)}>
+          Map
+        </button>
+      </div>
+      <button
+        aria-pressed={view.isEditing && isMine}
+        disabled={!isMine}
+        onClick={() => view.setEditing(!view.isEditing)}
+      >
+        Edit
+      </button>
+      <button class="plain" onClick={view.changeTheme} aria-label="Light or dark">
+        <Icon name="theme" />
+      </button>
+      <button class="plain" onClick={() => view.setHelp(true)} aria-label="Keys">
+        ?
+      </button>
+    </header>
+  )
+}

@@ -1,0 +1,113 @@
+/** The picture of the chosen view, with the names of vLANs and hosts around it. */
+import type { VNode } from 'preact'
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { arrange, fitBoard } from '#picture/layout.ts'
+import { BoardView, HostFloor, LanLabels } from './board.tsx'
+import { type Moment, trailMs, trailsAt } from '../state/history.ts'
+import type { Live } from '../state/live.ts'
+import { MapView } from './map-view.tsx'
+import type { Selection } from '../state/selection.ts'
+import type { View } from '../state/view.ts'
+
+/** Height of the overlay hosts below the picture. */
+const floorHeight = 58
+/** Height of the header, the overlay hosts and the events: consoles do not change the size of the cards. */
+const aroundPicture = 230
+
+interface PictureProps {
+  readonly live: Live
+  readonly current: Moment
+  readonly isPast: boolean
+  readonly view: View
+  readonly selection: Selection | null
+  readonly select: (selection: Selection | null) => void
+}
+
+export function Picture({
+  live,
+  current,
+  isPast,
+  view: { isMap, density },
+  selection,
+  select
+}: PictureProps): VNode {
+  const area = useRef<HTMLElement>(null)
+  const [width, height] = useSize(area)
+  const { moments, reserved } = live.history
+  const { show } = current
+  const nowMs = useExpiry(current, isPast)
+  const board = useMemo(
+    () =>
+      density === null
+        ? fitBoard(show, width, height, innerHeight - aroundPicture, reserved)
+        : arrange(show, width, height, density, reserved),
+    [show, width, height, density, reserved]
+  )
+  // Counters change every second. The picture does not depend on them, so it is drawn again only if its own inputs
+  // change.
+  const picture = useMemo(
+    () => (
+      <BoardView
+        board={board}
+        show={show}
+        selection={selection}
+        select={select}
+        trails={trailsAt(moments, moments.indexOf(current), nowMs)}
+      />
+    ),
+    [board, selection, nowMs, current]
+  )
+  const map = useMemo(
+    () =>
+      isMap ? (
+        <MapView
+          show={show}
+          selection={selection}
+          select={select}
+          width={width}
+          height={height + floorHeight}
+        />
+      ) : null,
+    [isMap, show, selection, width, height]
+  )
+  return (
+    <main ref={area} class={`${board.isNarrow ? 'narrow' : ''}${isPast ? ' past' : ''}`}>
+      {isMap ? (
+        map
+      ) : (
+        <>
+          <div class="scene">
+            <LanLabels board={board} show={show} selection={selection} select={select} rates={live.rates} />
+            {picture}
+          </div>
+          <HostFloor board={board} show={show} hosts={live.hosts} selection={selection} select={select} />
+        </>
+      )}
+    </main>
+  )
+}
+
+/** Returns the width and height available for the picture. */
+function useSize(area: { readonly current: HTMLElement | null }): readonly [width: number, height: number] {
+  const [size, setSize] = useState<readonly [number, number]>([900, 560])
+  useLayoutEffect(() => {
+    const element = area.current
+    if (element === null) return
+    const measure = (): void => setSize([element.clientWidth, element.clientHeight - floorHeight])
+    const observer = new ResizeObserver(measure)
+    observer.observe(element)
+    measure()
+    return () => observer.disconnect()
+  }, [])
+  return size
+}
+
+/** Returns the time that decides which arrows are drawn, and renders the picture again when they expire. */
+function useExpiry(current: Moment, isPast: boolean): number {
+  const [nowMs, setNow] = useState(0)
+  useEffect(() => {
+    const timer = setTimeout(() => setNow(Date.now()), trailMs + 50)
+    return () => clearTimeout(timer)
+  }, [current])
+  return isPast ? current.receivedMs : Math.max(nowMs, current.receivedMs)
+}

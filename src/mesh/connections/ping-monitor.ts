@@ -1,0 +1,163 @@
+/**
+ * Pings each verified connection, measures the round trip, and closes connections that stay silent: TCP alone
+ * takes minutes to notice a dead host.
+ */
+import { performance } from 'node:perf_hooks'
+import { asError, hostIdOfPeer } from '../peer.ts'
+import type { Connection, Stream } from '@libp2p/interface'
+import type { HostId } from '#core/base/ids.ts'
+import type { Bounds } from '../bounds.ts'
+import type { MeshOptions } from '../contract.ts'
+import type { LastReceived } from './last-received.ts'
+
+const PING_PROTOCOL = '/ipfs/ping/1.0.0'
+const PING_BYTES = 32
+/** A time-out that fires this late shows that this host was suspended, not that the peer is dead. */
+const SUSPENDED_MS = 1_000
+/** A host whose event loop is busy for this share of a time-out may have delayed the ping itself. */
+const OVERLOADED = 0.5
+/**
+ * Consecutive time-outs tolerated while other data arrives. After that, no answer to the ping is expected any more.
+ */
+const MAX_LATE_TIMEOUTS = 12
+
+interface PingMonitorOptions {
+  readonly connections: () => readonly Connection[]
+  readonly lastReceived: LastReceived
+  readonly bounds: Bounds
+  readonly log: MeshOptions['log']
+}
+
+export class PingMonitor {
+  readonly #options: PingMonitorOptions
+  readonly #closing: AbortSignal
+  readonly #timer: NodeJS.Timeout
+  readonly #pending = new Set<Connection>()
+  #frequent: ReadonlySet<HostId> = new Set()
+  #round = 0
+  readonly #rttMs = new Map<HostId, number>()
+  /** One ping stream per connection, reused: a new stream for each ping would cost ten times as much. */
+  readonly #streams = new WeakMap<Connection, Stream>()
+
+  constructor(options: PingMonitorOptions, closing: AbortSignal) {
+    this.#options = options
+    this.#closing = closing
+    this.#timer = setInterval(() => {
+      const all = this.#round++ % 2 === 0
+      for (const connection of options.connections())
+        if (all || this.#frequent.has(hostIdOfPeer(connection.remotePeer))) this.ping(connection)
+    }, options.bounds.pingIntervalMs / 2)
+  }
+
+  /** Doubles the ping rate of these peers. */
+  pingFrequently(peers: readonly HostId[]): void {
+    this.#frequent = new Set(peers)
+  }
+
+  rttMs(peer: HostId): number | null {
+    return this.#rttMs.get(peer) ?? null
+  }
+
+  forget(peer: HostId): void {
+    this.#rttMs.delete(peer)
+  }
+
+  /** Pings a connection unless a ping is in progress. */
+  ping(connection: Connection): void {
+    if (this.#pending.has(connection) || this.#closing.aborted) return
+    this.#pending.add(connection)
+    void this.#monitor(connection).finally(() => this.#pending.delete(connection))
+  }
+
+  stop(): void {
+    clearInterval(this.#timer)
+  }
+
+  async #monitor(connection: Connection): Promise<void> {
+    const peer = hostIdOfPeer(connection.remotePeer)
+    const { lastReceived, bounds, log } = this.#options
+    const ended = new AbortController()
+    const signal = AbortSignal.any([this.#closing, ended.signal])
+    const reply = this.#ping(connection, signal)
+    // Failures are handled below. Without this line, a failure before that would count as an unhandled rejection.
+    reply.catch(() => undefined)
+    try {
+      for (let timeoutsLeft = MAX_LATE_TIMEOUTS; ; timeoutsLeft--) {
+        const begin = performance.now()
+        const usage = performance.eventLoopUtilization()
+        const rttMs = await withTimeout(reply, bounds.pingTimeoutMs)
+        if (rttMs !== null) {
+          if (connection.status === 'open') this.#rttMs.set(peer, rttMs)
+          return
+        }
+        const waitedMs = performance.now() - begin
+        const wasSuspended = waitedMs > bounds.pingTimeoutMs + SUSPENDED_MS
+        const wasOverloaded = performance.eventLoopUtilization(usage).utilization > OVERLOADED
+        if (!wasSuspended && !wasOverloaded && lastReceived.silenceMs(connection) >= waitedMs)
+          throw new Error('no data received')
+        if (timeoutsLeft === 0) throw new Error('no reply to a ping')
+      }
+    } catch (error: unknown) {
+      if (this.#closing.aborted || connection.status !== 'open') return
+      log('connection silent', { peer, reason: asError(error).message })
+      connection.abort(new Error('the peer is silent'))
+    } finally {
+      ended.abort()
+    }
+  }
+
+  /** Returns one round trip in ms, until the last byte of the reply. */
+  async #ping(connection: Connection, signal: AbortSignal): Promise<number> {
+    const known = this.#streams.get(connection)
+    if (known?.status === 'open') {
+      const rttMs = await roundTrip(known, signal)
+      // The peer may close the stream at any time; that does not mean that it is dead.
+      if (rttMs !== null) return rttMs
+    }
+    const stream = await connection.newStream(PING_PROTOCOL, { signal, runOnLimitedConnection: true })
+    this.#streams.set(connection, stream)
+    const rttMs = await roundTrip(stream, signal)
+    if (rttMs === null) throw new Error('the peer ended the ping')
+    return rttMs
+  }
+}
+
+/** Returns the result of a promise, or null after a time-out. */
+async function withTimeout<T>(promise: Promise<T>, timeMs: number): Promise<T | null> {
+  const { promise: timedOut, resolve } = Promise.withResolvers<null>()
+  const timer = setTimeout(() => resolve(null), timeMs)
+  try {
+    return await Promise.race([promise, timedOut])
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+/** Returns null if the stream ended first. Rejects with the signal's reason and aborts the stream. */
+async function roundTrip(stream: Stream, signal: AbortSignal): Promise<number | null> {
+  const { promise, resolve, reject } = Promise.withResolvers<number | null>()
+  // If sending fails, nothing awaits this promise.
+  promise.catch(() => undefined)
+  const abort = (): void => {
+    stream.abort(asError(signal.reason))
+    reject(asError(signal.reason))
+  }
+  let received = 0
+  const receive = ({ data }: { readonly data: { readonly byteLength: number } }): void => {
+    received += data.byteLength
+    if (received >= PING_BYTES) resolve(performance.now() - begin)
+  }
+  const close = (): void => resolve(null)
+  signal.addEventListener('abort', abort, { once: true })
+  stream.addEventListener('message', receive)
+  stream.addEventListener('close', close)
+  const begin = performance.now()
+  try {
+    stream.send(crypto.getRandomValues(new Uint8Array(PING_BYTES)))
+    return await promise
+  } finally {
+    signal.removeEventListener('abort', abort)
+    stream.removeEventListener('message', receive)
+    stream.removeEventListener('close', close)
+  }
+}

@@ -1,0 +1,27 @@
+/**
+ * Finds the guest system: the kernel of virtual machines, its modules and C library, and a static busybox. The packages
+ * contain it, and `npm run setup` fetches it for a checkout (tools/guest-system.ts).
+ */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+/** Names in the folder of a guest system. For processors without User-Mode Linux it has only busybox. */
+export const systemFiles = {
+  busybox: 'busybox',
+  kernel: 'linux.uml',
+  modules: 'modules',
+  loader: 'ld-linux-x86-64.so.2',
+  libc: 'libc.so.6'
+} as const
+
+/** Folder of this installation's guest system, which may be missing. */
+export const systemFolder: string = fileURLToPath(
+  new URL(`${import.meta.url.endsWith('.ts') ? '../..' : '..'}/guest-system/${process.arch}`, import.meta.url)
+)
+
+/** Path of busybox in jails, and on a host that has Debian's package. */
+export const usualBusyboxPath = '/usr/bin/busybox'
+const ownBusyboxPath = join(systemFolder, systemFiles.busybox)
+/** The busybox of the guest system, or else that of the host or the jail. */
+export const busyboxPath: string = existsSync(ownBusyboxPath) ? ownBusyboxPath : usualBusyboxPath

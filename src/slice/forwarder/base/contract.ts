@@ -1,0 +1,197 @@
+/**
+ * Messages between a slice's main thread and its forwarding worker. The main thread posts a {@link Command} and then
+ * writes the worker's eventfd, because postMessage does not wake a thread that is blocked in epoll. The worker posts
+ * {@link Report}s. Forwarding and elections never wait for the main thread.
+ */
+import type { MacOwner, SupersededPort } from '#core/election/ports.ts'
+import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
+import type { DropCount } from '#frame/drops.ts'
+import type { LinkImpairment } from '#frame/link-impairment.ts'
+import type { PathKind } from '../paths/underlay-paths.ts'
+
+/** Settings of a worker. The main thread owns the descriptors. */
+export interface ForwarderStart {
+  readonly self: HostKey
+  /** Bound, non-blocking UDP socket for trunks; -1: a fabric without trunks (the lab's underlay). */
+  readonly udpFd: number
+  /** eventfd that wakes the worker after a posted command. */
+  readonly wakeFd: number
+  /** Seed for randomised delays of the election. */
+  readonly seed: number
+  /** Absent: the VIOLIN has only one forwarding thread. */
+  readonly threads?: ThreadDescriptors
+}
+
+/** Connects a forwarding thread to the others of its slice (thread-links.ts). */
+export interface ThreadDescriptors {
+  /** Number of this thread. */
+  readonly own: number
+  /** UDP socket on a port that only this thread has; absent for the first thread. */
+  readonly socket?: number
+  /** Socket on which it receives from the others. */
+  readonly inbox: number
+  /** Sockets to the inboxes of all threads, by number. */
+  readonly outboxes: readonly number[]
+}
+
+/** Connection of a port to its machine. */
+export type PortSource =
+  /** An open TAP descriptor (IFF_TAP | IFF_NO_PI, non-blocking). The worker closes it with the port. */
+  | { readonly kind: 'tap'; readonly fd: number }
+  /** A listening AF_UNIX stream socket: one vhost-user front end (UML's virtio_uml) connects. */
+  | { readonly kind: 'vhost-user'; readonly listenFd: number; readonly mtu: number }
+
+/** Impairments of a port's link, for each direction; missing ones are off. */
+export type PortImpairment = Partial<LinkImpairment>
+
+/** Keys and addresses of a trunk session. The main thread derives the keys from the key exchange of both hosts. */
+export interface TrunkSessionParams {
+  readonly peer: HostKey
+  /** Session index that the peer writes into its datagrams to this host. */
+  readonly localIndex: number
+  readonly remoteIndex: number
+  readonly sendKey: Uint8Array
+  readonly sendIv: Uint8Array
+  readonly receiveKey: Uint8Array
+  readonly receiveIv: Uint8Array
+  /** Secret that is combined with a new key exchange to derive the keys of the next phase. */
+  readonly chainKey: Uint8Array
+  /** Whether this host starts key changes. The host with the lower id does. */
+  readonly initiator: boolean
+  readonly candidates: readonly { readonly ip: string; readonly port: number }[]
+  /** The session expires after this time unless it is renewed. */
+  readonly authForMs: number
+  /** Number of the forwarding thread to which the session belongs; absent: the VIOLIN has only one. */
+  readonly thread?: number
+}
+
+export type Command =
+  | {
+      readonly kind: 'lan'
+      readonly lan: LanKey
+      readonly candidates: readonly HostKey[]
+      readonly members: readonly HostKey[]
+      /** MACs and the hosts that may announce them; absent: every member may announce any MAC. */
+      readonly owners?: readonly (readonly [Mac, MacOwner])[]
+      /** Whether its trunks make up for lost datagrams (trunk-repairs.ts). */
+      readonly usesFec?: boolean
+      /** The forwarding threads that send its frames, its own first; absent: only its own. */
+      readonly threads?: readonly number[]
+    }
+  | { readonly kind: 'lan-remove'; readonly lan: LanKey }
+  | {
+      readonly kind: 'port'
+      readonly port: number
+      readonly lan: LanKey
+      readonly mac: Mac
+      readonly source: PortSource
+      readonly link: PortImpairment | null
+      /** Claim under which its machine runs; null: the port is closed until `port-claim`; absent: 0. */
+      readonly claim?: number | null
+    }
+  /** Opens a closed port, or raises the claim of an open one. */
+  | { readonly kind: 'port-claim'; readonly port: number; readonly claim: number }
+  /** Changes the impairments of a port's link; null: none. */
+  | { readonly kind: 'port-link'; readonly port: number; readonly link: PortImpairment | null }
+  | { readonly kind: 'port-remove'; readonly port: number }
+  /**
+   * Copies frames into a ring (frame/capture-ring.ts): the frames of one vNIC in both directions. If `mac` is null, it
+   * copies all frames that enter the vLAN on this host.
+   */
+  | {
+      readonly kind: 'capture'
+      readonly id: number
+      readonly lan: LanKey
+      readonly mac: Mac | null
+      readonly memory: SharedArrayBuffer
+    }
+  | { readonly kind: 'capture-end'; readonly id: number }
+  | { readonly kind: 'trunk'; readonly session: TrunkSessionParams }
+  /** Sets whether datagrams of one peer for another are forwarded; at first they are. */
+  | { readonly kind: 'relaying'; readonly relays: boolean }
+  | { readonly kind: 'trunk-renew'; readonly peer: HostKey; readonly authForMs: number }
+  /** Adds paths to the peer, beside the candidates of its session. */
+  | {
+      readonly kind: 'trunk-paths'
+      readonly peer: HostKey
+      readonly paths: readonly { readonly kind: PathKind; readonly ip: string; readonly port: number }[]
+    }
+  | { readonly kind: 'trunk-remove'; readonly peer: HostKey }
+  /** Measures the rate of the path to the peer, for its next reports. */
+  | { readonly kind: 'trunk-rate'; readonly peer: HostKey }
+  | { readonly kind: 'handoff'; readonly lan: LanKey; readonly to: HostKey | null }
+  | { readonly kind: 'status'; readonly id: number }
+  | { readonly kind: 'stop' }
+
+export interface LanReport {
+  readonly lan: LanKey
+  readonly active: HostKey | null
+  readonly standby: HostKey | null
+  readonly term: number
+  readonly role: 'active' | 'standby' | 'edge'
+}
+
+export interface TrunkReport {
+  readonly peer: HostKey
+  readonly up: boolean
+  readonly rttMs: number | null
+  readonly jitterMs: number | null
+  /** Share of the peer's datagrams that the path loses; null: too few have arrived. */
+  readonly loss: number | null
+  /** Rate of the path to the peer in bits per second; null: not measured. */
+  readonly rate: number | null
+  /** Kind of the path in use; null: there is none. */
+  readonly kind: PathKind | null
+  /** Longest datagram that the path carries. */
+  readonly datagramBytes: number | null
+  /** Its endpoint, such as `192.0.2.1:4790`; null without a path, and if a third host relays. */
+  readonly address: string | null
+  /** The host that relays, or null. */
+  readonly relay: HostKey | null
+  readonly rxFrames: number
+  readonly txFrames: number
+  readonly rxBytes: number
+  readonly txBytes: number
+  readonly rejected: number
+}
+
+/** Counters of a port: `rx` to its machine, `tx` from it. */
+export interface PortReport {
+  readonly mac: Mac
+  readonly lan: LanKey
+  readonly rxFrames: number
+  readonly txFrames: number
+  readonly rxBytes: number
+  readonly txBytes: number
+  readonly drops: readonly DropCount[]
+}
+
+export type Report =
+  | { readonly kind: 'ready' }
+  | { readonly kind: 'lan'; readonly report: LanReport }
+  | { readonly kind: 'trunk'; readonly peer: HostKey; readonly up: boolean; readonly direct: boolean }
+  /** A new session is needed: the last one expired, was closed or is exhausted, or the peer does not answer. */
+  | { readonly kind: 'trunk-wanted'; readonly peer: HostKey }
+  /** The machine of a port connected or disconnected. */
+  | { readonly kind: 'port'; readonly port: number; readonly up: boolean; readonly reason: string }
+  /** A port was closed: another host runs its machine under a higher claim. */
+  | ({ readonly kind: 'superseded'; readonly port: number } & SupersededPort)
+  /**
+   * A capture's ring has frames. Reported once, and again only after the ring's reader has rearmed the notification.
+   */
+  | { readonly kind: 'captured'; readonly id: number }
+  /** A capture adds no more frames. */
+  | { readonly kind: 'capture-ended'; readonly id: number }
+  | {
+      readonly kind: 'status'
+      readonly id: number
+      readonly lans: readonly LanReport[]
+      readonly trunks: readonly TrunkReport[]
+      readonly drops: readonly DropCount[]
+      readonly ports: readonly PortReport[]
+      /** Frames dropped by the fabric of each vLAN. */
+      readonly lanDrops: readonly { readonly lan: LanKey; readonly drops: readonly DropCount[] }[]
+      /** Processor time of the thread since its start. */
+      readonly cpuMs: number
+    }
+  | { readonly kind: 'failed'; readonly message: string }

@@ -1,0 +1,370 @@
+/**
+ * The vLANs of a worker. Each vLAN has an election for its vSwitch. The election's decisions are applied to the fabric.
+ */
+import type { ElectionMessage } from '#core/election/message.ts'
+import type { MacOwners, SupersededPort } from '#core/election/ports.ts'
+import type { Deadline, ElectionEffect, ElectionInput, ForwardingRole, Tags } from '#core/election/types.ts'
+import type { HostKey, Instant, LanKey, Mac } from '#core/base/ids.ts'
+import { unreachable } from '#core/base/ids.ts'
+import { controlType } from '#frame/trunk/control.ts'
+import { parseMac } from '#frame/ethernet.ts'
+import { type DropCount, DropCounters } from '#frame/drops.ts'
+import { Fabric, type TrunkTag } from '#frame/fabric.ts'
+import { groupBySite, type Site } from '#core/layout/replication.ts'
+import type { LanReport } from '../base/contract.ts'
+import type { SiteLink } from './replication.ts'
+import type { Trunk } from '../trunks/trunk.ts'
+import type { Trunks } from '../trunks/trunks.ts'
+
+/** Maximum number of vLANs of one worker. */
+export const maxLans = 1024
+
+/** The election of one vLAN. */
+export interface Elector {
+  handle(input: ElectionInput<ElectionMessage>, now: Instant): readonly ElectionEffect<ElectionMessage>[]
+  readonly deadline: Deadline | null
+}
+
+/** Creates elections, and encodes their messages. */
+export interface ElectionFactory {
+  create(options: {
+    readonly self: HostKey
+    readonly lan: LanKey
+    readonly tags: Tags
+    readonly random: () => number
+    readonly now: Instant
+  }): Elector
+  encode(message: ElectionMessage): Uint8Array
+  /** Returns null for invalid bytes. */
+  decode(bytes: Uint8Array): ElectionMessage | null
+}
+
+export interface Lan {
+  readonly key: LanKey
+  readonly fabric: Fabric
+  readonly drops: DropCounters
+  readonly election: Elector
+  /** Candidates and members. */
+  hosts: ReadonlySet<HostKey>
+  candidates: ReadonlySet<HostKey>
+  /** The hosts to which this host sends frames as the vSwitch, and its tags for them. */
+  downlinks: ReadonlyMap<HostKey, number>
+  /** Their distant sites, and the links to each of them. */
+  groups: readonly Site[]
+  sites: readonly (readonly SiteLink[])[]
+  report: LanReport
+  /** MACs announced by each host. The fabric needs them if this host becomes the vSwitch. */
+  readonly fdb: Map<HostKey, readonly { readonly high: number; readonly low: number }[]>
+  /** Open ports and the claims under which their machines run. */
+  readonly ports: Map<Mac, number>
+  usesFec: boolean
+  /** The forwarding threads that send its frames, this one first; empty: only this one. */
+  threads: readonly number[]
+  /** Whether this host is the vSwitch, not an edge. */
+  switches: boolean
+}
+
+export class Lans {
+  readonly #self: HostKey
+  readonly #elections: ElectionFactory
+  readonly #trunks: Trunks
+  readonly #random: () => number
+  readonly #changed: (report: LanReport) => void
+  readonly #superseded: (lan: LanKey, port: SupersededPort) => void
+  readonly #byKey = new Map<LanKey, Lan>()
+  /** Time of this turn on the stall-compensated clock. */
+  now: Instant = 0 as Instant
+  #deadlineMs = -Infinity
+
+  constructor(
+    self: HostKey,
+    elections: ElectionFactory,
+    trunks: Trunks,
+    random: () => number,
+    changed: (report: LanReport) => void,
+    superseded: (lan: LanKey, port: SupersededPort) => void
+  ) {
+    this.#self = self
+    this.#elections = elections
+    this.#trunks = trunks
+    this.#random = random
+    this.#changed = changed
+    this.#superseded = superseded
+  }
+
+  get(key: LanKey): Lan | undefined {
+    return this.#byKey.get(key)
+  }
+
+  reports(): LanReport[] {
+    return Array.from(this.#byKey.values(), (lan) => lan.report)
+  }
+
+  dropReports(): { readonly lan: LanKey; readonly drops: readonly DropCount[] }[] {
+    return Array.from(this.#byKey.values(), ({ key, drops }) => ({ lan: key, drops: drops.report() }))
+  }
+
+  /** Changes the configuration of a vLAN. Creates the vLAN if it does not exist. */
+  configure(
+    key: LanKey,
+    candidates: readonly HostKey[],
+    members: readonly HostKey[],
+    owners: MacOwners,
+    usesFec: boolean,
+    threads: readonly number[]
+  ): void {
+    let lan = this.#byKey.get(key)
+    const known = lan !== undefined
+    lan ??= this.#make(key)
+    const before = lan.hosts
+    lan.hosts = new Set([...candidates, ...members])
+    lan.candidates = new Set(candidates)
+    lan.usesFec = usesFec
+    lan.threads = threads
+    this.#updateRepairs(new Set([...before, ...lan.hosts]))
+    this.#feed(lan, { kind: 'configure', candidates, members, owners })
+    for (const peer of lan.hosts) {
+      if (peer === this.#self || (known && before.has(peer))) continue
+      const trunk = this.#trunks.toPeer(peer)
+      if (trunk.up) this.#feed(lan, this.#trunkInput(trunk, true, true))
+    }
+  }
+
+  remove(key: LanKey): void {
+    const lan = this.#byKey.get(key)
+    if (lan === undefined) return
+    this.#feed(lan, { kind: 'leave' })
+    this.#byKey.delete(key)
+    for (const peer of lan.hosts) if (peer !== this.#self) this.#trunks.toPeer(peer).tags.forget(key)
+    this.#updateRepairs(lan.hosts)
+  }
+
+  /** Removes all vLANs. */
+  closeAll(): void {
+    for (const key of this.#byKey.keys()) this.remove(key)
+  }
+
+  /** Opens a port. Throws RangeError for an unknown vLAN. */
+  addPort(key: LanKey, index: number, mac: Mac, claim: number): void {
+    const lan = this.#byKey.get(key)
+    const parsed = parseMac(mac)
+    if (lan === undefined || parsed === null) throw new RangeError(`port ${index}: no vLAN ${key}`)
+    lan.fabric.addPort(index, parsed.high, parsed.low)
+    lan.ports.set(mac, claim)
+    this.#announcePorts(lan)
+  }
+
+  removePort(key: LanKey, index: number, mac: Mac): void {
+    const lan = this.#byKey.get(key)
+    const parsed = parseMac(mac)
+    if (lan === undefined || parsed === null) return
+    lan.fabric.removePort(index, parsed.high, parsed.low)
+    lan.ports.delete(mac)
+    this.#announcePorts(lan)
+  }
+
+  /** Handles a peer's message; ignores those for unknown vLANs and from hosts that are not members. */
+  handleMessage(peer: HostKey, key: number, body: Uint8Array): void {
+    const lan = this.#byKey.get(key as LanKey)
+    if (lan === undefined || !lan.hosts.has(peer)) return
+    const message = this.#elections.decode(body)
+    if (message !== null) this.#feed(lan, { kind: 'message', from: peer, message })
+  }
+
+  peerAlive(peer: HostKey): void {
+    for (const lan of this.#byKey.values()) {
+      if (lan.hosts.has(peer)) this.#feed(lan, { kind: 'alive', from: peer })
+    }
+  }
+
+  peerRefused(peer: HostKey): void {
+    for (const lan of this.#byKey.values()) {
+      if (lan.hosts.has(peer)) this.#feed(lan, { kind: 'refused', from: peer })
+    }
+  }
+
+  trunkChanged(trunk: Trunk, up: boolean, fresh: boolean): void {
+    for (const lan of this.#byKey.values()) {
+      if (lan.hosts.has(trunk.peer)) this.#feed(lan, this.#trunkInput(trunk, up, fresh))
+    }
+  }
+
+  handoff(key: LanKey, to: HostKey | null): void {
+    const lan = this.#byKey.get(key)
+    if (lan !== undefined) this.#feed(lan, { kind: 'handoff', to })
+  }
+
+  /** Earliest deadline of all elections, on the stall-compensated clock. */
+  get deadlineMs(): number {
+    if (this.#deadlineMs === -Infinity) {
+      let deadline = Infinity
+      for (const lan of this.#byKey.values())
+        deadline = Math.min(deadline, lan.election.deadline?.at ?? Infinity)
+      this.#deadlineMs = deadline
+    }
+    return this.#deadlineMs
+  }
+
+  /** Ticks the elections whose deadline has passed. */
+  tick(): void {
+    if (this.now < this.deadlineMs) return
+    for (const lan of this.#byKey.values()) {
+      const deadline = lan.election.deadline
+      if (deadline !== null && deadline.at <= this.now) this.#feed(lan, { kind: 'tick' })
+    }
+    this.#deadlineMs = -Infinity
+  }
+
+  /** A trunk makes up for lost datagrams if one of its vLANs requires it. */
+  #updateRepairs(hosts: ReadonlySet<HostKey>): void {
+    for (const peer of hosts)
+      if (peer !== this.#self)
+        this.#trunks.toPeer(peer).repairs.isWanted = [...this.#byKey.values()].some(
+          (lan) => lan.usesFec && lan.hosts.has(peer)
+        )
+  }
+
+  #make(key: LanKey): Lan {
+    if (this.#byKey.size === maxLans) throw new RangeError(`more than ${maxLans} vLANs`)
+    const tags: Tags = {
+      allocate: (peer) => this.#trunks.toPeer(peer).tags.allocate(),
+      release: (peer, tag) => this.#trunks.toPeer(peer).tags.release(tag)
+    }
+    const drops = new DropCounters(this.#trunks.buffers.drops)
+    const lan: Lan = {
+      key,
+      fabric: new Fabric(drops),
+      drops,
+      election: this.#elections.create({
+        self: this.#self,
+        lan: key,
+        tags,
+        random: this.#random,
+        now: this.now
+      }),
+      hosts: new Set(),
+      candidates: new Set(),
+      downlinks: new Map(),
+      groups: [],
+      sites: [],
+      usesFec: false,
+      threads: [],
+      report: { lan: key, active: null, standby: null, term: 0, role: 'edge' },
+      fdb: new Map(),
+      ports: new Map(),
+      switches: false
+    }
+    this.#byKey.set(key, lan)
+    return lan
+  }
+
+  #trunkInput(trunk: Trunk, up: boolean, fresh: boolean): ElectionInput<ElectionMessage> {
+    return { kind: 'trunk', peer: trunk.peer, up, rttMs: trunk.paths.current?.rttMs ?? null, fresh }
+  }
+
+  #announcePorts(lan: Lan): void {
+    this.#feed(lan, { kind: 'ports', ports: Array.from(lan.ports, ([mac, claim]) => ({ mac, claim })) })
+  }
+
+  #feed(lan: Lan, input: ElectionInput<ElectionMessage>): void {
+    this.#deadlineMs = -Infinity
+    for (const effect of lan.election.handle(input, this.now)) this.#apply(lan, effect)
+  }
+
+  #apply(lan: Lan, effect: ElectionEffect<ElectionMessage>): void {
+    switch (effect.kind) {
+      case 'send':
+        this.#trunks
+          .toPeer(effect.to)
+          .control.queue(controlType.election, lan.key, this.#elections.encode(effect.message))
+        return
+      case 'accept':
+        this.#trunks.toPeer(effect.from).tags.accept(effect.tag, lan.key)
+        return
+      case 'retire':
+        this.#trunks.toPeer(effect.from).tags.retire(effect.tag, lan.key)
+        return
+      case 'role':
+        this.#setRole(lan, effect.role)
+        return
+      case 'fdb':
+        this.#preload(lan, effect.peer, effect.macs)
+        return
+      case 'superseded':
+        this.#superseded(lan.key, effect)
+        return
+      case 'view':
+        lan.report = { lan: lan.key, ...effect.view }
+        this.#changed(lan.report)
+        return
+      default:
+        unreachable(effect)
+    }
+  }
+
+  #setRole(lan: Lan, role: ForwardingRole): void {
+    const { fabric } = lan
+    switch (role.kind) {
+      case 'edge':
+        fabric.setEdge(role.uplink === null ? null : this.#trunkTag(role.uplink.peer, role.uplink.tag))
+        lan.switches = false
+        lan.downlinks = new Map()
+        lan.sites = lan.groups = []
+        return
+      case 'active':
+        fabric.setActive(this.#trunkTags(role.downlinks))
+        break
+      case 'handover':
+        fabric.setHandover(this.#trunkTags(role.downlinks), this.#trunkTag(role.uplink.peer, role.uplink.tag))
+        break
+      default:
+        unreachable(role)
+    }
+    lan.downlinks = role.downlinks
+    this.#updateSites(lan)
+    const began = !lan.switches
+    lan.switches = true
+    if (!began) return
+    for (const [peer, macs] of lan.fdb) fabric.setRemoteMacs(this.#trunks.toPeer(peer).index, macs, this.now)
+  }
+
+  /** Hosts moved to another site, or out of reach of their neighbours. */
+  neighboursChanged(): void {
+    for (const lan of this.#byKey.values()) if (lan.switches) this.#updateSites(lan)
+  }
+
+  #updateSites(lan: Lan): void {
+    const { downlinks, candidates } = lan
+    lan.groups = groupBySite(
+      {
+        hosts: [...downlinks.keys()],
+        candidates,
+        ownNeighbours: this.#trunks.neighbours,
+        neighboursOf: (host) => this.#trunks.toPeer(host).neighbours
+      },
+      lan.groups
+    )
+    lan.sites = lan.groups.map(({ hosts, replicators }) =>
+      hosts.map((host) => ({
+        trunk: this.#trunks.toPeer(host),
+        tag: downlinks.get(host) as number,
+        isReplicator: replicators.includes(host)
+      }))
+    )
+    lan.fabric.setDistant(new Set(lan.sites.flat().map(({ trunk }) => trunk.index)))
+  }
+
+  #preload(lan: Lan, peer: HostKey, macs: readonly Mac[]): void {
+    const parsed = macs.map((mac) => parseMac(mac)).filter((mac) => mac !== null)
+    lan.fdb.set(peer, parsed)
+    if (lan.switches) lan.fabric.setRemoteMacs(this.#trunks.toPeer(peer).index, parsed, this.now)
+  }
+
+  #trunkTags(downlinks: ReadonlyMap<HostKey, number>): TrunkTag[] {
+    return Array.from(downlinks, ([peer, tag]) => this.#trunkTag(peer, tag))
+  }
+
+  #trunkTag(peer: HostKey, tag: number): TrunkTag {
+    return { trunk: this.#trunks.toPeer(peer).index, tag }
+  }
+}

@@ -1,0 +1,307 @@
+/**
+ * Chooses the peer's address for a trunk. Every candidate is probed, and the best one that answers is used. An address
+ * that is known only as the source of datagrams is challenged first, because sources can be forged.
+ *
+ * A probe has a fresh nonce that the peer returns sealed (pending-probes.ts). So an answer proves the address and
+ * measures the round trip. Times are those of the stall-compensated clock.
+ *
+ * Indirect paths ({@link pathKind}) are probed only while no direct path is confirmed. When a direct path answers, it
+ * replaces an indirect one.
+ */
+import type { Ip } from '#syscalls/sockets/socket-address.ts'
+import { PendingProbes } from './pending-probes.ts'
+
+/** Kinds of paths to a peer, in order of preference: a path is used only if no path of a preferred kind answers. */
+export const pathKind = {
+  direct: 0,
+  /** A member's daemon forwards the datagrams as they are. */
+  relayed: 1,
+  /** A third host with trunks to both hosts forwards them inside its own datagrams. */
+  enclosed: 2,
+  /** The daemons of both hosts forward the datagrams over their own connection. */
+  tunnelled: 3
+} as const
+export type PathKind = (typeof pathKind)[keyof typeof pathKind]
+
+/** Maximum number of candidates of one trunk: announced addresses, sources of datagrams, and relays. */
+export const maxCandidates = 24
+/** Maximum number of relays ({@link pathKind.enclosed}) among the candidates of one trunk. */
+export const maxRelays = 8
+/** Pseudo-address of candidates that are relays; no host has it. Their port is the index of the trunk to the relay. */
+export const relayIp = 0
+/** Probe intervals while there is no path: short for the first probes, then longer, without a limit on their number. */
+export const searchFastMs = 100
+export const searchFastProbes = 10
+export const searchMs = 500
+/** The longer interval for indirect paths, because other hosts must forward each probe. */
+export const relaySearchMs = 2_000
+/** Probe intervals of the path in use and of the other paths. */
+export const keepAliveMs = 1_000
+export const spareMs = 10_000
+/** A probe without an answer counts as missed after this time, or after 3 RTT if that is longer. */
+export const probeTimeoutMs = 400
+/** After this many missed probes in a row, a path is lost. */
+export const maxMissed = 3
+/** Upper limit of the time after which a probe is missed. */
+const maxTimeoutMs = 2_000
+/**
+ * Missed probes in a row before an indirect path replaces the current one. A single probe may get lost on a bad
+ * network.
+ */
+const missedForIndirect = 2
+/** Cost added per step in {@link pathKind}, so that any path of a preferred kind is cheaper. */
+const kindCostMs = 1e6
+/** Another path replaces the one in use only if its cost is lower by this factor and this time. */
+const betterFactor = 0.8
+const betterMs = 0.5
+
+export interface PathCandidate {
+  readonly ip: Ip
+  readonly port: number
+  readonly learned: boolean
+  kind: PathKind
+  /** Smoothed round trip (RFC 6298's 1/8); null before the first answer. */
+  rttMs: number | null
+  /** Smoothed deviation from {@link rttMs}. */
+  jitterMs: number
+  /** Whether the peer has answered here and has not missed {@link maxMissed} probes in a row since then. */
+  isReachable: boolean
+  missed: number
+  /** Probes since the last answer. */
+  probesSent: number
+  /** Time of the first unanswered probe; NaN: none is pending. */
+  sentMs: number
+  nextMs: number
+}
+
+export class UnderlayPaths {
+  current: PathCandidate | null = null
+  readonly #candidates: PathCandidate[] = []
+  readonly #probes = new PendingProbes<PathCandidate>()
+  readonly #random: () => number
+  /** Cached, because the worker reads it in every turn; null after a change. */
+  #deadlineMs: number | null = null
+
+  constructor(random: () => number) {
+    this.#random = random
+  }
+
+  get candidates(): readonly PathCandidate[] {
+    return this.#candidates
+  }
+
+  /** Adds the addresses that the peer announced, and probes all candidates at once. */
+  setAnnounced(addresses: readonly { readonly ip: Ip; readonly port: number }[], nowMs: number): void {
+    this.#deadlineMs = null
+    for (const address of addresses) this.#add(address.ip, address.port, false, nowMs)
+    for (const candidate of this.#candidates) {
+      candidate.probesSent = 0
+      candidate.nextMs = nowMs
+    }
+  }
+
+  /** Adds a path that the daemon found. Probes it at once if there is no direct path. */
+  addPath(kind: PathKind, ip: Ip, port: number, nowMs: number): void {
+    this.#deadlineMs = null
+    const candidate = this.#add(ip, port, false, nowMs)
+    if (candidate === null) return
+    // The candidate may exist already as the source of datagrams, but with the wrong kind.
+    candidate.kind = kind
+    if (this.current !== null && !isIndirect(this.current)) return
+    candidate.probesSent = 0
+    candidate.nextMs = nowMs
+  }
+
+  /** Adds the peer of another trunk as a relay. */
+  addRelay(trunk: number, nowMs: number): void {
+    this.#deadlineMs = null
+    const relays = this.#candidates.filter((candidate) => isEnclosed(candidate) && !candidate.learned)
+    if (relays.length < maxRelays) this.#add(relayIp, trunk, false, nowMs)
+  }
+
+  /** Records the source of an authentic datagram. */
+  noteSource(ip: Ip, port: number, nowMs: number): void {
+    const current = this.current
+    if (current !== null && current.ip === ip && current.port === port) return
+    this.#deadlineMs = null
+    const known = this.#find(ip, port) ?? this.#add(ip, port, true, nowMs)
+    if (known !== null && !known.isReachable) this.#probeSoon(known, nowMs)
+    // The peer uses another path: check whether the current one still works.
+    if (current !== null) this.#probeSoon(current, nowMs)
+  }
+
+  /** Time of the next {@link sendProbes}, ms. */
+  get deadlineMs(): number {
+    return (this.#deadlineMs ??= this.#earliest())
+  }
+
+  #earliest(): number {
+    let deadline = Infinity
+    for (const candidate of this.#candidates) {
+      const time = Number.isNaN(candidate.sentMs)
+        ? candidate.nextMs
+        : Math.min(candidate.sentMs + timeoutOf(candidate), Math.max(candidate.nextMs, candidate.sentMs))
+      if (time < deadline) deadline = time
+    }
+    return deadline
+  }
+
+  /** Counts missed probes, chooses the path again, and passes each due probe to `send`. */
+  sendProbes(nowMs: number, send: (candidate: PathCandidate, body: Uint8Array) => void): void {
+    for (const candidate of this.#candidates) {
+      if (nowMs >= candidate.sentMs + timeoutOf(candidate)) this.#miss(candidate, nowMs)
+    }
+    this.#choose(nowMs)
+    for (const candidate of this.#candidates) {
+      if (nowMs < candidate.nextMs) continue
+      if (Number.isNaN(candidate.sentMs)) candidate.sentMs = nowMs
+      candidate.probesSent++
+      candidate.nextMs = nowMs + this.#interval(candidate)
+      send(candidate, this.#probes.add(candidate, nowMs))
+    }
+    this.#deadlineMs = null
+  }
+
+  /** Handles the body of an answer; returns false if it answers no pending probe. */
+  handleAnswer(body: Uint8Array, nowMs: number): boolean {
+    const probe = this.#probes.take(body, nowMs)
+    if (probe === null || !this.#candidates.includes(probe.target)) return false
+    const { target: candidate, sentMs } = probe
+    const sample = nowMs - sentMs
+    this.#deadlineMs = null
+    // If this round trip is much shorter than the average, the earlier samples were delayed: start a new average.
+    const restarts = candidate.rttMs === null || !candidate.isReachable || 2 * sample < candidate.rttMs
+    candidate.jitterMs = restarts
+      ? 0
+      : candidate.jitterMs * 0.75 + Math.abs(sample - (candidate.rttMs as number)) * 0.25
+    candidate.rttMs = restarts ? sample : (candidate.rttMs as number) * 0.875 + sample * 0.125
+    candidate.isReachable = true
+    candidate.missed = 0
+    candidate.probesSent = 0
+    candidate.sentMs = Number.NaN
+    this.#choose(nowMs)
+    if (candidate.nextMs < Infinity) candidate.nextMs = nowMs + this.#interval(candidate)
+    return true
+  }
+
+  #miss(candidate: PathCandidate, nowMs: number): void {
+    candidate.sentMs = Number.NaN
+    candidate.missed++
+    if (candidate.missed >= maxMissed) candidate.isReachable = false
+    // Probe the path in use again at once, because frames may be lost until another path is chosen.
+    if (candidate === this.current) candidate.nextMs = nowMs
+  }
+
+  /**
+   * Chooses the best path. The path in use is kept unless another one is clearly cheaper, or unless it misses probes
+   * while another one answers.
+   */
+  #choose(nowMs: number): void {
+    let best: PathCandidate | null = null
+    for (const candidate of this.#candidates) {
+      if (candidate.isReachable && candidate.missed === 0 && cost(candidate) < cost(best)) best = candidate
+    }
+    const current = this.current
+    if (current === null || !current.isReachable) {
+      this.current = best
+    } else if (best !== null && best !== current) {
+      const better = cost(best) < cost(current) * betterFactor - betterMs
+      if (better || current.missed >= (isIndirect(best) ? missedForIndirect : 1)) this.current = best
+    }
+    this.#probeIndirect(nowMs)
+  }
+
+  /** Probes indirect paths while no direct path is confirmed; otherwise stops probing them. */
+  #probeIndirect(nowMs: number): void {
+    const { current } = this
+    const isConfirmed = current !== null && !isIndirect(current) && current.missed === 0
+    // If the indirect path in use does not answer, probe the other indirect paths sooner.
+    const isLost = current !== null && isIndirect(current) && current.missed > 0
+    for (const candidate of this.#candidates) {
+      if (!isIndirect(candidate)) continue
+      if (isConfirmed) pause(candidate)
+      else if (candidate.nextMs === Infinity) candidate.nextMs = nowMs
+      else if (isLost && candidate !== current)
+        candidate.nextMs = Math.min(candidate.nextMs, nowMs + searchFastMs)
+    }
+  }
+
+  #probeSoon(candidate: PathCandidate, nowMs: number): void {
+    const recent = nowMs - candidate.sentMs < probeTimeoutMs
+    if (!recent && candidate.nextMs > nowMs) candidate.nextMs = nowMs
+  }
+
+  #interval(candidate: PathCandidate): number {
+    // Vary the interval by 5 % in both directions, so that trunks do not all probe at the same time.
+    const jitter = 0.95 + this.#random() * 0.1
+    const laterMs = isIndirect(candidate) ? relaySearchMs : searchMs
+    if (this.current === null)
+      return (candidate.probesSent <= searchFastProbes ? searchFastMs : laterMs) * jitter
+    if (candidate === this.current) return (candidate.missed > 0 ? probeTimeoutMs : keepAliveMs) * jitter
+    if (isIndirect(this.current) && !isIndirect(candidate)) return searchMs * jitter
+    return (candidate.isReachable || candidate.probesSent > 3 ? spareMs : searchMs) * jitter
+  }
+
+  #find(ip: Ip, port: number): PathCandidate | null {
+    return this.#candidates.find((candidate) => candidate.ip === ip && candidate.port === port) ?? null
+  }
+
+  #add(ip: Ip, port: number, learned: boolean, nowMs: number): PathCandidate | null {
+    const known = this.#find(ip, port)
+    if (known !== null) return known
+    if (this.#candidates.length === maxCandidates && !this.#makeRoom()) return null
+    const candidate: PathCandidate = {
+      ip,
+      port,
+      learned,
+      kind: isEnclosed({ ip }) ? pathKind.enclosed : pathKind.direct,
+      rttMs: null,
+      jitterMs: 0,
+      isReachable: false,
+      missed: 0,
+      probesSent: 0,
+      sentMs: Number.NaN,
+      nextMs: nowMs
+    }
+    this.#candidates.push(candidate)
+    return candidate
+  }
+
+  /** Removes the oldest candidate that does not answer; learned addresses are removed first. */
+  #makeRoom(): boolean {
+    const idle = (candidate: PathCandidate): boolean => !candidate.isReachable && candidate !== this.current
+    const learned = this.#candidates.findIndex((candidate) => candidate.learned && idle(candidate))
+    const index = learned >= 0 ? learned : this.#candidates.findIndex(idle)
+    if (index >= 0) this.#candidates.splice(index, 1)
+    return index >= 0
+  }
+}
+
+function cost(candidate: PathCandidate | null): number {
+  if (candidate === null || candidate.rttMs === null) return Infinity
+  return candidate.rttMs + candidate.kind * kindCostMs
+}
+
+/** Returns whether a third host or the daemons forward the datagrams of a path. */
+export function isIndirect({ kind }: Pick<PathCandidate, 'kind'>): boolean {
+  return kind !== pathKind.direct
+}
+
+/** Returns whether an address is the pseudo-address of a relay ({@link relayIp}). */
+export function isEnclosed(address: { readonly ip: Ip }): boolean {
+  return address.ip === relayIp
+}
+
+/**
+ * Stops probing an indirect path and resets its state, so that earlier answers do not count when it is probed again.
+ */
+function pause(path: PathCandidate): void {
+  path.isReachable = false
+  path.missed = path.probesSent = 0
+  path.sentMs = Number.NaN
+  path.nextMs = Infinity
+}
+
+function timeoutOf(candidate: PathCandidate): number {
+  return Math.min(maxTimeoutMs, Math.max(probeTimeoutMs, 3 * (candidate.rttMs ?? 0)))
+}

@@ -1,0 +1,415 @@
+/**
+ * The ports of a worker: receives frames from machines, sends frames to them, and applies the impairments of their
+ * links.
+ */
+import { DropCounters, dropReason } from '#frame/drops.ts'
+import { ethernetHeaderBytes, parseMac } from '#frame/ethernet.ts'
+import { LinkDirection, type LinkImpairment, lost, noImpairment } from '#frame/link-impairment.ts'
+import { seedFor } from '#frame/link-random.ts'
+import { DelayQueue } from '#frame/queues/delay-queue.ts'
+import {
+  checkOffload,
+  countUdp,
+  hasOffload,
+  headersLength,
+  isLongUdp,
+  offloadHeaderBytes
+} from '#frame/offload.ts'
+import type { LanKey, Mac } from '#core/base/ids.ts'
+import type { PortCaptures } from './captures.ts'
+import type { Command, PortImpairment, PortReport, PortSource } from '../base/contract.ts'
+import { delayedFrames, type Buffers, portBatch } from '../base/buffers.ts'
+import { type Port, type PortEvents, type DescriptorWatcher } from '../base/port.ts'
+import { openTapPort } from './tap-port.ts'
+import { WakeModeration } from './wake-moderation.ts'
+
+/** Maximum number of ports of one worker. */
+export const maxPorts = 1024
+
+/**
+ * Interval of the calls of `receive` for polled ports. At 8 Gbit/s a machine sends 500 KB in this time, half of what its
+ * ring can hold.
+ */
+const pollIntervalMs = 0.5
+
+/** Opens the connection to a machine. */
+export type OpenPort = (source: PortSource, mac: Mac, watcher: DescriptorWatcher, events: PortEvents) => Port
+
+/** A port with its vLAN and settings. */
+export interface PortEntry {
+  /** The port's number in commands and reports. */
+  readonly id: number
+  readonly index: number
+  readonly lan: LanKey
+  readonly mac: Mac
+  readonly macHigh: number
+  readonly macLow: number
+  /** Impairments of frames from the machine, and of frames to it. */
+  readonly fromMachine: LinkDirection
+  readonly toMachine: LinkDirection
+  /** Claim under which the port is open; null: the port is closed, and frames from its machine are dropped. */
+  claim: number | null
+  port: Port | null
+  /** Whether the machine may have sent frames. */
+  readable: boolean
+  /** Whether frames were sent or received since the last flush. */
+  touched: boolean
+  readonly captures: PortCaptures
+  /** Frames and bytes from the machine, then frames and bytes to it ({@link counter}). */
+  readonly counters: Float64Array
+  readonly drops: DropCounters
+}
+
+/** Indexes of {@link PortEntry.counters}. */
+const counter = { txFrames: 0, txBytes: 1, rxFrames: 2, rxBytes: 3 } as const
+
+/** Notifications of the ports to the loop. */
+export interface MachinePortsEvents {
+  /** Handles a frame from a machine: Ethernet at `at`, after its offload header. */
+  frame(entry: PortEntry, at: number, length: number): void
+  state(entry: PortEntry, up: boolean, reason: string): void
+  /** Handles a frame at a port with captures. */
+  captured(entry: PortEntry, direction: 'outbound' | 'inbound', at: number, length: number): void
+}
+
+export class MachinePorts {
+  /** Measures the frames from and to all machines. */
+  readonly moderation: WakeModeration = new WakeModeration()
+  readonly #buffers: Buffers
+  readonly #watcher: DescriptorWatcher
+  readonly #open: OpenPort
+  readonly #events: MachinePortsEvents
+  readonly #random: () => number
+  readonly #delayed: DelayQueue
+  readonly #entries: (PortEntry | null)[] = []
+  readonly #byId = new Map<number, PortEntry>()
+  readonly #readable: PortEntry[] = []
+  /** Ports that become readable at `#pollAtMs`. */
+  readonly #polled = new Set<PortEntry>()
+  #pollAtMs = Infinity
+  readonly #touched: PortEntry[] = []
+  /** The port whose UDP packets `toMachine` of the buffers contains. */
+  #combined: PortEntry | null = null
+  /** Distinguishes a port's delayed frames from those of a former port with the same index. */
+  readonly #generation = new Int32Array(maxPorts)
+
+  constructor(
+    buffers: Buffers,
+    watcher: DescriptorWatcher,
+    open: OpenPort,
+    random: () => number,
+    events: MachinePortsEvents
+  ) {
+    this.#random = random
+    this.#buffers = buffers
+    this.#watcher = watcher
+    this.#open = open
+    this.#events = events
+    this.#delayed = new DelayQueue(buffers.memory.bytes, buffers.delayedAt, delayedFrames)
+  }
+
+  reports(): PortReport[] {
+    return Array.from(this.#byId.values(), ({ mac, lan, counters, drops }) => ({
+      mac,
+      lan,
+      txFrames: counters[counter.txFrames] as number,
+      txBytes: counters[counter.txBytes] as number,
+      rxFrames: counters[counter.rxFrames] as number,
+      rxBytes: counters[counter.rxBytes] as number,
+      drops: drops.report()
+    }))
+  }
+
+  get(id: number): PortEntry | undefined {
+    return this.#byId.get(id)
+  }
+
+  *[Symbol.iterator](): Iterator<PortEntry> {
+    yield* this.#byId.values()
+  }
+
+  /** Adds a port, or replaces the one with the same number. Throws the errors of `open`. */
+  add(command: Extract<Command, { kind: 'port' }>): PortEntry {
+    this.remove(command.port)
+    const mac = parseMac(command.mac)
+    if (mac === null) throw new RangeError(`port ${command.port}: "${command.mac}" is not a MAC`)
+    const index = this.#freeIndex()
+    const drops = new DropCounters(this.#buffers.drops)
+    const entry: PortEntry = {
+      id: command.port,
+      index,
+      lan: command.lan,
+      mac: command.mac,
+      macHigh: mac.high,
+      macLow: mac.low,
+      fromMachine: new LinkDirection(this.#random, drops),
+      toMachine: new LinkDirection(this.#random, drops),
+      claim: command.claim === undefined ? 0 : command.claim,
+      port: null,
+      readable: false,
+      touched: false,
+      captures: { machine: [], lan: [] },
+      counters: new Float64Array(Object.keys(counter).length),
+      drops
+    }
+    setLink(entry, command.link)
+    entry.port = this.#open(command.source, command.mac, this.#watcher, {
+      readable: () => this.#setReadable(entry),
+      dropped: (reason, frames) => drops.add(reason, frames),
+      up: () => this.#events.state(entry, true, ''),
+      down: (reason) => this.#events.state(entry, false, reason)
+    })
+    this.#entries[index] = entry
+    this.#byId.set(entry.id, entry)
+    return entry
+  }
+
+  /** Changes the impairments for later frames. Frames that are already delayed keep their due time. */
+  setLink(id: number, link: PortImpairment | null): void {
+    const entry = this.#byId.get(id)
+    if (entry !== undefined) setLink(entry, link)
+  }
+
+  /** Closes a port and returns it, or null if there is none. */
+  remove(id: number): PortEntry | null {
+    const entry = this.#byId.get(id)
+    if (entry === undefined) return null
+    this.#byId.delete(id)
+    this.#entries[entry.index] = null
+    this.#generation[entry.index] = ((this.#generation[entry.index] as number) + 1) & 0x7ffff
+    entry.port?.close()
+    entry.port = null
+    return entry
+  }
+
+  closeAll(): void {
+    for (const id of this.#byId.keys()) this.remove(id)
+  }
+
+  /** Time of the next poll or delayed frame; -Infinity while a port has more frames. */
+  get deadlineMs(): number {
+    return this.#readable.length > 0 ? -Infinity : Math.min(this.#pollAtMs, this.#delayed.nextDueMs)
+  }
+
+  /** Receives a batch from each port with frames. */
+  receive(nowMs: number): void {
+    if (nowMs >= this.#pollAtMs) this.#endPollInterval()
+    const count = this.#readable.length
+    for (let i = 0; i < count; i++) {
+      const entry = this.#readable[i] as PortEntry
+      entry.readable = false
+      const mayHaveMore = this.#receiveFrom(entry, nowMs)
+      if (mayHaveMore) this.#setReadable(entry)
+    }
+    this.#readable.copyWithin(0, count)
+    this.#readable.length -= count
+  }
+
+  /** Forwards the delayed frames that are due. */
+  release(nowMs: number): void {
+    const { frames } = this.#delayed
+    for (;;) {
+      const slot = this.#delayed.pop(nowMs)
+      if (slot < 0) return
+      const target = frames.target(slot)
+      const entry = this.#entries[(target >>> 1) & (maxPorts - 1)] ?? null
+      if (entry === null || this.#generation[entry.index] !== target >>> 11) {
+        this.#buffers.drops.add(dropReason['port-closed'])
+      } else {
+        const at = frames.offset(slot)
+        if ((target & 1) === 0)
+          this.#events.frame(entry, at + offloadHeaderBytes, frames.length(slot) - offloadHeaderBytes)
+        else this.#write(entry, at, frames.length(slot))
+      }
+      frames.release(slot)
+    }
+  }
+
+  /** Sends the frame at `at`, after its offload header, to a port by its index. */
+  send(index: number, at: number, length: number, nowMs: number): void {
+    const entry = this.#entries[index] ?? null
+    if (entry === null) return this.#buffers.drops.add(dropReason['port-closed'])
+    const start = at - offloadHeaderBytes
+    const { memory, splitter } = this.#buffers
+    const takesOffload =
+      entry.port?.takesOffload === true &&
+      entry.toMachine.isTransparent &&
+      entry.captures.machine.length === 0 &&
+      (entry.port.takesLongUdp === true || !isLongUdp(memory.bytes, start))
+    if (takesOffload || !hasOffload(memory.bytes, start))
+      return this.#sendFrame(entry, start, length + offloadHeaderBytes, nowMs)
+    splitter.start(start, length + offloadHeaderBytes)
+    while (splitter.next()) this.#sendFrame(entry, splitter.at, splitter.length, nowMs)
+  }
+
+  #sendFrame(entry: PortEntry, start: number, length: number, nowMs: number): void {
+    if (entry.toMachine.isTransparent || this.#passesLink(entry, 1, start, length, nowMs))
+      this.#write(entry, start, length)
+  }
+
+  /** Ends a turn: each used port notifies its machine once. */
+  flush(): void {
+    if (this.#combined !== null) this.#writeCombined()
+    for (const entry of this.#touched) {
+      entry.touched = false
+      entry.port?.flush()
+    }
+    this.#touched.length = 0
+  }
+
+  #receiveFrom(entry: PortEntry, nowMs: number): boolean {
+    const { arena, arenaAt, memory, splitter, fromMachine } = this.#buffers
+    if (entry.port === null) return false
+    arena.end = arenaAt
+    arena.count = 0
+    const count = entry.port.receive(arena, portBatch)
+    if (count > 0) this.#touch(entry)
+    if (entry.port.isPolled === true) this.#pollLater(entry, nowMs)
+    const { machine, lan } = entry.captures
+    const passesOffload = entry.fromMachine.isTransparent && machine.length + lan.length === 0
+    let bytes = 0
+    for (let i = 0; i < count; i++) {
+      const at = arena.offset[i] as number
+      const length = arena.length[i] as number
+      bytes += length - offloadHeaderBytes
+      const isWhole = length >= offloadHeaderBytes + ethernetHeaderBytes
+      if (!isWhole || !checkOffload(memory.bytes, memory.view, at, length)) {
+        entry.drops.add(dropReason['bad-frame'])
+      } else if (passesOffload) {
+        if (fromMachine.add(at, length)) continue
+        const hadPackets = this.#receiveCombined(entry, nowMs)
+        if (!hadPackets || !fromMachine.add(at, length)) this.#receiveFrame(entry, at, length, nowMs)
+      } else if (!hasOffload(memory.bytes, at)) {
+        this.#receiveFrame(entry, at, length, nowMs)
+      } else {
+        splitter.start(at, length)
+        while (splitter.next()) this.#receiveFrame(entry, splitter.at, splitter.length, nowMs)
+      }
+    }
+    this.#receiveCombined(entry, nowMs)
+    this.#count(entry, counter.txFrames, count, bytes)
+    return count === portBatch
+  }
+
+  /** Handles the UDP packets that the machine has sent in sequence; returns whether there were any. */
+  #receiveCombined(entry: PortEntry, nowMs: number): boolean {
+    const { fromMachine } = this.#buffers
+    if (fromMachine.count === 0) return false
+    fromMachine.finish()
+    this.#receiveFrame(entry, fromMachine.at, fromMachine.length, nowMs)
+    return true
+  }
+
+  #receiveFrame(entry: PortEntry, at: number, length: number, nowMs: number): void {
+    if (entry.captures.machine.length > 0)
+      this.#events.captured(entry, 'outbound', at + offloadHeaderBytes, length - offloadHeaderBytes)
+    if (entry.fromMachine.isTransparent || this.#passesLink(entry, 0, at, length, nowMs))
+      this.#events.frame(entry, at + offloadHeaderBytes, length - offloadHeaderBytes)
+  }
+
+  /** Applies the link's impairments. Returns true if the frame passes now; otherwise it is delayed or dropped. */
+  #passesLink(entry: PortEntry, direction: 0 | 1, start: number, length: number, nowMs: number): boolean {
+    const link = direction === 0 ? entry.fromMachine : entry.toMachine
+    link.select(this.#buffers.memory.bytes, start + offloadHeaderBytes, length - offloadHeaderBytes)
+    const dueMs = link.schedule(nowMs, length - offloadHeaderBytes)
+    if (dueMs === lost) return false
+    if (link.duplicates()) this.#delay(entry, direction, dueMs, start, length)
+    if (dueMs <= nowMs) return true
+    this.#delay(entry, direction, dueMs, start, length)
+    return false
+  }
+
+  #delay(entry: PortEntry, direction: 0 | 1, dueMs: number, start: number, length: number): void {
+    const isQueued = this.#delayed.push(dueMs, this.#target(entry, direction), start, length)
+    if (!isQueued) entry.drops.add(dropReason['delay-queue'])
+  }
+
+  /** Writes a frame to a machine, after all earlier frames. */
+  #write(entry: PortEntry, start: number, length: number): void {
+    if (entry.port === null) return entry.drops.add(dropReason['port-closed'])
+    this.#touch(entry)
+    const { toMachine } = this.#buffers
+    if (this.#combined === entry && toMachine.add(start, length)) return
+    if (this.#combined !== null) this.#writeCombined()
+    if (entry.port.takesLongUdp === true && toMachine.add(start, length)) this.#combined = entry
+    else this.#writeNow(entry, start, length)
+  }
+
+  #writeCombined(): void {
+    const { toMachine } = this.#buffers
+    const entry = this.#combined as PortEntry
+    this.#combined = null
+    toMachine.finish()
+    this.#writeNow(entry, toMachine.at, toMachine.length)
+  }
+
+  #writeNow(entry: PortEntry, start: number, length: number): void {
+    if (entry.port === null) return entry.drops.add(dropReason['port-closed'])
+    const { arena, memory } = this.#buffers
+    if (!entry.port.send(arena, start, length)) return
+    const packets = isLongUdp(memory.bytes, start) ? countUdp(memory.view, start, length) : 1
+    const bytes = length - offloadHeaderBytes + (packets - 1) * headersLength(memory.view, start)
+    this.#count(entry, counter.rxFrames, packets, bytes)
+    if (entry.captures.machine.length > 0)
+      this.#events.captured(entry, 'inbound', start + offloadHeaderBytes, length - offloadHeaderBytes)
+  }
+
+  /** Adds frames and their bytes to the two counters that begin at `at`. */
+  #count({ counters }: PortEntry, at: number, frames: number, bytes: number): void {
+    counters[at] = (counters[at] as number) + frames
+    counters[at + 1] = (counters[at + 1] as number) + bytes
+    this.moderation.add(frames, bytes)
+  }
+
+  #touch(entry: PortEntry): void {
+    if (entry.touched) return
+    entry.touched = true
+    this.#touched.push(entry)
+  }
+
+  #pollLater(entry: PortEntry, nowMs: number): void {
+    if (this.#polled.size === 0) this.#pollAtMs = nowMs + pollIntervalMs
+    this.#polled.add(entry)
+  }
+
+  #endPollInterval(): void {
+    this.#pollAtMs = Infinity
+    for (const entry of this.#polled) this.#setReadable(entry)
+    this.#polled.clear()
+  }
+
+  #setReadable(entry: PortEntry): void {
+    if (entry.readable) return
+    entry.readable = true
+    this.#readable.push(entry)
+  }
+
+  /** Packs generation (from bit 11), index (from bit 1) and direction (1: to the machine) into a number. */
+  #target(entry: PortEntry, direction: 0 | 1): number {
+    return ((this.#generation[entry.index] as number) << 11) | (entry.index << 1) | direction
+  }
+
+  #freeIndex(): number {
+    const free = this.#entries.indexOf(null)
+    const index = free >= 0 ? free : this.#entries.length
+    if (index >= maxPorts) throw new RangeError(`more than ${maxPorts} ports`)
+    return index
+  }
+}
+
+function setLink(entry: PortEntry, link: PortImpairment | null): void {
+  const settings: LinkImpairment = { ...noImpairment, ...link }
+  entry.fromMachine.set(settings)
+  entry.toMachine.set({ ...settings, seed: settings.seed === null ? null : seedFor(settings.seed, 'back') })
+}
+
+/** Opens TAPs only; see vhost/open-port.ts for all kinds of ports. */
+export function openTapSource(
+  source: PortSource,
+  _mac: Mac,
+  watcher: DescriptorWatcher,
+  events: PortEvents
+): Port {
+  if (source.kind !== 'tap') throw new Error(`this worker has no ports of kind ${source.kind}`)
+  return openTapPort(source.fd, watcher, events)
+}

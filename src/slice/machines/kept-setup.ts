@@ -1,0 +1,64 @@
+/**
+ * Puts the topology's files into a machine with `keep:`, for both drivers. The user's edits of such a file stay until the
+ * topology changes or removes that file. Files that the host generates are written at every start.
+ */
+import { createHash } from 'node:crypto'
+import { quote } from '#core/base/shell.ts'
+import type { MachineSpec } from '#core/run/machine-change.ts'
+import type { EntityFile } from '#core/spec/spec.ts'
+
+/** Folder in memory from which the script takes the files. */
+const staging = '/run/violin/files'
+
+/** Each file of the topology has a stamp, which is named by its digest and contains its path. */
+const functions = String.raw`stamps=/var/lib/violin/stamps
+mkdir -p $stamps
+put_aside() {
+  [ -e "$1" ] || return 0
+  mkdir -p "/var/lib/violin/replaced$(dirname "$1")"
+  mv -f "$1" "/var/lib/violin/replaced$1"
+}
+retire() {
+  for stamp in $stamps/*; do
+    case " $* " in *" $(basename "$stamp") "*) continue ;; esac
+    [ -e "$stamp" ] || continue
+    [ ! -s $stamp ] || put_aside "$(cat $stamp)"
+    rm $stamp
+  done
+}
+write() {
+  mkdir -p "$(dirname "$2")"
+  cp -p ${staging}/$1 "$2.$1"
+  sync "$2.$1"
+  mv -f "$2.$1" "$2"
+  printf %s "$2" >$stamps/$1
+}
+offer() {
+  [ -e $stamps/$1 ] && [ -e "$2" ] || { put_aside "$2"; write "$@"; }
+}`
+
+/** Returns the files to write into the machine, and the script (`sh -e`, with busybox) that then installs them. */
+export function keptSetup({ files, generated = [] }: Pick<MachineSpec, 'files' | 'generated'>): {
+  readonly files: readonly EntityFile[]
+  readonly script: string
+} {
+  // The last file with a path counts, as in other machines.
+  const entries = [...new Map(files.map((file) => [file.path, file])).values()].map((file) => {
+    const isGenerated = generated.includes(file.path) && files.find(({ path }) => path === file.path) === file
+    const hash = createHash('sha256').update(`${file.path}\0`)
+    if (!isGenerated) hash.update(`${file.mode}\0`).update(file.data)
+    return { file, isGenerated, digest: hash.digest('hex').slice(0, 16) }
+  })
+  const lines = [
+    functions,
+    `retire ${entries.map(({ digest }) => digest).join(' ')}`,
+    ...entries.map(
+      ({ file, isGenerated, digest }) => `${isGenerated ? 'write' : 'offer'} ${digest} ${quote(file.path)}`
+    ),
+    `rm -rf ${staging}`
+  ]
+  return {
+    files: entries.map(({ file, digest }) => ({ ...file, path: `${staging}/${digest}` })),
+    script: `${lines.join('\n')}\n`
+  }
+}

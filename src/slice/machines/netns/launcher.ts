@@ -1,0 +1,41 @@
+/**
+ * Builds the command that sets a program's environment inside the jail. Variables such as LD_PRELOAD must not reach the
+ * programs that enter the jail, and values must not appear in a command line, which all users of the host can read.
+ */
+import { systemEnvironment } from '#process/spawn.ts'
+
+/** Variables have this prefix while they pass the programs outside. */
+const prefix = 'VIOLIN_INSIDE_'
+/** A shell cannot set variables with other names. */
+const shellName = /^[A-Za-z_]\w*$/
+
+/**
+ * Searches PATH for the program, and replaces the arguments by those for `exec -a`. Busybox would prefer its own
+ * commands to those of the image.
+ */
+const findProgram = `name=$1 path=$1; shift
+case $name in */*) ;; *)
+  set -f; IFS=:; path=
+  for folder in $${prefix}PATH; do
+    [ -f "\${folder:-.}/$name" ] && [ -x "\${folder:-.}/$name" ] && path=\${folder:-.}/$name && break
+  done
+  [ -n "$path" ] || { echo "$name: not found" >&2; exit 127; }
+esac
+set -- "$name" "$path" "$@"
+unset PWD SHLVL ${Object.keys(systemEnvironment).join(' ')}`
+
+/** Returns the command to run inside the jail, and the environment for the programs that enter it. */
+export function launchInside(
+  tools: string,
+  argv: readonly string[],
+  env: Readonly<Record<string, string>>
+): { readonly argv: string[]; readonly env: Record<string, string> } {
+  const variables = Object.entries(env).filter(([name]) => shellName.test(name))
+  const renamed = variables.map(([name, value]) => [prefix + name, value])
+  const exports = variables.map(([name]) => `export ${name}="$${prefix}${name}"; unset ${prefix}${name}`)
+  const script = [findProgram, ...exports, 'exec -a "$@"'].join('\n')
+  return {
+    argv: [`${tools}/sh`, '-c', script, 'sh', ...argv],
+    env: { ...systemEnvironment, ...Object.fromEntries(renamed) }
+  }
+}

@@ -1,0 +1,321 @@
+/** Reads a containerlab file (`*.clab.yml`): nodes become entities, links and bridges become vLANs. */
+import { reasonOf } from '#core/base/errors.ts'
+import { decodeText } from '#core/base/text-file.ts'
+import { fromFields } from '#core/base/fields.ts'
+import { splitWords } from '#core/base/shell.ts'
+import { type ContainerSettings, isContainerUser } from '#core/spec/container.ts'
+import { isRouting, memoryMiBOf } from '../container.ts'
+import { ContainerlabFile, type Found, nodeKeys } from './containerlab-file.ts'
+import { isBridge, isExternal, type LinkedNode, readLinks } from './containerlab-links.ts'
+import { expandMagic, expandVariables, parseEnvFile } from './containerlab-variables.ts'
+import type {
+  Folder,
+  ForeignCommand,
+  ForeignFile,
+  ForeignImage,
+  ForeignLab,
+  ForeignNic,
+  ForeignNode,
+  Notes,
+  Place
+} from '../foreign.ts'
+import { type ForeignPort, portNetwork } from '../real-network.ts'
+
+/** Kinds of nodes that run FRR, whose configuration is their `startup-config`. */
+const frrKinds: ReadonlySet<string> = new Set(['frr', 'frrouting'])
+/** Kinds of nodes that run on Linux. VIOLIN cannot run the system of any other kind, such as `vr-sros`. */
+const linuxKinds: ReadonlySet<string> = new Set(['', 'linux', ...frrKinds])
+/** Network of the `eth0` of all nodes, in labs that use its addresses or publish ports. */
+const management = { network: portNetwork, nic: 'eth0' } as const
+const managementSubnets = { ipv4: '172.20.20.0/24', ipv6: '3fff:172:20:20::/64' } as const
+/** Longest imported `startup-delay`, seconds: a start-up script has five minutes. */
+const maxDelaySeconds = 240
+
+interface Context {
+  readonly lab: ContainerlabFile
+  readonly name: string
+  readonly folder: Folder
+  /** Whether the lab sets addresses of the management network. */
+  readonly hasManagementAddresses: boolean
+  /** Whether the nodes have a vNIC on the management network. */
+  readonly isManaged: boolean
+}
+
+/**
+ * Reads a containerlab file in `folder`. `env` has the environment variables that the file can use. Throws
+ * `topology-invalid`.
+ */
+export function readContainerlab(
+  text: string,
+  file: string,
+  folder: Folder,
+  notes: Notes,
+  env: Readonly<Record<string, string | undefined>> = {}
+): ForeignLab {
+  const expanded = expandVariables(text, env, (name) =>
+    notes.add({ file, line: 0 }, 'variables', `the environment variable ${name} is not set, so it is empty`)
+  )
+  const lab = new ContainerlabFile(expanded, file, notes)
+  const { topology } = lab.content
+  lab.noteUnsupported([], lab.content, new Set(['name', 'topology', 'prefix', 'mgmt', 'settings']))
+  lab.noteUnsupported(['topology'], topology, new Set(['defaults', 'kinds', 'groups', 'nodes', 'links']))
+  const names = Object.keys(topology.nodes)
+  if (names.length === 0) throw lab.source.errorAt(['topology', 'nodes'], 'has no node', 'add a node')
+  for (const node of names.filter((node) => isExternal(lab, node) && lab.all(node, 'exec').length > 0))
+    notes.add(
+      lab.at(['topology', 'nodes', node]),
+      'start-up commands',
+      `the commands of ${node} are for this machine, and are not run`
+    )
+  const { nodes: links, outside } = readLinks(lab)
+  const machines = names.filter((node) => !isBridge(lab, node) && !isExternal(lab, node))
+  const hasManagementAddresses = machines.some((node) => {
+    const own = topology.nodes[node]
+    return own?.['mgmt-ipv4'] != null || own?.['mgmt-ipv6'] != null
+  })
+  const isManaged = hasManagementAddresses || machines.some((node) => lab.all(node, 'ports').length > 0)
+  const name = lab.content.name.replaceAll(/__git(?:Branch|Hash)__/g, 'none')
+  const context: Context = { lab, name, folder, hasManagementAddresses, isManaged }
+  const outsideNetworks = new Set(outside.map(({ network }) => network))
+  const nodes = machines.map((node) =>
+    readNode(context, node, links.get(node) ?? { nics: [], commands: [] }, outsideNetworks)
+  )
+  return { name, title: `the containerlab file of ${name}`, nodes, outside }
+}
+
+function readNode(
+  context: Context,
+  name: string,
+  links: LinkedNode,
+  outsideNetworks: ReadonlySet<string>
+): ForeignNode {
+  const { lab } = context
+  const path = ['topology', 'nodes', name]
+  for (const part of lab.settingsOf(name)) lab.noteUnsupported(part.path, part.value, nodeKeys)
+  const group = lab.first(name, 'group')
+  // Without any groups, the word only sorts the nodes of a picture.
+  const { groups } = lab.content.topology
+  if (group !== null && groups != null && !Object.hasOwn(groups, group.value))
+    lab.notes.add(lab.at(group.path), 'settings', `${name} has a group without entry under \`groups:\``)
+  const kind = lab.kindOf(name)
+  if (!linuxKinds.has(kind))
+    lab.notes.add(
+      lab.at([...path, 'kind']),
+      'nodes',
+      `${name} is of kind ${kind.slice(0, 60)}, whose system VIOLIN cannot run: it becomes a plain Linux entity`
+    )
+  const image = linuxKinds.has(kind) ? imageOf(context, name) : null
+  const managed = managementOf(context, name, links)
+  const commands = commandsOf(context, name)
+  const files = filesOf(context, name, kind)
+  const networks = new Set(links.nics.map(({ network }) => network))
+  for (const network of [...outsideNetworks, portNetwork]) networks.delete(network)
+  const isRouter = kind !== 'linux' || isRouting(image?.reference ?? '')
+  return {
+    name,
+    place: lab.at(path),
+    kind: (isRouter && links.nics.length > 0) || networks.size > 1 ? 'router' : 'host',
+    image,
+    // VIOLIN computes the routes of a node that has no commands and no files.
+    definesRoutes: context.hasManagementAddresses || commands.length > 0 || files.length > 0,
+    after: predecessorsOf(context, name),
+    nics: [...managed.nics, ...links.nics],
+    ports: managed.nics.length === 0 ? [] : portsOf(context, name),
+    commands: [...containerNames(context), ...managed.commands, ...links.commands, ...commands],
+    reportsFailures: true,
+    env: { ...envFilesOf(context, name), ...lab.merged(name, 'env') },
+    memoryMiB: memoryOf(lab, name),
+    files: [...files, ...(frrKinds.has(kind) && files.length === 0 ? [frrDaemonsFile(lab.at(path))] : [])]
+  }
+}
+
+/** Returns the image of a node with its `entrypoint`, `cmd` and `user`; null: none. */
+function imageOf({ lab }: Context, name: string): ForeignImage | null {
+  const image = lab.first(name, 'image')
+  if (image === null) return null
+  const words = (key: 'entrypoint' | 'cmd'): string[] | undefined => {
+    const found = lab.first(name, key)
+    return found === null || found.value === '' ? undefined : splitWords(found.value)
+  }
+  const user = lab.first(name, 'user')
+  if (user !== null && !isContainerUser(user.value))
+    lab.notes.add(lab.at(user.path), 'settings', `the user of ${name} is not imported: it is not valid`)
+  const settings = fromFields<ContainerSettings>({
+    entrypoint: words('entrypoint'),
+    command: words('cmd'),
+    user: user !== null && isContainerUser(user.value) ? user.value : undefined,
+    services: undefined
+  })
+  return { reference: image.value, place: lab.at(image.path), settings }
+}
+
+/** Returns the file `daemons` of nodes that run FRR without a configuration of their own. */
+function frrDaemonsFile(place: Place): ForeignFile {
+  const data = new TextEncoder().encode('bgpd=yes\nospfd=yes\nospf6d=yes\nisisd=yes\n')
+  return { path: '/etc/frr/daemons', mode: 0o644, data, place }
+}
+
+/** Returns the vNIC of a node on the management network, and the commands that set its addresses. */
+function managementOf({ lab, isManaged }: Context, name: string, links: LinkedNode): LinkedNode {
+  const { network, nic } = management
+  const mode = lab.first(name, 'network-mode')
+  if (mode !== null && mode.value !== 'none')
+    lab.notes.add(
+      lab.at(mode.path),
+      mode.value === 'host' ? 'real network' : 'nodes',
+      `${name} has a network of its own instead of \`network-mode: ${mode.value.slice(0, 60)}\``
+    )
+  if (!isManaged || mode !== null || links.nics.some((link) => link.name === nic))
+    return { nics: [], commands: [] }
+  const path = ['topology', 'nodes', name]
+  const own = lab.content.topology.nodes[name]
+  const commands = (['ipv4', 'ipv6'] as const).flatMap((family): ForeignCommand[] => {
+    const address = own?.[`mgmt-${family}`]
+    if (address == null) return []
+    const subnet = lab.content.mgmt?.[`${family}-subnet`] ?? ''
+    const prefix = /\/(\d+)$/.exec(subnet)?.[1] ?? managementSubnets[family].split('/')[1]
+    const text = `ip address add ${address}/${prefix} dev ${nic}`
+    return [{ text, place: lab.at([...path, `mgmt-${family}`]) }]
+  })
+  const nics: ForeignNic[] = [{ name: nic, network, place: lab.at(path) }]
+  return { nics, commands }
+}
+
+function portsOf({ lab }: Context, name: string): ForeignPort[] {
+  return lab.all(name, 'ports').map(({ value, path }) => ({ text: value, place: lab.at(path) }))
+}
+
+/** Returns the command that adds the names of the containers, such as `clab-LAB-NODE`, to /etc/hosts. */
+function containerNames({ lab, name }: Context): ForeignCommand[] {
+  const { prefix = 'clab' } = lab.content
+  const before = prefix === '__lab-name' ? `${name}-` : `${prefix ?? ''}-${name}-`
+  if ((prefix ?? '') === '' || !/^[\w-]+$/.test(before)) return []
+  const script = String.raw`/localhost/!s/\t\([^ ]*\)$/\t\1 ${before}\1/`
+  const text = `hosts=$(sed '${script}' /etc/hosts) && echo "$hosts" > /etc/hosts`
+  return [{ text, place: lab.at(['name']) }]
+}
+
+/** Returns the commands that containerlab runs in a node: kernel settings, those of its stages, and `exec`. */
+function commandsOf({ lab, name: labName }: Context, name: string): ForeignCommand[] {
+  const path = ['topology', 'nodes', name]
+  const delay = lab.first(name, 'startup-delay')
+  const seconds = Math.min(maxDelaySeconds, Math.trunc(Number(delay?.value ?? 0)) || 0)
+  if (delay !== null && seconds > 0)
+    lab.notes.add(lab.at(delay.path), 'start order', `\`startup-delay\` delays only the commands of ${name}`)
+  const settings = Object.entries(lab.merged(name, 'sysctls')).map(([key, value]): ForeignCommand => ({
+    text: /^[\w./-]+$/.test(key) && /^[\w ./-]*$/.test(value) ? `sysctl -w ${key}='${value}'` : ':',
+    place: lab.at([...path, 'sysctls'])
+  }))
+  const staged = lab.settingsOf(name).flatMap(({ value, path: at }) =>
+    Object.entries(value.stages ?? {}).flatMap(([stage, steps]) =>
+      (steps?.exec ?? []).flatMap(({ command, target }): Found<string>[] => {
+        const place = [...at, 'stages', stage, 'exec']
+        if (target !== 'host') return [{ value: command, path: place }]
+        lab.notes.add(lab.at(place), 'start-up commands', `a command of ${name} for the host is not imported`)
+        return []
+      })
+    )
+  )
+  const commands = [...staged, ...lab.all(name, 'exec')].map(({ value, path: at }): ForeignCommand => ({
+    text: expandMagic(value, labName, name).replaceAll(/[\r\n]+/g, ' '),
+    place: lab.at(at)
+  }))
+  const sleep = seconds > 0 ? [{ text: `sleep ${seconds}`, place: lab.at(path) }] : []
+  return [...settings, ...sleep, ...commands]
+}
+
+/** Returns the nodes for which a node waits. */
+function predecessorsOf({ lab }: Context, name: string): string[] {
+  const waits = lab
+    .settingsOf(name)
+    .flatMap(({ value }) => Object.values(value.stages ?? {}))
+    .flatMap((stage) => stage?.['wait-for'] ?? [])
+  return [...new Set(waits.map(({ node }) => node))]
+}
+
+function envFilesOf({ lab, name: labName, folder }: Context, name: string): Record<string, string> {
+  const parts = lab.all(name, 'env-files').map(({ value, path }) => {
+    const local = localPath(expandMagic(value, labName, name))
+    try {
+      if (!folder.files.includes(local)) throw new Error('it is not in the folder of the lab')
+      return parseEnvFile(decodeText(folder.read(local).data))
+    } catch (error: unknown) {
+      const why = reasonOf(error)
+      lab.notes.add(lab.at(path), 'variables', `${value.slice(0, 200)} is not imported: ${why}`)
+      return {}
+    }
+  })
+  return Object.assign({}, ...parts) as Record<string, string>
+}
+
+function memoryOf(lab: ContainerlabFile, name: string): number | null {
+  const found = lab.first(name, 'memory')
+  if (found === null) return null
+  const memory = memoryMiBOf(found.value, 'bytes')
+  if (memory === null)
+    lab.notes.add(
+      lab.at(found.path),
+      'memory',
+      `the memory of ${name} is not imported: it is not a valid size`
+    )
+  return memory
+}
+
+/** Returns the bound files of a node. Of several with the same path inside, the last one counts. */
+function filesOf(context: Context, name: string, kind: string): ForeignFile[] {
+  const { lab } = context
+  const config = lab.first(name, 'startup-config')
+  if (config !== null && !frrKinds.has(kind))
+    lab.notes.add(
+      lab.at(config.path),
+      'nodes',
+      `the \`startup-config\` of ${name} is not imported: VIOLIN does not run its system`
+    )
+  const binds = [
+    ...(config !== null && frrKinds.has(kind)
+      ? [{ value: `${config.value}:/etc/frr/frr.conf`, path: config.path }]
+      : []),
+    ...lab.all(name, 'binds')
+  ]
+  const files = binds.flatMap((bind) => readBind(context, name, bind))
+  return [...new Map(files.map((file) => [file.path, file])).values()]
+}
+
+/** Returns a bound file, or all files of a bound folder. */
+function readBind({ lab, name: labName, folder }: Context, name: string, bind: Found<string>): ForeignFile[] {
+  const { value, path } = bind
+  const [from = '', to = ''] = expandMagic(value, labName, name).split(':')
+  const place = lab.at(path)
+  const skip = (what: string, why: string): ForeignFile[] => {
+    lab.notes.add(place, 'files', `${what.slice(0, 200)} is not imported: ${why}`)
+    return []
+  }
+  const local = localPath(from)
+  const inside = to.replace(/\/+$/, '')
+  const children = folder.files.filter((one) => one.startsWith(`${local}/`))
+  const isFile = folder.files.includes(local)
+  if (inside === '' || (!isFile && children.length === 0)) {
+    const isOutside = /^[/~]/.test(from) || from.split('/').includes('..')
+    return skip(value, isOutside ? 'it is outside the folder of the lab' : 'the file does not exist')
+  }
+  const read = (source: string, target: string): ForeignFile[] => {
+    try {
+      return [{ path: target, place, ...folder.read(source) }]
+    } catch (error: unknown) {
+      return skip(source, reasonOf(error))
+    }
+  }
+  return isFile
+    ? read(local, inside)
+    : children.flatMap((one) => read(one, `${inside}${one.slice(local.length)}`))
+}
+
+/** Returns a path relative to the folder of the lab. */
+function localPath(path: string): string {
+  return path.replace(/^(\.\/+)+/, '').replace(/\/+$/, '')
+}
+
+/** Returns whether a YAML text looks like a containerlab file. */
+export function looksLikeContainerlab(text: string): boolean {
+  return /^topology:/m.test(text) && /^\s+nodes:/m.test(text)
+}

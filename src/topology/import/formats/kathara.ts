@@ -1,0 +1,297 @@
+/**
+ * Reads a Kathará (or Netkit) lab: `lab.conf` connects devices to collision domains, `NAME.startup` runs in the
+ * device NAME, and the files of the folder NAME are copied to its root.
+ */
+import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
+import { decodeText } from '#core/base/text-file.ts'
+import { isRouting, memoryMiBOf } from '../container.ts'
+import type {
+  Folder,
+  ForeignCommand,
+  ForeignFile,
+  ForeignImage,
+  ForeignLab,
+  ForeignNic,
+  ForeignNode,
+  Notes,
+  Place
+} from '../foreign.ts'
+import { parseMac } from '../mac.ts'
+import type { NoteKind } from '../note-kinds.ts'
+import { type ForeignPort, portNetwork } from '../real-network.ts'
+
+const confName = 'lab.conf'
+/** File with the devices that start before others: `pc2: pc1 r1`. */
+const depName = 'lab.dep'
+/** Image of devices for which the lab names none. */
+const defaultImage = 'kathara/base'
+/** Port of the host that leads to a device whose `port` names only one port. */
+const defaultPort = 3_000
+/** Maximum number of devices and interfaces. */
+const maxDevices = 1_000
+const maxInterface = 999
+
+interface Device {
+  readonly name: string
+  readonly place: Place
+  readonly nics: Map<number, ForeignNic>
+  readonly ports: ForeignPort[]
+  readonly commands: ForeignCommand[]
+  readonly env: Record<string, string>
+  memoryMiB: number | null
+  image: ForeignImage
+}
+
+/**
+ * Reads a lab from its folder. `label` is the path of the folder in messages, and `folderName` the name of a lab
+ * without `LAB_NAME`. Throws `topology-invalid`.
+ */
+export function readKathara(
+  folder: Folder,
+  label: string,
+  notes: Notes,
+  folderName: string = label.slice(label.lastIndexOf('/') + 1)
+): ForeignLab {
+  const devices = new Map<string, Device>()
+  const at = (file: string, line: number): Place => ({ file: `${label}/${file}`, line })
+  let name = folderName
+  for (const [index, line] of linesOf(folder, confName, at).entries()) {
+    const where = at(confName, index + 1)
+    const text = line.trim()
+    if (text === '' || text.startsWith('#')) continue
+    const meta = /^LAB_([A-Z]+)\s*=\s*(.*)$/.exec(text)
+    if (meta !== null) {
+      if (meta[1] === 'NAME') name = unquote(meta[2] as string) || name
+      else if (!['DESCRIPTION', 'VERSION', 'AUTHOR', 'EMAIL', 'WEB'].includes(meta[1] as string))
+        notes.add(where, 'settings', `LAB_${meta[1]} is not imported`)
+      continue
+    }
+    const entry = /^([\w.-]{1,64})\s*\[\s*["']?(\w{1,32})["']?\s*\]\s*=\s*(.*)$/.exec(text)
+    if (entry === null) {
+      notes.add(
+        where,
+        'invalid lines',
+        `is not a valid line of lab.conf: ${JSON.stringify(text.slice(0, 100))}`
+      )
+      continue
+    }
+    const device = deviceOf(devices, entry[1] as string, where)
+    applyArgument(device, entry[2] as string, unquote(entry[3] as string), where, notes)
+  }
+  if (devices.size === 0)
+    throw new ViolinError(
+      'topology-invalid',
+      `${label}/${confName} defines no device`,
+      'write lines as `pc1[0]="A"`'
+    )
+  const files = filesOf(folder, devices, at, notes)
+  const startOrder = readStartOrder(folder, devices, at, notes)
+  const nodes = Array.from(devices.values(), (device): ForeignNode => ({
+    name: device.name,
+    place: device.place,
+    kind: isRouting(device.image.reference) ? 'router' : null,
+    image: device.image,
+    definesRoutes: true,
+    after: startOrder.get(device.name) ?? [],
+    nics: nicsOf(device),
+    ports: device.ports,
+    commands: [
+      ...commandsOf(folder, 'shared.startup', at),
+      ...commandsOf(folder, `${device.name}.startup`, at),
+      ...device.commands
+    ],
+    env: device.env,
+    memoryMiB: device.memoryMiB,
+    files: files.get(device.name) ?? []
+  }))
+  return { name, title: `the Kathará lab ${name}`, nodes }
+}
+
+/** Returns the interfaces in their order. As in Kathará, the one for published ports is the last. */
+function nicsOf({ nics, ports, place }: Device): ForeignNic[] {
+  const sorted = [...nics].toSorted(([a], [b]) => a - b)
+  const number = (sorted.at(-1)?.[0] ?? -1) + 1
+  const forPorts = ports.length === 0 ? [] : [{ name: `eth${number}`, network: portNetwork, place }]
+  return [...sorted.map(([, nic]) => nic), ...forPorts]
+}
+
+/** Returns the devices that start before each device. */
+function readStartOrder(
+  folder: Folder,
+  devices: ReadonlyMap<string, Device>,
+  at: (file: string, line: number) => Place,
+  notes: Notes
+): Map<string, string[]> {
+  const order = new Map<string, string[]>()
+  if (!folder.files.includes(depName)) return order
+  for (const [index, line] of linesOf(folder, depName, at).entries()) {
+    const text = line.replace(/#.*/, '').trim()
+    const entry = /^([\w.-]{1,64})\s*:\s*([\w.\s-]*)$/.exec(text)
+    if (entry === null) {
+      if (text !== '') notes.add(at(depName, index + 1), 'invalid lines', `is not a valid line of ${depName}`)
+      continue
+    }
+    const [device = '', ...before] = `${entry[1]} ${entry[2]}`.split(/\s+/).filter(Boolean)
+    const unknown = [device, ...before].filter((name) => !devices.has(name))
+    if (unknown.length > 0)
+      notes.add(at(depName, index + 1), 'start order', `${confName} has no device ${unknown.join(', ')}`)
+    order.set(device, before)
+  }
+  return order
+}
+
+function deviceOf(devices: Map<string, Device>, name: string, place: Place): Device {
+  const existing = devices.get(name)
+  if (existing !== undefined) return existing
+  if (devices.size >= maxDevices)
+    throw new ViolinError(
+      'topology-invalid',
+      `${place.file}:${place.line}: more than ${maxDevices} devices`,
+      'split it into several labs'
+    )
+  const device: Device = {
+    name,
+    place,
+    nics: new Map(),
+    ports: [],
+    commands: [],
+    env: {},
+    memoryMiB: null,
+    // One note about this image is enough.
+    image: { reference: defaultImage, place: { ...place, line: 0 }, settings: {} }
+  }
+  devices.set(name, device)
+  return device
+}
+
+function applyArgument(device: Device, argument: string, value: string, place: Place, notes: Notes): void {
+  const skip = (why: string, kind: NoteKind = 'settings'): void =>
+    notes.add(place, kind, `${device.name}[${argument}] is not imported: ${why}`)
+  if (/^\d+$/.test(argument)) {
+    const [domain = '', mac] = value.split('/')
+    const number = Number(argument)
+    if (domain === '' || number > maxInterface) return skip('it has no collision domain', 'links')
+    if (device.nics.has(number)) return skip('the interface is defined twice', 'links')
+    const address = mac === undefined ? null : parseMac(mac)
+    if (mac !== undefined && address === null)
+      notes.add(
+        place,
+        'links',
+        `${mac.slice(0, 40)} is not imported: it is not a valid MAC address of a device`
+      )
+    device.nics.set(number, {
+      name: `eth${number}`,
+      network: domain,
+      ...(address === null ? {} : { mac: address }),
+      place
+    })
+    return
+  }
+  switch (argument) {
+    case 'mem': {
+      const memory = memoryMiBOf(value, 'mebibytes')
+      if (memory === null) return skip('it is not a valid size', 'memory')
+      device.memoryMiB = memory
+      return
+    }
+    case 'env': {
+      const [key, ...rest] = value.split('=')
+      if (!/^[A-Za-z]\w*$/.test(key ?? '')) return skip('it is not a variable', 'variables')
+      device.env[key as string] = rest.join('=')
+      return
+    }
+    case 'exec':
+      device.commands.push({ text: value, place })
+      return
+    case 'sysctl':
+      if (!/^[\w./=-]+$/.test(value)) return skip('it is not a sysctl setting')
+      device.commands.push({ text: `sysctl -w ${value}`, place })
+      return
+    case 'image':
+      device.image = { reference: value, place, settings: {} }
+      return
+    case 'port':
+      device.ports.push({ text: value.includes(':') ? value : `${defaultPort}:${value}`, place })
+      return
+    case 'bridged':
+      return skip('use a jetway to connect to the real network', 'real network')
+    default:
+      return skip('VIOLIN has no such setting')
+  }
+}
+
+/** Returns the files of each device, and adds notes for files that belong to no device. */
+function filesOf(
+  folder: Folder,
+  devices: ReadonlyMap<string, Device>,
+  at: (file: string, line: number) => Place,
+  notes: Notes
+): Map<string, ForeignFile[]> {
+  const files = new Map<string, ForeignFile[]>()
+  for (const { path, why } of folder.skipped) notes.add(at(path, 0), 'files', `is not imported: ${why}`)
+  for (const path of folder.files) {
+    const [top, ...rest] = path.split('/')
+    const place = at(path, 0)
+    if (rest.length > 0 && top === 'shared') {
+      notes.add(place, 'files', 'is not imported: entities have no shared folder')
+      continue
+    }
+    if (rest.length > 0 && devices.has(top as string)) {
+      const deviceFiles = files.get(top as string) ?? []
+      files.set(top as string, deviceFiles)
+      deviceFiles.push({ path: `/${rest.join('/')}`, place, ...readFile(folder, path) })
+      continue
+    }
+    const [base, ending] = [path.replace(/\.\w+$/, ''), path.slice(path.lastIndexOf('.') + 1)]
+    if (ending === 'startup' && (devices.has(base) || base === 'shared')) continue
+    if (ending === 'startup' || ending === 'shutdown')
+      notes.add(
+        place,
+        'files',
+        devices.has(base) || base === 'shared'
+          ? 'is not imported: entities have no shutdown script'
+          : `is not imported: lab.conf has no device ${base}`
+      )
+    else if (path === depName) continue
+    else if (rest.length > 0) notes.add(place, 'files', `is not imported: lab.conf has no device ${top}`)
+  }
+  return files
+}
+
+function readFile(folder: Folder, path: string): { readonly data: Uint8Array; readonly mode: number } {
+  try {
+    return folder.read(path)
+  } catch (error: unknown) {
+    throw new ViolinError(
+      'topology-invalid',
+      `${path} cannot be read: ${reasonOf(error)}`,
+      'fix or remove it',
+      { cause: error }
+    )
+  }
+}
+
+function commandsOf(
+  folder: Folder,
+  path: string,
+  at: (file: string, line: number) => Place
+): ForeignCommand[] {
+  if (!folder.files.includes(path)) return []
+  return linesOf(folder, path, at).map((text, index) => ({ text, place: at(path, index + 1) }))
+}
+
+function linesOf(folder: Folder, path: string, at: (file: string, line: number) => Place): string[] {
+  const { data } = readFile(folder, path)
+  try {
+    return decodeText(data, at(path, 0).file).split(/\r\n?|\n/)
+  } catch (error: unknown) {
+    const { message, remedy } = errorData(error)
+    throw new ViolinError('topology-invalid', message, remedy)
+  }
+}
+
+/** Returns the text between quotes, or up to a comment. */
+function unquote(text: string): string {
+  const quoted = /^(["'])(.*?)\1/.exec(text)
+  return (quoted?.[2] ?? text.replace(/\s#.*$/, '')).trim()
+}

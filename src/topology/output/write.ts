@@ -1,0 +1,156 @@
+/** Writes a topology as a file that `apply` accepts, with the files that it needs. */
+import { formatDuration } from '#core/base/duration.ts'
+import { fromFields } from '#core/base/fields.ts'
+import { clickPath, firewallPath, frrPath } from '#core/routing/config-paths.ts'
+import { defaultDriver } from '#core/spec/drivers.ts'
+import { tinyImage } from '#core/spec/image.ts'
+import { formatLinkSettings, type LinkSettings } from '#core/spec/link.ts'
+import type { EntityKind, Topology, TopologyEntity, TopologyLan, TopologyNic } from '#core/spec/spec.ts'
+import { limitsPrograms } from '#core/spec/memory.ts'
+import type { LocalFile } from '../files.ts'
+import { formatYaml } from './format.ts'
+import type { FileEntity, FileJetway, FileLan, FileNic, TopologyFile } from '../schema.ts'
+
+export interface TopologyText {
+  readonly yaml: string
+  /** Files by their paths relative to the topology file. */
+  readonly files: ReadonlyMap<string, LocalFile>
+}
+
+/** Removes undefined fields, which YAML would write as null. */
+type Optional<T> = { readonly [K in keyof T]: T[K] | undefined }
+function defined<T extends object>(fields: Optional<T>): T {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T
+}
+
+/** Returns the text of a topology. `head` is its first line, a comment. */
+export function writeTopologyText(topology: Topology, head: string): TopologyText {
+  const files = new Map<string, LocalFile>()
+  const { name, lans, entities, rendezvous, placement, threads } = topology
+  const drivers = new Set(entities.flatMap(({ driver }) => (driver === 'tap' ? [] : [driver])))
+  const [only] = drivers
+  const driver = drivers.size === 1 && only !== defaultDriver ? only : undefined
+  const section = <T>(
+    kind: EntityKind,
+    write: (entity: TopologyEntity) => T
+  ): Record<string, T> | undefined => {
+    const all = entities.filter((entity) => entity.kind === kind)
+    return all.length === 0
+      ? undefined
+      : Object.fromEntries(all.map((entity) => [entity.name, write(entity)]))
+  }
+  const file = defined<TopologyFile>({
+    name,
+    driver,
+    rendezvous,
+    placement,
+    threads,
+    lans: Object.fromEntries(lans.map((lan) => [lan.name, fileLan(lan)])),
+    hosts: section('host', (entity) => fileEntity(entity, driver ?? defaultDriver, files)),
+    routers: section('router', (entity) => fileEntity(entity, driver ?? defaultDriver, files)),
+    jetways: section('jetway', fileJetway)
+  })
+  return { yaml: formatYaml(head, file), files }
+}
+
+function fileLan({ subnet, ipv6, mtu, reliability, vswitch, gateway, services }: TopologyLan): FileLan {
+  return fromFields<FileLan>({
+    subnet,
+    ipv6,
+    mtu,
+    reliability,
+    vswitch: vswitch.length === 0 ? undefined : vswitch,
+    gateway,
+    dhcp: services?.dhcp,
+    dns: services?.dns,
+    ra: services?.ra
+  })
+}
+
+function fileEntity(entity: TopologyEntity, usualDriver: string, files: Map<string, LocalFile>): FileEntity {
+  const { name, driver, image, memoryMiB, nics, env, click, anycast } = entity
+  const paths = new Map(
+    entity.files.map(({ path, data, mode }) => {
+      const local = `files/${name}${path}`
+      files.set(local, { data, mode })
+      return [path, local]
+    })
+  )
+  // Without services, these are ordinary files.
+  const servicePaths = entity.container?.services === 'none' ? [] : [frrPath, firewallPath, clickPath]
+  const [frr, firewall, config] = servicePaths.map((path) => {
+    const local = paths.get(path)
+    paths.delete(path)
+    return local
+  })
+  const run = entity.run === undefined ? undefined : `files/${name}/run.sh`
+  if (run !== undefined) files.set(run, { data: new TextEncoder().encode(entity.run), mode: 0o755 })
+  const [nic] = nics
+  const shortForm: Partial<FileNic> = nics.length === 1 && nic?.name === 'eth0' ? addressed(nic) : {}
+  return fromFields<FileEntity>({
+    lan: shortForm.lan,
+    ip: shortForm.ip,
+    ipv6: shortForm.ipv6,
+    link: shortForm.link,
+    nics: shortForm.lan !== undefined || nics.length === 0 ? undefined : nics.map(fileNic),
+    on: entity.on,
+    after: entity.after,
+    near: entity.near,
+    apart: entity.apart,
+    // Each copy is an entity of its own.
+    count: undefined,
+    driver: driver === usualDriver || driver === 'tap' ? undefined : driver,
+    // With a program that forwards, the default is another image.
+    image: image === tinyImage.name && click === undefined ? undefined : image,
+    entrypoint: entity.container?.entrypoint,
+    command: entity.container?.command,
+    user: entity.container?.user,
+    services: entity.container?.services,
+    memory: limitsPrograms(entity) ? `${memoryMiB}M` : undefined,
+    restart: entity.restart,
+    keep: entity.keep,
+    snapshot:
+      entity.snapshotSeconds === undefined ? undefined : formatDuration(entity.snapshotSeconds * 1_000),
+    // A router with its own FRR configuration has no other routing.
+    routing: frr === undefined ? entity.routing : undefined,
+    multicast: entity.multicast,
+    frr,
+    firewall,
+    nat: entity.nat,
+    rules: entity.rules,
+    click: click === undefined || config === undefined ? undefined : { program: click, config },
+    anycast,
+    env: Object.keys(env).length === 0 ? undefined : env,
+    files: paths.size === 0 ? undefined : Object.fromEntries(paths),
+    run
+  })
+}
+
+function fileNic(nic: TopologyNic, place: number): FileNic {
+  return { ...(nic.name === `eth${place}` ? {} : { name: nic.name }), ...addressed(nic) }
+}
+
+/** Returns the keys of a vNIC that are shared with the short form. */
+function addressed({ lan, ip, ipv6, link }: TopologyNic): FileNic {
+  return defined<FileNic>({ lan, ip, ipv6, link: link === undefined ? undefined : fileLink(link) })
+}
+
+function fileLink(link: LinkSettings): NonNullable<FileNic['link']> {
+  const { down, ...words } = formatLinkSettings(link)
+  return down === undefined ? words : { ...words, down: true }
+}
+
+function fileJetway({ on, nics, jetway }: TopologyEntity): FileJetway {
+  const [nic] = nics
+  const { mode = 'nat', bridge = '', ports, enabled } = jetway ?? {}
+  return defined<FileJetway>({
+    lan: nic?.lan ?? '',
+    // The ports open on the host that applies the file.
+    on: mode === 'ports' ? undefined : on,
+    mode,
+    bridge: mode === 'bridge' ? bridge : undefined,
+    ports,
+    ip: mode === 'bridge' ? undefined : nic?.ip,
+    enabled
+  })
+}

@@ -1,0 +1,362 @@
+/** Reads and checks a scenario file: the topology of an experiment and its steps. */
+import * as z from 'zod'
+import {
+  type StepAction,
+  findCycle,
+  type ExperimentStep,
+  type StartCondition
+} from '#core/spec/experiment.ts'
+import {
+  type LinkField,
+  linkParameters,
+  type LinkParameter,
+  parseLinkParameter,
+  linkParameterHint
+} from '#core/spec/link.ts'
+import { parseDurationMs } from '#core/base/duration.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { closestMatch } from '#core/base/suggest.ts'
+import { isName } from '#core/base/name.ts'
+import type { Topology } from '#core/spec/spec.ts'
+import { matrixWords } from './matrix.ts'
+import { withLinkSeeds } from './link-seeds.ts'
+import { issueError } from '../issues.ts'
+import { asNumber, booleanScalar, integerBetween } from '../scalars.ts'
+import { type Path, Source } from '../source.ts'
+import { replaceReferences } from '../variables.ts'
+
+/** Maximum number of steps. */
+const maxSteps = 1_000
+const defaultTimeoutMs = 300_000
+/** Longest duration: a day. */
+const maxTimeMs: number = 24 * 3600 * 1_000
+
+const text = z.string().max(256)
+const time = z
+  .string()
+  .refine((word) => parseTime(word) !== null, 'is not a duration: write 500ms, 10s or 2m')
+  .optional()
+
+const step = z.strictObject({
+  name: text.optional(),
+  at: time,
+  after: text.optional(),
+  wait: time,
+  timeout: time,
+  exec: text.optional(),
+  run: z.string().max(32_768).optional(),
+  expect: z.union([integerBetween(0, 255), z.literal('any')]).optional(),
+  retry: time,
+  link: text.optional(),
+  set: z.partialRecord(z.string(), z.preprocess(asNumber, z.union([z.string(), z.number()]))).optional(),
+  reset: booleanScalar.optional(),
+  down: booleanScalar.optional(),
+  stop: text.optional(),
+  start: text.optional(),
+  restart: text.optional(),
+  migrate: text.optional(),
+  to: text.optional(),
+  gather: text.optional(),
+  files: z.array(text).min(1).max(256).optional(),
+  capture: text.optional(),
+  for: time
+})
+
+const schema = z.strictObject({
+  name: text,
+  topology: text,
+  ...matrixWords,
+  seed: integerBetween(0, 2 ** 31 - 1).optional(),
+  env: z.record(z.string().regex(/^[A-Za-z_][A-Za-z0-9_]*$/), z.string()).optional(),
+  steps: z.array(step).min(1).max(maxSteps)
+})
+
+type FileStep = z.infer<typeof step>
+
+/** The actions of a step, with the keys that each allows. */
+const actions = {
+  exec: ['run', 'expect', 'retry'],
+  link: ['set', 'reset', 'down'],
+  stop: [],
+  start: [],
+  restart: [],
+  migrate: ['to'],
+  gather: ['files'],
+  capture: ['for']
+} as const
+type ActionKey = keyof typeof actions
+const common = ['name', 'at', 'after', 'wait', 'timeout'] as const
+
+export interface Scenario {
+  readonly name: string
+  readonly topology: Topology
+  /** Value of $SEED for every command. */
+  readonly seed: number
+  readonly env: Readonly<Record<string, string>>
+  readonly steps: readonly ExperimentStep[]
+}
+
+export interface ScenarioOptions {
+  /** Name for messages. */
+  readonly file: string
+  /**
+   * Reads the topology file, whose path is relative to the scenario. Variables that the file does not declare are
+   * ignored. Throws ViolinError.
+   */
+  readonly readTopology: (path: string, variables: ReadonlyMap<string, string>) => ReadTopology
+  /** Values of variables; absent: their defaults. */
+  readonly variables?: ReadonlyMap<string, string>
+}
+
+export interface ReadTopology {
+  readonly topology: Topology
+  /** All variables of the topology file. */
+  readonly variables: ReadonlyMap<string, string>
+}
+
+/** Reads a scenario file. Throws ViolinError `topology-invalid` with file:line:column. */
+export function parseScenario(yaml: string, options: ScenarioOptions): Scenario {
+  const source = new Source(yaml, options.file)
+  const value = source.value()
+  if (typeof value !== 'object' || value === null || Array.isArray(value))
+    throw source.errorAt([], 'is not a scenario', 'start with `name:` and `topology:`')
+  const topology = readTopologyOf(source, options)
+  const parsed = schema.safeParse(source.value())
+  if (!parsed.success) {
+    const [issue] = parsed.error.issues
+    const path = (issue?.path ?? []) as Path
+    if (issue?.code === 'unrecognized_keys') {
+      const word = issue.keys[0] as string
+      const words = path.length === 0 ? Object.keys(schema.shape) : Object.keys(step.shape)
+      const suggestion = closestMatch(word, words)
+      const remedy =
+        suggestion === null ? `allowed keys: ${words.join(', ')}` : `did you mean \`${suggestion}\`?`
+      throw source.errorAt([...path, word], `unknown key \`${word}\``, remedy, 'key')
+    }
+    throw issueError(source, value, issue, 'see docs/guides/experiments.md')
+  }
+  const file = parsed.data
+  if (!isName(file.name))
+    throw source.errorAt(
+      ['name'],
+      `${JSON.stringify(file.name)} is not a valid name`,
+      'use letters a-z, digits and hyphens'
+    )
+  if (topology === null) throw source.errorAt(['topology'], 'names no topology file', 'add its path')
+  const steps = file.steps.map((fileStep, index) => readStep(source, topology, fileStep, index))
+  checkOrder(source, steps)
+  const env = Object.fromEntries(Object.entries(file.env ?? {}).map(([key, value]) => [key, String(value)]))
+  const scenario = { name: file.name, topology, seed: file.seed ?? 1, env, steps }
+  // The seed 0 of a link means none.
+  return file.seed === undefined ? scenario : withLinkSeeds(scenario, file.seed + 1)
+}
+
+/**
+ * Reads the topology of a scenario, and replaces the variables in the scenario: those of the topology file and those of
+ * this run. Null: the scenario names no topology. Throws ViolinError.
+ */
+function readTopologyOf(source: Source, options: ScenarioOptions): Topology | null {
+  const { data } = z.looseObject({ topology: text }).safeParse(source.value())
+  if (data === undefined) return null
+  const given = options.variables ?? new Map<string, string>()
+  const { topology, variables } = options.readTopology(data.topology, given)
+  const used = replaceReferences(source, 'matrix', new Map([...variables, ...given]))
+  const unused = [...given.keys()].find((name) => !variables.has(name) && !used.has(name))
+  if (unused === undefined) return topology
+  throw new ViolinError(
+    'usage',
+    `${options.file} does not use the variable ${JSON.stringify(unused)}`,
+    `declare it under \`vars:\` of ${data.topology}, or write \${${unused}} in a step`
+  )
+}
+
+function parseTime(word: string): number | null {
+  const ms = parseDurationMs(word)
+  return ms === null || ms > maxTimeMs ? null : ms
+}
+
+function readStep(source: Source, topology: Topology, fileStep: FileStep, index: number): ExperimentStep {
+  const path = ['steps', index]
+  const words = (Object.keys(actions) as ActionKey[]).filter((word) => fileStep[word] !== undefined)
+  const [word] = words
+  if (word === undefined || words.length > 1)
+    throw source.errorAt(
+      path,
+      words.length === 0 ? 'a step without an action' : `a step with several actions: ${words.join(', ')}`,
+      `use one of ${Object.keys(actions).join(', ')}`
+    )
+  const wrong = Object.keys(fileStep).find(
+    (key) => key !== word && ![...common, ...actions[word]].includes(key as never)
+  )
+  if (wrong !== undefined)
+    throw source.errorAt([...path, wrong], `\`${wrong}:\` does not apply to \`${word}:\``, 'remove it', 'key')
+  const name = fileStep.name ?? `${index + 1}-${word}`
+  if (!isName(name))
+    throw source.errorAt(
+      [...path, 'name'],
+      `${JSON.stringify(name)} is not a valid name of a step`,
+      'use letters a-z, digits and hyphens'
+    )
+  return {
+    name,
+    when: readWhen(source, fileStep, path),
+    action: readAction(source, topology, fileStep, word, path),
+    timeoutMs: parseTime(fileStep.timeout ?? '') ?? defaultTimeoutMs
+  }
+}
+
+function readWhen(source: Source, fileStep: FileStep, path: Path): StartCondition {
+  if (fileStep.at !== undefined && fileStep.after !== undefined)
+    throw source.errorAt(
+      [...path, 'after'],
+      '`at:` and `after:` exclude each other',
+      'omit one of them',
+      'key'
+    )
+  if (fileStep.after === undefined && fileStep.wait !== undefined)
+    throw source.errorAt([...path, 'wait'], '`wait:` needs `after:`', 'use `at:` instead', 'key')
+  if (fileStep.after === undefined) return { kind: 'at', atMs: parseTime(fileStep.at ?? '') ?? 0 }
+  return { kind: 'after', step: fileStep.after, waitMs: parseTime(fileStep.wait ?? '') ?? 0 }
+}
+
+function readAction(
+  source: Source,
+  topology: Topology,
+  fileStep: FileStep,
+  word: ActionKey,
+  path: Path
+): StepAction {
+  if (word === 'capture') return readCapture(source, topology, fileStep, path)
+  const [entity = '', nic] = (fileStep[word] as string).split(':')
+  const target = topology.entities.find(({ name }) => name === entity)
+  if (target === undefined || (nic !== undefined && word !== 'link')) {
+    const suggestion = closestMatch(
+      entity,
+      topology.entities.map(({ name }) => name)
+    )
+    throw source.errorAt(
+      [...path, word],
+      `${topology.name} has no entity ${fileStep[word]}`,
+      suggestion === null ? 'use an entity of the topology' : `did you mean ${suggestion}?`
+    )
+  }
+  const need = (what: string): never => {
+    throw source.errorAt(path, `\`${word}:\` needs \`${what}:\``, `add \`${what}:\``)
+  }
+  switch (word) {
+    case 'exec': {
+      const expect = fileStep.expect === 'any' ? null : (fileStep.expect ?? 0)
+      return {
+        kind: 'exec',
+        entity,
+        run: fileStep.run ?? need('run'),
+        expect,
+        retryMs: parseTime(fileStep.retry ?? '')
+      }
+    }
+    case 'link': {
+      if (nic === undefined || !target.nics.some(({ name }) => name === nic))
+        throw source.errorAt(
+          [...path, 'link'],
+          `${entity} has no vNIC ${nic ?? ''}`,
+          `write it as ${entity}:${target.nics[0]?.name ?? 'eth0'}`
+        )
+      if (fileStep.set === undefined && fileStep.reset === undefined && fileStep.down === undefined)
+        need('set')
+      return {
+        kind: 'link',
+        entity,
+        nic,
+        reset: fileStep.reset === true,
+        set: readSet(source, fileStep, path),
+        down: fileStep.down ?? null
+      }
+    }
+    case 'stop':
+    case 'start':
+    case 'restart':
+      return { kind: 'power', entity, turns: { stop: [false], start: [true], restart: [false, true] }[word] }
+    case 'migrate':
+      return { kind: 'migrate', entity, to: fileStep.to ?? need('to') }
+    case 'gather':
+      return { kind: 'gather', entity, files: checkFiles(source, fileStep.files ?? need('files'), path) }
+  }
+}
+
+function checkFiles(source: Source, files: readonly string[], path: Path): readonly string[] {
+  const bad = files.findIndex((file) => !/^\/[^\0\n]+$/.test(file) || file.split('/').includes('..'))
+  if (bad < 0) return files
+  throw source.errorAt(
+    [...path, 'files', bad],
+    `${JSON.stringify(files[bad])} is not an absolute path`,
+    'write it as /tmp/x'
+  )
+}
+
+function readCapture(source: Source, topology: Topology, fileStep: FileStep, path: Path): StepAction {
+  const target = fileStep.capture as string
+  const targets = [
+    ...topology.lans.map(({ name }) => name),
+    ...topology.entities.flatMap(({ name, nics }) => nics.map((nic) => `${name}:${nic.name}`))
+  ]
+  if (!targets.includes(target)) {
+    const suggestion = closestMatch(target, targets)
+    throw source.errorAt(
+      [...path, 'capture'],
+      `${topology.name} has no vNIC or vLAN ${target}`,
+      suggestion === null ? 'write it as ENTITY:NIC or LAN' : `did you mean ${suggestion}?`
+    )
+  }
+  return { kind: 'capture', target, forMs: parseTime(fileStep.for ?? '') }
+}
+
+function readSet(source: Source, fileStep: FileStep, path: Path): Partial<Record<LinkField, number>> {
+  return Object.fromEntries(
+    Object.entries(fileStep.set ?? {}).map(([word, value]) => {
+      if (!Object.hasOwn(linkParameters, word)) {
+        const suggestion = closestMatch(word, Object.keys(linkParameters))
+        throw source.errorAt(
+          [...path, 'set', word],
+          `unknown key \`${word}\``,
+          suggestion === null
+            ? `allowed keys: ${Object.keys(linkParameters).join(', ')}`
+            : `did you mean \`${suggestion}\`?`,
+          'key'
+        )
+      }
+      const number = parseLinkParameter(word as LinkParameter, String(value))
+      if (number === null)
+        throw source.errorAt(
+          [...path, 'set', word],
+          `${value} is not a valid ${word}`,
+          linkParameterHint(word as LinkParameter)
+        )
+      return [linkParameters[word as LinkParameter].field, number]
+    })
+  )
+}
+
+function checkOrder(source: Source, steps: readonly ExperimentStep[]): void {
+  const names = new Set<string>()
+  for (const [index, { name }] of steps.entries()) {
+    if (names.has(name))
+      throw source.errorAt(['steps', index], `duplicate step ${name}`, 'rename one of them')
+    names.add(name)
+  }
+  for (const [index, { when }] of steps.entries()) {
+    if (when.kind === 'at' || names.has(when.step)) continue
+    const suggestion = closestMatch(when.step, names)
+    throw source.errorAt(
+      ['steps', index, 'after'],
+      `no step ${when.step}`,
+      suggestion === null ? 'use an existing step' : `did you mean ${suggestion}?`
+    )
+  }
+  const cycle = findCycle(steps)
+  if (cycle !== null)
+    throw source.errorAt(
+      ['steps', steps.findIndex(({ name }) => name === cycle)],
+      `${cycle} waits for itself`,
+      'start one of them with `at:`'
+    )
+}

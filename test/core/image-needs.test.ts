@@ -1,0 +1,48 @@
+/** Entities are placed only on hosts that can run their images. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type ImageNeeds, imageProtocols, imageSupportOf } from '#core/layout/image-needs.ts'
+import { placeEntities } from '#core/layout/placement.ts'
+import { entity, host, id, lan, rank, topology } from './topologies.ts'
+
+const records = {
+  pc: imageProtocols('amd64'),
+  pi: imageProtocols('arm64'),
+  old: [{ name: 'driver-netns', versions: [1] }],
+  oldpc: [{ name: 'driver-uml', versions: [1] }]
+}
+const hosts = Object.entries(records).map(([name, protocols]) =>
+  host(name, { images: imageSupportOf({ protocols }) })
+)
+
+/** Returns all hosts of an entity, also those for failover. */
+function hostsFor(needs: ImageNeeds, more: { on?: string } = {}, all = hosts): Set<string> {
+  const wanted = topology([lan('a', '10.0.0.0/24')], [entity('web', ['a'], { image: 'web:1', ...more })])
+  return new Set(
+    placeEntities(wanted, all, null, rank, new Map([['web:1', needs]])).entities.get('web')?.hosts
+  )
+}
+
+test('an entity gets only hosts of its architecture that read its image', () => {
+  assert.deepEqual(hostsFor({ architecture: 'amd64', format: 2 }), new Set([id('pc')]))
+  assert.deepEqual(hostsFor({ architecture: 'arm64', format: 2 }), new Set([id('pi')]))
+  assert.deepEqual(hostsFor({ architecture: 'amd64', format: 1 }), new Set(['pc', 'old', 'oldpc'].map(id)))
+  assert.deepEqual(hostsFor({ architecture: 'arm64', format: 1 }), new Set(['pi', 'old'].map(id)))
+})
+
+test('a refusal names the architectures, or the release', () => {
+  const needs = { architecture: 'amd64', format: 2 } as const
+  const remedy = 'use a host that is amd64, or apply the file on one that is arm64'
+  assert.throws(() => hostsFor(needs, { on: 'pi' }), {
+    message: 'web cannot run on pi, which is arm64, but the image is for amd64',
+    remedy
+  })
+  assert.throws(() => hostsFor(needs, {}, hosts.slice(1)), {
+    message: /^no host can run web \(pi is arm64, /,
+    remedy
+  })
+  assert.throws(() => hostsFor(needs, { on: 'old' }), {
+    message: 'web cannot run on old, which has an older release that cannot read the image',
+    remedy: /^upgrade violin there/
+  })
+})

@@ -1,0 +1,105 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { HostId } from '#core/base/ids.ts'
+import { withMove, withReset } from '#core/layout/edits.ts'
+import { type KeptState, locateKeptFiles, usageProblem, withKeptPlaces } from '#core/run/kept-files.ts'
+import { entity, host, id, lan, settle, topology } from './topologies.ts'
+
+const [a, b, c] = ['A', 'B', 'C'].map(id) as [HostId, HostId, HostId]
+const none = { kind: 'none' } as const
+
+function locate(states: readonly [HostId, KeptState | null][], expected?: HostId, left?: HostId): unknown {
+  return locateKeptFiles(new Map(states), expected, (one) => one === left)
+}
+
+test('a machine gets new files only if no member can have its former ones', () => {
+  assert.deepEqual(
+    locate([
+      [a, none],
+      [b, none]
+    ]),
+    { kind: 'create', lostOn: null }
+  )
+  assert.deepEqual(
+    locate(
+      [
+        [a, none],
+        [b, null],
+        [c, { kind: 'here', bytes: 1 }]
+      ],
+      b
+    ),
+    { kind: 'fetch', from: c, bytes: 1 }
+  )
+  assert.deepEqual(
+    locate([
+      [a, none],
+      [b, null]
+    ]),
+    { kind: 'wait', host: b }
+  )
+  assert.deepEqual(locate([[a, { kind: 'moved', to: c }]], a), { kind: 'wait', host: c })
+  assert.deepEqual(
+    locate([
+      [a, { kind: 'received', from: b }],
+      [b, null]
+    ]),
+    { kind: 'wait', host: b }
+  )
+  assert.deepEqual(
+    locate(
+      [
+        [a, none],
+        [b, null]
+      ],
+      b,
+      b
+    ),
+    { kind: 'create', lostOn: b }
+  )
+  assert.deepEqual(
+    locate(
+      [
+        [a, none],
+        [b, none]
+      ],
+      b
+    ),
+    { kind: 'create', lostOn: b }
+  )
+})
+
+test('a move remembers the host with the files even without its claim, and a reset forgets it', () => {
+  const wanted = topology([lan('a', '10.0.0.0/24')], [{ ...entity('x', ['a']), keep: true }])
+  const runs = new Map<never, never>()
+  const first = withKeptPlaces(settle(wanted, [host('A')]), 1, null)
+  const moved = withKeptPlaces(withMove(first, 'x', b), 2, { spec: first, runs })
+  const reset = withKeptPlaces(withReset(moved, 'x'), 3, { spec: moved, runs })
+  assert.deepEqual(
+    [first, moved, reset].map(({ entities: [x] }) => [x?.keptSince, x?.keptOn, x?.generation]),
+    [
+      [1, undefined, 0],
+      [1, a, 1],
+      [3, undefined, 2]
+    ]
+  )
+})
+
+test('the host that runs a machine stays in its list during a move', () => {
+  const spec = settle(
+    topology([lan('a', '10.0.0.0/24')], [entity('x', ['a'])]),
+    ['A', 'B', 'C'].map((name) => host(name))
+  )
+  const [first, , last = null] = spec.entities[0]?.hosts ?? []
+  assert.deepEqual(withMove(spec, 'x', id('D'), last).entities[0]?.hosts, [id('D'), first, last])
+})
+
+test('a machine above a limit may run while it does not grow', () => {
+  const problem = (usedMiB: number, freeMiB: number, atStartMiB: number): string =>
+    usageProblem({ usedMiB, freeMiB }, atStartMiB, 100) ?? ''
+  assert.equal(problem(100, 1_000, 0), '')
+  assert.match(problem(101, 1_000, 0), /101 MiB, above the limit of 100 MiB/)
+  assert.equal(problem(150, 10, 140), '')
+  assert.match(problem(50, 10, 0), /only 10 MiB free/)
+  assert.match(problem(201, 1_000, 201), /raise keptMiB/)
+})

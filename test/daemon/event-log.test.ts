@@ -1,0 +1,84 @@
+import assert from 'node:assert/strict'
+import {
+  appendFileSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import type { ViolinId, WallTime } from '#core/base/ids.ts'
+import { silentLog } from '#core/base/log.ts'
+import { EventLog } from '#daemon/local/event-log.ts'
+import { run } from '#process/spawn.ts'
+
+const net = { id: 'e'.repeat(64) as ViolinId, name: 'net' }
+
+function createFolder(t: TestContext): string {
+  const dir = mkdtempSync(join(tmpdir(), 'violin-events-'))
+  t.after(() => rmSync(dir, { recursive: true }))
+  return dir
+}
+
+/** Returns the events of a new daemon; the previous one counts as killed. */
+function start(dir: string): EventLog {
+  const eventLog = new EventLog(silentLog, dir)
+  eventLog.store()
+  return eventLog
+}
+
+const textsOf = (eventLog: EventLog): string[] => eventLog.ofViolin(net.id).map(({ text }) => text)
+
+test('events continue after a torn line, with later times although the clock is behind', (t) => {
+  const dir = createFolder(t)
+  const first = start(dir)
+  first.observe((Date.now() + 60_000) as WallTime)
+  first.add('created', net, 'one\ntwo')
+  appendFileSync(join(dir, 'events/current'), '{"row":\0\0')
+  start(dir).add('changed', net, 'three')
+  const [before, after] = start(dir).ofViolin(net.id)
+  assert.deepEqual([before, after?.text], [first.last, 'three'])
+  assert.ok((after?.at ?? '') > (before?.at ?? ''))
+})
+
+test('keeps the latest 1,000 events in at most 2,000 lines', (t) => {
+  const dir = createFolder(t)
+  for (let turn = 0; turn < 5; turn++) {
+    const eventLog = start(dir)
+    for (let number = 0; number < 700; number++) eventLog.add('changed', net, `${turn * 700 + number}`)
+  }
+  assert.deepEqual(
+    textsOf(start(dir)),
+    Array.from({ length: 1_000 }, (_, index) => `${2_500 + index}`)
+  )
+  const files = readdirSync(join(dir, 'events')).map((name) =>
+    readFileSync(join(dir, 'events', name), 'utf8')
+  )
+  assert.equal(files.join('').trimEnd().split('\n').length, 1_500)
+})
+
+test('writes the events of a full disk when there is space again', (t) => {
+  const dir = createFolder(t)
+  const eventLog = start(dir)
+  symlinkSync('/dev/full', join(dir, 'events/current'))
+  eventLog.add('created', net, 'one')
+  rmSync(join(dir, 'events/current'))
+  eventLog.add('changed', net, 'two')
+  assert.deepEqual(textsOf(start(dir)), ['one', 'two'])
+})
+
+test('the log of a detached daemon is rotated, and that of a service has priorities', async (t) => {
+  const dir = createFolder(t)
+  const code = `const { openDaemonLog } = await import('${import.meta.resolve('#daemon/local/daemon-log.ts')}')
+    openDaemonLog('.', false).warn('text')`
+  const script = `cd "$1" && truncate -s 8M daemon.log && "$2" --input-type=module -e "$3" 2>>daemon.log &&
+    JOURNAL_STREAM=$(stat -c %d:%i daemon.log) "$2" --input-type=module -e "$3" 2>>daemon.log &&
+    "$2" --input-type=module -e "$3" 2>/dev/full`
+  await run('/bin/sh', ['-c', script, 'sh', dir, process.execPath, code])
+  assert.match(readFileSync(join(dir, 'daemon.log'), 'utf8'), /^\S+Z warn {2}text\n<4>text\n$/)
+  assert.equal(statSync(join(dir, 'daemon.log.1')).size, 8 * 1024 * 1024)
+})

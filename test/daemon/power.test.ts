@@ -1,0 +1,24 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EntityChanges } from '#daemon/violins/entity-changes.ts'
+import { collect, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
+
+test('a stop succeeds only after the host of the machine has carried it out', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [owner, other] = (await meshOf(['one', 'two'], stack)) as [TestHost, TestHost]
+  await collect(owner.changes.apply(oneLan('net', ['one', 'two']), true, 20_000))
+  const runs = () => [...owner.records.view.violins.values()][0]?.runs
+  await until([owner], () => runs()?.has(other.host.identity.id) === true)
+  await other.close()
+  const changes = new EntityChanges(owner)
+  const stop = (timeoutMs: number) => changes.power({ violin: 'net', entity: 'vhost2', on: false, timeoutMs })
+  await assert.rejects(stop(3_000), /vhost2 is not stopped after/)
+  const back = stack.adopt(await startHost(other.dir, other.slices), (one) => one.close())
+  back.reconciler.reconcile()
+  await back.mesh.dial(owner.mesh.addresses(), AbortSignal.timeout(10_000))
+  await stop(60_000)
+  assert.deepEqual(
+    [...back.slices.specs.values()].flatMap(({ entities }) => entities),
+    []
+  )
+})

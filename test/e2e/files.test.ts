@@ -1,0 +1,95 @@
+/** The files of machines after failures: copies of `snapshot:`, and reports of losses. */
+import assert from 'node:assert/strict'
+import { globSync, readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
+import { gunzipSync } from 'node:zlib'
+import type { ShowEntity } from '#api/results.ts'
+import type { LabHost } from '#lab/host.ts'
+import { apply, exec, inside, killSlices, meshOf, remove, show, succeeded, until } from './world.ts'
+
+const lab = await meshOf('p1', 'p2')
+after(() => lab[Symbol.asyncDispose]())
+const home = lab.host('p1')
+
+const topology = `
+name: net
+driver: netns
+lans:
+  lan1: { subnet: 10.0.0.0/24 }
+hosts:
+  m: { lan: lan1, snapshot: 10s }
+  plain: { lan: lan1, on: p1 }
+`
+
+/** Waits until an entity runs with a warning, and returns that. */
+async function restarted(name: string): Promise<string> {
+  const entity = await until(
+    `a warning about ${name}`,
+    async () => (await show(home, 'net')).entities.find((one) => one.name === name) as ShowEntity,
+    ({ state, warnings = [] }) => state === 'running' && warnings.length > 0
+  )
+  return entity.warnings?.[0] as string
+}
+
+function copiesOn({ folder }: LabHost, pattern = 'm.tiny'): string[] {
+  return globSync(join(folder, 'snapshots', '*', pattern))
+}
+
+async function untilCopied(host: LabHost, text: string, pattern?: string): Promise<void> {
+  const hasText = (path: string): boolean => gunzipSync(readFileSync(path)).includes(text)
+  const ask = async (): Promise<boolean> => setTimeout(100, copiesOn(host, pattern).some(hasText))
+  await until(`a copy on ${host.name}`, ask, Boolean)
+}
+
+test('after a killed slice, a machine starts with its copy, and one without a copy reports the loss', async () => {
+  await apply(home, topology)
+  succeeded(await home.runViolin(['migrate', 'net/m', '--to', 'p1']))
+  await inside(home, 'net/m', 'sh', '-c', 'echo precious >/root/file')
+  for (const host of lab.hosts) await untilCopied(host, 'precious')
+  assert.deepEqual(
+    (await show(home, 'net')).entities.flatMap(({ warnings = [] }) => warnings),
+    []
+  )
+  killSlices(home)
+  assert.match(await restarted('m'), /^it started with the files that it had at 20/)
+  assert.equal(await inside(home, 'net/m', 'cat', '/root/file'), 'precious')
+  assert.match(await restarted('plain'), /^it started without the files that it had before/)
+  assert.match(await home.violin('show', 'net'), /it started without the files that it had/)
+  assert.match(await home.violin('events'), /plain starts without the files that it had/)
+  // The owner has asked for this start from the image.
+  succeeded(await home.runViolin(['restart', 'net/plain']))
+  assert.doesNotMatch(await home.violin('show', 'net'), /without the files/)
+})
+
+test('after a power cut of all hosts, a machine starts with the copy of another host', async () => {
+  await Promise.all(lab.hosts.map((host) => host.killAll()))
+  for (const path of copiesOn(home)) rmSync(path)
+  await Promise.all(lab.hosts.map((host) => host.startDaemon()))
+  assert.match(await restarted('m'), /^it started with the files/)
+  assert.equal(await inside(home, 'net/m', 'cat', '/root/file'), 'precious')
+  assert.match(await restarted('plain'), /without the files/)
+  assert.deepEqual(
+    lab.hosts.flatMap((host) => copiesOn(host, '*aside*')),
+    []
+  )
+})
+
+test('a copy is set aside if the machine has started without it', async () => {
+  const other = lab.host('p2')
+  await other.killAll()
+  await home.killAll()
+  for (const path of copiesOn(home)) rmSync(path)
+  await home.startDaemon()
+  assert.match(await restarted('m'), /without the files/)
+  assert.notEqual((await exec(home, 'net/m', 'ls', '/root/file')).status, 0)
+  await other.startDaemon()
+  await untilCopied(other, 'precious', 'm.tiny.aside-1')
+  assert.match(await other.violin('events'), /m did not start from its copy of .*, which stays in .*aside-1/)
+  await remove(home, 'net')
+  assert.deepEqual(
+    lab.hosts.flatMap(({ folder }) => globSync(join(folder, '{snapshots,runs}', '*'))),
+    []
+  )
+})

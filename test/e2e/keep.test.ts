@@ -1,0 +1,196 @@
+/** Machines with `keep:` in both drivers: their files survive everything but `reset` and their removal. */
+import assert from 'node:assert/strict'
+import { globSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { after, test } from 'node:test'
+import type { ShowEntity } from '#api/results.ts'
+import type { LabHost } from '#lab/host.ts'
+import { giveRouterImage } from '../images/router-image.ts'
+import { apply, exec, inside, killSlices, meshOf, refused, remove, show, succeeded, until } from './world.ts'
+
+const lab = await meshOf('p1', 'p2')
+after(() => lab[Symbol.asyncDispose]())
+const [home, other] = [lab.host('p1'), lab.host('p2')]
+const names = ['n', 'u']
+
+function topology(
+  settings: string,
+  files = '/etc/edited: "old\\n", /etc/changed: "1\\n", /etc/removed: "1\\n"'
+): string {
+  return `
+name: net
+defaults: { keep: true, files: { ${files} } }
+lans:
+  lan1: { subnet: 10.0.0.0/24 }
+hosts:
+  n: { lan: lan1, driver: netns, ${settings} }
+  u: { lan: lan1, driver: uml, ${settings} }
+`
+}
+
+function inBoth(script: string): Promise<string[]> {
+  return Promise.all(names.map((name) => inside(home, `net/${name}`, 'sh', '-ec', script)))
+}
+
+async function entities(): Promise<readonly ShowEntity[]> {
+  return (await show(home, 'net')).entities
+}
+
+async function untilRunning(): Promise<void> {
+  const statuses = (): Promise<unknown[]> =>
+    Promise.all(names.map(async (name) => (await exec(home, `net/${name}`, 'true')).status))
+  await until('the machines', statuses, (all) => all.every((status) => status === 0), 120_000)
+}
+
+function keptOn({ folder }: LabHost): string[] {
+  return globSync(join(folder, 'kept', '*', 'files', '*'))
+    .map((path) => basename(path).split('.')[0] as string)
+    .toSorted()
+}
+
+const describeFiles =
+  'cd /data; md5sum big "a b"; stat -c "%a %h" big; readlink link; cat /etc/edited; [ ! -e /etc/shells ]'
+let files: string[] = []
+
+async function assertKept(): Promise<void> {
+  assert.deepEqual(await inBoth(describeFiles), files)
+  assert.deepEqual(
+    (await entities()).flatMap(({ warnings = [] }) => warnings),
+    []
+  )
+}
+
+test('files survive a restart, a killed slice and a reboot', async () => {
+  await apply(home, topology('on: p1'))
+  // The large file does not fit into the memory that files of these machines have otherwise.
+  await inBoth(`mkdir /data; cd /data; yes $(hostname) | head -c 70000000 >big; chmod 4710 big; ln big hard
+    echo text >"a b"; ln -s /etc/passwd link; echo mine >/etc/edited; rm -f /etc/shells; : >/run/pid`)
+  files = await inBoth(describeFiles)
+  for (const name of names) succeeded(await home.runViolin(['restart', `net/${name}`]))
+  await inBoth('[ ! -e /run/pid ] && echo 1 >/root/last')
+  killSlices(home)
+  await until(
+    'the end of the slice',
+    () => home.violin('events'),
+    (text) => text.includes('its process exited')
+  )
+  await untilRunning()
+  await inBoth('echo 2 >>/root/last')
+  await home.killAll()
+  await home.startDaemon()
+  await untilRunning()
+  assert.deepEqual(await inBoth('cat /root/last'), ['1\n2', '1\n2'])
+  await assertKept()
+})
+
+test('files follow a machine to another host, also a stopped one and one whose host is off for a while', async () => {
+  await apply(home, topology('on: p2'))
+  await assertKept()
+  assert.deepEqual([keptOn(home), keptOn(other)], [[], names])
+  await other.killAll()
+  succeeded(await home.runViolin(['apply', '-', '--no-wait'], { input: topology('on: p1') }))
+  await until('the wait for p2', entities, (all) =>
+    all.every(({ reason }) => reason.startsWith('its files are on p2, which does not answer'))
+  )
+  await other.startDaemon()
+  await untilRunning()
+  await apply(home, topology(''))
+  succeeded(await home.runViolin(['stop', 'net/n']))
+  for (const name of names) succeeded(await home.runViolin(['migrate', `net/${name}`, '--to', 'p2']))
+  succeeded(await home.runViolin(['start', 'net/n']))
+  succeeded(await home.runViolin(['stop', 'net/u']))
+  refused(await other.runViolin(['leave']), /only this host has the files of net\/u;/)
+  succeeded(await home.runViolin(['start', 'net/u']))
+  succeeded(await other.runViolin(['drain']))
+  succeeded(await other.runViolin(['drain', '--off']))
+  await assertKept()
+  assert.deepEqual([keptOn(home), keptOn(other)], [names, []])
+})
+
+test('a changed image and changed files of the topology leave the other files', async () => {
+  for (const { folder } of lab.hosts) await giveRouterImage(folder)
+  const changed = topology('image: router', '/etc/edited: "old\\n", /etc/changed: "2\\n"')
+  assert.match(
+    succeeded(await home.runViolin(['plan', '-'], { input: changed })).stdout,
+    /restart.* n .*keeps its files/
+  )
+  await inBoth('echo edit >/etc/changed')
+  await apply(home, changed)
+  const script =
+    'cat /etc/changed /var/lib/violin/replaced/etc/changed; [ ! -e /etc/removed ]; which vtysh; rm -f /etc/shells'
+  assert.deepEqual(
+    await inBoth(script),
+    names.map(() => '2\nedit\n/bin/vtysh')
+  )
+  await assertKept()
+  // A folder that has replaced one of the image still hides its files after a move.
+  await inside(home, 'net/n', 'sh', '-ec', 'rm -r /etc/iproute2; mkdir /etc/iproute2; : >/etc/iproute2/own')
+  for (const to of ['p2', 'p1']) succeeded(await home.runViolin(['migrate', 'net/n', '--to', to]))
+  assert.equal(await inside(home, 'net/n', 'ls', '/etc/iproute2'), 'own')
+  await assertKept()
+  const input = changed.replace('driver: netns', 'driver: uml')
+  refused(await home.runViolin(['apply', '-'], { input }), /the files that n keeps need `driver: netns`/)
+})
+
+test('reset returns a machine to its image', async () => {
+  for (const name of names) succeeded(await home.runViolin(['reset', `net/${name}`, '--yes']))
+  assert.deepEqual(await inBoth('[ ! -e /data ] && cat /etc/edited'), ['old', 'old'])
+  assert.deepEqual(
+    (await entities()).flatMap(({ warnings = [] }) => warnings),
+    []
+  )
+  await until(
+    'one set of files',
+    () => home.violin('list').then(() => keptOn(home)),
+    (kept) => kept.length === 2
+  )
+})
+
+test('a host stops a machine above its limit, and does not take over larger files', async () => {
+  for (const [host, keptMiB] of [
+    [home, 200],
+    [other, 16]
+  ] as const) {
+    writeFileSync(join(host.folder, 'settings.json'), JSON.stringify({ keptMiB }))
+    await host.stopDaemon()
+    await host.startDaemon()
+  }
+  await lab.waitUntilConverged()
+  succeeded(await home.runViolin(['restart', 'net/n']))
+  await exec(home, 'net/n', 'fallocate', '-l', '250M', '/root/big')
+  await until(
+    'the end of n',
+    entities,
+    ([n]) => /above the limit of 200 MiB on this host; use violin restart/.test(n?.reason ?? ''),
+    120_000
+  )
+  succeeded(await home.runViolin(['restart', 'net/n']))
+  await inside(home, 'net/n', 'sh', '-ec', 'rm /root/big; fallocate -l 20M /root/small; : >/run/mark')
+  await home.runViolin(['migrate', 'net/n', '--to', 'p2', '--timeout', '1s'])
+  await until(
+    'the refusal',
+    () => other.violin('events'),
+    (text) => text.includes('n is pending')
+  )
+  succeeded(await home.runViolin(['migrate', 'net/n', '--to', 'p1']))
+  await inside(home, 'net/n', 'ls', '/run/mark', '/root/small')
+})
+
+test('a removed entity and a deleted VIOLIN leave no files', async () => {
+  const without = topology('image: router').replace(/ {2}n: .*\n/, '')
+  assert.match(
+    succeeded(await home.runViolin(['plan', '-'], { input: without })).stdout,
+    /remove.* n .*its kept files are deleted/
+  )
+  await apply(home, without)
+  await until(
+    'the files of u only',
+    () => home.violin('list').then(() => keptOn(home)),
+    (kept) => kept.join() === 'u'
+  )
+  await remove(home, 'net')
+  assert.deepEqual(
+    lab.hosts.flatMap(({ folder }) => globSync(join(folder, 'kept', '*'))),
+    []
+  )
+})

@@ -1,0 +1,127 @@
+/** The model: what the commands of a run have promised so far, and what the current step may change. */
+import { stringify } from 'yaml'
+
+export const violin = 'n'
+/** The host that owns the VIOLIN. */
+export const owner = 'h1'
+export const hostNames: readonly string[] = [owner, 'h2', 'h3', 'h4']
+/** A file of every machine that the topology describes. */
+export const notePath = '/etc/note'
+/** All machines begin with the same text, which `save` must not confuse. */
+export const firstNote = 'none\n'
+
+/** The entry of a machine in the topology file. */
+export interface Entry {
+  lan: string
+  driver: 'netns' | 'uml'
+  memory: string
+  env: { COLOUR: string }
+  files: { [notePath]: string }
+  keep?: true
+  snapshot?: string
+  restart?: 'on-failure'
+  link?: { delay: string }
+}
+
+export interface Machine {
+  readonly name: string
+  readonly entry: Entry
+  /** Checksums of the files in /root whose writing was acknowledged, by path. */
+  files: Map<string, string>
+  /** The files have not changed since this time, in ms. */
+  unchangedSince: number
+  isStopped: boolean
+  isLinkDown: boolean
+  /** It has a vNIC on the second vLAN. */
+  hasSecondNic: boolean
+  allowed: Allowed
+}
+
+/** What the current step may do to a machine. */
+export interface Allowed {
+  restart: 'no' | 'may' | 'must'
+  /** `go`: the user asked for a machine as its image has it. */
+  files: 'stay' | 'may-go' | 'go'
+  /** It can lose files, if the loss is announced. */
+  loss: boolean
+  /** It can be on other hosts than before. */
+  moves: boolean
+  /** The host that must run it afterwards. */
+  host: string | null
+}
+
+export interface Host {
+  readonly name: string
+  isDraining: boolean
+  isRevoked: boolean
+  settings: { vms?: number; relay?: boolean }
+}
+
+export interface Model {
+  readonly machines: Machine[]
+  readonly hosts: readonly Host[]
+  mtu: number
+}
+
+export function newMachine(name: string, entry: Partial<Entry>): Machine {
+  return {
+    name,
+    entry: {
+      lan: 'lan1',
+      driver: 'netns',
+      memory: '96M',
+      env: { COLOUR: 'none' },
+      files: { [notePath]: firstNote },
+      ...entry
+    },
+    files: new Map(),
+    unchangedSince: Date.now(),
+    isStopped: false,
+    isLinkDown: false,
+    hasSecondNic: false,
+    allowed: { ...nothingAllowed(), moves: true }
+  }
+}
+
+export function nothingAllowed(): Allowed {
+  return { restart: 'no', files: 'stay', loss: false, moves: false, host: null }
+}
+
+/** Allows a machine to start again, on any host. */
+export function allowMove({ allowed }: Machine): void {
+  allowed.moves = true
+  if (allowed.restart === 'no') allowed.restart = 'may'
+}
+
+/** Allows a machine to end without a chance to hand over its files. One with `keep:` has them on its host's disk. */
+export function allowEnd(machine: Machine): void {
+  allowMove(machine)
+  machine.allowed.loss ||= machine.entry.keep !== true
+  machine.allowed.host = null
+}
+
+/** Returns what a new start by the user does to the files of a machine. */
+export function filesAfterStart({ entry }: Machine): Allowed['files'] {
+  return entry.keep === true ? 'stay' : 'go'
+}
+
+export function members({ hosts }: Model): Host[] {
+  return hosts.filter(({ isRevoked }) => !isRevoked)
+}
+
+/** Returns whether a host may decline machines. */
+export function isRestricted({ isDraining, settings }: Host): boolean {
+  return isDraining || settings.vms !== undefined
+}
+
+export function topologyOf({ machines, mtu }: Model): object {
+  return {
+    name: violin,
+    lans: { lan1: { subnet: '10.0.1.0/24', mtu }, lan2: { subnet: '10.0.2.0/24' } },
+    hosts: Object.fromEntries(machines.map(({ name, entry }) => [name, entry]))
+  }
+}
+
+export function topologyText(model: Model): string {
+  return stringify(topologyOf(model), { aliasDuplicateObjects: false })
+}

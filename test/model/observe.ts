@@ -1,0 +1,118 @@
+/** Collects what the daemons report, what the machines contain, and which processes really run. */
+import { readFileSync } from 'node:fs'
+import type { EventRow, HostRow, Show, ShowEntity } from '#api/results.ts'
+import { readOutput } from '#cli/streams/entity-output.ts'
+import type { LabHost } from '#lab/host.ts'
+import { argumentsOf } from '#lab/processes.ts'
+import { members, type Model, owner, violin } from './model.ts'
+import type { World } from './world.ts'
+
+const probeTimeoutMs = 30_000
+
+/** The inside of a running machine. */
+export interface Inside {
+  /** Differs after each start. */
+  readonly boot: string
+  readonly colour: string
+  /** Checksums of the files in /root, by path. */
+  readonly files: ReadonlyMap<string, string>
+  /** Addresses that answered a ping. */
+  readonly reached: ReadonlySet<string>
+}
+
+export interface Observation {
+  /** As the owner's host reports it. */
+  readonly show: Show
+  /** The members, as each of them lists them. */
+  readonly hosts: ReadonlyMap<string, readonly HostRow[]>
+  readonly inside: ReadonlyMap<string, Inside>
+  /** Host names of the jails on each member: `slice`, `uml`, or the name of a `netns` machine. */
+  readonly jails: ReadonlyMap<string, readonly string[]>
+  readonly topologyText: string
+}
+
+/** Throws if a daemon, or a machine that is shown as running, does not answer. */
+export async function observe(world: World, model: Model): Promise<Observation> {
+  const show = await world.api(owner).show({ name: violin })
+  const running = show.entities.filter(({ state }) => state === 'running')
+  const inside = await Promise.all(
+    running.map(async (entity) => [entity.name, await probe(world, entity, show)] as const)
+  )
+  const hosts = await Promise.all(
+    members(model).map(async ({ name }) => [name, await world.api(name).hosts({})] as const)
+  )
+  return {
+    show,
+    hosts: new Map(hosts),
+    inside: new Map(inside),
+    jails: new Map(members(model).map(({ name }) => [name, jailsOf(world.lab.host(name))])),
+    topologyText: readFileSync(world.file, 'utf8')
+  }
+}
+
+/** Returns the events of the VIOLIN on all hosts from a time on. */
+export async function eventsSince(world: World, since: Date): Promise<EventRow[]> {
+  const events: EventRow[] = []
+  for await (const event of world.api(owner).events({ follow: false, violin }))
+    if (new Date(event.at) >= since) events.push(event)
+  return events
+}
+
+export function entityIn({ entities }: Show, name: string): ShowEntity | undefined {
+  return entities.find((entity) => entity.name === name)
+}
+
+/** Returns the vNICs of other machines that share a vLAN with a machine, and whether `show` promises a reply. */
+export function neighbours(entity: ShowEntity, show: Show): { address: string; isUp: boolean }[] {
+  return entity.nics.flatMap((own) =>
+    show.entities
+      .flatMap((other) => (other === entity ? [] : other.nics))
+      .filter(({ lan }) => lan === own.lan)
+      .map(({ ips, up }) => ({ address: ips[0]?.split('/')[0] ?? '', isUp: up && own.up }))
+  )
+}
+
+async function probe(world: World, entity: ShowEntity, show: Show): Promise<Inside> {
+  const script = [
+    // A `netns` machine shares the boot id of its host, but its first process has a start time of its own.
+    `echo "boot $(cat /proc/sys/kernel/random/boot_id) $(cut -d ' ' -f 22 /proc/1/stat)"`,
+    'echo "colour $COLOUR"',
+    `cd /root; find . -type f ! -name 'churn*' -exec md5sum {} + | sed 's/^/file /'`,
+    ...neighbours(entity, show).map(
+      ({ address }) => `(ping -c 1 -W 1 ${address} > /dev/null 2>&1 && echo "reached ${address}") &`
+    ),
+    'wait'
+  ].join('\n')
+  const output = await readOutput(world.api(owner), {
+    violin,
+    entity: entity.name,
+    argv: ['sh', '-ec', script],
+    maxBytes: 2 ** 20,
+    signal: AbortSignal.timeout(probeTimeoutMs)
+  })
+  if (output === null) throw new Error(`${entity.name} is shown as running, but a command fails in it`)
+  const lines = Buffer.from(output).toString().split('\n')
+  const values = (word: string): string[] =>
+    lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1))
+  return {
+    boot: values('boot').join(),
+    colour: values('colour').join(),
+    files: new Map(values('file').map((line) => [line.slice(line.indexOf('./') + 2), line.slice(0, 32)])),
+    reached: new Set(values('reached'))
+  }
+}
+
+export function jailsOf(host: LabHost): string[] {
+  const jails = host.processes().flatMap(({ pid }) => {
+    const argv = argumentsOf(pid)
+    const isJail = argv[0]?.endsWith('/bwrap') === true && argv.includes('--hostname')
+    // Without `--as-pid-1`, a second process of bubblewrap is the first process inside the jail.
+    const share = argv.includes('--as-pid-1') ? 1 : 0.5
+    return isJail ? [{ name: argv[argv.indexOf('--hostname') + 1] as string, share }] : []
+  })
+  return [...Map.groupBy(jails, ({ name }) => name)]
+    .flatMap(([name, all]) =>
+      Array.from({ length: Math.ceil(all.reduce((sum, { share }) => sum + share, 0)) }, () => name)
+    )
+    .toSorted()
+}

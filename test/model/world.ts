@@ -1,0 +1,91 @@
+/** The real side of a run: a lab, and the user who types commands in it. */
+import type { ChildProcess } from 'node:child_process'
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { connectApi } from '#api/client.ts'
+import type { Service } from '#api/contract.ts'
+import { outcomeOf } from '#lab/host.ts'
+import type { Lab } from '#lab/lab.ts'
+import type { Disks } from './disks.ts'
+import { type Host, type Model, owner, topologyText, violin } from './model.ts'
+
+/** Time after which a command counts as hanging; the longest default of `--timeout` is 120 s. */
+const hangMs = 180_000
+
+/** A command ended with a status other than 0. */
+export class CommandFailed extends Error {}
+
+export class World {
+  readonly lab: Lab
+  readonly disks: Disks
+  /** The user's topology file, on the disk of the owner. */
+  readonly file: string
+  #command: ChildProcess | null = null
+
+  constructor(lab: Lab, disks: Disks) {
+    this.lab = lab
+    this.disks = disks
+    this.file = join(disks.path(owner), 'user', `${violin}.violin.yaml`)
+    mkdirSync(dirname(this.file))
+  }
+
+  api(host: string): Service {
+    return connectApi(this.lab.host(host).api)
+  }
+
+  /** Runs `violin ARGS` on the owner's host and returns its output. Throws CommandFailed. */
+  violin(...args: readonly string[]): Promise<string> {
+    return this.run(owner, args)
+  }
+
+  /** Runs `violin ARGS` on a host, and passes each line of its output on. Throws CommandFailed. */
+  async run(
+    name: string,
+    args: readonly string[],
+    onLine: (line: string) => void = () => undefined
+  ): Promise<string> {
+    const host = this.lab.host(name)
+    const command = (this.#command = host.spawn(host.violinArgv(...args)))
+    const hang = AbortSignal.timeout(hangMs)
+    hang.addEventListener('abort', () => command.kill('SIGKILL'))
+    const { status, stdout, stderr } = await outcomeOf(command, '')
+    for (const line of stdout.split('\n').slice(0, -1)) onLine(line)
+    if (status === 0) return stdout
+    if (hang.aborted) throw new Error(`violin ${args[0]} did not end in ${hangMs} ms`)
+    throw new CommandFailed(`violin ${args[0]}: status ${status}: ${stderr.trim().split('\n').at(-1)}`)
+  }
+
+  /** Runs a script in a machine. Throws CommandFailed. */
+  async exec(machine: string, script: string): Promise<void> {
+    await this.violin('exec', '-n', `${violin}/${machine}`, '--', 'sh', '-ec', script)
+  }
+
+  /** Measures how long a command takes that has nothing to do. */
+  async commandMs(): Promise<number> {
+    const startedAt = performance.now()
+    await this.violin('list')
+    return performance.now() - startedAt
+  }
+
+  /** Kills the command that runs now, if there is one. */
+  killCommand(): void {
+    this.#command?.kill('SIGKILL')
+  }
+
+  /** Starts the daemon of a host, unless it runs. Throws CommandFailed. */
+  async startDaemon(name: string): Promise<void> {
+    const host = this.lab.host(name)
+    if (host.daemonProcesses().length > 0) return
+    await host.startDaemon().catch((error: Error) => Promise.reject(new CommandFailed(error.message)))
+  }
+
+  writeTopology(model: Model): void {
+    writeFileSync(this.file, topologyText(model))
+  }
+
+  writeSettings({ name, settings }: Host): void {
+    const path = join(this.lab.host(name).folder, 'settings.json')
+    writeFileSync(`${path}.new`, JSON.stringify(settings))
+    renameSync(`${path}.new`, path)
+  }
+}
