@@ -19,7 +19,6 @@ import {
   sessionFrameType
 } from '#core/base/session.ts'
 import { printable } from '#core/base/printable.ts'
-import type { RunState } from '#core/records/format/bodies.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { livePaths, servicePaths } from '#core/routing/config-paths.ts'
 import { extendHistory } from '#core/run/file-history.ts'
@@ -80,15 +79,18 @@ export class MachineFiles {
   otherHost({ id }: ViolinView, entity: SpecEntity, isWanted: (host: HostId) => boolean): HostId | null {
     const { records, self } = this.#parts
     if (!isMachine(entity)) return null
-    // The record may still say that it boots there.
-    const isActive = (state: RunState): boolean => state !== 'failed' && state !== 'refused'
-    const running = [...(records.view.runs.get(id) ?? [])].flatMap(([host, { body }]) => {
-      const run = body.entities.find(({ name, state }) => name === entity.name && isActive(state))
-      return run === undefined || host === self || !isWanted(host) ? [] : [{ host, claim: run.claim }]
-    })
+    const running = this.#activeRuns(id, entity.name).filter(({ host }) => host !== self && isWanted(host))
     const [latest] = running.toSorted((a, b) => b.claim - a.claim)
     if (latest === undefined) return null
     return announces(records, latest.host, protocol) ? latest.host : null
+  }
+
+  /** Returns whether an entity moves: two connected hosts run it or prepare to. */
+  isMoving(violin: ViolinId, entity: string): boolean {
+    const { mesh, self } = this.#parts
+    return (
+      this.#activeRuns(violin, entity).filter(({ host }) => host === self || mesh.isMember(host)).length > 1
+    )
   }
 
   /** Returns whether the record of a host says that an entity runs there. */
@@ -109,6 +111,16 @@ export class MachineFiles {
     const { history, session } = await this.#pack({ violin, entity }, self)
     session.unshift(history)
     return session
+  }
+
+  /** Returns the hosts whose record lists an entity. A record can still say that a running machine boots. */
+  #activeRuns(violin: ViolinId, entity: string): { readonly host: HostId; readonly claim: number }[] {
+    return [...(this.#parts.records.view.runs.get(violin) ?? [])].flatMap(([host, { body }]) => {
+      const run = findByName(body.entities, entity)
+      return run === undefined || run.state === 'failed' || run.state === 'refused'
+        ? []
+        : [{ host, claim: run.claim }]
+    })
   }
 
   /** Starts to pack the changed files of an entity for a host that may run it. `history` precedes the session's frames. */

@@ -37,6 +37,8 @@ import {
 const checkMs = 5_000
 /** Pause after a failed copy. */
 const retryMs = 30_000
+/** Maximum pause of the copies of a machine that moves. */
+const maxMovePauseMs = 60_000
 /** Maximum number of copies of one machine that are set aside. The oldest is deleted. */
 export const maxAsideCopies = 3
 const asideMark = '.aside-'
@@ -73,6 +75,8 @@ export class Snapshots {
   readonly #retryAt = new Map<string, number>()
   /** The last reported failure, by path. */
   readonly #failures = new Map<string, string>()
+  /** When this host noticed that a machine moves, by path. */
+  readonly #movingSince = new Map<string, number>()
   readonly #timer: NodeJS.Timeout
   /** The last transfer to each path. */
   readonly #transfers = new Map<string, Promise<unknown>>()
@@ -172,9 +176,22 @@ export class Snapshots {
   #isDue(violin: ViolinId, entity: SpecEntity): boolean {
     const path = this.#pathOf(violin, entity)
     if ((this.#retryAt.get(path) ?? 0) > performance.now()) return false
+    if (this.#waitsForMove(violin, entity)) return false
     const copiedAt = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
     // A time in the future is from before the clock was corrected.
     return Math.abs(Date.now() - copiedAt) >= (entity.snapshotSeconds ?? 0) * 1_000
+  }
+
+  /** A copy from during a move can be newer than the files that the new host got. It would have to be set aside. */
+  #waitsForMove(violin: ViolinId, entity: SpecEntity): boolean {
+    const path = this.#pathOf(violin, entity)
+    if (!this.#parts.files.isMoving(violin, entity.name)) {
+      this.#movingSince.delete(path)
+      return false
+    }
+    const since = this.#movingSince.get(path) ?? performance.now()
+    this.#movingSince.set(path, since)
+    return performance.now() - since < maxMovePauseMs
   }
 
   async #copy(violin: ViolinView, entity: SpecEntity): Promise<void> {
