@@ -1,6 +1,6 @@
 /** A scenario as data: a world and its faults. Together with a seed it determines a run, bit for bit. */
 import { switchCandidates } from '#core/run/reconcile.ts'
-import type { RestartPolicy } from '#core/spec/spec.ts'
+import type { RestartPolicy } from '#core/spec/words.ts'
 import type { Step } from './faults.ts'
 import type { NetworkPlan } from './network.ts'
 

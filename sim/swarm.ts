@@ -1,6 +1,6 @@
 /** Random scenarios with faults of every kind. */
 import type { Bug } from './bugs.ts'
-import { type RestartPolicy, restartPolicies } from '#core/spec/spec.ts'
+import { type RestartPolicy, restartPolicies } from '#core/spec/words.ts'
 import {
   type Fault,
   type HostRef,

@@ -1856,7 +1856,8 @@ components:
                 maximum: 9000
               reliability:
                 type: string
-                const: fec
+                enum:
+                  - fec
               services:
                 type: object
                 propertyNames:
@@ -1919,6 +1920,27 @@ components:
                 type: string
                 minLength: 1
                 maxLength: 256
+              after:
+                maxItems: 4096
+                type: array
+                items:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              near:
+                maxItems: 4096
+                type: array
+                items:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              apart:
+                maxItems: 4096
+                type: array
+                items:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
               restart:
                 type: string
                 enum:
@@ -1932,22 +1954,56 @@ components:
                 type: integer
                 minimum: 10
                 maximum: 604800
-              after:
-                maxItems: 1024
+              routing:
+                type: string
+                enum:
+                  - none
+                  - static
+                  - ospf
+                  - bgp
+                  - rip
+                  - isis
+              multicast:
+                type: string
+                enum:
+                  - pim
+              nat:
+                type: string
+                minLength: 1
+                maxLength: 256
+              rules:
+                maxItems: 64
                 type: array
                 items:
-                  type: string
-                  minLength: 1
-                  maxLength: 256
-              near:
-                maxItems: 1024
-                type: array
-                items:
-                  type: string
-                  minLength: 1
-                  maxLength: 256
-              apart:
-                maxItems: 1024
+                  type: object
+                  properties:
+                    from:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                    to:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                    proto:
+                      type: string
+                      enum:
+                        - tcp
+                        - udp
+                        - icmp
+                    port:
+                      type: integer
+                      minimum: 1
+                      maximum: 65535
+                    via:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  required:
+                    - via
+                  additionalProperties: false
+              anycast:
+                maxItems: 16
                 type: array
                 items:
                   type: string
@@ -2109,67 +2165,13 @@ components:
                     maxLength: 256
                   services:
                     type: string
-                    const: none
+                    enum:
+                      - none
                 additionalProperties: false
-              routing:
-                type: string
-                enum:
-                  - none
-                  - static
-                  - ospf
-                  - bgp
-                  - rip
-                  - isis
-              multicast:
-                type: string
-                enum:
-                  - pim
-              nat:
-                type: string
-                minLength: 1
-                maxLength: 256
-              rules:
-                maxItems: 64
-                type: array
-                items:
-                  type: object
-                  properties:
-                    from:
-                      type: string
-                      minLength: 1
-                      maxLength: 256
-                    to:
-                      type: string
-                      minLength: 1
-                      maxLength: 256
-                    proto:
-                      type: string
-                      enum:
-                        - tcp
-                        - udp
-                        - icmp
-                    port:
-                      type: integer
-                      minimum: 1
-                      maximum: 65535
-                    via:
-                      type: string
-                      minLength: 1
-                      maxLength: 256
-                  required:
-                    - via
-                  additionalProperties: false
               click:
                 type: string
                 minLength: 1
                 maxLength: 256
-              anycast:
-                maxItems: 64
-                type: array
-                items:
-                  type: string
-                  minLength: 1
-                  maxLength: 256
               jetway:
                 type: object
                 properties:

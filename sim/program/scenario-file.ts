@@ -1,7 +1,7 @@
 /** Parses scenario files: every key and value. scenario-checks.ts checks their references. */
 import * as z from 'zod'
 import { closestMatch } from '#core/base/suggest.ts'
-import { restartPolicies } from '#core/spec/spec.ts'
+import { restartPolicies } from '#core/spec/words.ts'
 import { type Fault, byzantineActs } from '../faults.ts'
 import { type Scenario, scenario } from '../scenario.ts'
 import { findProblems, maxHosts, type Path } from './scenario-checks.ts'

@@ -1,31 +1,23 @@
 /** The schema of each request of the API. The server checks requests with it. */
 import * as z from 'zod'
-import type { ContainerSettings } from '#core/spec/container.ts'
 import { drivers, machineDrivers } from '#core/spec/drivers.ts'
-import { maxSnapshotMs, minSnapshotMs, specLimits } from '#core/spec/limits.ts'
 import { maxPublishedPorts } from '#core/spec/published-port.ts'
 import type { Shape } from '#core/base/fields.ts'
 import { type LinkParameter, linkParameters, type LinkSettings } from '#core/spec/link.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import {
   jetwayModes,
-  maxLanMtu,
-  minLanMtu,
   lanServices,
   maxNicsPerEntity,
-  maxThreads,
-  placementPolicies,
-  restartPolicies,
-  type RoutingRule,
-  routingModes,
-  ruleProtocols,
   type Topology,
   type TopologyEntity,
   type TopologyLan,
   type TopologyNic
 } from '#core/spec/spec.ts'
+import { containerWords, entityWords, lanWords, placementWords, violinWords } from '#core/spec/words.ts'
 import type { NetworkOptions } from './contract.ts'
 import { maxBodyBytes, type Method, type Request } from './methods.ts'
+import { wordSchemas } from './words.ts'
 
 /**
  * Maximum number of vLANs, and of entities, in a topology. The limits of a record are lower (docs/reference/limits.md).
@@ -34,7 +26,6 @@ const maxNamed = 1_024
 const maxTimeoutMs: number = 24 * 3600 * 1000
 
 const name = z.string().min(1).max(256)
-const words = z.array(z.string().max(specLimits.text)).max(specLimits.words)
 const timeoutMs = z.int().min(0).max(maxTimeoutMs)
 const noFields = z.strictObject({})
 const captured = z.union([z.strictObject({ lan: name }), z.strictObject({ entity: name, nic: name })])
@@ -78,10 +69,7 @@ export const topology: z.ZodType<Topology> = z.strictObject({
     .array(
       z.strictObject({
         name,
-        subnet: name.exactOptional(),
-        ipv6: name.exactOptional(),
-        mtu: z.int().min(minLanMtu).max(maxLanMtu).exactOptional(),
-        reliability: z.literal('fec').exactOptional(),
+        ...wordSchemas(lanWords),
         services: z.partialRecord(z.enum(lanServices), z.string().max(256)).exactOptional(),
         vswitch: z.array(name).max(64),
         gateway: name.exactOptional()
@@ -97,17 +85,8 @@ export const topology: z.ZodType<Topology> = z.strictObject({
         image: name,
         memoryMiB,
         limitsPrograms: z.boolean().exactOptional(),
-        on: name.exactOptional(),
-        restart: z.enum(restartPolicies).exactOptional(),
-        keep: z.literal(true).exactOptional(),
-        snapshotSeconds: z
-          .int()
-          .min(minSnapshotMs / 1_000)
-          .max(maxSnapshotMs / 1_000)
-          .exactOptional(),
-        after: z.array(name).max(maxNamed).exactOptional(),
-        near: z.array(name).max(maxNamed).exactOptional(),
-        apart: z.array(name).max(maxNamed).exactOptional(),
+        ...wordSchemas(placementWords),
+        ...wordSchemas(entityWords),
         nics: z
           .array(
             z.strictObject({
@@ -129,31 +108,8 @@ export const topology: z.ZodType<Topology> = z.strictObject({
             memoryMiB: memoryMiB.exactOptional()
           })
           .exactOptional(),
-        container: z
-          .strictObject({
-            entrypoint: words.exactOptional(),
-            command: words.exactOptional(),
-            user: name.exactOptional(),
-            services: z.literal('none').exactOptional()
-          } satisfies Shape<ContainerSettings>)
-          .exactOptional(),
-        routing: z.enum(routingModes).exactOptional(),
-        multicast: z.enum(['pim']).exactOptional(),
-        nat: name.exactOptional(),
-        rules: z
-          .array(
-            z.strictObject({
-              from: name.exactOptional(),
-              to: name.exactOptional(),
-              proto: z.enum(ruleProtocols).exactOptional(),
-              port: z.int().min(1).max(65_535).exactOptional(),
-              via: name
-            } satisfies Shape<RoutingRule>)
-          )
-          .max(64)
-          .exactOptional(),
+        container: z.strictObject(wordSchemas(containerWords)).exactOptional(),
         click: name.exactOptional(),
-        anycast: z.array(name).max(64).exactOptional(),
         jetway: z
           .strictObject({
             mode: z.enum(jetwayModes),
@@ -165,9 +121,7 @@ export const topology: z.ZodType<Topology> = z.strictObject({
       } satisfies Shape<Omit<TopologyEntity, 'by' | 'imageHash'>>)
     )
     .max(maxNamed),
-  rendezvous: name.exactOptional(),
-  placement: z.enum(placementPolicies).exactOptional(),
-  threads: z.int().min(2).max(maxThreads).exactOptional()
+  ...wordSchemas(violinWords)
 } satisfies Shape<Topology>)
 topology.register(z.globalRegistry, { id: 'Topology' })
 

@@ -2,7 +2,8 @@
  * Results of the methods of the local API. Commands print them with `--json`, so their fields must stay.
  */
 import type { DriverName } from '#core/spec/drivers.ts'
-import type { Jetway, RestartPolicy } from '#core/spec/spec.ts'
+import type { Jetway } from '#core/spec/spec.ts'
+import type { RestartPolicy } from '#core/spec/words.ts'
 
 export interface About {
   readonly id: string

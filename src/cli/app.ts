@@ -9,7 +9,7 @@ import {
 } from '@stricli/core'
 import type { Context } from './base/context.ts'
 import { unknownVerbText, usageErrorText } from './base/usage-errors.ts'
-import { describeBuild, version } from './base/version.ts'
+import { describeBuild, describeCapabilities, version } from './base/version.ts'
 
 type Verb = Command<Context> | RouteMap<Context>
 
@@ -84,7 +84,7 @@ export async function buildApp(
   })
   return buildApplication(root, {
     name: 'violin',
-    versionInfo: { currentVersion: `${version}\n${describeBuild()}` },
+    versionInfo: { currentVersion: `${version}\n${describeBuild()}\n${describeCapabilities()}` },
     scanner: { caseStyle: 'allow-kebab-for-camel', allowArgumentEscapeSequence: true },
     documentation: {
       caseStyle: 'convert-camel-to-kebab',

@@ -92,7 +92,8 @@ async function readViolin(
   id: ViolinMetrics['id']
 ): Promise<ViolinMetrics> {
   const slice = slices.get(id)
-  const counters = slice?.hello.counts === true ? await slice.call('counters', {}).catch(() => null) : null
+  const counters =
+    slice?.supports('counters') === true ? await slice.call('counters', {}).catch(() => null) : null
   return {
     id,
     name: records.view.violins.get(id)?.name ?? id,

@@ -8,6 +8,7 @@ import type { Duplex } from 'node:stream'
 import type { HostId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { Bounds } from './bounds.ts'
+import type { Protocol } from './protocols.ts'
 
 export type Verdict = 'accept' | 'ignore' | 'reject'
 
@@ -120,17 +121,17 @@ export interface Mesh {
   /** Returns the round trip of the last ping to a connected member in ms. */
   rttMs(peer: HostId): number | null
   /**
-   * Sends a request and returns the answer. `protocol` is a short name such as `sync`. Throws ViolinError.
+   * Sends a request and returns the answer. Throws ViolinError.
    */
-  request(peer: HostId, protocol: string, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array>
+  request(peer: HostId, protocol: Protocol, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array>
   serve(
-    protocol: string,
+    protocol: Protocol,
     options: ServeOptions,
     answer: (body: Uint8Array, from: HostId, signal: AbortSignal) => Promise<Uint8Array>
   ): void
   /** Opens a bidirectional byte stream to a member. */
-  openStream(peer: HostId, protocol: string, signal: AbortSignal): Promise<Duplex>
-  serveStream(protocol: string, accept: (stream: Duplex, from: HostId) => void): void
+  openStream(peer: HostId, protocol: Protocol, signal: AbortSignal): Promise<Duplex>
+  serveStream(protocol: Protocol, accept: (stream: Duplex, from: HostId) => void): void
   /**
    * Opens a TCP connection to a member that is neither encrypted nor authenticated after its start. Null: this host has
    * not dialled the member directly. Throws if the member's release has none.

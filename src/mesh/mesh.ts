@@ -30,6 +30,7 @@ import type { Libp2p } from 'libp2p'
 import type { HostId } from '#core/base/ids.ts'
 import type { Bounds } from './bounds.ts'
 import type { Mesh, MeshEvent, MeshOptions, ServeOptions } from './contract.ts'
+import type { Protocol } from './protocols.ts'
 import type { Services } from './node.ts'
 
 type Answer = Parameters<Mesh['serve']>[2]
@@ -284,15 +285,20 @@ class Libp2pMesh implements Mesh {
     return this.membership.isMember(peer) ? this.#pingMonitor.rttMs(peer) : null
   }
 
-  async request(peer: HostId, protocol: string, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+  async request(
+    peer: HostId,
+    protocol: Protocol,
+    body: Uint8Array,
+    signal: AbortSignal
+  ): Promise<Uint8Array> {
     return this.#requests.send(this.#connectionTo(peer), this.#protocol(protocol), body, signal)
   }
 
-  serve(protocol: string, options: ServeOptions, answer: Answer): void {
+  serve(protocol: Protocol, options: ServeOptions, answer: Answer): void {
     this.#handle(protocol, (stream, connection) => this.#requests.serve(stream, connection, options, answer))
   }
 
-  async openStream(peer: HostId, protocol: string, signal: AbortSignal): Promise<Duplex> {
+  async openStream(peer: HostId, protocol: Protocol, signal: AbortSignal): Promise<Duplex> {
     const name = this.#protocol(protocol)
     try {
       const stream = await this.#connectionTo(peer).newStream(name, {
@@ -306,7 +312,7 @@ class Libp2pMesh implements Mesh {
     }
   }
 
-  serveStream(protocol: string, accept: Accept): void {
+  serveStream(protocol: Protocol, accept: Accept): void {
     this.#handle(
       protocol,
       this.#membersOnly.streamHandler((stream, connection) => {
@@ -435,7 +441,10 @@ class Libp2pMesh implements Mesh {
       },
       this.#closing.signal
     )
-    const serve = (name: string, handler: (stream: Stream, connection: Connection) => Promise<void>): void =>
+    const serve = (
+      name: Protocol,
+      handler: (stream: Stream, connection: Connection) => Promise<void>
+    ): void =>
       this.#handle(
         name,
         this.#membersOnly.streamHandler((stream, connection) => {
@@ -449,7 +458,10 @@ class Libp2pMesh implements Mesh {
     serve('relayed', (stream, connection) => this.#relayed.accept(stream, connection))
   }
 
-  #handle(protocol: string, handler: (stream: Stream, connection: Connection) => void | Promise<void>): void {
+  #handle(
+    protocol: Protocol,
+    handler: (stream: Stream, connection: Connection) => void | Promise<void>
+  ): void {
     const limits = {
       maxInboundStreams: maxStreams,
       maxOutboundStreams: maxStreams,
@@ -461,7 +473,7 @@ class Libp2pMesh implements Mesh {
     })
   }
 
-  #duplex(stream: Stream, peer: HostId, protocol: string): Duplex {
+  #duplex(stream: Stream, peer: HostId, protocol: Protocol): Duplex {
     const duplex = streamDuplex(stream)
     // Without a listener, a reset by the peer would crash the process.
     duplex.on('error', (error) =>
@@ -470,8 +482,7 @@ class Libp2pMesh implements Mesh {
     return duplex
   }
 
-  #protocol(name: string): string {
-    assert.match(name, /^[a-z][a-z0-9-]{0,31}$/, `not a protocol name: ${name}`)
+  #protocol(name: Protocol): string {
     return `${protocolPrefix(this.#options.meshId)}/${name}/1`
   }
 }

@@ -10,6 +10,7 @@ import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import type { SliceFlags } from '#core/spec/capabilities.ts'
 import type { SpecLan } from '#core/spec/spec.ts'
 
 /** Version of this protocol; a slice refuses any other. */
@@ -245,19 +246,8 @@ export interface SliceCounters {
   readonly threadsCpuMs?: readonly number[]
 }
 
-export interface SliceStatus {
+export interface SliceStatus extends SliceFlags {
   readonly contract: number
-  /**
-   * The slice restarts an entity when its `services` change. Absent: a slice of release 0.1.0, which compares generated
-   * text.
-   */
-  readonly comparesServices?: true
-  /** The slice supports the request `counters`; absent: a slice of release 0.1.0. */
-  readonly counts?: true
-  /** The slice supports the request `measureRate`; absent: a slice of an older release. */
-  readonly measuresRates?: true
-  /** The slice can run machines with `keep:`; absent: it or the daemon that started it is of an older release. */
-  readonly keepsFiles?: true
   /** Process id in the slice's own PID namespace. */
   readonly pid: number
   readonly version: number
@@ -281,7 +271,7 @@ export interface SliceMethods {
   /** Sets the desired state. Replies at once; events report the progress. */
   configure: [SliceSpec, Record<string, never>]
   status: [Record<string, never>, SliceStatus]
-  /** Send this only if {@link SliceStatus.counts} is set: older slices close the connection. */
+  /** Needs the capability `counters`. */
   counters: [Record<string, never>, SliceCounters]
   /**
    * Creates this side's key share of a new session with `peer`. The key share expires after 30 s without `trunkJoin`. `answers`
@@ -311,8 +301,8 @@ export interface SliceMethods {
     Record<string, never>
   ]
   /**
-   * Measures the rate of the path to `peer`; statuses contain it after three seconds. Send this only if
-   * {@link SliceStatus.measuresRates} is set.
+   * Measures the rate of the path to `peer`; statuses contain it after three seconds. Needs the capability
+   * `measureRate`.
    */
   measureRate: [{ readonly peer: HostId }, Record<string, never>]
   /** Hands the vSwitch of `lan` over to `to`, or to the next candidate. Replies when the new term is active. */

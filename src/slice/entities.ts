@@ -16,7 +16,7 @@ import { isLiveChange, nicChanges, needsSameMachine } from '#core/run/machine-ch
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
-import { lanMtu, type RestartPolicy } from '#core/spec/spec.ts'
+import { lanMtu, type RestartPolicy } from '#core/spec/words.ts'
 import type { TapRequest } from './tap-requests.ts'
 import {
   movedMemoryName,

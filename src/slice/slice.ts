@@ -9,6 +9,7 @@ import { errorFrom, ViolinError } from '#core/base/errors.ts'
 import type { HostId, HostKey, LanKey, Mac } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
+import { sliceFlags } from '#core/spec/capabilities.ts'
 import { close } from '#syscalls/libc.ts'
 import { boundPort } from '#syscalls/sockets/udp.ts'
 import { TrunkPaths } from './trunk-paths.ts'
@@ -289,10 +290,7 @@ export class Slice {
     const worker = await this.#forwarder.status()
     return {
       contract: contractVersion,
-      comparesServices: true,
-      counts: true,
-      measuresRates: true,
-      ...(this.#parts.start.kept === undefined ? {} : { keepsFiles: true }),
+      ...sliceFlags(this.#parts.start.kept === undefined ? ['keptFiles'] : []),
       pid: process.pid,
       version: this.#spec?.version ?? 0,
       port: boundPort(this.#parts.start.socket),

@@ -8,13 +8,8 @@ import { closestMatch } from '#core/base/suggest.ts'
 import { type Network, overlaps, parseNetwork, unusableReason } from '#core/base/networks.ts'
 import { lanWithoutIpv6 } from '#core/layout/resolve.ts'
 import { firewallPath } from '#core/routing/config-paths.ts'
-import {
-  noGateway,
-  type RoutingRule,
-  type Topology,
-  type TopologyEntity,
-  type TopologyLan
-} from '#core/spec/spec.ts'
+import { noGateway, type Topology, type TopologyEntity, type TopologyLan } from '#core/spec/spec.ts'
+import type { RoutingRule } from '#core/spec/words.ts'
 import { plainAddress } from './networking.ts'
 import type { Path, Source } from './source.ts'
 

@@ -1,10 +1,7 @@
 /**
  * Reads the hosts and routers of a topology file: their settings, machines and vNICs.
  */
-import { formatDuration, parseDurationMs } from '#core/base/duration.ts'
 import { fromFields } from '#core/base/fields.ts'
-import { splitWords } from '#core/base/shell.ts'
-import type { ContainerSettings } from '#core/spec/container.ts'
 import { defaultDriver, type DriverName, driverTraits } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { looksLikeReference, parseReference, referenceRemedy } from '#core/spec/image-reference.ts'
@@ -17,13 +14,14 @@ import {
   linkSettingsOrNull
 } from '#core/spec/link.ts'
 import { limitsProgramsField, standardMemory } from '#core/spec/memory.ts'
-import { maxSnapshotMs, minSnapshotMs } from '#core/spec/limits.ts'
 import { type EntityKind, maxNicsPerEntity, type TopologyEntity, type TopologyNic } from '#core/spec/spec.ts'
+import { type ContainerSettings, containerWords, placementWords } from '#core/spec/words.ts'
 import type { LocalFiles } from './files.ts'
 import { checkLan, checkName, reserveName } from './names.ts'
-import { imageOf, readNetworkingSettings } from './networking.ts'
+import { imageOf, readEntityWords } from './networking.ts'
 import type { FileEntity, FileLink, FileNic, FileSettings, TopologyFile } from './schema.ts'
 import type { Path, Source } from './source.ts'
+import { readWords } from './words.ts'
 
 /** Largest memory that a record can store, MiB. */
 const maxMemoryMiB: number = 1024 * 1024
@@ -72,49 +70,42 @@ function readEntity(
     env: { ...file.defaults?.env, ...entity.env }
   }
   const driver = entity.driver ?? file.defaults?.driver ?? file.driver ?? defaultDriver
-  const networking = readNetworkingSettings(source, kind, path, entity, file.defaults)
-  const image = imageOf(source, file, path, entity, networking, nics, driver)
+  checkFailover(source, path, entity, settings)
+  const snapshot = snapshotOf(source, path, entity, settings)
+  const words = {
+    ...readWords(source, path, placementWords, settings),
+    ...readEntityWords(source, kind, path, entity, { ...settings, snapshot })
+  }
+  const image = imageOf(source, file, path, entity, words, nics, driver)
   checkImage(source, [...path, 'image'], image)
   const container = readContainer(source, path, settings, image)
   const memoryMiB = readMemory(source, path, settings.memory, image, driver)
-  checkFailover(source, path, entity, settings)
-  const snapshotSeconds = readSnapshot(source, path, entity, settings)
   const names = expandNames(source, path, entity.count, nics)
   const ownFiles = files.readFor(entity, path, file.defaults, names)
   return names.map((entityName) => {
     checkName(source, path, entityName, kind === 'host' ? 'a vHost' : 'a vRouter', 'key')
     reserveName(source, usedNames, entityName, path)
     return {
-      entity: fromFields<TopologyEntity>({
-        name: entityName,
-        kind,
-        driver,
-        image,
-        memoryMiB,
-        limitsPrograms: limitsProgramsField({ driver, image, memoryMiB }, settings.memory !== undefined),
-        on: entity.on,
-        restart: settings.restart,
-        snapshotSeconds,
-        keep: settings.keep === true || undefined,
-        after: listOf(entity.after),
-        near: listOf(entity.near),
-        apart: listOf(entity.apart),
-        nics,
-        env: readEnv(source, [...path, 'env'], settings.env ?? {}),
-        files: ownFiles.files,
-        run: ownFiles.run,
-        written: ownFiles.written,
-        container,
-        routing: networking.routing,
-        multicast: networking.multicast,
-        nat: networking.nat,
-        rules: networking.rules,
-        click: networking.click,
-        anycast: networking.anycast,
-        jetway: undefined,
-        by: undefined,
-        imageHash: undefined
-      }),
+      entity: fromFields<TopologyEntity, typeof words>(
+        {
+          name: entityName,
+          kind,
+          driver,
+          image,
+          memoryMiB,
+          limitsPrograms: limitsProgramsField({ driver, image, memoryMiB }, settings.memory !== undefined),
+          nics,
+          env: readEnv(source, [...path, 'env'], settings.env ?? {}),
+          files: ownFiles.files,
+          run: ownFiles.run,
+          written: ownFiles.written,
+          container,
+          jetway: undefined,
+          by: undefined,
+          imageHash: undefined
+        },
+        words
+      ),
       path,
       nicPaths
     }
@@ -128,26 +119,18 @@ const ownImages: ReadonlySet<string> = new Set([tinyImage.name, 'router', 'host'
 function readContainer(
   source: Source,
   path: Path,
-  { entrypoint, command, user, services }: FileSettings,
+  settings: FileSettings,
   image: string
 ): ContainerSettings | undefined {
-  const split = (words: string | readonly string[] | undefined): readonly string[] | undefined =>
-    typeof words === 'string' ? splitWords(words) : words
-  const program = { entrypoint: split(entrypoint), command: split(command), user }
-  const [word] = Object.entries(program).flatMap(([name, value]) => (value === undefined ? [] : [name]))
+  const container = readWords(source, path, containerWords, settings)
+  const word = Object.keys(container).find((key) => key !== 'services')
   if (word !== undefined && ownImages.has(image))
     throw source.errorAt(
       [...path, word],
       `the image ${image} has no program to which \`${word}:\` applies`,
       'add the `image:` of a container, or use `run:`'
     )
-  return word === undefined && services === undefined
-    ? undefined
-    : fromFields<ContainerSettings>({ ...program, services })
-}
-
-function listOf(names: string | readonly string[] | undefined): readonly string[] | undefined {
-  return names === undefined ? undefined : [names].flat()
+  return Object.keys(container).length === 0 ? undefined : container
 }
 
 /**
@@ -258,7 +241,7 @@ function checkFailover(source: Source, path: Path, entity: FileEntity, settings:
   if (entity.on !== undefined)
     throw source.errorAt(
       [...path, entity.restart === undefined ? 'on' : 'restart'],
-      `an entity pinned to ${entity.on} cannot fail over`,
+      `an entity pinned to ${entity.on as string} cannot fail over`,
       'omit `on:`, or use `restart: on-failure`'
     )
   if (settings.keep === true)
@@ -269,27 +252,21 @@ function checkFailover(source: Source, path: Path, entity: FileEntity, settings:
     )
 }
 
-/** Returns the seconds of `snapshot:`; undefined for a machine that stays on its host, to which no default applies. */
-function readSnapshot(
+/** Returns `snapshot:`; undefined for a machine that stays on its host, to which no default applies. */
+function snapshotOf(
   source: Source,
   path: Path,
   { on, snapshot }: FileEntity,
   settings: FileSettings
-): number | undefined {
-  if (settings.snapshot === undefined) return undefined
-  const at = [...path, 'snapshot']
-  if (on !== undefined || settings.keep === true || (settings.restart ?? 'failover') !== 'failover') {
-    if (snapshot === undefined) return undefined
-    const remedy = `omit \`snapshot:\`, or ${settings.keep === true ? 'set `keep: false`' : '`on:` and `restart:`'}`
-    throw source.errorAt(at, 'copies are only for machines that fail over to other hosts', remedy)
-  }
-  const ms = parseDurationMs(settings.snapshot) ?? NaN
-  if (ms % 1_000 === 0 && ms >= minSnapshotMs && ms <= maxSnapshotMs) return ms / 1_000
-  const [min, max] = [minSnapshotMs, maxSnapshotMs].map(formatDuration)
+): unknown {
+  if (on === undefined && settings.keep !== true && (settings.restart ?? 'failover') === 'failover')
+    return settings.snapshot
+  if (snapshot === undefined) return undefined
+  const remedy = `omit \`snapshot:\`, or ${settings.keep === true ? 'set `keep: false`' : '`on:` and `restart:`'}`
   throw source.errorAt(
-    at,
-    `${JSON.stringify(settings.snapshot)} is not an interval from ${min} to ${max}`,
-    'write it as 30s, 10m or 1h'
+    [...path, 'snapshot'],
+    'copies are only for machines that fail over to other hosts',
+    remedy
   )
 }
 

@@ -14,85 +14,62 @@ import {
   lanServices,
   minIpv6Mtu,
   noGateway,
-  type RoutingRule,
   type TopologyEntity,
   type TopologyLan,
   type TopologyNic
 } from '#core/spec/spec.ts'
+import { wordList } from '#core/spec/word-types.ts'
+import { type EntityWords, entityWords, type LanWords, type RoutingRule } from '#core/spec/words.ts'
 import type { FileEntity, FileLan, FileSettings, TopologyFile } from './schema.ts'
 import type { Path, Source } from './source.ts'
+import { readWords } from './words.ts'
 
-/** The networking settings of an entity. */
-type NetworkingSettings = Pick<
-  TopologyEntity,
-  'routing' | 'multicast' | 'nat' | 'rules' | 'click' | 'anycast'
->
+type NetworkingSettings = EntityWords & Pick<TopologyEntity, 'click'>
 
-const routerKeys = ['routing', 'multicast', 'frr', 'nat', 'rules', 'click'] as const
-
-/** Reads the networking settings of an entity; `defaults` apply to routers. Throws ViolinError `topology-invalid`. */
-export function readNetworkingSettings(
+/**
+ * Reads the words of an entity; `settings` has them with their defaults. Throws ViolinError `topology-invalid`.
+ */
+export function readEntityWords(
   source: Source,
   kind: EntityKind,
   path: Path,
   entity: FileEntity,
-  defaults: FileSettings | undefined
+  settings: FileSettings
 ): NetworkingSettings {
-  if (kind === 'router') {
-    if (entity.anycast !== undefined)
-      throw source.errorAt(
-        [...path, 'anycast'],
-        '`anycast:` works only for vHosts',
-        'move it to an entity under `hosts:`',
-        'key'
-      )
-    return readRouter(source, path, entity, defaults)
-  }
-  const wrong = routerKeys.find((word) => entity[word] !== undefined)
+  const foreign = wordList(entityWords).flatMap(({ key, only = kind }) => (only === kind ? [] : [key]))
+  const wrong = [...foreign, ...(kind === 'router' ? [] : ['frr', 'click'])].find((key) => key in entity)
   if (wrong !== undefined)
     throw source.errorAt(
       [...path, wrong],
-      `\`${wrong}:\` works only for routers`,
-      'move the entity to `routers:`',
+      `\`${wrong}:\` works only for ${kind === 'router' ? 'vHosts' : 'routers'}`,
+      kind === 'router' ? 'move it to an entity under `hosts:`' : 'move the entity to `routers:`',
       'key'
     )
-  if (entity.anycast === undefined) return {}
-  const list = typeof entity.anycast === 'string' ? [entity.anycast] : entity.anycast
-  const anycast = list.map((text, index) => {
-    const ipv6 = isIpv6(text) ? parseIpv6(text) : null
-    if (parseIpv4(text) !== null) return text
-    if (ipv6 !== null) return formatIpv6(ipv6)
+  const excluded = ['routing', 'multicast'].find((key) => key in entity && entity.frr !== undefined)
+  if (excluded !== undefined)
+    throw source.errorAt(
+      [...path, excluded],
+      `\`${excluded}:\` and \`frr:\` exclude each other`,
+      'omit one of them',
+      'key'
+    )
+  const words = readWords(source, path, entityWords, {
+    ...settings,
+    ...Object.fromEntries(foreign.map((key) => [key, undefined])),
+    // A router with its own FRR configuration ignores the defaults of the file.
+    ...(entity.frr === undefined ? {} : { routing: 'none', multicast: undefined })
+  })
+  const rules = words.rules?.map((rule, index) => readRule(source, [...path, 'rules', index], rule))
+  const anycast = words.anycast?.map((text, index) => {
+    const address = plainAddress(text)
+    if (address !== null) return address
     const at = typeof entity.anycast === 'string' ? [...path, 'anycast'] : [...path, 'anycast', index]
     throw source.errorAt(at, `${text} is not an address`, 'write it as 10.99.0.1 or fd99::1')
   })
-  return { anycast }
-}
-
-function readRouter(
-  source: Source,
-  path: Path,
-  entity: FileEntity,
-  defaults: FileSettings | undefined
-): NetworkingSettings {
-  const hasFrr = entity.frr !== undefined
-  for (const word of ['routing', 'multicast'] as const)
-    if (hasFrr && entity[word] !== undefined)
-      throw source.errorAt(
-        [...path, word],
-        `\`${word}:\` and \`frr:\` exclude each other`,
-        'omit one of them',
-        'key'
-      )
-  // A router with its own FRR configuration ignores the defaults of the file.
-  const routing = hasFrr ? 'none' : (entity.routing ?? defaults?.routing)
-  const multicast = hasFrr ? undefined : (entity.multicast ?? defaults?.multicast)
   return {
-    ...(routing === undefined ? {} : { routing }),
-    ...(multicast === undefined ? {} : { multicast }),
-    ...(entity.nat === undefined ? {} : { nat: entity.nat }),
-    ...(entity.rules === undefined
-      ? {}
-      : { rules: entity.rules.map((rule, index) => readRule(source, [...path, 'rules', index], rule)) }),
+    ...words,
+    ...(rules === undefined ? {} : { rules }),
+    ...(anycast === undefined ? {} : { anycast }),
     ...(entity.click === undefined
       ? {}
       : { click: readProgram(source, [...path, 'click'], entity.click.program) })
@@ -206,12 +183,8 @@ function providesService(file: TopologyFile, lanName: string, name: string): boo
   return lanServices.some((service) => lan[service] === name || (lan[service] === true && isGateway))
 }
 
-/** Reads the networks and services of a vLAN. Throws ViolinError `topology-invalid`. */
-export function readNetworks(
-  source: Source,
-  path: Path,
-  lan: FileLan
-): Pick<TopologyLan, 'subnet' | 'ipv6' | 'mtu' | 'services'> {
+/** Checks the networks of a vLAN, and normalises its IPv6 prefix. Throws ViolinError `topology-invalid`. */
+export function checkNetworks(source: Source, path: Path, lan: LanWords): LanWords {
   const { subnet, ipv6, mtu } = lan
   if (subnet === undefined && ipv6 === undefined)
     throw source.errorAt(
@@ -260,14 +233,13 @@ export function readNetworks(
       `IPv6 needs an MTU of at least ${minIpv6Mtu}`,
       `write \`mtu: ${minIpv6Mtu}\`, or leave out \`ipv6:\``
     )
+  return prefix === undefined ? lan : { ...lan, ipv6: `${formatIpv6(prefix.base)}/${prefix.prefix}` }
+}
+
+export function readServices(lan: FileLan): TopologyLan['services'] {
   const services = lanServices.flatMap((service) => {
     const provider = lan[service]
     return provider === undefined ? [] : [[service, provider === true ? '' : provider] as const]
   })
-  return {
-    ...(subnet === undefined ? {} : { subnet }),
-    ...(prefix === undefined ? {} : { ipv6: `${formatIpv6(prefix.base)}/${prefix.prefix}` }),
-    ...(mtu === undefined ? {} : { mtu }),
-    ...(services.length === 0 ? {} : { services: Object.fromEntries(services) })
-  }
+  return services.length === 0 ? undefined : Object.fromEntries(services)
 }

@@ -9,6 +9,7 @@ import { tinyImage } from '#core/spec/image.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
 import { closestMatch } from '#core/base/suggest.ts'
 import type { Topology, TopologyLan } from '#core/spec/spec.ts'
+import { type LanWords, lanWords, violinWords } from '#core/spec/words.ts'
 import { checkAddresses, checkGateways } from './addresses.ts'
 import { type PlacedEntity, readEntities } from './entities.ts'
 import { type FilesListener, LocalFiles, type ReadFile } from './files.ts'
@@ -17,12 +18,13 @@ import { issueError } from './issues.ts'
 import { checkBridges, checkPorts, readJetways } from './jetways.ts'
 import { checkName, reserveName } from './names.ts'
 import { checkNetworking } from './check-networking.ts'
-import { readNetworks } from './networking.ts'
+import { checkNetworks, readServices } from './networking.ts'
 import { checkExpandedSize } from './expanded-size.ts'
 import { plannedKeys, schema, type TopologyFile, keysBySection } from './schema.ts'
 import type { Path, Source } from './source.ts'
 import { readRelations } from './relations.ts'
 import { replaceVariables } from './variables.ts'
+import { readWords } from './words.ts'
 
 export interface ParseOptions {
   /** File name for error messages. */
@@ -59,9 +61,7 @@ export function parseTopology(text: string, options: ParseOptions): Topology {
     name: file.name,
     lans,
     entities: entities.map(({ entity }) => entity),
-    ...(file.rendezvous === undefined ? {} : { rendezvous: file.rendezvous }),
-    ...(file.placement === undefined ? {} : { placement: file.placement }),
-    ...(file.threads === undefined || file.threads === 1 ? {} : { threads: file.threads })
+    ...readWords(source, [], violinWords, file)
   }
   const paths = new Map(entities.map(({ entity, path }) => [entity.name, path]))
   checkNetworking(source, topology, ({ name }) => paths.get(name) as Path)
@@ -123,19 +123,13 @@ function readLans(source: Source, file: TopologyFile, usedNames: Map<string, Pat
     const path = ['lans', lanName]
     checkName(source, path, lanName, 'a vLAN', 'key')
     reserveName(source, usedNames, lanName, path)
-    const networks = readNetworks(source, path, lan)
+    const words = checkNetworks(source, path, readWords(source, path, lanWords, lan))
     const duplicate = lan.vswitch?.find((host, index) => lan.vswitch?.indexOf(host) !== index)
     if (duplicate !== undefined)
       throw source.errorAt([...path, 'vswitch'], `duplicate host ${duplicate}`, 'list each host once')
-    return fromFields<TopologyLan>({
-      name: lanName,
-      subnet: networks.subnet,
-      ipv6: networks.ipv6,
-      mtu: networks.mtu,
-      reliability: lan.reliability === 'fec' ? 'fec' : undefined,
-      services: networks.services,
-      vswitch: lan.vswitch ?? [],
-      gateway: lan.gateway
-    })
+    return fromFields<TopologyLan, LanWords>(
+      { name: lanName, services: readServices(lan), vswitch: lan.vswitch ?? [], gateway: lan.gateway },
+      words
+    )
   })
 }

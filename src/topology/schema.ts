@@ -2,51 +2,37 @@
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import * as z from 'zod'
 import type { Shape } from '#core/base/fields.ts'
-import { isContainerUser } from '#core/spec/container.ts'
-import { specLimits } from '#core/spec/limits.ts'
 import { maxPublishedPorts } from '#core/spec/published-port.ts'
 import { linkParameters, type LinkParameter, parseLinkParameter, linkParameterHint } from '#core/spec/link.ts'
+import { type Jetway, jetwayModes, type LanService, maxNicsPerEntity } from '#core/spec/spec.ts'
+import type { Word, Written } from '#core/spec/word-types.ts'
 import {
-  type Jetway,
-  jetwayModes,
-  lanMtu,
-  type LanService,
-  maxLanMtu,
-  maxNicsPerEntity,
-  minLanMtu,
-  type PlacementPolicy,
-  type RestartPolicy,
-  maxThreads,
-  placementPolicies,
-  restartPolicies,
-  type RoutingMode,
-  type RoutingRule,
-  routingModes,
-  ruleProtocols
-} from '#core/spec/spec.ts'
+  type ContainerSettings,
+  containerWords,
+  type EntityWords,
+  entityWords,
+  type LanWords,
+  lanWords,
+  type PlacementWords,
+  placementWords,
+  ruleWords,
+  type ViolinWords,
+  violinWords
+} from '#core/spec/words.ts'
 import { asBoolean, asNumber, booleanScalar, integerBetween } from './scalars.ts'
 import { isFileContent } from './files.ts'
 import { include } from './include.ts'
 import { variables } from './variables.ts'
+import { text, wordSchemas } from './words.ts'
 
 /** Maximum number of entities in a file, and of `count`. */
 export const maxEntities = 1_000
-/** Maximum number of rules of a router. */
-const maxRules = 64
-/** Maximum number of names in `after`, `near` and `apart`. */
-const maxNames = 64
-/** Maximum number of anycast addresses of a vHost. */
-const maxAnycast = 8
 
-const text = z.string().max(256)
 /** A local file: its path, or its content (several lines). The limit of all files applies to the content. */
 const localFile = z
   .string()
   .refine((value) => isFileContent(value) || value.length <= 256, 'is longer than 256 characters')
 const scalar = z.union([z.string(), z.number(), z.boolean()])
-const words = z
-  .union([z.string().max(specLimits.text), z.array(z.string().max(specLimits.text)).max(specLimits.words)])
-  .exactOptional()
 
 const linkWord = (word: LinkParameter): z.ZodExactOptional<z.ZodType<string | number>> =>
   z
@@ -82,6 +68,14 @@ const nic = z.strictObject({
   link
 } satisfies Shape<FileNic>)
 
+/** The fields of a part of a file that are not declared as words. */
+type OwnFields<T> = Omit<
+  T,
+  keyof (ViolinWords & EntityWords & PlacementWords & ContainerSettings) | 'snapshot'
+>
+
+const hasDefault = (word: Word): boolean => word.hasDefault === true
+
 const settings = {
   driver: z
     .enum(machineDrivers)
@@ -91,19 +85,7 @@ const settings = {
     description:
       'Image: tiny (busybox, the default), router (FRR, nftables…), another image of the host, or a container image such as frrouting/frr:10.2'
   }),
-  entrypoint: words.meta({ description: 'Replaces the entry point and the command of a container image' }),
-  command: words.meta({ description: 'Replaces the command of a container image' }),
-  user: z
-    .preprocess(
-      (value) => (typeof value === 'number' ? String(value) : value),
-      z.string().refine(isContainerUser, 'is not a user: write `web` or `1000:1000`')
-    )
-    .exactOptional()
-    .meta({ description: 'Runs the program of a container image as this user, such as web or 1000:1000' }),
-  services: z.enum(['none']).exactOptional().meta({
-    description:
-      'none: `files:` such as /etc/frr/frr.conf start no service, because the image or `run:` does that'
-  }),
+  ...wordSchemas(containerWords),
   memory: z
     .string()
     .regex(/^[1-9][0-9]{0,5}[MG]$/, 'is not a memory size: write 64M or 1G')
@@ -120,38 +102,13 @@ const settings = {
     description:
       'A script beside the topology file, or its text, run once inside. Output lines that begin with `violin: ` are warnings of `apply`'
   }),
-  restart: z.enum(restartPolicies).exactOptional().meta({
-    description:
-      'After a failure of the machine or its host: failover to another host, on-failure on the same host, or never'
-  }),
-  keep: booleanScalar.exactOptional().meta({
-    description: 'Stores its changed files on the disk of its host, so that they survive restarts and reboots'
-  }),
-  snapshot: text.exactOptional().meta({
-    description: 'Interval at which the hosts that can take over copy its changed files, such as 10m'
-  }),
+  ...wordSchemas(placementWords, hasDefault),
   env: z
     .record(z.string(), scalar)
     .exactOptional()
     .meta({ description: 'Environment of the script and of exec' }),
-  routing: z.enum(routingModes).exactOptional().meta({
-    description: 'Routes of a router: none, static (computed from this file), or a routing protocol'
-  }),
-  multicast: z
-    .enum(['pim'])
-    .exactOptional()
-    .meta({ description: 'Multicast forwarding of a router with PIM sparse mode' })
-} satisfies Shape<FileSettings>
-
-const rule = z.strictObject({
-  from: text.exactOptional().meta({ description: 'A network, an address or a vLAN (default: any)' }),
-  to: text.exactOptional().meta({ description: 'As `from`' }),
-  proto: z.enum(ruleProtocols).exactOptional(),
-  port: integerBetween(1, 65_535).exactOptional().meta({ description: 'Destination port of tcp or udp' }),
-  via: text.meta({ description: 'Next hop: a neighbour of the router, or its address' })
-} satisfies Shape<RoutingRule>)
-
-const names = z.union([text, z.array(text).min(1).max(maxNames)]).exactOptional()
+  ...wordSchemas(entityWords, hasDefault)
+} satisfies Shape<OwnFields<FileSettings>>
 
 const entity = z.strictObject({
   lan: text.exactOptional().meta({ description: 'Short form for a single vNIC on this vLAN' }),
@@ -159,25 +116,13 @@ const entity = z.strictObject({
   ipv6: text.exactOptional().meta({ description: 'IPv6 address of that vNIC' }),
   link,
   nics: z.array(nic).max(maxNicsPerEntity).exactOptional(),
-  on: text.exactOptional().meta({ description: 'The overlay host that runs it, by name or id' }),
-  after: names.meta({ description: 'Entities that must run before `apply` starts this one' }),
-  near: names.meta({
-    description: 'Entities beside which it runs: on their host if it fits there, else close to it'
-  }),
-  apart: names.meta({
-    description: 'Entities that must run on other hosts than this one, also its own copies'
-  }),
+  ...wordSchemas(placementWords, (word) => !hasDefault(word)),
   count: integerBetween(1, maxEntities).exactOptional().meta({ description: 'Creates name1 … nameN' }),
   frr: localFile.exactOptional().meta({ description: 'FRR configuration file, instead of a generated one' }),
   firewall: localFile
     .exactOptional()
     .meta({ description: 'File with nftables rules, relative to the topology file' }),
-  nat: text
-    .exactOptional()
-    .meta({ description: 'The outside vLAN: packets to it get the address of the router' }),
-  rules: z.array(rule).min(1).max(maxRules).exactOptional().meta({
-    description: 'Policy routing: the first matching rule decides'
-  }),
+  ...wordSchemas(entityWords, (word) => !hasDefault(word)),
   click: z
     .strictObject({
       program: text.meta({ description: 'Path inside the entity, from its image or `files:`' }),
@@ -187,26 +132,13 @@ const entity = z.strictObject({
     .meta({
       description: 'A program such as Click that forwards instead of the kernel; restarted when it exits'
     }),
-  anycast: z
-    .union([text, z.array(text).min(1).max(maxAnycast)])
-    .exactOptional()
-    .meta({
-      description: 'Addresses shared by several vHosts; routers forward to the nearest'
-    }),
   ...settings
-} satisfies Shape<FileEntity>)
+} satisfies Shape<OwnFields<FileEntity>>)
 
 const service = z.preprocess(asBoolean, z.union([z.literal(true), text])).exactOptional()
 
 const lan = z.strictObject({
-  subnet: text.exactOptional().meta({ description: 'IPv4 network, such as 192.168.1.0/24' }),
-  ipv6: text.exactOptional().meta({ description: 'IPv6 network, such as fd00:1::/64' }),
-  mtu: integerBetween(minLanMtu, maxLanMtu)
-    .exactOptional()
-    .meta({ description: `MTU of its vNICs; ${lanMtu} when left out` }),
-  reliability: z.enum(['none', 'fec']).exactOptional().meta({
-    description: '`fec`: hosts make up for frames that are lost between them, with up to 30 % more bytes'
-  }),
+  ...wordSchemas(lanWords),
   vswitch: z
     .array(text)
     .max(64)
@@ -222,7 +154,7 @@ const lan = z.strictObject({
   ra: service.meta({
     description: 'Router advertisements: true for the router of the vLAN, or the name of an entity'
   })
-} satisfies Shape<FileLan>)
+} satisfies Shape<Omit<FileLan, keyof LanWords>>)
 
 const jetway = z.strictObject({
   lan: text.meta({ description: 'The vLAN to connect' }),
@@ -256,40 +188,24 @@ const file = z.strictObject({
       'Variables and their defaults: `${NAME}` in a value is replaced; `--set NAME=VALUE` changes one'
   }),
   driver: settings.driver,
-  rendezvous: text.exactOptional().meta({ description: 'The PIM rendezvous point' }),
-  placement: z.enum(placementPolicies).exactOptional().meta({
-    description:
-      'What moves when paths change for good: `fixed` nothing, `adaptive` also routers without state (default: vSwitches)'
-  }),
-  threads: integerBetween(1, maxThreads).exactOptional().meta({
-    description:
-      'Threads that forward frames on each host, so that a VIOLIN can use several processor cores (default: 1)'
-  }),
+  ...wordSchemas(violinWords),
   defaults: z.strictObject(settings).exactOptional(),
   lans: z.record(z.string(), lan),
   hosts: z.record(z.string(), entity.nullable()).exactOptional(),
   routers: z.record(z.string(), entity.nullable()).exactOptional(),
   jetways: z.record(z.string(), jetway).exactOptional()
-} satisfies Shape<TopologyFile>)
+} satisfies Shape<OwnFields<TopologyFile>>)
 
 export const schema: z.ZodType<TopologyFile> = file
 
-export interface FileSettings {
+export interface FileSettings extends Written<ContainerSettings & EntityWords & PlacementWords> {
   readonly driver?: MachineDriver
   readonly image?: string
-  readonly entrypoint?: string | readonly string[]
-  readonly command?: string | readonly string[]
-  readonly user?: string
-  readonly services?: 'none'
   readonly memory?: string
   readonly files?: Readonly<Record<string, string>>
   readonly run?: string
   readonly env?: Readonly<Record<string, string | number | boolean>>
-  readonly restart?: RestartPolicy
-  readonly keep?: boolean
-  readonly snapshot?: string
-  readonly routing?: RoutingMode
-  readonly multicast?: 'pim'
+  readonly snapshot?: unknown
 }
 
 export interface FileNic {
@@ -309,24 +225,13 @@ export interface FileEntity extends FileSettings {
   readonly ipv6?: string
   readonly link?: FileLink
   readonly nics?: readonly FileNic[]
-  readonly on?: string
-  readonly after?: string | readonly string[]
-  readonly near?: string | readonly string[]
-  readonly apart?: string | readonly string[]
   readonly count?: number
   readonly frr?: string
   readonly firewall?: string
-  readonly nat?: string
-  readonly rules?: readonly RoutingRule[]
   readonly click?: { readonly program: string; readonly config: string }
-  readonly anycast?: string | readonly string[]
 }
 
-export interface FileLan extends Readonly<Partial<Record<LanService, true | string>>> {
-  readonly subnet?: string
-  readonly ipv6?: string
-  readonly mtu?: number
-  readonly reliability?: 'none' | 'fec'
+export interface FileLan extends Written<LanWords>, Readonly<Partial<Record<LanService, true | string>>> {
   readonly vswitch?: readonly string[]
   readonly gateway?: string
 }
@@ -342,14 +247,11 @@ export interface FileJetway {
 }
 
 /** The content of a topology file. */
-export interface TopologyFile {
+export interface TopologyFile extends Written<ViolinWords> {
   readonly name: string
   readonly include?: string | readonly string[]
   readonly vars?: Readonly<Record<string, string | number | boolean>>
   readonly driver?: MachineDriver
-  readonly rendezvous?: string
-  readonly placement?: PlacementPolicy
-  readonly threads?: number
   readonly defaults?: FileSettings
   readonly lans: Readonly<Record<string, FileLan>>
   readonly hosts?: Readonly<Record<string, FileEntity | null>>
@@ -357,7 +259,7 @@ export interface TopologyFile {
   readonly jetways?: Readonly<Record<string, FileJetway>>
 }
 
-const entityWords = Object.keys(entity.shape)
+const entityKeys = Object.keys(entity.shape)
 const linkNames = [...Object.keys(linkParameters), 'down']
 
 /** The allowed keys at each place of a file (`*`: any name), for suggestions. */
@@ -365,9 +267,9 @@ export const keysBySection: ReadonlyMap<string, readonly string[]> = new Map([
   ['', Object.keys(file.shape)],
   ['defaults', Object.keys(settings)],
   ['lans.*', Object.keys(lan.shape)],
-  ['hosts.*', entityWords],
-  ['routers.*', entityWords],
-  ['routers.*.rules.*', Object.keys(rule.shape)],
+  ['hosts.*', entityKeys],
+  ['routers.*', entityKeys],
+  ['routers.*.rules.*', Object.keys(ruleWords)],
   ['routers.*.click', ['program', 'config']],
   ['jetways.*', Object.keys(jetway.shape)],
   ['hosts.*.nics.*', Object.keys(nic.shape)],

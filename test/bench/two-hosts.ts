@@ -2,7 +2,7 @@
  * Virtual machines on two hosts, connected by an encrypted trunk, or by wireguard-go and routes between their networks.
  */
 import { join } from 'node:path'
-import { lanMtu } from '#core/spec/spec.ts'
+import { lanMtu } from '#core/spec/words.ts'
 import { listenUnix } from '#syscalls/sockets/unix-socket.ts'
 import { inNamespace } from '../slice/forwarder/underlay.ts'
 import { lan, type TestHost, World } from '../slice/forwarder/world.ts'

@@ -173,9 +173,13 @@ describe('the output', () => {
     const manifest = JSON.parse(await readFile(new URL('../../package.json', import.meta.url), 'utf8')) as {
       version: string
     }
-    const [version, build] = (await runViolin(['--version'])).stdout.split('\n')
+    const [version, build, ...releases] = (await runViolin(['--version'])).stdout.split('\n')
     assert.equal(version, manifest.version)
     assert.match(build ?? '', /^build \w+; formats: record \d+, exchange \d+, image \d+, invite \d+$/)
+    assert.deepEqual(releases.slice(0, 2), [
+      'since 0.2.0: record 6, trunk 2, moved-files 1, machine-memory 1',
+      'since 0.3.0: record 7, image 2, snapshots 1'
+    ])
   })
 
   it('ends silently when the reader closes the pipe', async () => {

@@ -17,7 +17,7 @@ import {
 import type { HostId } from '#core/base/ids.ts'
 import type { RunState } from '#core/records/format/bodies.ts'
 import type { RunsRecord } from '#core/records/record.ts'
-import { restartPolicies } from '#core/spec/spec.ts'
+import { restartPolicies } from '#core/spec/words.ts'
 import { id } from './topologies.ts'
 
 const [A, B, C, Z] = ['A', 'B', 'C', 'Z'].map(id) as [HostId, HostId, HostId, HostId]

@@ -4,7 +4,8 @@ import { frrChange } from '#core/routing/frr-change.ts'
 import { frrConf } from '#core/routing/frr.ts'
 import { addNic } from '#core/layout/nics.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
-import type { RoutingMode, Spec, SpecEntity } from '#core/spec/spec.ts'
+import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import type { RoutingMode } from '#core/spec/words.ts'
 import { entity, lan, nobody, router, topology } from './topologies.ts'
 
 const before = `frr defaults traditional

@@ -1,13 +1,14 @@
 /** Entities are placed only on hosts that can run their images. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type ImageNeeds, imageProtocols, imageSupportOf } from '#core/layout/image-needs.ts'
+import { announceArchitecture, type ImageNeeds, imageSupportOf } from '#core/layout/image-needs.ts'
+import { announcements } from '#core/spec/capabilities.ts'
 import { placeEntities } from '#core/layout/placement.ts'
 import { entity, host, id, lan, rank, topology } from './topologies.ts'
 
 const records = {
-  pc: imageProtocols('amd64'),
-  pi: imageProtocols('arm64'),
+  pc: [...announcements(), announceArchitecture('amd64')],
+  pi: [...announcements(), announceArchitecture('arm64')],
   old: [{ name: 'driver-netns', versions: [1] }],
   oldpc: [{ name: 'driver-uml', versions: [1] }]
 }

@@ -14,7 +14,8 @@ import { resolveTopology } from '#core/layout/resolve.ts'
 import { frrDaemons } from '#core/routing/frr.ts'
 import { protocolOf } from '#core/routing/routed-nics.ts'
 import { servicesOf } from '#core/routing/services.ts'
-import type { RoutingMode, TopologyEntity, Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
+import type { TopologyEntity, Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
+import type { RoutingMode } from '#core/spec/words.ts'
 import { entity, lan, nobody, router, topologies, topology } from './topologies.ts'
 
 const macOf = (name: string): Mac => `02:00:00:00:00:0${name.length}` as Mac

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { distributeLans } from '#core/layout/threads.ts'
-import { maxThreads, type SpecLan } from '#core/spec/spec.ts'
+import type { SpecLan } from '#core/spec/spec.ts'
+import { maxThreads } from '#core/spec/words.ts'
 import { lan } from './topologies.ts'
 
 const lans = (...names: string[]) => names.map((name) => lan(name, '10.0.0.0/24'))

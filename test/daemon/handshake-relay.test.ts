@@ -19,7 +19,7 @@ import {
 import { signerOf } from '#daemon/local/crypto.ts'
 import type { Records } from '#daemon/records/records.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
-import { withoutKem } from '#daemon/trunks/trunk-fallback.ts'
+import { withoutKem } from '#daemon/trunks/handshake-relay.ts'
 import type { DatagramRelay } from '#daemon/relay/datagram-relay.ts'
 import { TrunkAgreement } from '#daemon/trunks/trunks.ts'
 import { encodeJson, parseJsonBytes } from '#daemon/local/wire.ts'

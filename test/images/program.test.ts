@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { attributesScript } from '#images/container/attributes.ts'
-import type { ContainerSettings } from '#core/spec/container.ts'
+import type { ContainerSettings } from '#core/spec/words.ts'
 import type { ImageConfig } from '#images/container/format.ts'
 import { type ImageProgram, parseProgram, programOf, withSettings } from '#images/container/program.ts'
 import { FileTree } from '#images/container/tree.ts'

@@ -21,3 +21,11 @@ process.once('SIGTERM', () => process.stdin.destroy())
 console.log(JSON.stringify({ id, addresses: mesh.addresses() }))
 // Ends with the process that started it.
 process.stdin.on('close', () => void mesh.close()).resume()
+
+declare module '#mesh/protocols.ts' {
+  /** The protocols that only tests serve. */
+  interface Protocols extends Record<
+    'break' | 'console' | 'count' | 'echo' | 'nothing' | 'refuse' | 'sink' | 'slow' | 'small' | 'take',
+    ''
+  > {}
+}

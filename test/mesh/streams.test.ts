@@ -77,10 +77,10 @@ test('destroying a stream ends it on the other side and affects nothing else', a
   await using a = await node('a')
   await using b = await node('b')
   const { promise, resolve } = Promise.withResolvers<Duplex>()
-  b.mesh.serveStream('s', resolve)
+  b.mesh.serveStream('sink', resolve)
   b.mesh.serve('echo', { maxRequestBytes: 10 }, async (body) => body)
   await join(a, b)
-  const stream = await a.mesh.openStream(b.id, 's', timeoutSignal())
+  const stream = await a.mesh.openStream(b.id, 'sink', timeoutSignal())
   stream.write('x')
   const other = await promise
   stream.destroy()

@@ -258,7 +258,7 @@ const mistakes: readonly (readonly [what: string, text: string, refusal: string]
   [
     'an unknown key without a similar one',
     lines(...head, 'defaults: { quux: 1 }'),
-    't.yaml:4:13: unknown key `quux`; allowed keys: driver, image, entrypoint, command, user, services, memory, files, run, restart, keep, snapshot, env, routing, multicast'
+    't.yaml:4:13: unknown key `quux`; allowed keys: driver, image, entrypoint, command, user, services, memory, files, run, restart, keep, env, snapshot, routing, multicast'
   ],
   [
     'offers, which come later',

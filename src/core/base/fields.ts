@@ -9,7 +9,12 @@ export type Shape<T> = { readonly [K in keyof T]-?: { readonly _zod: { readonly 
 /** Every field of T; optional ones can be undefined. */
 type AllFields<T> = { readonly [K in keyof T]-?: object extends Pick<T, K> ? T[K] | undefined : T[K] }
 
-/** Builds a T from all of its fields and omits undefined ones. */
-export function fromFields<T extends object>(fields: AllFields<T>): T {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T
+/** Builds a T from all of its fields and omits undefined ones. `given` has the fields that `fields` lacks. */
+export function fromFields<T extends object, Given extends Partial<T> = object>(
+  fields: AllFields<Omit<T, keyof Given>>,
+  given?: Given
+): T {
+  return Object.fromEntries(
+    Object.entries({ ...fields, ...given }).filter(([, value]) => value !== undefined)
+  ) as T
 }

@@ -13,20 +13,22 @@ import {
   type TopologyEntity,
   type TopologyLan
 } from '../spec/spec.ts'
+import { pickWords } from '../spec/word-types.ts'
+import { type EntityWords, entityWords, type LanWords, lanWords, violinWords } from '../spec/words.ts'
 import { withoutPrefixLength, isIpv6 } from './addresses.ts'
 import { isGuest, usesDhcp } from './doors.ts'
 
 /** Returns the topology with all entities. `wordOf` returns the name or id by which a file refers to a host. */
 export function topologyOfSpec(spec: Spec, wordOf: (host: HostId) => string = (host) => host): Topology {
   const usualRendezvous = spec.entities.find(({ multicast }) => multicast !== undefined)?.name
-  return fromFields<Topology>({
+  const { rendezvous, ...words } = pickWords(violinWords, spec)
+  return {
     name: spec.name,
     lans: spec.lans.map((lan) => topologyLan(spec, lan, wordOf)),
     entities: spec.entities.map((entity) => topologyEntity(spec, entity, wordOf)),
-    rendezvous: spec.rendezvous === usualRendezvous ? undefined : spec.rendezvous,
-    placement: spec.placement,
-    threads: spec.threads
-  })
+    ...(rendezvous === undefined || rendezvous === usualRendezvous ? {} : { rendezvous }),
+    ...words
+  }
 }
 
 /** Returns the topology as its owner writes it: without guests, and without `gateway:` for the only router of a vLAN. */
@@ -40,17 +42,16 @@ export function editableTopology(spec: Spec, wordOf: (host: HostId) => string): 
 }
 
 function topologyLan(spec: Spec, lan: SpecLan, wordOf: (host: HostId) => string): TopologyLan {
-  const { name, subnet, ipv6, mtu, reliability, services, hosts } = lan
-  return fromFields<TopologyLan>({
-    name,
-    subnet,
-    ipv6,
-    mtu,
-    reliability,
-    services,
-    vswitch: hasUsualCandidates(spec, lan) ? [] : hosts.map(wordOf),
-    gateway: gatewayOf(spec, name)
-  })
+  const { name, services, hosts } = lan
+  return fromFields<TopologyLan, LanWords>(
+    {
+      name,
+      services,
+      vswitch: hasUsualCandidates(spec, lan) ? [] : hosts.map(wordOf),
+      gateway: gatewayOf(spec, name)
+    },
+    pickWords(lanWords, lan)
+  )
 }
 
 /** Returns whether the candidates for the vSwitch are the hosts with a port on the vLAN, which no file has to name. */
@@ -102,45 +103,42 @@ function topologyEntity(
 ): TopologyEntity {
   const { name, kind, driver, image, memoryMiB, hosts, pinned, restart, nics, run } = entity
   const [host] = hosts
-  return fromFields<TopologyEntity>({
-    name,
-    kind,
-    driver,
-    image: image.name,
-    memoryMiB,
-    limitsPrograms: entity.limitsPrograms,
-    on: pinned && host !== undefined ? wordOf(host) : undefined,
-    restart: restart === defaultRestart(pinned, entity.keptSince !== undefined) ? undefined : restart,
-    snapshotSeconds: entity.snapshotSeconds,
-    keep: entity.keptSince === undefined ? undefined : true,
-    // `after`, `near` and `apart` are not stored.
-    after: undefined,
-    near: undefined,
-    apart: undefined,
-    nics: nics.map((nic) => {
-      const ip = usesDhcp(entity, lans) ? byDhcp : nic.ips.find((address) => !isIpv6(address))
-      const ipv6 = nic.ips.find(isIpv6)
-      return {
-        name: nic.name,
-        lan: nic.lan,
-        ...(ip === undefined ? {} : { ip: withoutPrefixLength(ip) }),
-        ...(ipv6 === undefined ? {} : { ipv6: withoutPrefixLength(ipv6) }),
-        ...(nic.link === undefined ? {} : { link: nic.link })
-      }
-    }),
-    env: entity.env,
-    files: entity.files,
-    run: run === '' ? undefined : run,
-    container: entity.container,
-    routing: entity.routing,
-    multicast: entity.multicast,
-    nat: entity.nat,
-    rules: entity.rules,
-    click: entity.click,
-    anycast: entity.anycast,
-    jetway: entity.jetway,
-    by: entity.by,
-    imageHash: undefined,
-    written: undefined
-  })
+  return fromFields<TopologyEntity, EntityWords>(
+    {
+      name,
+      kind,
+      driver,
+      image: image.name,
+      memoryMiB,
+      limitsPrograms: entity.limitsPrograms,
+      on: pinned && host !== undefined ? wordOf(host) : undefined,
+      restart: restart === defaultRestart(pinned, entity.keptSince !== undefined) ? undefined : restart,
+      keep: entity.keptSince === undefined ? undefined : true,
+      // `after`, `near` and `apart` are not stored.
+      after: undefined,
+      near: undefined,
+      apart: undefined,
+      nics: nics.map((nic) => {
+        const ip = usesDhcp(entity, lans) ? byDhcp : nic.ips.find((address) => !isIpv6(address))
+        const ipv6 = nic.ips.find(isIpv6)
+        return {
+          name: nic.name,
+          lan: nic.lan,
+          ...(ip === undefined ? {} : { ip: withoutPrefixLength(ip) }),
+          ...(ipv6 === undefined ? {} : { ipv6: withoutPrefixLength(ipv6) }),
+          ...(nic.link === undefined ? {} : { link: nic.link })
+        }
+      }),
+      env: entity.env,
+      files: entity.files,
+      run: run === '' ? undefined : run,
+      container: entity.container,
+      click: entity.click,
+      jetway: entity.jetway,
+      by: entity.by,
+      imageHash: undefined,
+      written: undefined
+    },
+    pickWords(entityWords, entity)
+  )
 }

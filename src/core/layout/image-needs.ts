@@ -1,7 +1,5 @@
-/**
- * Decides whether a host can run an image. A host publishes its architecture and its formats of images as protocols of
- * its record, because every release accepts further protocols.
- */
+/** Decides whether a host can run an image, by the architecture and the formats that its record announces. */
+import { type Announcements, announces, readsFormat } from '../spec/capabilities.ts'
 import { type ImageFormat, imageFormats } from '../spec/image.ts'
 
 /** The properties of an image that limit its hosts. */
@@ -18,26 +16,19 @@ export interface ImageSupport {
   readonly formats: readonly number[]
 }
 
-type Protocols = readonly { readonly name: string; readonly versions: readonly number[] }[]
-
-const formatsProtocol = 'image'
 const architecturePrefix = 'architecture-'
 
-/** Returns the protocols that a host of this release adds to its record. */
-export function imageProtocols(architecture: string): Protocols {
-  return [
-    { name: formatsProtocol, versions: imageFormats },
-    { name: `${architecturePrefix}${architecture}`, versions: [1] }
-  ]
+export function announceArchitecture(architecture: string): Announcements[number] {
+  return { name: `${architecturePrefix}${architecture}`, versions: [1] }
 }
 
-export function imageSupportOf({ protocols }: { readonly protocols: Protocols }): ImageSupport {
-  const named = protocols.find(({ name }) => name.startsWith(architecturePrefix))
+export function imageSupportOf(host: { readonly protocols: Announcements }): ImageSupport {
+  const named = host.protocols.find(({ name }) => name.startsWith(architecturePrefix))
   // User-Mode Linux exists only for amd64.
-  const implied = protocols.some(({ name }) => name === 'driver-uml') ? 'amd64' : null
+  const implied = announces(host, 'driver-uml') ? 'amd64' : null
   return {
     architecture: named?.name.slice(architecturePrefix.length) ?? implied,
-    formats: protocols.find(({ name }) => name === formatsProtocol)?.versions ?? [1]
+    formats: imageFormats.filter((format) => readsFormat(host, 'image', format))
   }
 }
 

@@ -26,6 +26,15 @@ import {
   type TopologyEntity,
   type TopologyLan
 } from '../spec/spec.ts'
+import { pickWords } from '../spec/word-types.ts'
+import {
+  type EntityWords,
+  entityWords,
+  type LanWords,
+  lanWords,
+  type ViolinWords,
+  violinWords
+} from '../spec/words.ts'
 
 /** Ordered hosts of every entity and vLAN, by name. */
 export interface Placement {
@@ -59,54 +68,51 @@ export function resolveTopology(
   const lans = resolveLans(topology, placement, previous, addressed)
   const entities = addressed.map(({ entity, nics }) => {
     const place = placement.entities.get(entity.name)
-    return fromFields<SpecEntity>({
-      name: entity.name,
-      kind: entity.kind,
-      driver: entity.driver,
-      image: imageOf(entity, previous, images),
-      memoryMiB: entity.memoryMiB,
-      limitsPrograms: entity.limitsPrograms,
-      nics,
-      routes: [false, true].flatMap((ipv6) => routesOf(entity, nics, topology, addressed, ipv6)),
-      env: entity.env,
-      files: entity.files,
-      run: entity.run ?? '',
-      hosts: place?.hosts ?? [],
-      pinned: place?.pinned ?? false,
-      restart: entity.restart ?? defaultRestart(place?.pinned === true, entity.keep === true),
-      snapshotSeconds: entity.snapshotSeconds,
-      ...keptFilesOf(entity, previous),
-      generation: previous === null ? 0 : (findByName(previous.entities, entity.name)?.generation ?? 0),
-      container: entity.container,
-      routing: entity.routing,
-      multicast: entity.multicast,
-      nat: entity.nat,
-      rules: entity.rules,
-      click: entity.click,
-      anycast: entity.anycast,
-      jetway:
-        entity.jetway === undefined
-          ? undefined
-          : { ...entity.jetway, enabled: entity.jetway.enabled === true },
-      by: entity.by,
-      stopped: undefined,
-      waitsFor: undefined,
-      unknown: undefined
-    })
+    return fromFields<SpecEntity, EntityWords>(
+      {
+        name: entity.name,
+        kind: entity.kind,
+        driver: entity.driver,
+        image: imageOf(entity, previous, images),
+        memoryMiB: entity.memoryMiB,
+        limitsPrograms: entity.limitsPrograms,
+        nics,
+        routes: [false, true].flatMap((ipv6) => routesOf(entity, nics, topology, addressed, ipv6)),
+        env: entity.env,
+        files: entity.files,
+        run: entity.run ?? '',
+        hosts: place?.hosts ?? [],
+        pinned: place?.pinned ?? false,
+        restart: entity.restart ?? defaultRestart(place?.pinned === true, entity.keep === true),
+        ...keptFilesOf(entity, previous),
+        generation: previous === null ? 0 : (findByName(previous.entities, entity.name)?.generation ?? 0),
+        container: entity.container,
+        click: entity.click,
+        jetway:
+          entity.jetway === undefined
+            ? undefined
+            : { ...entity.jetway, enabled: entity.jetway.enabled === true },
+        by: entity.by,
+        stopped: undefined,
+        waitsFor: undefined,
+        unknown: undefined
+      },
+      pickWords(entityWords, entity)
+    )
   })
   const rendezvous =
     topology.rendezvous ?? topology.entities.find(({ multicast }) => multicast !== undefined)?.name
   const offers = previous?.offers?.filter(({ lan }) => lans.some(({ name }) => name === lan)) ?? []
-  return fromFields<Spec>({
-    name: topology.name,
-    lans,
-    entities,
-    rendezvous,
-    placement: topology.placement,
-    threads: topology.threads,
-    offers: offers.length === 0 ? undefined : offers,
-    unknown: undefined
-  })
+  return fromFields<Spec, ViolinWords>(
+    {
+      name: topology.name,
+      lans,
+      entities,
+      offers: offers.length === 0 ? undefined : offers,
+      unknown: undefined
+    },
+    { ...pickWords(violinWords, topology), ...(rendezvous === undefined ? {} : { rendezvous }) }
+  )
 }
 
 function resolveLans(
@@ -117,17 +123,16 @@ function resolveLans(
 ): SpecLan[] {
   const threads = distributeLans(topology, previous)
   return topology.lans.map((lan) =>
-    fromFields<SpecLan>({
-      name: lan.name,
-      subnet: lan.subnet,
-      ipv6: lan.ipv6,
-      mtu: lan.mtu,
-      reliability: lan.reliability,
-      thread: threads.get(lan.name),
-      services: lan.services === undefined ? undefined : settleServices(lan, addressed),
-      hosts: placement.lans.get(lan.name)?.hosts ?? [],
-      unknown: undefined
-    })
+    fromFields<SpecLan, LanWords>(
+      {
+        name: lan.name,
+        thread: threads.get(lan.name),
+        services: lan.services === undefined ? undefined : settleServices(lan, addressed),
+        hosts: placement.lans.get(lan.name)?.hosts ?? [],
+        unknown: undefined
+      },
+      pickWords(lanWords, lan)
+    )
   )
 }
 

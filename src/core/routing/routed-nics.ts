@@ -1,6 +1,7 @@
 /** Determines the routing protocol of an entity, and its neighbours on each vLAN. Pure. */
 import { addressOf } from '../layout/addresses.ts'
-import type { RoutingMode, Spec, SpecEntity, SpecNic } from '../spec/spec.ts'
+import type { Spec, SpecEntity, SpecNic } from '../spec/spec.ts'
+import type { RoutingMode } from '../spec/words.ts'
 import { frrPath } from './config-paths.ts'
 
 /** Dynamic routing protocols. */

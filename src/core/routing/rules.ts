@@ -4,7 +4,8 @@
  */
 import { isIpv6, addressOf } from '../layout/addresses.ts'
 import { overlaps, parseNetwork } from '../base/networks.ts'
-import type { RoutingRule, Spec, SpecEntity } from '../spec/spec.ts'
+import type { Spec, SpecEntity } from '../spec/spec.ts'
+import type { RoutingRule } from '../spec/words.ts'
 
 /** Priority of the first rule, between the kernel's own for local addresses (0) and for the main table (32,766). */
 const firstPriority = 1_000

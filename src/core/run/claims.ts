@@ -9,7 +9,7 @@ import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import type { RunState } from '../records/format/bodies.ts'
 import type { RunsRecord } from '../records/record.ts'
-import type { RestartPolicy } from '../spec/spec.ts'
+import type { RestartPolicy } from '../spec/words.ts'
 
 /**
  * Claims of one generation. A claim is generation · 2¹⁶ + counter, so a later generation outranks every earlier one.

@@ -5,6 +5,8 @@
 import { livePaths } from '../routing/config-paths.ts'
 import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
 import type { SpecEntity, SpecNic } from '../spec/spec.ts'
+import { wordList } from '../spec/word-types.ts'
+import { type EntityWords, entityWords } from '../spec/words.ts'
 
 /** An entity with the files and the script that its host generates for its services. */
 export interface MachineSpec extends SpecEntity {
@@ -17,11 +19,11 @@ export interface MachineSpec extends SpecEntity {
 }
 
 /**
- * Whether a change of a field restarts the machine. `files` and the live part are compared separately. `start` is
+ * Whether a change of a field that is not a word restarts the machine. `files` and the live part are compared separately. `start` is
  * generated text, which may differ between releases, so `services` is compared instead. Fields of later releases are
  * unknown here and ignored.
  */
-const restarts: Readonly<Record<keyof MachineSpec, boolean>> = {
+const restarts: Readonly<Record<Exclude<keyof MachineSpec, keyof EntityWords>, boolean>> = {
   name: true,
   kind: true,
   driver: true,
@@ -31,11 +33,7 @@ const restarts: Readonly<Record<keyof MachineSpec, boolean>> = {
   run: true,
   container: true,
   stopped: true,
-  routing: true,
-  multicast: true,
-  nat: true,
   click: true,
-  anycast: true,
   jetway: true,
   by: true,
   services: true,
@@ -45,18 +43,19 @@ const restarts: Readonly<Record<keyof MachineSpec, boolean>> = {
   files: false,
   nics: false,
   routes: false,
-  rules: false,
   hosts: false,
   pinned: false,
   restart: false,
-  snapshotSeconds: false,
   generation: false,
   waitsFor: false,
   start: false,
   generated: false,
   unknown: false
 }
-const restartFields = (Object.keys(restarts) as (keyof MachineSpec)[]).filter((field) => restarts[field])
+const restartFields: readonly (keyof MachineSpec)[] = [
+  ...(Object.keys(restarts) as (keyof typeof restarts)[]).filter((field) => restarts[field]),
+  ...wordList(entityWords).flatMap((word) => (word.restarts ? [word.field] : []))
+]
 
 /** Returns the fields whose change restarts the machine; none if it keeps running. `files` stands for the user's files. */
 export function restartCauses(running: MachineSpec, desired: MachineSpec): (keyof MachineSpec)[] {
@@ -65,9 +64,10 @@ export function restartCauses(running: MachineSpec, desired: MachineSpec): (keyo
   return isDeepEqual(ownFiles(a), ownFiles(b)) ? changed : [...changed, 'files']
 }
 
-/** Returns the values whose change restarts the machine. */
-export function restartValues(machine: MachineSpec): unknown[] {
-  return [...restartFields.map((field) => machine[field]), ownFiles(machine)]
+/** Returns the values whose change restarts the machine. A word that a later release adds does not change them. */
+export function restartValues(machine: MachineSpec): object {
+  const fields = restartFields.toSorted().map((field) => [field, machine[field]])
+  return { ...Object.fromEntries(fields), files: ownFiles(machine) }
 }
 
 /** Returns whether two specs of an entity need the same machine, so that the machine needs no change. */

@@ -3,6 +3,8 @@ import type { HostId, Mac } from '../base/ids.ts'
 import type { Placement } from '../layout/resolve.ts'
 import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
 import type { Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
+import { wordList } from '../spec/word-types.ts'
+import { entityWords } from '../spec/words.ts'
 import { isLiveChange, type MachineSpec, restartCauses } from './machine-change.ts'
 import { machineSpecOf } from './reconcile.ts'
 import { entityValueChanges, lanValueChanges, type ValueChange, violinValueChanges } from './value-changes.ts'
@@ -166,13 +168,12 @@ function changedWords(before: SpecEntity, after: SpecEntity): string[] {
   return changedFields(before, after).flatMap((field): string | string[] => {
     if (field === 'memoryMiB') return 'memory'
     if (field === 'limitsPrograms') return 'memory limit'
-    if (field === 'snapshotSeconds') return 'snapshot'
     if (field === 'keptSince') return 'keep'
     if (field === 'keptOn') return []
     if (field === 'container') return changedFields(before.container ?? {}, after.container ?? {})
     const isRelinked =
       field === 'nics' && isDeepEqual(withoutLinkSettings(before.nics), withoutLinkSettings(after.nics))
-    return isRelinked ? 'links' : field
+    return isRelinked ? 'links' : (wordList(entityWords).find((word) => word.field === field)?.key ?? field)
   })
 }
 

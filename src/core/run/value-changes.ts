@@ -1,8 +1,9 @@
 /** Lists the old and new values of the settings that an `apply` changes, with the terms of the topology file. */
-import { formatDuration } from '../base/duration.ts'
 import { formatLinkSettings } from '../spec/link.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import type { Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
+import { type Words, writeWords } from '../spec/word-types.ts'
+import { containerWords, entityWords, lanWords, violinWords } from '../spec/words.ts'
 
 export interface ValueChange {
   /** The entity or vLAN and its setting, such as `vhost1 eth0`. */
@@ -24,8 +25,7 @@ type Values = Readonly<Record<string, Value>>
 const maxText = 60
 
 export function violinValueChanges(before: Spec, after: Spec): ValueChange[] {
-  const values = ({ placement, rendezvous, threads }: Spec): Values =>
-    texts({ placement, rendezvous, threads: threads?.toString() })
+  const values = (spec: Spec): Values => texts(wordTexts(violinWords, spec))
   return differences(after.name, values(before), values(after))
 }
 
@@ -54,35 +54,19 @@ function differences(name: string, before: Values, after: Values): ValueChange[]
   })
 }
 
-function lanValues({ subnet, ipv6, mtu, reliability, services = {} }: SpecLan): Values {
-  const settings = { subnet, ipv6, mtu: mtu?.toString(), reliability } satisfies Record<
-    Exclude<keyof SpecLan, 'name' | 'services' | 'hosts' | 'thread' | 'unknown'>,
-    string | undefined
-  >
-  return texts({ ...settings, ...services })
+function lanValues(lan: SpecLan): Values {
+  return texts({ ...wordTexts(lanWords, lan), ...lan.services })
 }
 
 function entityValues(entity: SpecEntity): Values {
-  const {
-    kind,
-    driver,
-    image,
-    memoryMiB,
-    restart,
-    snapshotSeconds,
-    routing,
-    multicast,
-    nat,
-    click,
-    anycast
-  } = entity
-  const { entrypoint, command, user, services } = entity.container ?? {}
+  const { kind, driver, image, memoryMiB, restart, click, container = {} } = entity
+  const { rules: ownRules = [], ...withoutRules } = entity
   const nics = entity.nics.map(({ name, lan, ips, link = {} }) => ({
     [name]: ips.map((ip) => ip.split('/')[0]).join(' ') || 'no address',
     [`${name} vlan`]: lan,
     ...prefixed(`${name} link`, formatLinkSettings(link))
   }))
-  const rules = (entity.rules ?? []).map((rule, index) => ({
+  const rules = ownRules.map((rule, index) => ({
     [`rule ${index + 1}`]: Object.entries(rule)
       .map(([word, value]) => `${word} ${value}`)
       .join(', ')
@@ -94,17 +78,10 @@ function entityValues(entity: SpecEntity): Values {
       driver,
       memory: `${memoryMiB} MiB`,
       restart,
-      snapshot: snapshotSeconds === undefined ? undefined : formatDuration(snapshotSeconds * 1_000),
       keep: entity.keptSince === undefined ? undefined : 'true',
-      entrypoint: entrypoint?.join(' '),
-      command: command?.join(' '),
-      user,
-      services,
-      routing,
-      multicast,
-      nat,
+      ...wordTexts(containerWords, container),
+      ...wordTexts(entityWords, withoutRules),
       click,
-      anycast: anycast?.join(' '),
       state: entity.stopped === true ? 'stopped' : 'running',
       ...Object.assign({}, ...rules),
       ...prefixed('env', entity.env)
@@ -118,6 +95,11 @@ function entityValues(entity: SpecEntity): Values {
       ])
     )
   }
+}
+
+function wordTexts<T>(words: Words<T>, from: NoInfer<T>): Record<string, string> {
+  const written = Object.entries(writeWords(words, from))
+  return Object.fromEntries(written.map(([key, value]) => [key, [value].flat().join(' ')]))
 }
 
 function texts(values: Readonly<Record<string, string | undefined>>): Values {

@@ -3,27 +3,26 @@
  * optional addresses. A {@link Spec} is the resolved form, which the owner's host puts into the signed record.
  */
 import type { UnknownFields } from '../base/cbor.ts'
-import type { ContainerSettings } from './container.ts'
 import type { DriverName } from './drivers.ts'
 import type { HostId } from '../base/ids.ts'
 import type { ImageHash, ImageRef } from './image.ts'
 import type { LinkSettings } from './link.ts'
+import type {
+  ContainerSettings,
+  EntityWords,
+  LanWords,
+  PlacementWords,
+  RestartPolicy,
+  ViolinWords
+} from './words.ts'
 
 export type EntityKind = 'host' | 'router' | 'jetway'
-/**
- * What happens to an entity whose machine or host fails: it starts on another host, again on the same host, or never.
- */
-export const restartPolicies = ['failover', 'on-failure', 'never'] as const
-export type RestartPolicy = (typeof restartPolicies)[number]
 
 /** Returns the policy of an entity without `restart:`. A host that is lost has the only copy of kept files. */
 export function defaultRestart(isPinned: boolean, keepsFiles: boolean): RestartPolicy {
   return isPinned || keepsFiles ? 'on-failure' : 'failover'
 }
 
-/** How a vRouter learns its routes: not at all, from the topology, or by a routing protocol. */
-export const routingModes = ['none', 'static', 'ospf', 'bgp', 'rip', 'isis'] as const
-export type RoutingMode = (typeof routingModes)[number]
 /** Services that one entity of a vLAN provides to the others: addresses, names, router advertisements. */
 export const lanServices = ['dhcp', 'dns', 'ra'] as const
 export type LanService = (typeof lanServices)[number]
@@ -45,21 +44,6 @@ export interface Jetway {
   readonly ports?: readonly string[]
   /** Whether the owner wants the jetway open. */
   readonly enabled: boolean
-}
-
-/** Protocols that a {@link RoutingRule} can match. */
-export const ruleProtocols = ['tcp', 'udp', 'icmp'] as const
-
-/** Overrides the route of packets that match all of its conditions. */
-export interface RoutingRule {
-  /** CIDR, or a vLAN, which stands for its networks; absent: any. */
-  readonly from?: string
-  readonly to?: string
-  readonly proto?: (typeof ruleProtocols)[number]
-  /** Destination port, for tcp or udp. */
-  readonly port?: number
-  /** The next hop: an address, or an entity on a vLAN of the router. */
-  readonly via: string
 }
 
 /** A vLAN to which another owner, identified by its host, can add entities. */
@@ -89,7 +73,7 @@ export interface TopologyNic {
   readonly link?: LinkSettings
 }
 
-export interface TopologyEntity {
+export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly name: string
   readonly kind: EntityKind
   readonly driver: DriverName
@@ -98,38 +82,14 @@ export interface TopologyEntity {
   readonly memoryMiB: number
   /** Whether the memory of a `netns` entity also limits its programs; absent: if it is not the default (memory.ts). */
   readonly limitsPrograms?: boolean
-  /** Name (or id) of the overlay host it is pinned to. */
-  readonly on?: string
-  /** Absent: {@link defaultRestart}. */
-  readonly restart?: RestartPolicy
-  /** Interval at which the hosts that can take over copy its changed files; absent: never. */
-  readonly snapshotSeconds?: number
-  /** Its changed files are stored on the disk of its host. */
-  readonly keep?: true
-  /** Entities that must run before `apply` starts this one; absent: none. */
-  readonly after?: readonly string[]
-  /** Entities beside which `apply` places this one, if it is new; absent: none. */
-  readonly near?: readonly string[]
-  /** Entities that never share a host with this one when `apply` places them; absent: none. */
-  readonly apart?: readonly string[]
   readonly nics: readonly TopologyNic[]
   readonly env: Readonly<Record<string, string>>
   readonly files: readonly EntityFile[]
   /** Text of a script that runs once inside when the entity is up. */
   readonly run?: string
   readonly container?: ContainerSettings
-  /** For routers; absent: static. */
-  readonly routing?: RoutingMode
-  /** For routers: forwards multicast with PIM sparse mode. */
-  readonly multicast?: 'pim'
-  /** For routers: the vLAN on which packets leave with this router's address as their source. */
-  readonly nat?: string
-  /** For routers: the first matching rule applies. */
-  readonly rules?: readonly RoutingRule[]
   /** For routers: the program inside that forwards instead of the kernel, configured by /etc/click.conf. */
   readonly click?: string
-  /** For vHosts: addresses that several vHosts can share; routers forward to the nearest one. */
-  readonly anycast?: readonly string[]
   /** For jetways. Without `enabled`, an existing jetway stays open or closed, and a new one is closed. */
   readonly jetway?: Omit<Jetway, 'enabled'> & { readonly enabled?: boolean }
   /** The host of another owner, if that owner added the entity through an offer. */
@@ -140,16 +100,8 @@ export interface TopologyEntity {
   readonly written?: Partial<Pick<TopologyEntity, 'files' | 'run' | 'memoryMiB'>>
 }
 
-export interface TopologyLan {
+export interface TopologyLan extends LanWords {
   readonly name: string
-  /** IPv4 CIDR with the host bits zero; absent: IPv6 only. */
-  readonly subnet?: string
-  /** IPv6 prefix with the host bits zero; absent: IPv4 only. */
-  readonly ipv6?: string
-  /** MTU of its vNICs; absent: {@link lanMtu}. */
-  readonly mtu?: number
-  /** `fec`: trunks make up for lost datagrams; absent: they do not. */
-  readonly reliability?: 'fec'
   /** The entity that provides each service; empty: the vLAN's router. */
   readonly services?: Readonly<Partial<Record<LanService, string>>>
   /** Names (or ids) of the only candidates for its vSwitch, in order; empty: the hosts with a port on the vLAN. */
@@ -162,16 +114,10 @@ export interface TopologyLan {
 export const noGateway = 'none'
 
 /** A checked topology file, with counts and defaults resolved. */
-export interface Topology {
+export interface Topology extends ViolinWords {
   readonly name: string
   readonly lans: readonly TopologyLan[]
   readonly entities: readonly TopologyEntity[]
-  /** The rendezvous point of multicast groups; absent: the first router that forwards multicast. */
-  readonly rendezvous?: string
-  /** What moves when other hosts have shorter paths; absent: vSwitches. */
-  readonly placement?: PlacementPolicy
-  /** Number of threads that forward frames on each host; absent: one. */
-  readonly threads?: number
 }
 
 export interface SpecNic {
@@ -195,7 +141,7 @@ export interface SpecRoute {
 /** Stands for the version that is signed next, in {@link SpecEntity.keptSince}. */
 export const nextVersion = 0
 
-export interface SpecEntity {
+export interface SpecEntity extends EntityWords {
   readonly name: string
   readonly kind: EntityKind
   readonly driver: DriverName
@@ -213,8 +159,6 @@ export interface SpecEntity {
   /** The topology file pins the entity to one host. */
   readonly pinned: boolean
   readonly restart: RestartPolicy
-  /** As in {@link TopologyEntity}. */
-  readonly snapshotSeconds?: number
   /** For `keep:`, the version that began its files. A reset begins new ones. */
   readonly keptSince?: number
   /** The host that had these files when this version was signed. It holds the record, even if `hosts` lacks it. */
@@ -227,12 +171,7 @@ export interface SpecEntity {
   readonly generation: number
   /** As in {@link TopologyEntity}. */
   readonly container?: ContainerSettings
-  readonly routing?: RoutingMode
-  readonly multicast?: 'pim'
-  readonly nat?: string
-  readonly rules?: readonly RoutingRule[]
   readonly click?: string
-  readonly anycast?: readonly string[]
   /** For jetways. */
   readonly jetway?: Jetway
   /**
@@ -242,14 +181,8 @@ export interface SpecEntity {
   readonly unknown?: UnknownFields
 }
 
-export interface SpecLan {
+export interface SpecLan extends LanWords {
   readonly name: string
-  readonly subnet?: string
-  readonly ipv6?: string
-  /** MTU of its vNICs; absent: {@link lanMtu}. */
-  readonly mtu?: number
-  /** `fec`: trunks make up for lost datagrams; absent: they do not. */
-  readonly reliability?: 'fec'
   /** Number of the forwarding thread to which it belongs; absent: 0. */
   readonly thread?: number
   /** The entity that provides each service. */
@@ -259,38 +192,19 @@ export interface SpecLan {
   readonly unknown?: UnknownFields
 }
 
-/**
- * What a running VIOLIN moves when other hosts have had shorter paths for some time. `fixed`: nothing; `adaptive`: also
- * routers that lose no state.
- */
-export const placementPolicies = ['fixed', 'adaptive'] as const
-export type PlacementPolicy = (typeof placementPolicies)[number]
-
 /** The desired topology, as a VIOLIN's record contains it. */
-export interface Spec {
+export interface Spec extends ViolinWords {
   readonly name: string
   readonly lans: readonly SpecLan[]
   readonly entities: readonly SpecEntity[]
-  /** The rendezvous point of its multicast groups; absent: no router forwards multicast. */
-  readonly rendezvous?: string
-  /** As in {@link Topology}. */
-  readonly placement?: PlacementPolicy
-  readonly threads?: number
   /** Absent: none. */
   readonly offers?: readonly Offer[]
   readonly unknown?: UnknownFields
 }
 
-/** Maximum number of forwarding threads of a VIOLIN on one host: datagrams have three bits for the thread. */
-export const maxThreads = 8
 /** Hosts listed for an entity that is not pinned: the first one, and two for failover. */
 export const hostsPerEntity = 3
 /** Maximum vNICs of an entity, limited by the UML driver's devices. */
 export const maxNicsPerEntity = 16
-/** Initial MTU of every vNIC, whatever the underlay's, unless its vLAN sets another. */
-export const lanMtu = 1500
-/** Limits of a vLAN's `mtu`. */
-export const minLanMtu = 576
-export const maxLanMtu = 9_000
 /** Smallest MTU with which Linux runs IPv6 on an interface (RFC 8200). */
 export const minIpv6Mtu = 1_280

@@ -94,7 +94,7 @@ export class KeptFiles {
     const receiver = handover.receiverOf(id)
     if (receiver !== null) return `sends its files to ${nameOf(receiver)}`
     const slice = slices.get(violin.id)
-    if (slice !== null && !slice.keepsFiles)
+    if (slice?.supports('keptFiles') === false)
       return `an older release started ${violin.name} on this host, and cannot keep files; delete ${violin.name} and apply it again`
     if (store.has(id)) return null
     const former = this.#attempts.get(keyOf(id))

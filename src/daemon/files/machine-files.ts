@@ -26,6 +26,7 @@ import { isMachine } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { toolsFolder } from '#images/layout.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import type { Protocol } from '#mesh/protocols.ts'
 import { splice } from '#api/splice.ts'
 import { makeFolder, renameDurably, syncPath } from '#process/durable.ts'
 import { usualBusyboxPath } from '#process/guest-system.ts'
@@ -33,7 +34,6 @@ import { encodeHistory } from '#slice/archive-history.ts'
 import type { EntityRun } from '#slice/contract.ts'
 import { firstLine } from '../local/first-line.ts'
 import { parseJsonBytes } from '../local/wire.ts'
-import { movedFilesProtocol as protocol } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import { noMarkStatus, packScript } from './pack-script.ts'
@@ -42,6 +42,7 @@ import { noMarkStatus, packScript } from './pack-script.ts'
 export const maxMovedBytes: number = 64 * 2 ** 20
 export const openTimeoutMs: number = 5_000
 
+const protocol = 'moved-files'
 /** Part of the error output of a failed program that is reported. */
 const maxProblemLength = 200
 /** Paths that every start creates anew. */
@@ -82,7 +83,7 @@ export class MachineFiles {
     const running = this.#activeRuns(id, entity.name).filter(({ host }) => host !== self && isWanted(host))
     const [latest] = running.toSorted((a, b) => b.claim - a.claim)
     if (latest === undefined) return null
-    return announces(records, latest.host, protocol) ? latest.host : null
+    return records.hasCapability(latest.host, 'movedFiles') ? latest.host : null
   }
 
   /** Returns whether an entity moves: two connected hosts run it or prepare to. */
@@ -158,16 +159,11 @@ export class MachineFiles {
   }
 }
 
-/** Returns whether a host's record announces a protocol. */
-export function announces(records: Records, host: HostId, wanted: string): boolean {
-  return records.view.members.get(host)?.body.protocols.some(({ name }) => name === wanted) === true
-}
-
 /** Sends a request about a machine to a host. The stream returns session frames. Throws ViolinError. */
 export async function openMachineStream(
   mesh: Mesh,
   host: HostId,
-  name: string,
+  name: Protocol,
   request: object
 ): Promise<Duplex> {
   const stream = await mesh.openStream(host, name, AbortSignal.timeout(openTimeoutMs))
@@ -178,7 +174,7 @@ export async function openMachineStream(
 /** Serves the streams of {@link openMachineStream}. An error of `respond` ends the stream with the frame `failed`. */
 export function serveMachineStream<Q>(
   mesh: Mesh,
-  name: string,
+  name: Protocol,
   schema: z.ZodType<Q>,
   respond: (request: Q, stream: Duplex, from: HostId) => Promise<void>
 ): void {

@@ -23,12 +23,10 @@ import {
   networkStateScript,
   packRunScript
 } from '#slice/machines/netns/memory.ts'
-import { machineMemoryProtocol as protocol } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'
 import { freezeMachine } from '../slices/frozen-machine.ts'
 import type { Slices } from '../slices/slices.ts'
 import {
-  announces,
   machineRequest,
   openMachineStream,
   receive,
@@ -36,6 +34,7 @@ import {
   serveMachineStream
 } from './machine-files.ts'
 
+const protocol = 'machine-memory'
 /** Maximum size of the saved programs of a machine that moves. */
 export const maxMemoryBytes: number = 256 * 2 ** 20
 /**
@@ -80,7 +79,7 @@ export class MachineMemory {
    */
   async fetch(from: HostId, violin: ViolinId, entity: SpecEntity, path: string): Promise<void> {
     const { isSupported, records, mesh, log } = this.#parts
-    if (!isSupported || entity.driver !== 'netns' || !announces(records, from, protocol)) return
+    if (!isSupported || entity.driver !== 'netns' || !records.hasCapability(from, 'movedMemory')) return
     let release: (() => void) | null = null
     try {
       release = await this.#transfers.acquire('memory', AbortSignal.timeout(maxWaitMs))

@@ -18,12 +18,10 @@ import type { Mesh } from '#mesh/contract.ts'
 import { readHistory } from '#slice/archive-history.ts'
 import type { EventLog } from '../local/event-log.ts'
 import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
-import { snapshotsProtocol as protocol } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'
 import { fileHistory } from '../slices/schema.ts'
 import { storedViolins } from './file-losses.ts'
 import {
-  announces,
   type MachineFiles,
   machineRequest,
   openMachineStream,
@@ -42,6 +40,7 @@ const maxMovePauseMs = 60_000
 /** Maximum number of copies of one machine that are set aside. The oldest is deleted. */
 export const maxAsideCopies = 3
 const asideMark = '.aside-'
+const protocol = 'snapshots'
 const listProtocol = 'snapshot-history'
 
 interface Copy {
@@ -115,7 +114,7 @@ export class Snapshots {
       host === self
         ? this.#settledCopy(path)
         : requestJson(mesh, host, listProtocol, request, storedCopy, AbortSignal.timeout(openTimeoutMs))
-    const asked = [self, ...hosts.filter((host) => announces(records, host, protocol))]
+    const asked = [self, ...hosts.filter((host) => records.hasCapability(host, 'storedCopies'))]
     const copies = await Promise.all(asked.map(async (host) => ({ host, copy: await ask(host) })))
     const newest = newestCopy(copies.flatMap(({ host, copy }) => (copy === null ? [] : [{ host, ...copy }])))
     if (newest === undefined || newest.host === self) return

@@ -3,7 +3,8 @@ import { ViolinError, errorData } from '#core/base/errors.ts'
 import type { HostId, Signer } from '#core/base/ids.ts'
 import { type ImageHash, type ImageRef, tinyImage } from '#core/spec/image.ts'
 import { imageNameOf, isDigestName, parseReference } from '#core/spec/image-reference.ts'
-import { type ImageNeeds, imageSupportOf } from '#core/layout/image-needs.ts'
+import type { ImageNeeds } from '#core/layout/image-needs.ts'
+import { readsFormat } from '#core/spec/capabilities.ts'
 import type { Limits } from '#core/layout/limits.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
@@ -123,9 +124,8 @@ export class Images {
   /** Returns whether a member reads the format of an image. Logs the reason, because an older release cannot show it. */
   async #canRead(member: HostId, image: ImageHash): Promise<boolean> {
     const { records, peers, eventLog } = this.#parts
-    const { protocols = [] } = records.view.members.get(member)?.body ?? {}
     const { format = 1 } = (await this.#store.needsOf(image)) ?? {}
-    if (imageSupportOf({ protocols }).formats.includes(format)) return true
+    if (readsFormat(records.view.members.get(member)?.body, 'image', format)) return true
     const text = `${peers.nameOf(member)} has an older release, which cannot read the image ${shortHash(image)}; upgrade violin there`
     if (!this.#withheld.has(text)) eventLog.add('image-withheld', null, text)
     this.#withheld.add(text)

@@ -4,6 +4,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { parseJson } from '#core/base/json.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import type { Protocol } from '#mesh/protocols.ts'
 
 /** Longest request or answer, bytes. */
 export const maxJsonBytes: number = 256 * 1024
@@ -58,7 +59,7 @@ function removeUnknown(message: unknown, { issues }: z.ZodError): boolean {
 export async function requestJson<T>(
   mesh: Mesh,
   peer: HostId,
-  protocol: string,
+  protocol: Protocol,
   question: unknown,
   schema: z.ZodType<T>,
   signal: AbortSignal
@@ -69,7 +70,7 @@ export async function requestJson<T>(
 /** Answers requests of members. */
 export function serveJson<Q>(
   mesh: Mesh,
-  protocol: string,
+  protocol: Protocol,
   schema: z.ZodType<Q>,
   respond: (question: Q, from: HostId, signal: AbortSignal) => Promise<unknown>
 ): void {

@@ -2,6 +2,7 @@
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostBody } from '#core/records/format/bodies.ts'
+import { announces } from '#core/spec/capabilities.ts'
 import {
   describeGap,
   describeLack,
@@ -58,23 +59,19 @@ export function driverProtocols(missing: MissingDrivers): HostBody['protocols'] 
 
 /** Returns the drivers that a host's record names. */
 export function driversOf(body: HostBody): DriverName[] {
-  return drivers.filter((driver) => hasProtocol(body, protocolOf(driver, null)))
+  return drivers.filter((driver) => announces(body, protocolOf(driver, null)))
 }
 
 /** Returns the causes that a host's record names; older releases name none. */
 export function missingDriversOf(body: HostBody): MissingDrivers {
   return collect(
     drivers,
-    (driver) => driverGaps.find((gap) => hasProtocol(body, protocolOf(driver, gap))) ?? null
+    (driver) => driverGaps.find((gap) => announces(body, protocolOf(driver, gap))) ?? null
   )
 }
 
 function protocolOf(driver: DriverName, gap: DriverGap | null): string {
   return gap === null ? `driver-${driver}` : `no-${driver}-${gap}`
-}
-
-function hasProtocol({ protocols }: HostBody, wanted: string): boolean {
-  return protocols.some(({ name }) => name === wanted)
 }
 
 function collect(

@@ -3,11 +3,11 @@ import { cpus, loadavg, totalmem } from 'node:os'
 import { type Chain, membershipLifetimeMs, issueOwnerChain } from '#core/admission/chain.ts'
 import { ownerProofBytes } from '#core/admission/link.ts'
 import { type HostBody, maxClockAheadMs } from '#core/records/format/bodies.ts'
-import { imageProtocols } from '#core/layout/image-needs.ts'
+import { announceArchitecture } from '#core/layout/image-needs.ts'
 import { hostArchitecture } from '#images/architecture.ts'
-import { recordProtocol } from '#core/records/format/versions.ts'
 import { maxLifetimeMs } from '#core/records/record.ts'
 import { isUpToDate } from '#core/records/republish.ts'
+import { announcements } from '#core/spec/capabilities.ts'
 import { isLoopback } from '#mesh/addresses.ts'
 import { crypto } from '../local/crypto.ts'
 import { type Identity, saveAddresses, saveMembership } from '../local/identity.ts'
@@ -17,8 +17,6 @@ import { driverProtocols, findMissingDrivers, type MissingDrivers, stillMissing 
 import manifest from '../../../package.json' with { type: 'json' }
 
 export const softwareVersion: string = manifest.version
-/** Supported versions of the trunks' key agreement. Version 2 adds ML-KEM, and nonces for relayed halves. */
-const trunkVersions: readonly number[] = [1, 2]
 
 export interface Host {
   readonly identity: Identity
@@ -86,13 +84,6 @@ export interface HostState {
   readonly left: boolean
 }
 
-/** Protocol by which a host sends the files of its machines that move; hosts announce it in their record. */
-export const movedFilesProtocol = 'moved-files'
-/** As {@link movedFilesProtocol}, for the programs with their memory. */
-export const machineMemoryProtocol = 'machine-memory'
-/** As {@link movedFilesProtocol}, for the stored copies of machines with `snapshot:`. */
-export const snapshotsProtocol = 'snapshots'
-
 /** Returns the body of this host's record. */
 export function hostBody({ identity, ...host }: Host, records: Records, state: HostState): HostBody {
   return {
@@ -103,12 +94,8 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
     coordinate: [],
     software: softwareVersion,
     protocols: [
-      { name: 'trunk', versions: trunkVersions },
-      recordProtocol,
-      ...imageProtocols(hostArchitecture),
-      { name: movedFilesProtocol, versions: [1] },
-      { name: snapshotsProtocol, versions: [1] },
-      ...(host.savesMemory ? [{ name: machineMemoryProtocol, versions: [1] }] : []),
+      ...announcements(host.savesMemory ? [] : ['movedMemory']),
+      announceArchitecture(hostArchitecture),
       ...driverProtocols(host.missingDrivers())
     ],
     draining: state.draining,
@@ -162,11 +149,6 @@ function publishedAddresses(
 ): readonly string[] {
   const isAlone = current.length > 0 && current.every(isLoopback) && !listen.every(isLoopback)
   return isAlone && !formerAddresses.every(isLoopback) ? formerAddresses : current
-}
-
-/** Returns whether a host's record lists a version of the trunks' key agreement. */
-export function hasTrunkVersion({ protocols }: HostBody, version: number): boolean {
-  return protocols.some(({ name, versions }) => name === 'trunk' && versions.includes(version))
 }
 
 /** Returns the runnable processes for each processor over the last minute (getloadavg(3)). */

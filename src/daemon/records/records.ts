@@ -24,6 +24,7 @@ import { type MergeResult, RecordSet } from '#core/records/set.ts'
 import type { SyncResult } from '#core/records/sync.ts'
 import { type MeshView, viewRecords } from '#core/records/view.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
+import { hasCapability, type HostCapability } from '#core/spec/capabilities.ts'
 import type { Store } from '#store/contract.ts'
 import { crypto } from '../local/crypto.ts'
 import { monotonicNow, NeighbourClocks } from './neighbour-clocks.ts'
@@ -341,6 +342,11 @@ export class Records {
     if (merged?.verdict === 'accepted') void this.#changed([merged.record], merged.removed, false)
     else if (merged?.reason === 'expired') void this.#store.write([{ key, value: null }], false)
     else if (merged?.reason === 'too-new') this.#postponed = [...this.#postponed, key]
+  }
+
+  /** Returns whether the record of a member announces a capability. */
+  hasCapability(host: HostId, capability: HostCapability): boolean {
+    return hasCapability(this.view.members.get(host)?.body, capability)
   }
 
   /**

@@ -6,7 +6,8 @@ import * as z from 'zod'
 import { hex256, type HostId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { type FileHistory, maxHistoryRuns, runIdPattern } from '#core/run/file-history.ts'
-import { maxThreads } from '#core/spec/spec.ts'
+import { maxThreads } from '#core/spec/words.ts'
+import { sliceCapabilities } from '#core/spec/capabilities.ts'
 import {
   type DropStatus,
   type EntityStatus,
@@ -134,10 +135,9 @@ export const sliceCounters: z.ZodType<SliceCounters> = z.object({
 
 const sliceStatus: z.ZodType<SliceStatus> = z.object({
   contract: count,
-  comparesServices: z.literal(true).exactOptional(),
-  counts: z.literal(true).exactOptional(),
-  measuresRates: z.literal(true).exactOptional(),
-  keepsFiles: z.literal(true).exactOptional(),
+  ...Object.fromEntries(
+    Object.values(sliceCapabilities).map(({ flag }) => [flag, z.literal(true).exactOptional()])
+  ),
   pid: count,
   version: count,
   port: count,

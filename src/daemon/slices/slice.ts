@@ -5,6 +5,7 @@ import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import { sliceCapabilities, type SliceCapability } from '#core/spec/capabilities.ts'
 import {
   contractVersion,
   type SliceEvent,
@@ -82,9 +83,9 @@ export class Slice {
     return join(pathsOf(this.#options).home, 'daemon', movedFolder)
   }
 
-  /** Whether the slice can run machines with `keep:`. It is assumed while the daemon reconnects. */
-  get keepsFiles(): boolean {
-    return this.#hello === null || this.#hello.keepsFiles === true
+  /** Returns whether the slice's release has a capability. Null: the daemon reconnects, and does not know. */
+  supports(capability: SliceCapability): boolean | null {
+    return this.#hello === null ? null : this.#hello[sliceCapabilities[capability].flag] === true
   }
 
   /** Whether the slice is being removed, or its connection is closed for good. */
@@ -183,8 +184,7 @@ export class Slice {
 
   /** Sends the desired state in the format of the slice's release. Throws as {@link call} does. */
   async configure(spec: SliceSpec): Promise<void> {
-    const { comparesServices } = this.hello
-    await this.#request('configure', comparesServices === true ? spec : legacySpec(spec))
+    await this.#request('configure', this.supports('services') === true ? spec : legacySpec(spec))
   }
 
   /**

@@ -59,7 +59,7 @@ export function createStatus(needs: Needs, cleanup: AsyncDisposableStack): Statu
     ...reporting,
     protocol: 'counters',
     schema: z.array(sliceCounters).max(1),
-    read: async (slice) => (slice.hello.counts === true ? [await slice.call('counters', {})] : [])
+    read: async (slice) => (slice.supports('counters') === true ? [await slice.call('counters', {})] : [])
   })
   const violins = new Violins({ host, records, peers, statuses, drops, trunks, counters })
   return {

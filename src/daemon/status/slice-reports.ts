@@ -3,6 +3,7 @@ import * as z from 'zod'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import type { Protocol } from '#mesh/protocols.ts'
 import type { Records } from '../records/records.ts'
 import type { Slice } from '../slices/slice.ts'
 import type { Slices } from '../slices/slices.ts'
@@ -26,7 +27,7 @@ export interface SliceReportsOptions<Row> {
   readonly slices: Slices
   readonly mesh: Mesh
   /** Name of the protocol, as in {@link sliceReportMessages}. */
-  readonly protocol: string
+  readonly protocol: Protocol
   readonly schema: z.ZodType<readonly Row[]>
   readonly read: (slice: Slice) => Promise<readonly Row[]>
 }

@@ -1,7 +1,7 @@
 /**
  * Exchanges key shares of trunks with hosts that this host does not reach. A third host of the VIOLIN relays the key shares,
  * and its slice relays the datagrams. Before a key share is sent, the sender requests a nonce from the receiver (see
- * relayed-trunk-half.ts).
+ * relayed-key-share.ts).
  */
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import type { HostId, Signer, ViolinId } from '#core/base/ids.ts'
@@ -20,7 +20,6 @@ import {
   RelayedHalfGuard,
   signHalf
 } from './relayed-key-share.ts'
-import { isUnknownField, withoutKem } from './trunk-fallback.ts'
 
 const protocol = 'trunk-by'
 export const trunkRelayMessages: JsonMessages = {
@@ -40,9 +39,9 @@ export interface TrunkRelayOptions {
   readonly coHosts: (violin: ViolinId) => ReadonlySet<HostId>
   /**
    * Returns whether a host supports nonces and ML-KEM. The answer comes from the host's signed record, so that a relay
-   * cannot force a downgrade.
+   * cannot force a downgrade. Null: its record has not arrived yet.
    */
-  readonly isCurrent: (host: HostId) => boolean
+  readonly hasHybridKeys: (host: HostId) => boolean | null
   /**
    * Returns this host's key share in answer to the key share that a peer offers. `offered` null: the peer asks this host to send
    * its key share first. Throws ViolinError.
@@ -68,14 +67,15 @@ export class HandshakeRelay {
     half: KeyShare | null,
     signal: AbortSignal
   ): Promise<KeyShare | null> {
-    const { mesh, coHosts, isCurrent, log } = this.#options
+    const { mesh, coHosts, hasHybridKeys, log } = this.#options
+    const isOld = (host: HostId): boolean => hasHybridKeys(host) === false
     const relays = [...coHosts(violin)].filter((host) => host !== peer && mesh.isMember(host))
-    let failure: unknown = null
-    for (const relay of shuffled(relays).slice(0, maxRelays)) {
+    const ordered = shuffled(relays).toSorted((a, b) => Number(isOld(a)) - Number(isOld(b)))
+    for (const relay of ordered.slice(0, maxRelays)) {
+      const sent = half !== null && (isOld(relay) || isOld(peer)) ? withoutKem(half) : half
       try {
-        return await this.#exchangeThrough(relay, { violin, peer, half }, signal)
+        return await this.#exchangeThrough(relay, { violin, peer, half: sent }, signal)
       } catch (error: unknown) {
-        if (isUnknownField(error) && !(isCurrent(relay) && isCurrent(peer))) failure = error
         log.debug('trunk key agreement through a relay failed', {
           relay,
           peer,
@@ -83,10 +83,7 @@ export class HandshakeRelay {
         })
       }
     }
-    throw (
-      failure ??
-      new ViolinError('nobody-reachable', `no relay reaches ${peer}`, 'it is retried automatically')
-    )
+    throw new ViolinError('nobody-reachable', `no relay reaches ${peer}`, 'it is retried automatically')
   }
 
   async #exchangeThrough(
@@ -118,7 +115,7 @@ export class HandshakeRelay {
       const [request, answer] = await send(half, proofOf(nonce, relay))
       return halfOf(answer, receiptOf(request))
     }
-    if (this.#options.isCurrent(peer))
+    if (this.#options.hasHybridKeys(peer) === true)
       throw new ViolinError(
         'refused',
         `${relay} relayed an old answer of ${peer}`,
@@ -146,7 +143,7 @@ export class HandshakeRelay {
   }
 
   async #answer(request: RelayedKeyShare, relay: HostId): Promise<RelayedKeyShare> {
-    const { self, signer, mesh, coHosts, isCurrent, answer } = this.#options
+    const { self, signer, mesh, coHosts, hasHybridKeys, answer } = this.#options
     const { violin, from, half: offered } = request
     // Refuse relayed key shares of connected hosts, which can send their key shares directly.
     if (mesh.isMember(from) || !coHosts(violin).has(relay) || !isSignedByAuthor(request))
@@ -157,7 +154,7 @@ export class HandshakeRelay {
       )
     const reply = (half: KeyShare | null, answers: string | null): RelayedKeyShare =>
       signHalf({ violin, from: self, to: from, half, answers }, signer)
-    const isOld = request.answers === null && isCurrent(from)
+    const isOld = request.answers === null && hasHybridKeys(from) === true
     if (isOld || !this.#guard.accept(request, relay, performance.now())) {
       if (request.answers !== null) return reply(null, this.#guard.issue(request, relay, performance.now()))
       throw new ViolinError('refused', `${from} already sent this message`, 'it is retried automatically')
@@ -165,6 +162,11 @@ export class HandshakeRelay {
     const half = await answer(violin, offered, from)
     return reply(half, request.answers === null ? (offered?.publicKey ?? null) : receiptOf(request))
   }
+}
+
+/** Returns a key share for a host without the capability `hybridKeys`. */
+export function withoutKem({ publicKey, index, candidates }: KeyShare): KeyShare {
+  return { publicKey, index, candidates }
 }
 
 function halfOf(answer: RelayedKeyShare, expected: string): KeyShare | null {

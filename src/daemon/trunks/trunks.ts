@@ -2,27 +2,26 @@
  * Agrees on trunk sessions. The slices of two hosts create the keys. Their daemons exchange the public key shares over the
  * mesh, which authenticates the sender, and only with hosts that the VIOLIN's record names. The host with the lower id
  * sends its key share first; the other host can request this. Hosts that do not reach each other use a relay
- * (trunk-relay.ts).
+ * (handshake-relay.ts).
  */
 import * as z from 'zod'
 import type { Log } from '#core/base/log.ts'
 import { trunkLeaseMs } from '#core/records/renewal.ts'
 import { lanMembers } from '#core/run/reconcile.ts'
+import { hasCapability } from '#core/spec/capabilities.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import { hex256, type HostId, type Signer, type ViolinId } from '#core/base/ids.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { KeyShare } from '#slice/contract.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { hasTrunkVersion } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'
 import { keyShare } from '../slices/schema.ts'
 import type { Slices } from '../slices/slices.ts'
 import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
 import { withOutsideCandidates } from './outside-candidates.ts'
-import { sendHalf } from './trunk-fallback.ts'
 import type { DatagramRelay } from '../relay/datagram-relay.ts'
 import { TrunkPathFinder } from './trunk-paths.ts'
-import { HandshakeRelay } from './handshake-relay.ts'
+import { HandshakeRelay, withoutKem } from './handshake-relay.ts'
 
 /**
  * Lifetime of a session after the last agreement of the daemons. It is long, so that slices keep their trunks while a
@@ -82,10 +81,7 @@ export class TrunkAgreement {
       log,
       isPermitted: options.relays,
       coHosts: (violin) => this.#coHosts(violin),
-      isCurrent: (host) => {
-        const member = this.#records.view.members.get(host)
-        return member !== undefined && hasTrunkVersion(member.body, 2)
-      },
+      hasHybridKeys: (host) => this.#hasHybridKeys(host),
       answer: (violin, offered, from) => this.#answer(violin, offered, from)
     })
     this.#paths = new TrunkPathFinder({
@@ -183,7 +179,7 @@ export class TrunkAgreement {
     const slice = this.#slices.get(violin)
     if (slice === null) return
     const ownHalf = await slice.createKeyShare(peer, null)
-    const half = await sendHalf(ownHalf, (sent) => this.#exchange(violin, peer, sent, signal))
+    const half = await this.#exchange(violin, peer, ownHalf, signal)
     if (half === null)
       throw new ViolinError(
         'refused',
@@ -207,7 +203,13 @@ export class TrunkAgreement {
     signal: AbortSignal
   ): Promise<KeyShare | null> {
     if (!this.#mesh.isMember(peer)) return this.#relay.exchange(violin, peer, half, signal)
-    return (await requestJson(this.#mesh, peer, 'trunk', { violin, half }, reply, signal)).half
+    const sent = half !== null && this.#hasHybridKeys(peer) === false ? withoutKem(half) : half
+    return (await requestJson(this.#mesh, peer, 'trunk', { violin, half: sent }, reply, signal)).half
+  }
+
+  #hasHybridKeys(host: HostId): boolean | null {
+    const member = this.#records.view.members.get(host)
+    return member === undefined ? null : hasCapability(member.body, 'hybridKeys')
   }
 
   /**

@@ -1,9 +1,10 @@
 /** Finds hosts that cannot run a VIOLIN because their release does not read its record. */
 import type { HostId } from '#core/base/ids.ts'
 import type { PlacementHost } from '#core/layout/placement.ts'
-import { readsRecords, recordVersionOf } from '#core/records/format/versions.ts'
+import { recordVersionOf } from '#core/records/format/versions.ts'
 import type { Member } from '#core/records/view.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
+import { readsFormat } from '#core/spec/capabilities.ts'
 import type { Spec } from '#core/spec/spec.ts'
 
 export interface Readers {
@@ -22,7 +23,7 @@ export function readersOf(
   const { version, words } = recordVersionOf(spec)
   const isOutdated = ({ id }: PlacementHost): boolean => {
     const body = members.get(id)?.body
-    return body !== undefined && !readsRecords(body, version)
+    return body !== undefined && !readsFormat(body, 'record', version)
   }
   const named = new Set(namedHosts(spec))
   const skipped = hosts.filter((host) => host.available && named.has(host.id) && isOutdated(host))

@@ -3,12 +3,13 @@ import { randomBytes } from 'node:crypto'
 import { ViolinError } from '#core/base/errors.ts'
 import type { WallTime } from '#core/base/ids.ts'
 import { type ViolinBody, violinIdOf } from '#core/records/format/bodies.ts'
-import { losesUnknownFields, readsRecords, recordVersionOf } from '#core/records/format/versions.ts'
+import { losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
 import { nextLineage } from '#core/records/lineage.ts'
 import { maxLifetimeMs, maxVersion, packedIfLarge, type ViolinDraft } from '#core/records/record.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withKeptPlaces } from '#core/run/kept-files.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
+import { readsFormat } from '#core/spec/capabilities.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Host } from '../peers/host.ts'
@@ -91,7 +92,7 @@ function assertReadable(
   const holders = new Set([...namedHosts(spec), ...owners, ...(existing?.holders ?? [])])
   const outdated = [...holders].filter((holder) => {
     const body = members.get(holder)?.body
-    return holder !== host.identity.id && body !== undefined && !readsRecords(body, version)
+    return holder !== host.identity.id && body !== undefined && !readsFormat(body, 'record', version)
   })
   if (outdated.length === 0) return
   const names = outdated.map((holder) => peers.nameOf(holder)).join(', ')

@@ -2,7 +2,7 @@
  * The program of a container image, with the settings that `docker run` would give it. Images store it in a file, and
  * entities start it when they are up. Pure.
  */
-import type { ContainerSettings } from '#core/spec/container.ts'
+import type { ContainerSettings } from '#core/spec/words.ts'
 import { readExtensibleMap, readInteger, readList, readOpenMap, readText } from '#core/base/cbor.ts'
 import { ownFolder } from '../layout.ts'
 import type { HealthCheck, ImageConfig } from './format.ts'

@@ -2,7 +2,7 @@
  * The common form of imported labs: the readers of each format return it, and
  * {@link writeTopology} (write.ts) converts it to a topology file.
  */
-import type { ContainerSettings } from '#core/spec/container.ts'
+import type { ContainerSettings } from '#core/spec/words.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import type { EntityFile, EntityKind } from '#core/spec/spec.ts'
 import { type NoteKind, noteKinds } from './note-kinds.ts'

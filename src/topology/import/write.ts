@@ -1,7 +1,8 @@
 /** Converts an imported lab to a topology file and the files that it needs. */
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
-import { type EntityKind, lanMtu, type RoutingMode } from '#core/spec/spec.ts'
+import type { EntityKind } from '#core/spec/spec.ts'
+import { lanMtu, type RoutingMode } from '#core/spec/words.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
 import { maxRecordBytes } from '#core/records/record.ts'

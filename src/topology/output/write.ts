@@ -1,12 +1,12 @@
 /** Writes a topology as a file that `apply` accepts, with the files that it needs. */
-import { formatDuration } from '#core/base/duration.ts'
-import { fromFields } from '#core/base/fields.ts'
 import { clickPath, firewallPath, frrPath } from '#core/routing/config-paths.ts'
 import { defaultDriver } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { formatLinkSettings, type LinkSettings } from '#core/spec/link.ts'
 import type { EntityKind, Topology, TopologyEntity, TopologyLan, TopologyNic } from '#core/spec/spec.ts'
 import { limitsPrograms } from '#core/spec/memory.ts'
+import { writeWords } from '#core/spec/word-types.ts'
+import { containerWords, entityWords, lanWords, placementWords, violinWords } from '#core/spec/words.ts'
 import type { LocalFile } from '../files.ts'
 import { formatYaml } from './format.ts'
 import type { FileEntity, FileJetway, FileLan, FileNic, TopologyFile } from '../schema.ts'
@@ -26,7 +26,7 @@ function defined<T extends object>(fields: Optional<T>): T {
 /** Returns the text of a topology. `head` is its first line, a comment. */
 export function writeTopologyText(topology: Topology, head: string): TopologyText {
   const files = new Map<string, LocalFile>()
-  const { name, lans, entities, rendezvous, placement, threads } = topology
+  const { name, lans, entities } = topology
   const drivers = new Set(entities.flatMap(({ driver }) => (driver === 'tap' ? [] : [driver])))
   const [only] = drivers
   const driver = drivers.size === 1 && only !== defaultDriver ? only : undefined
@@ -42,9 +42,7 @@ export function writeTopologyText(topology: Topology, head: string): TopologyTex
   const file = defined<TopologyFile>({
     name,
     driver,
-    rendezvous,
-    placement,
-    threads,
+    ...writeWords(violinWords, topology),
     lans: Object.fromEntries(lans.map((lan) => [lan.name, fileLan(lan)])),
     hosts: section('host', (entity) => fileEntity(entity, driver ?? defaultDriver, files)),
     routers: section('router', (entity) => fileEntity(entity, driver ?? defaultDriver, files)),
@@ -53,22 +51,18 @@ export function writeTopologyText(topology: Topology, head: string): TopologyTex
   return { yaml: formatYaml(head, file), files }
 }
 
-function fileLan({ subnet, ipv6, mtu, reliability, vswitch, gateway, services }: TopologyLan): FileLan {
-  return fromFields<FileLan>({
-    subnet,
-    ipv6,
-    mtu,
-    reliability,
+function fileLan(lan: TopologyLan): FileLan {
+  const { vswitch, gateway, services } = lan
+  return defined<FileLan>({
+    ...writeWords(lanWords, lan),
     vswitch: vswitch.length === 0 ? undefined : vswitch,
     gateway,
-    dhcp: services?.dhcp,
-    dns: services?.dns,
-    ra: services?.ra
+    ...services
   })
 }
 
 function fileEntity(entity: TopologyEntity, usualDriver: string, files: Map<string, LocalFile>): FileEntity {
-  const { name, driver, image, memoryMiB, nics, env, click, anycast } = entity
+  const { name, driver, image, memoryMiB, nics, env, click, container = {} } = entity
   const paths = new Map(
     entity.files.map(({ path, data, mode }) => {
       const local = `files/${name}${path}`
@@ -77,7 +71,7 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, files: Map<stri
     })
   )
   // Without services, these are ordinary files.
-  const servicePaths = entity.container?.services === 'none' ? [] : [frrPath, firewallPath, clickPath]
+  const servicePaths = container.services === 'none' ? [] : [frrPath, firewallPath, clickPath]
   const [frr, firewall, config] = servicePaths.map((path) => {
     const local = paths.get(path)
     paths.delete(path)
@@ -87,39 +81,21 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, files: Map<stri
   if (run !== undefined) files.set(run, { data: new TextEncoder().encode(entity.run), mode: 0o755 })
   const [nic] = nics
   const shortForm: Partial<FileNic> = nics.length === 1 && nic?.name === 'eth0' ? addressed(nic) : {}
-  return fromFields<FileEntity>({
-    lan: shortForm.lan,
-    ip: shortForm.ip,
-    ipv6: shortForm.ipv6,
-    link: shortForm.link,
+  return defined<FileEntity>({
+    ...shortForm,
     nics: shortForm.lan !== undefined || nics.length === 0 ? undefined : nics.map(fileNic),
-    on: entity.on,
-    after: entity.after,
-    near: entity.near,
-    apart: entity.apart,
-    // Each copy is an entity of its own.
-    count: undefined,
+    ...writeWords(placementWords, entity),
     driver: driver === usualDriver || driver === 'tap' ? undefined : driver,
     // With a program that forwards, the default is another image.
     image: image === tinyImage.name && click === undefined ? undefined : image,
-    entrypoint: entity.container?.entrypoint,
-    command: entity.container?.command,
-    user: entity.container?.user,
-    services: entity.container?.services,
+    ...writeWords(containerWords, container),
     memory: limitsPrograms(entity) ? `${memoryMiB}M` : undefined,
-    restart: entity.restart,
-    keep: entity.keep,
-    snapshot:
-      entity.snapshotSeconds === undefined ? undefined : formatDuration(entity.snapshotSeconds * 1_000),
+    ...writeWords(entityWords, entity),
     // A router with its own FRR configuration has no other routing.
     routing: frr === undefined ? entity.routing : undefined,
-    multicast: entity.multicast,
     frr,
     firewall,
-    nat: entity.nat,
-    rules: entity.rules,
     click: click === undefined || config === undefined ? undefined : { program: click, config },
-    anycast,
     env: Object.keys(env).length === 0 ? undefined : env,
     files: paths.size === 0 ? undefined : Object.fromEntries(paths),
     run

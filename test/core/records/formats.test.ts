@@ -2,14 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId, Mac } from '#core/base/ids.ts'
-import {
-  losesUnknownFields,
-  readsRecords,
-  recordProtocol,
-  recordVersionOf
-} from '#core/records/format/versions.ts'
+import { losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
 import { isInvalidRecord, verifyRecord } from '#core/records/record.ts'
 import { localPart, namedHosts } from '#core/run/reconcile.ts'
+import { announcements, readsFormat } from '#core/spec/capabilities.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto, founder, root, start } from '../admission/keys.ts'
 import { foundingOf, hostBody, hostRecord, setOf, specOn, violinRecord } from './records.ts'
@@ -84,8 +80,8 @@ test('a topology word that release 0.1.0 does not know needs version 2 of the fo
   assert.match(recordVersionOf(own).words.join(), /^`command:` of \w+,`services:` of \w+/)
   const kept = violinRecord(owner, foundingOf(owner.owner.publicKey), own).body.spec
   assert.deepEqual(kept?.entities[0]?.container, container)
-  assert.ok(!readsRecords(hostBody(owner), 2))
-  assert.ok(readsRecords(hostBody(owner, { protocols: [recordProtocol] }), 2))
+  assert.ok(!readsFormat(hostBody(owner), 'record', 2))
+  assert.ok(readsFormat(hostBody(owner, { protocols: announcements() }), 'record', 2))
   const record = violinRecord(owner, foundingOf(owner.owner.publicKey), { ...large, placement: 'fixed' })
   assert.equal(record.body.spec?.lans[0]?.mtu, 9_000)
   assert.equal(record.body.spec?.placement, 'fixed')
@@ -107,5 +103,8 @@ test('published ports need version 5 of the format, also beside words of earlier
   const publishing = { ...spec, entities: [{ ...entity, name: 'site', jetway }] } as Spec
   const words = ['`ports:` of site', '`placement:`']
   assert.deepEqual(recordVersionOf(publishing), { version: 5, words })
-  assert.deepEqual(recordVersionOf(publishing, true), { version: 5, words })
+  assert.deepEqual(recordVersionOf(publishing, true), {
+    version: 5,
+    words: words.toSpliced(1, 0, 'a record of this size')
+  })
 })

@@ -18,7 +18,6 @@ import {
 } from '#core/base/session.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { environmentOf } from '#slice/machines/guest-setup.ts'
-import { machineMemoryProtocol } from '#daemon/peers/host.ts'
 import { MachineMemory, type MachineMemoryParts } from '#daemon/files/machine-memory.ts'
 import { criuProblem } from '#daemon/slices/frozen-machine.ts'
 import type { EntityState, SliceEntity } from '#slice/contract.ts'
@@ -495,13 +494,12 @@ interface TwoHosts {
 /** Returns two hosts: the first runs the machine, and can send its programs to the other. */
 function twoHosts(machine: Machine, folder: string): TwoHosts {
   const hosts = ['here', 'there'] as unknown as readonly [HostId, HostId]
-  const protocols = [{ name: machineMemoryProtocol, versions: [1] }]
   const entity = specEntity('m1', { hosts })
   const runs = new Map<HostId, unknown>()
   const listeners = new Set<() => void>()
   const records = {
+    hasCapability: () => true,
     view: {
-      members: new Map(hosts.map((host) => [host, { body: { protocols } }])),
       violins: new Map([[violin, { spec: { entities: [entity] } }]]),
       runs: new Map([[violin, runs]])
     },

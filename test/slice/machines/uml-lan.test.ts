@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostKey, LanKey } from '#core/base/ids.ts'
-import { lanMtu } from '#core/spec/spec.ts'
+import { lanMtu } from '#core/spec/words.ts'
 import { startForwarder } from '#slice/forwarder-client/forwarder.ts'
 import { makeWorld, run } from './uml-world.ts'
 

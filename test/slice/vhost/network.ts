@@ -1,7 +1,7 @@
 /**
  * A vLAN of one forwarder in this process, with machines on vhost-user ports.
  */
-import { lanMtu } from '#core/spec/spec.ts'
+import { lanMtu } from '#core/spec/words.ts'
 import { join } from 'node:path'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
 import type { Report } from '#slice/forwarder/base/contract.ts'

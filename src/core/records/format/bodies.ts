@@ -6,6 +6,7 @@ import { type CertLink, linksFromWire, linksToWire, readKey } from '../../admiss
 import { hostIdOf, keyBytes, publicKeyOf } from '../../admission/host-id.ts'
 import { ascii, hex, unhex } from '../../base/derive.ts'
 import type { Crypto, HostId, PublicKey, ViolinId, WallTime } from '../../base/ids.ts'
+import type { Announcements } from '../../spec/capabilities.ts'
 import type { Spec } from '../../spec/spec.ts'
 import {
   MalformedDataError,
@@ -43,7 +44,7 @@ export interface HostBody {
   /** Version of its software, such as `0.1.0`. */
   readonly software: string
   /** Protocol → versions that it supports, such as `trunk` → 1. */
-  readonly protocols: readonly { readonly name: string; readonly versions: readonly number[] }[]
+  readonly protocols: Announcements
   /** It accepts no new entities and hands over those that it has. */
   readonly draining: boolean
   /** It left the mesh. */

@@ -3,7 +3,7 @@
  * configuration or of a path.
  */
 import { fromFields } from '../../base/fields.ts'
-import { type ContainerSettings, isContainerUser } from '../../spec/container.ts'
+import { containerWords, type EntityWords, entityWords, restartPolicies } from '../../spec/words.ts'
 import { drivers, isMachine } from '../../spec/drivers.ts'
 import { hex, unhex } from '../../base/derive.ts'
 import type { HostId } from '../../base/ids.ts'
@@ -13,19 +13,14 @@ import {
   type EntityFile,
   type EntityKind,
   type Jetway,
-  type RestartPolicy,
-  type RoutingRule,
   type SpecEntity,
   type SpecNic,
   type SpecRoute,
   jetwayModes,
-  maxNicsPerEntity,
-  restartPolicies,
-  routingModes,
-  ruleProtocols
+  maxNicsPerEntity
 } from '../../spec/spec.ts'
 import { maxPublishedPorts, parsePublishedPort } from '../../spec/published-port.ts'
-import { maxNicName, maxSnapshotMs, minSnapshotMs, specLimits } from '../../spec/limits.ts'
+import { maxNicName, specLimits } from '../../spec/limits.ts'
 import { isAddress, isPrefix } from '../../base/address.ts'
 import {
   MalformedDataError,
@@ -44,9 +39,10 @@ import {
 } from '../../base/cbor.ts'
 import { isInterface, maxNameLength } from '../../base/name.ts'
 import { readHostIndexes } from './host-list.ts'
+import { readMapWithWords, readWithoutNul, wordsToWire } from './words.ts'
 
 const entityKinds: readonly EntityKind[] = ['host', 'router', 'jetway']
-/** The fields that every release writes. */
+/** The fields that every release writes, besides words. */
 const entityFields = [
   'name',
   'kind',
@@ -63,15 +59,12 @@ const entityFields = [
   'restart',
   'stopped',
   'generation',
-  'routing',
-  'multicast',
-  'nat',
-  'rules',
   'click',
-  'anycast',
   'jetway',
   'by'
 ] as const
+/** The fields that release 0.1.0 rejects. */
+const laterFields = ['container', 'limitsPrograms', 'keptSince', 'keptOn'] as const
 
 /**
  * The variable of a stopped entity that stores `waitsFor`. Release 0.1.0 would reject a record with a new field, and 0.2.0
@@ -86,9 +79,9 @@ export function entityToWire(
 ): unknown {
   return {
     ...entity.unknown,
-    // Release 0.1.0 rejects a record with these fields.
+    ...wordsToWire(entityWords, entity),
     ...(entity.limitsPrograms === undefined ? {} : { limitsPrograms: entity.limitsPrograms }),
-    ...(entity.snapshotSeconds === undefined ? {} : { snapshotSeconds: entity.snapshotSeconds }),
+    ...(entity.container === undefined ? {} : { container: wordsToWire(containerWords, entity.container) }),
     ...(entity.keptSince === undefined ? {} : { keptSince: entity.keptSince }),
     ...({
       name: entity.name,
@@ -116,20 +109,11 @@ export function entityToWire(
       restart: entity.restart,
       stopped: entity.stopped === true,
       generation: entity.generation,
-      ...(entity.container === undefined ? {} : { container: containerToWire(entity.container) }),
-      routing: entity.routing ?? null,
-      multicast: entity.multicast ?? null,
-      nat: entity.nat ?? null,
-      rules: (entity.rules ?? []).map(ruleToWire),
       click: entity.click ?? null,
-      anycast: entity.anycast ?? [],
       jetway: entity.jetway === undefined ? null : jetwayToWire(entity.jetway),
       by: entity.by === undefined ? [] : indexesOf([entity.by])
     } satisfies Record<
-      Exclude<
-        keyof SpecEntity,
-        'container' | 'limitsPrograms' | 'snapshotSeconds' | 'keptSince' | 'keptOn' | 'waitsFor' | 'unknown'
-      >,
+      Exclude<keyof SpecEntity, keyof EntityWords | (typeof laterFields)[number] | 'waitsFor' | 'unknown'>,
       unknown
     >),
     ...(entity.keptOn === undefined ? {} : { keptOn: indexesOf([entity.keptOn]) })
@@ -142,117 +126,56 @@ export function entityFromWire(
   hosts: readonly HostId[],
   lans: ReadonlySet<string>
 ): SpecEntity {
-  const { fields: wire, unknown: others = {} } = readExtensibleMap(value, 'entity', entityFields)
-  const { container, limitsPrograms, snapshotSeconds, keptSince, keptOn, ...unknown } = others
+  const {
+    values,
+    fields: wire,
+    unknown
+  } = readMapWithWords(value, 'entity', entityWords, entityFields, laterFields)
+  const { container = null, limitsPrograms, keptSince = null, keptOn = null } = wire
   const stopped = readBoolean(wire.stopped, 'stopped')
   const variables = envFromWire(wire.env)
   const { [waitsForVariable]: awaited, ...ownVariables } = variables
   const nicNames = new Set<string>()
-  const entity = fromFields<SpecEntity>({
-    name: readName(wire.name, 'name of an entity'),
-    kind: readOneOf(wire.kind, 'kind of entity', entityKinds),
-    driver: readOneOf(wire.driver, 'driver', drivers),
-    image: imageFromWire(wire.image),
-    memoryMiB: readInteger(wire.memoryMiB, 'memory', 1, specLimits.memoryMiB),
-    limitsPrograms: limitsPrograms === undefined ? undefined : readBoolean(limitsPrograms, 'limitsPrograms'),
-    nics: readList(wire.nics, 'nics', 0, maxNicsPerEntity).map((item) => {
-      const nic = nicFromWire(item, lans)
-      addUnique(nicNames, nic.name)
-      return nic
-    }),
-    routes: readList(wire.routes, 'routes', 0, specLimits.routes).map(routeFromWire),
-    env: stopped ? ownVariables : variables,
-    files: readList(wire.files, 'files', 0, specLimits.files).map(fileFromWire),
-    run: readLine(wire.run, 'run script'),
-    hosts: readHostIndexes(wire.hosts, hosts, 1, specLimits.hostsPerEntity),
-    pinned: readBoolean(wire.pinned, 'pinned'),
-    restart: readOneOf<RestartPolicy>(wire.restart, 'restart', restartPolicies),
-    snapshotSeconds: readOptional(snapshotSeconds ?? null, (seconds) =>
-      readInteger(seconds, 'snapshotSeconds', minSnapshotMs / 1_000, maxSnapshotMs / 1_000)
-    ),
-    keptSince: readOptional(keptSince ?? null, (version) =>
-      readInteger(version, 'keptSince', 1, Number.MAX_SAFE_INTEGER)
-    ),
-    keptOn: readOptional(keptOn ?? null, (list) => readHostIndexes(list, hosts, 1, 1)[0]),
-    stopped: stopped || undefined,
-    waitsFor: stopped ? awaited?.split(' ') : undefined,
-    generation: readInteger(wire.generation, 'generation', 0, specLimits.generation),
-    container: readOptional(container ?? null, containerFromWire),
-    routing: readOptional(wire.routing, (word) => readOneOf(word, 'routing', routingModes)),
-    multicast: readOptional(wire.multicast, (word) => readOneOf(word, 'multicast', ['pim'] as const)),
-    nat: readOptional(wire.nat, (lan) => readName(lan, 'the vLAN outside')),
-    rules: rulesFromWire(wire.rules),
-    click: readOptional(wire.click, programFromWire),
-    anycast: anycastFromWire(wire.anycast),
-    jetway: readOptional(wire.jetway, jetwayFromWire),
-    by: readHostIndexes(wire.by, hosts, 0, 1)[0],
-    unknown: Object.keys(unknown).length === 0 ? undefined : unknown
-  })
+  const entity = fromFields<SpecEntity, EntityWords>(
+    {
+      name: readName(wire.name, 'name of an entity'),
+      kind: readOneOf(wire.kind, 'kind of entity', entityKinds),
+      driver: readOneOf(wire.driver, 'driver', drivers),
+      image: imageFromWire(wire.image),
+      memoryMiB: readInteger(wire.memoryMiB, 'memory', 1, specLimits.memoryMiB),
+      limitsPrograms:
+        limitsPrograms === undefined ? undefined : readBoolean(limitsPrograms, 'limitsPrograms'),
+      nics: readList(wire.nics, 'nics', 0, maxNicsPerEntity).map((item) => {
+        const nic = nicFromWire(item, lans)
+        addUnique(nicNames, nic.name)
+        return nic
+      }),
+      routes: readList(wire.routes, 'routes', 0, specLimits.routes).map(routeFromWire),
+      env: stopped ? ownVariables : variables,
+      files: readList(wire.files, 'files', 0, specLimits.files).map(fileFromWire),
+      run: readWithoutNul(wire.run, 'run script'),
+      hosts: readHostIndexes(wire.hosts, hosts, 1, specLimits.hostsPerEntity),
+      pinned: readBoolean(wire.pinned, 'pinned'),
+      restart: readOneOf(wire.restart, 'restart', restartPolicies),
+      keptSince: readOptional(keptSince, (version) =>
+        readInteger(version, 'keptSince', 1, Number.MAX_SAFE_INTEGER)
+      ),
+      keptOn: readOptional(keptOn, (list) => readHostIndexes(list, hosts, 1, 1)[0]),
+      stopped: stopped || undefined,
+      waitsFor: stopped ? awaited?.split(' ') : undefined,
+      generation: readInteger(wire.generation, 'generation', 0, specLimits.generation),
+      container: readOptional(
+        container,
+        (map) => readMapWithWords(map, 'container', containerWords, []).values
+      ),
+      click: readOptional(wire.click, programFromWire),
+      jetway: readOptional(wire.jetway, jetwayFromWire),
+      by: readHostIndexes(wire.by, hosts, 0, 1)[0],
+      unknown
+    },
+    values
+  )
   return checkJetwayEntity(entity)
-}
-
-function containerToWire({ entrypoint, command, user, services }: ContainerSettings): unknown {
-  return {
-    entrypoint: entrypoint ?? null,
-    command: command ?? null,
-    user: user ?? null,
-    services: services ?? null
-  }
-}
-
-function containerFromWire(value: unknown): ContainerSettings {
-  const { fields: wire } = readExtensibleMap(value, 'container', [
-    'entrypoint',
-    'command',
-    'user',
-    'services'
-  ])
-  const words = (list: unknown): string[] =>
-    readList(list, 'words of a program', 0, specLimits.words).map((word) =>
-      readLine(word, 'word of a program')
-    )
-  return fromFields<ContainerSettings>({
-    entrypoint: readOptional(wire.entrypoint, words),
-    command: readOptional(wire.command, words),
-    user: readOptional(wire.user, (text) => {
-      const user = readText(text, 'user', specLimits.text)
-      if (!isContainerUser(user)) throw new MalformedDataError('the user of a program is not valid')
-      return user
-    }),
-    services: readOptional(wire.services, (word) => readOneOf(word, 'services', ['none'] as const))
-  })
-}
-
-function anycastFromWire(value: unknown): SpecEntity['anycast'] {
-  const addresses = readList(value, 'anycast', 0, specLimits.anycast).map((item) => {
-    const address = readText(item, 'anycast', 45)
-    if (!isAddress(address)) throw new MalformedDataError('an anycast address is not an address')
-    return address
-  })
-  return addresses.length === 0 ? undefined : addresses
-}
-
-function ruleToWire({ from, to, proto, port, via }: RoutingRule): unknown {
-  return { from: from ?? null, to: to ?? null, proto: proto ?? null, port: port ?? null, via }
-}
-
-function rulesFromWire(value: unknown): SpecEntity['rules'] {
-  const rules = readList(value, 'rules', 0, specLimits.rules).map((item) => {
-    const wire = readMap(item, 'rule', ['from', 'to', 'proto', 'port', 'via'])
-    const network = (text: unknown): string => {
-      const network = readText(text, 'network of a rule', 49)
-      return isPrefix(network) ? network : readName(text, 'vLAN of a rule')
-    }
-    const via = readText(wire.via, 'via of a rule', 63)
-    return fromFields<RoutingRule>({
-      from: readOptional(wire.from, network),
-      to: readOptional(wire.to, network),
-      proto: readOptional(wire.proto, (word) => readOneOf(word, 'proto', ruleProtocols)),
-      port: readOptional(wire.port, (port) => readInteger(port, 'port', 1, 65_535)),
-      via: isAddress(via) ? via : readName(via, 'via of a rule')
-    })
-  })
-  return rules.length === 0 ? undefined : rules
 }
 
 /** Reads a path that is safe in a shell script. */
@@ -383,7 +306,7 @@ function envFromWire(value: unknown): Readonly<Record<string, string>> {
     if (!/^[A-Za-z_][A-Za-z0-9_]{0,254}$/.test(name)) throw new MalformedDataError('name of a variable')
     // Avoids a plain assignment, because `__proto__` is a valid name of a variable.
     Object.defineProperty(env, name, {
-      value: readLine(text, 'value of a variable'),
+      value: readWithoutNul(text, 'value of a variable'),
       enumerable: true,
       configurable: true,
       writable: true
@@ -402,13 +325,6 @@ function fileFromWire(value: unknown): EntityFile {
     throw new MalformedDataError('a path is not absolute or not normalised')
   const mode = readInteger(wire.mode, 'mode', 0, 0o7777)
   return { path, mode, data: readBytes(wire.data, 'data', 0, 65_536) }
-}
-
-/** Reads a text that may have several lines, but no NUL, which would end it in C programs. */
-function readLine(value: unknown, field: string): string {
-  const text = readText(value, field, specLimits.text)
-  if (text.includes('\0')) throw new MalformedDataError(`${field} has a NUL`)
-  return text
 }
 
 function hasControl(text: string): boolean {

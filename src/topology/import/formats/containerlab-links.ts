@@ -1,5 +1,5 @@
 /** Reads the links of a containerlab file: each becomes a vLAN, and so does each bridge. */
-import { maxLanMtu, minLanMtu } from '#core/spec/spec.ts'
+import { maxLanMtu, minLanMtu } from '#core/spec/words.ts'
 import type { ContainerlabFile, Endpoint, Link } from './containerlab-file.ts'
 import type { ForeignCommand, ForeignNic, Place } from '../foreign.ts'
 import { parseMac } from '../mac.ts'

@@ -1,0 +1,88 @@
+/** Encodes the words of core/spec/words.ts as fields of a record. */
+import {
+  MalformedDataError,
+  readExtensibleMap,
+  readInteger,
+  readList,
+  readMap,
+  readOneOf,
+  readText,
+  type UnknownFields
+} from '../../base/cbor.ts'
+import { specLimits } from '../../spec/limits.ts'
+import { collectWords, wordList, type Words, type WordType } from '../../spec/word-types.ts'
+
+/** Release 0.1.0 needs each of its fields, and rejects all others. So later words are written only if they are set. */
+export function wordsToWire<T>(words: Words<T>, from: NoInfer<T>): Record<string, unknown> {
+  return collectWords(words, ({ field, type, format }) => {
+    const value = from[field]
+    if (value !== undefined) return valueToWire(type, value)
+    if (format !== undefined) return undefined
+    return type.kind === 'list' ? [] : null
+  }) as Record<string, unknown>
+}
+
+function valueToWire(type: WordType, value: unknown): unknown {
+  if (type.kind === 'list') return (value as unknown[]).map((item) => valueToWire(type.of, item))
+  return type.kind === 'map' ? wordsToWire<object>(type.words, value as object) : value
+}
+
+/**
+ * Reads a map with words, the fields `required`, and perhaps the fields `optional`. `unknown` has the fields of later
+ * releases. Throws {@link MalformedDataError}.
+ */
+export function readMapWithWords<T, K extends string>(
+  value: unknown,
+  name: string,
+  words: Words<T>,
+  required: readonly K[],
+  optional: readonly K[] = []
+): { readonly values: T; readonly fields: Record<K, unknown>; readonly unknown: UnknownFields | undefined } {
+  const first = wordList(words).flatMap(({ field, format }) => (format === undefined ? [field] : []))
+  const { fields, unknown = {} } = readExtensibleMap(value, name, [...required, ...first])
+  const others = Object.entries(unknown).filter(
+    ([field]) => !Object.hasOwn(words, field) && !optional.includes(field as K)
+  )
+  return {
+    values: wordsFromWire(words, fields),
+    fields,
+    unknown: others.length === 0 ? undefined : Object.fromEntries(others)
+  }
+}
+
+function wordsFromWire<T>(words: Words<T>, wire: Readonly<Record<string, unknown>>): T {
+  return collectWords(words, ({ field, type, isRequired, format }) => {
+    const item = wire[field] ?? null
+    const isAlwaysWritten = isRequired === true || (type.kind === 'list' && format === undefined)
+    const value = item === null && !isAlwaysWritten ? undefined : valueFromWire(type, item, field)
+    return type.kind === 'list' && (value as unknown[] | undefined)?.length === 0 ? undefined : value
+  })
+}
+
+function valueFromWire(type: WordType, value: unknown, field: string): unknown {
+  switch (type.kind) {
+    case 'integer':
+    case 'seconds':
+      return readInteger(value, field, type.min, type.max)
+    case 'choice':
+      return readOneOf(value, field, type.choices)
+    case 'command':
+      return readList(value, field, 0, specLimits.words).map((word) => readWithoutNul(word, field))
+    case 'list':
+      return readList(value, field, 0, type.max).map((item) => valueFromWire(type.of, item, field))
+    case 'map':
+      return wordsFromWire<object>(type.words, readMap(value, field, Object.keys(type.words)))
+    case 'flag':
+    case 'text':
+      if (type.kind === 'flag' ? value === true : type.isValid(readText(value, field, specLimits.path)))
+        return value
+      throw new MalformedDataError(`${field} is not valid`)
+  }
+}
+
+/** Reads a text that may have several lines, but no NUL, which would end it in C programs. */
+export function readWithoutNul(value: unknown, field: string): string {
+  const text = readText(value, field, specLimits.text)
+  if (text.includes('\0')) throw new MalformedDataError(`${field} has a NUL`)
+  return text
+}

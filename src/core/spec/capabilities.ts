@@ -1,0 +1,86 @@
+/**
+ * What a release can do that an earlier one cannot. A host announces its capabilities in its record, and a slice in its
+ * first answer. Code asks these tables before it uses one; it never compares releases or reads the text of an error.
+ */
+
+/** The field `protocols` of a host's record. Every release accepts further names and versions in it. */
+export type Announcements = readonly { readonly name: string; readonly versions: readonly number[] }[]
+
+export const hostCapabilities = {
+  /** Fields of records that it does not know are kept. Release 0.1.0 rejects a record with any such field. */
+  extensibleRecords: { release: '0.2.0', name: 'record', version: 2 },
+  /** Records of unknown kinds are kept and passed on. Older hosts reject them, and blame their sender. */
+  unknownRecords: { release: '0.2.0', name: 'record', version: 3 },
+  /** Large specifications are packed (packed-spec.ts). */
+  packedRecords: { release: '0.2.0', name: 'record', version: 4 },
+  publishedPorts: { release: '0.2.0', name: 'record', version: 5 },
+  /** Older hosts ignore `threads:`, and cannot exchange frames with the others. */
+  threads: { release: '0.2.0', name: 'record', version: 6 },
+  /** Older hosts would run a machine with `keep:` without keeping its files. */
+  keptFiles: { release: '0.3.0', name: 'record', version: 7 },
+  /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
+  hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
+  /** Images have hard links, times and capabilities of files. */
+  linkedImages: { release: '0.3.0', name: 'image', version: 2 },
+  /** It sends the files of a machine that moves. */
+  movedFiles: { release: '0.2.0', name: 'moved-files', version: 1 },
+  /** It sends the programs of a machine that moves. Only hosts with criu announce this. */
+  movedMemory: { release: '0.2.0', name: 'machine-memory', version: 1 },
+  /** It sends its stored copies of machines with `snapshot:`. */
+  storedCopies: { release: '0.3.0', name: 'snapshots', version: 1 }
+} as const
+
+export type HostCapability = keyof typeof hostCapabilities
+
+/** `flag` is the field of the slice's status. A slice closes the connection after a request that it does not know. */
+export const sliceCapabilities = {
+  /** It restarts an entity when its `services` change. Older slices compare generated text (legacy-spec.ts). */
+  services: { release: '0.2.0', flag: 'comparesServices' },
+  counters: { release: '0.2.0', flag: 'counts' },
+  measureRate: { release: '0.2.0', flag: 'measuresRates' },
+  /** It runs machines with `keep:`. The daemon that started it must have had this release, too. */
+  keptFiles: { release: '0.3.0', flag: 'keepsFiles' }
+} as const
+
+export type SliceCapability = keyof typeof sliceCapabilities
+export type SliceFlags = { readonly [C in SliceCapability as (typeof sliceCapabilities)[C]['flag']]?: true }
+
+interface Announcer {
+  readonly protocols: Announcements
+}
+
+/** Returns what a host of this release announces, without the capabilities that it lacks. */
+export function announcements(lacking: readonly HostCapability[] = []): Announcements {
+  const rows = Object.entries(hostCapabilities).flatMap(([key, row]) =>
+    lacking.includes(key as HostCapability) ? [] : [row]
+  )
+  return [...Map.groupBy(rows, ({ name }) => name)].map(([name, all]) => ({
+    name,
+    versions: [...new Set([1, ...all.map(({ version }) => version)])]
+  }))
+}
+
+/** Returns the flags of a slice of this release, without the capabilities that it lacks. */
+export function sliceFlags(lacking: readonly SliceCapability[]): SliceFlags {
+  const rows = Object.entries(sliceCapabilities).filter(([key]) => !lacking.includes(key as SliceCapability))
+  return Object.fromEntries(rows.map(([, { flag }]) => [flag, true]))
+}
+
+/** Returns whether a host's record has a name with a version. */
+export function announces(host: Announcer | undefined, name: string, version: number = 1): boolean {
+  return host?.protocols.some((one) => one.name === name && one.versions.includes(version)) === true
+}
+
+export function hasCapability(host: Announcer | undefined, capability: HostCapability): boolean {
+  const { name, version } = hostCapabilities[capability]
+  return announces(host, name, version)
+}
+
+/** Returns whether a host reads a version of a format. All hosts read the first. */
+export function readsFormat(
+  host: Announcer | undefined,
+  format: 'record' | 'image',
+  version: number
+): boolean {
+  return version === 1 || announces(host, format, version)
+}

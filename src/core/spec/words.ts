@@ -1,0 +1,220 @@
+/**
+ * Declares the words of topology files whose value stays the same from the file to the record. The schemas of files and
+ * requests, the record's codec and format, the plan, the writer and the reference derive from these tables.
+ *
+ * A new word is a field of an interface and an entry of its table. It needs a new record format (capabilities.ts).
+ */
+import { isAddress, isPrefix } from '../base/address.ts'
+import { isName } from '../base/name.ts'
+import { maxSnapshotMs, minSnapshotMs, specLimits } from './limits.ts'
+import type { Words } from './word-types.ts'
+
+/** Maximum number of forwarding threads of a VIOLIN on one host: datagrams have three bits for the thread. */
+export const maxThreads = 8
+/** Initial MTU of every vNIC, whatever the underlay's, unless its vLAN sets another. */
+export const lanMtu = 1500
+/** Limits of a vLAN's `mtu`. */
+export const minLanMtu = 576
+export const maxLanMtu = 9_000
+/** Maximum number of names in `after`, `near` and `apart`. */
+const maxNames = 64
+/** Maximum number of anycast addresses of a vHost. */
+const maxAnycast = 8
+
+const text = (...forms: ((text: string) => boolean)[]) =>
+  ({ kind: 'text', isValid: (value: string) => forms.some((isValid) => isValid(value)) }) as const
+const choice = <const T extends string>(choices: readonly T[]) => ({ kind: 'choice', choices }) as const
+const integer = (min: number, max: number) => ({ kind: 'integer', min, max }) as const
+/** The name of an entity with `count` stands for all of its copies. */
+const names = { kind: 'list', of: text(isName), max: specLimits.entities, maxWritten: maxNames } as const
+
+/**
+ * What a running VIOLIN moves when other hosts have had shorter paths for some time. `fixed`: nothing; `adaptive`: also
+ * routers that lose no state.
+ */
+export const placementPolicies = ['fixed', 'adaptive'] as const
+export type PlacementPolicy = (typeof placementPolicies)[number]
+
+export interface ViolinWords {
+  /** Absent in a topology: the first router that forwards multicast. Absent in a record: there is no such router. */
+  readonly rendezvous?: string
+  readonly placement?: PlacementPolicy
+  readonly threads?: number
+}
+
+export const violinWords: Words<ViolinWords> = {
+  rendezvous: { type: text(isName), brief: 'The PIM rendezvous point' },
+  placement: {
+    type: choice(placementPolicies),
+    brief:
+      'What moves when paths change for good: `fixed` nothing, `adaptive` also routers without state (default: vSwitches)',
+    format: 2
+  },
+  threads: {
+    type: integer(2, maxThreads),
+    usual: 1,
+    brief:
+      'Threads that forward frames on each host, so that a VIOLIN can use several processor cores (default: 1)',
+    format: 6
+  }
+}
+
+export interface LanWords {
+  /** The host bits of both networks are zero. A vLAN has at least one of them. */
+  readonly subnet?: string
+  readonly ipv6?: string
+  readonly mtu?: number
+  readonly reliability?: 'fec'
+}
+
+export const lanWords: Words<LanWords> = {
+  subnet: { type: text(isPrefix), brief: 'IPv4 network, such as 192.168.1.0/24' },
+  ipv6: { type: text(isPrefix), brief: 'IPv6 network, such as fd00:1::/64' },
+  mtu: { type: integer(minLanMtu, maxLanMtu), brief: `MTU of its vNICs; ${lanMtu} when left out`, format: 2 },
+  reliability: {
+    type: choice(['fec']),
+    usual: 'none',
+    brief: '`fec`: hosts make up for frames that are lost between them, with up to 30 % more bytes',
+    format: 2
+  }
+}
+
+/** Overrides the route of packets that match all of its conditions. */
+export interface RoutingRule {
+  readonly from?: string
+  readonly to?: string
+  readonly proto?: 'tcp' | 'udp' | 'icmp'
+  readonly port?: number
+  readonly via: string
+}
+
+export const ruleWords: Words<RoutingRule> = {
+  from: { type: text(isPrefix, isName), brief: 'A network, an address or a vLAN (default: any)' },
+  to: { type: text(isPrefix, isName), brief: 'As `from`' },
+  proto: { type: choice(['tcp', 'udp', 'icmp']) },
+  port: { type: integer(1, 65_535), brief: 'Destination port of tcp or udp' },
+  via: {
+    type: text(isAddress, isName),
+    brief: 'Next hop: a neighbour of the router, or its address',
+    isRequired: true
+  }
+}
+
+/** How a vRouter learns its routes: not at all, from the topology, or by a routing protocol. */
+export const routingModes = ['none', 'static', 'ospf', 'bgp', 'rip', 'isis'] as const
+export type RoutingMode = (typeof routingModes)[number]
+
+export interface EntityWords {
+  readonly snapshotSeconds?: number
+  /** Absent: static. */
+  readonly routing?: RoutingMode
+  readonly multicast?: 'pim'
+  readonly nat?: string
+  readonly rules?: readonly RoutingRule[]
+  readonly anycast?: readonly string[]
+}
+
+export const entityWords: Words<EntityWords> = {
+  snapshotSeconds: {
+    key: 'snapshot',
+    type: { kind: 'seconds', min: minSnapshotMs / 1_000, max: maxSnapshotMs / 1_000 },
+    brief: 'Interval at which the hosts that can take over copy its changed files, such as 10m',
+    hasDefault: true,
+    format: 2
+  },
+  routing: {
+    type: choice(routingModes),
+    brief: 'Routes of a router: none, static (computed from this file), or a routing protocol',
+    only: 'router',
+    hasDefault: true,
+    restarts: true
+  },
+  multicast: {
+    type: choice(['pim']),
+    brief: 'Multicast forwarding of a router with PIM sparse mode',
+    only: 'router',
+    hasDefault: true,
+    restarts: true
+  },
+  nat: {
+    type: text(isName),
+    brief: 'The outside vLAN: packets to it get the address of the router',
+    only: 'router',
+    restarts: true
+  },
+  rules: {
+    type: { kind: 'list', of: { kind: 'map', words: ruleWords }, max: specLimits.rules },
+    brief: 'Policy routing: the first matching rule decides',
+    only: 'router'
+  },
+  anycast: {
+    type: { kind: 'list', of: text(isAddress), max: specLimits.anycast, maxWritten: maxAnycast },
+    brief: 'Addresses shared by several vHosts; routers forward to the nearest',
+    only: 'host',
+    restarts: true
+  }
+}
+
+/** Returns whether a text is a user of Linux, with an optional group. */
+export function isContainerUser(user: string): boolean {
+  return /^[\w.-]{1,32}(:[\w.-]{1,32})?$/.test(user)
+}
+
+/** How the container image of an entity starts, with the words of Docker Compose. Each change restarts the machine. */
+export interface ContainerSettings {
+  readonly entrypoint?: readonly string[]
+  readonly command?: readonly string[]
+  readonly user?: string
+  readonly services?: 'none'
+}
+
+export const containerWords: Words<ContainerSettings> = {
+  entrypoint: {
+    type: { kind: 'command' },
+    brief: 'Replaces the entry point and the command of a container image'
+  },
+  command: { type: { kind: 'command' }, brief: 'Replaces the command of a container image' },
+  user: {
+    type: { ...text(isContainerUser), hint: 'is not a user: write `web` or `1000:1000`' },
+    brief: 'Runs the program of a container image as this user, such as web or 1000:1000'
+  },
+  services: {
+    type: choice(['none']),
+    brief: 'none: `files:` such as /etc/frr/frr.conf start no service, because the image or `run:` does that'
+  }
+}
+
+/** What happens to an entity whose machine or host fails: it starts on another host, again on the same host, or never. */
+export const restartPolicies = ['failover', 'on-failure', 'never'] as const
+export type RestartPolicy = (typeof restartPolicies)[number]
+
+/** Words from which `apply` decides where and when an entity runs. The record has the decisions, not these words. */
+export interface PlacementWords {
+  readonly on?: string
+  readonly after?: readonly string[]
+  readonly near?: readonly string[]
+  readonly apart?: readonly string[]
+  readonly restart?: RestartPolicy
+  readonly keep?: true
+}
+
+export const placementWords: Words<PlacementWords> = {
+  on: { type: text(() => true), brief: 'The overlay host that runs it, by name or id' },
+  after: { type: names, brief: 'Entities that must run before `apply` starts this one' },
+  near: {
+    type: names,
+    brief: 'Entities beside which it runs: on their host if it fits there, else close to it'
+  },
+  apart: { type: names, brief: 'Entities that must run on other hosts than this one, also its own copies' },
+  restart: {
+    type: choice(restartPolicies),
+    brief:
+      'After a failure of the machine or its host: failover to another host, on-failure on the same host, or never',
+    hasDefault: true
+  },
+  keep: {
+    type: { kind: 'flag' },
+    brief: 'Stores its changed files on the disk of its host, so that they survive restarts and reboots',
+    hasDefault: true
+  }
+}

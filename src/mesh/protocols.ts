@@ -1,0 +1,51 @@
+/** All protocols between daemons besides those of libp2p, each with its purpose. Their full names are `/violin/MESH/NAME/1`. */
+export interface Protocols {
+  // Connections
+  member: 'presents a membership, before any other protocol'
+  relay: 'asks a member to relay a connection'
+  relayed: 'the relayed connection at its target'
+  plain: 'a ticket for an unencrypted connection, which carries sealed datagrams'
+  'plain-closed': 'the same in a closed network'
+  'outside-view': 'how another host sees this one through a NAT'
+  // Members
+  join: 'redeems an invite, or renews a membership; the only protocol for strangers'
+  'join-time': 'whether a host joined while its invite was valid'
+  liveness: 'suspicions and refutations'
+  coordinate: 'the network coordinate of a host'
+  sync: 'anti-entropy of records'
+  // Placement
+  load: 'the load of a host, and its free memory for an owner'
+  refusals: 'which entities a host would refuse'
+  handoff: 'moves a vSwitch'
+  // Trunks
+  trunk: 'exchanges key shares'
+  'trunk-by': 'the same through a third host'
+  'trunk-paths': 'addresses for hole punching and relays'
+  'trunk-relay': 'asks a daemon to relay datagrams'
+  'trunk-datagrams': 'datagrams over the connection between two daemons'
+  // Images and files of machines
+  image: 'a part of an image'
+  'image-meaning': 'the images for which a name stands'
+  'moved-files': 'the changed files of a running machine'
+  'machine-memory': 'its programs with their memory'
+  'snapshot-history': 'the history of a stored copy'
+  snapshots: 'the stored copy'
+  'kept-state': 'the state of the files of a machine with `keep:`'
+  'kept-files': 'these files'
+  'kept-release': 'completes their handover'
+  // State of a VIOLIN
+  status: 'its entities and vSwitches on a host, as a long poll'
+  'trunk-status': 'its trunks'
+  counters: 'its counters'
+  drops: 'its dropped frames'
+  events: 'its events'
+  find: 'its summary, for a host without its record'
+  pointer: 'the pointer from its name to its owner'
+  session: '`exec`, `console` and `capture`'
+  // Private networks and offers
+  networks: 'the networks that a host can join'
+  'network-join': 'joins one'
+  offered: 'adds or removes an entity on an offered vLAN'
+}
+
+export type Protocol = keyof Protocols

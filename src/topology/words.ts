@@ -1,0 +1,78 @@
+/** Reads the words of core/spec/words.ts from a topology file. */
+import * as z from 'zod'
+import { formatDuration, parseDurationMs } from '#core/base/duration.ts'
+import { splitWords } from '#core/base/shell.ts'
+import { specLimits } from '#core/spec/limits.ts'
+import { collectWords, type Word, wordList, type Words, type WordType } from '#core/spec/word-types.ts'
+import { booleanScalar, integerBetween } from './scalars.ts'
+import type { Path, Source } from './source.ts'
+
+export const text: z.ZodString = z.string().max(256)
+
+/** Returns the schemas of words by their keys. */
+export function wordSchemas<T>(
+  words: Words<T>,
+  isWanted: (word: Word) => boolean = () => true
+): z.ZodRawShape {
+  return Object.fromEntries(
+    wordList(words)
+      .filter(isWanted)
+      .map(({ key, type, usual, brief, isRequired }) => {
+        const value = schemaOf(type, usual)
+        const schema = isRequired ? value : value.exactOptional()
+        return [key, brief === undefined ? schema : schema.meta({ description: brief })]
+      })
+  )
+}
+
+function schemaOf(type: WordType, usual?: Word['usual']): z.ZodType {
+  switch (type.kind) {
+    case 'integer':
+      return integerBetween(Number(usual ?? type.min), type.max)
+    case 'seconds':
+      return text
+    case 'flag':
+      return booleanScalar
+    case 'choice':
+      return z.enum(usual === undefined ? type.choices : [String(usual), ...type.choices])
+    case 'text':
+      return type.hint === undefined
+        ? text
+        : z.preprocess(
+            (value) => (typeof value === 'number' ? String(value) : value),
+            z.string().refine(type.isValid, type.hint)
+          )
+    case 'command': {
+      const word = z.string().max(specLimits.text)
+      return z.union([word, z.array(word).max(specLimits.words)])
+    }
+    case 'list': {
+      const list = z
+        .array(schemaOf(type.of))
+        .min(1)
+        .max(type.maxWritten ?? type.max)
+      return type.of.kind === 'text' ? z.union([schemaOf(type.of), list]) : list
+    }
+    case 'map':
+      return z.strictObject(wordSchemas<object>(type.words))
+  }
+}
+
+/** Returns the values of the words in a part of a file that has passed the schema. Throws ViolinError `topology-invalid`. */
+export function readWords<T>(source: Source, path: Path, words: Words<T>, written: object): T {
+  return collectWords(words, ({ key, type, usual }) => {
+    const value: unknown = Reflect.get(written, key)
+    if (value === undefined || value === usual || value === false) return undefined
+    if (type.kind === 'list') return [value].flat()
+    if (type.kind === 'command' && typeof value === 'string') return splitWords(value)
+    if (type.kind !== 'seconds') return value
+    const seconds = (parseDurationMs(value as string) ?? NaN) / 1_000
+    if (Number.isInteger(seconds) && seconds >= type.min && seconds <= type.max) return seconds
+    const [min, max] = [type.min, type.max].map((limit) => formatDuration(limit * 1_000))
+    throw source.errorAt(
+      [...path, key],
+      `${JSON.stringify(value)} is not an interval from ${min} to ${max}`,
+      'write it as 30s, 10m or 1h'
+    )
+  })
+}
