@@ -139,7 +139,6 @@ function takeDown(
   host.stop(presence)
   world.log(presence === 'dead' ? 'dies' : 'loses power', host.index)
   lost(host)
-  for (const trunk of world.trunksOf(host)) trunk.hostStopped(host)
   world.topologyChanged(host)
   return () => {
     world.log('starts', host.index)

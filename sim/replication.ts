@@ -91,7 +91,6 @@ export class Replication {
   }
 
   #isUp(from: Host, to: Host): boolean {
-    const trunk = this.#world.trunk(from, to)
-    return trunk?.isUp(from) === true && !trunk.usesRelay
+    return this.#world.trunk(from, to)?.isDirect(from) === true
   }
 }

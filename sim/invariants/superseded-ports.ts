@@ -101,7 +101,7 @@ function contactSince(world: World, a: Host, b: Host): number {
   const trunk = world.trunk(a, b)
   return trunk === undefined || !world.network.connects(a.index, b.index)
     ? Infinity
-    : Math.max(...trunk.upSince, world.topologyChangedAt)
+    : Math.max(trunk.upSince, world.topologyChangedAt)
 }
 
 /** Allows one beat, a round trip and a stall, and more beats with loss. */

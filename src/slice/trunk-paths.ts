@@ -5,7 +5,7 @@ import type { HostId, HostKey } from '#core/base/ids.ts'
 import { formatEndpoint, parseIp } from '#syscalls/sockets/socket-address.ts'
 import type { TrunkPath, TrunkPathKind, TrunkStatus } from './contract.ts'
 import type { Command, TrunkReport } from './forwarder/base/contract.ts'
-import { pathKind } from './forwarder/paths/underlay-paths.ts'
+import { pathKind } from '#frame/paths/underlay-paths.ts'
 
 type WorkerPaths = Extract<Command, { kind: 'trunk-paths' }>['paths']
 

@@ -12,7 +12,7 @@ const renewalMs = 10 * 60_000
 const checkMs = 60_000
 /** Time from a new path to its measurement, in which its slice finds the best address. */
 const settleMs = 2_000
-/** Duration of a measurement (slice/forwarder/paths/path-rate.ts). */
+/** Duration of a measurement (frame/paths/path-rate.ts). */
 const measurementMs = 3_000
 
 export class PathRates {

@@ -27,10 +27,10 @@ export const controlType = {
   loss: 8,
   /** The keys of the hosts at the sender's site, 8 bytes each. */
   neighbours: 9,
-  /** A datagram of a train that measures the rate of the path (slice/forwarder/paths/path-rate.ts). */
+  /** A datagram of a train that measures the rate of the path (frame/paths/path-rate.ts). */
   train: 10,
   trainReport: 11,
-  /** The sender's own port for data (u16), if it has one (slice/forwarder/paths/data-port.ts). */
+  /** The sender's own port for data (u16), if it has one (frame/paths/data-port.ts). */
   dataPort: 12
 } as const
 

@@ -38,16 +38,17 @@ import { UdpCoalescer } from '#frame/udp-coalescer.ts'
 import { FragmentPool, Unpacker, assemblyBytes } from '#frame/trunk/unpacker.ts'
 import { deriveTrunkSession, createKeyShare } from '#slice/trunk-keys.ts'
 import { decodeKeys, encodeKeys, hostKeyBytes } from '#slice/forwarder/base/host-key.ts'
-import { decodeTrainReport, encodeTrainReport, TrainReceiver } from '#slice/forwarder/paths/path-rate.ts'
-import { PathMtu } from '#slice/forwarder/paths/path-mtu.ts'
+import { decodeTrainReport, encodeTrainReport, TrainReceiver } from '#frame/paths/path-rate.ts'
+import { PathMtu } from '#frame/paths/path-mtu.ts'
 import { readReplicatedFrame, trailerBytes, writeTrailer } from '#slice/forwarder/base/replicated-frame.ts'
-import { UnderlayPaths } from '#slice/forwarder/paths/underlay-paths.ts'
+import { UnderlayPaths } from '#frame/paths/underlay-paths.ts'
 import { generateDhKey } from '#slice/forwarder/crypto/key-schedule.ts'
 import { sealing } from '#slice/forwarder/crypto/datagram-cipher.ts'
 import { phaseMs, TrunkSession } from '#slice/forwarder/crypto/trunk-session.ts'
 import { allocate } from '#syscalls/libc.ts'
 import { type Target, bytesOf, same, text } from '../target.ts'
 import { openDatagram } from '../../slice/forwarder/open-datagram.ts'
+import { randomNonce } from '#slice/forwarder/crypto/nonce.ts'
 
 const term = { counter: 7, host: '0011223344556677' as HostKey }
 const header = { instanceId: 1, stamp: 2, echo: 3, highestCounter: 7, followedTerm: term }
@@ -495,8 +496,8 @@ const answers: Target = {
   maxBytes: 64,
   weight: 6,
   decode(bytes) {
-    const paths = new UnderlayPaths(() => 0.5)
-    const size = new PathMtu()
+    const paths = new UnderlayPaths(() => 0.5, randomNonce)
+    const size = new PathMtu(randomNonce)
     size.reset(0, 'direct', false)
     paths.setAnnounced([near], 0)
     const probes = [size.nextProbe(0) as Uint8Array]

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { RateMeasurement, TrainReceiver } from '#slice/forwarder/paths/path-rate.ts'
+import { RateMeasurement, TrainReceiver } from '#frame/paths/path-rate.ts'
 
 const datagramBytes = 1_472
 

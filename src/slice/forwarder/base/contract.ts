@@ -7,7 +7,7 @@ import type { MacOwner, SupersededPort } from '#core/election/ports.ts'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
 import type { DropCount } from '#frame/drops.ts'
 import type { LinkImpairment } from '#frame/link-impairment.ts'
-import type { PathKind } from '../paths/underlay-paths.ts'
+import type { PathKind } from '#frame/paths/underlay-paths.ts'
 
 /** Settings of a worker. The main thread owns the descriptors. */
 export interface ForwarderStart {

@@ -8,11 +8,11 @@ import {
 } from '#frame/trunk/control.ts'
 import { datagramOverheadBytes, datagramType, maxPlaintextBytes } from '#frame/trunk/datagram.ts'
 import type { Ip } from '#syscalls/sockets/socket-address.ts'
-import { relayedDatagramBytes } from '../paths/path-mtu.ts'
+import { relayedDatagramBytes } from '#frame/paths/path-mtu.ts'
 import type { TrunkContext } from './trunk-context.ts'
 import type { TrunkSession } from '../crypto/trunk-session.ts'
 import { plaintextAt } from './trunk-socket.ts'
-import { isEnclosed } from '../paths/underlay-paths.ts'
+import { isEnclosed } from '#frame/paths/underlay-paths.ts'
 
 /** Maximum number of control items that can be queued in one turn of the loop. */
 const maxQueuedItems = 4096

@@ -4,12 +4,12 @@ import { dropReason } from '#frame/drops.ts'
 import { hasOffload, isLongUdp, offloadHeaderBytes } from '#frame/offload.ts'
 import { type DatagramSink, frameKind, Packer } from '#frame/trunk/packer.ts'
 import { repairExtraBytes } from '#frame/trunk/repair.ts'
-import type { PathMtu } from '../paths/path-mtu.ts'
+import type { PathMtu } from '#frame/paths/path-mtu.ts'
 import type { TrunkContext } from './trunk-context.ts'
 import type { TrunkFec } from './trunk-fec.ts'
 import type { TrunkSession } from '../crypto/trunk-session.ts'
 import { plaintextAt } from './trunk-socket.ts'
-import { isEnclosed, type PathCandidate } from '../paths/underlay-paths.ts'
+import { isEnclosed, type PathCandidate } from '#frame/paths/underlay-paths.ts'
 
 export class FrameSender implements DatagramSink {
   /** Numbers of sent frames and bytes. */

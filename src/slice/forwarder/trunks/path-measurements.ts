@@ -1,14 +1,15 @@
 /** Measures the path of one trunk: its MTU, its rate, and the share of datagrams that it loses. */
 import { type ControlItem, controlType, encodeLoss } from '#frame/trunk/control.ts'
 import type { ControlSender } from './control-sender.ts'
-import { LossRate } from '../paths/loss-rate.ts'
-import { LossWatch } from '../paths/loss-watch.ts'
-import { PathMtu } from '../paths/path-mtu.ts'
-import { RateMeasurement, TrainReceiver } from '../paths/path-rate.ts'
-import { isEnclosed, type PathCandidate } from '../paths/underlay-paths.ts'
+import { LossRate } from '#frame/paths/loss-rate.ts'
+import { LossWatch } from '#frame/paths/loss-watch.ts'
+import { PathMtu } from '#frame/paths/path-mtu.ts'
+import { RateMeasurement, TrainReceiver } from '#frame/paths/path-rate.ts'
+import { isEnclosed, type PathCandidate } from '#frame/paths/underlay-paths.ts'
+import { randomNonce } from '../crypto/nonce.ts'
 
 export class PathMeasurements {
-  readonly mtu: PathMtu = new PathMtu()
+  readonly mtu: PathMtu = new PathMtu(randomNonce)
   /** Rate of the path in bits per second; null: not measured. */
   rate: number | null = null
   readonly #control: ControlSender

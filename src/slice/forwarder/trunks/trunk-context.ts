@@ -4,10 +4,10 @@ import type { Packer } from '#frame/trunk/packer.ts'
 import type { FragmentPool } from '#frame/trunk/unpacker.ts'
 import type { HostKey } from '#core/base/ids.ts'
 import type { Buffers } from '../base/buffers.ts'
-import type { DataPort } from '../paths/data-port.ts'
+import type { DataPort } from '#frame/paths/data-port.ts'
 import type { SessionSet } from '../crypto/session-set.ts'
 import type { TrunkSocket } from './trunk-socket.ts'
-import type { UnderlayPaths } from '../paths/underlay-paths.ts'
+import type { UnderlayPaths } from '#frame/paths/underlay-paths.ts'
 import type { UplinkQueue } from './uplink-queue.ts'
 
 /** Services that all trunks of a worker share. */

@@ -7,7 +7,7 @@ import type { HostKey } from '#core/base/ids.ts'
 import { formatEndpoint, type Ip, parseIp } from '#syscalls/sockets/socket-address.ts'
 import type { TrunkReport, TrunkSessionParams } from '../base/contract.ts'
 import { ControlSender } from './control-sender.ts'
-import { DataPort } from '../paths/data-port.ts'
+import { DataPort } from '#frame/paths/data-port.ts'
 import { FrameSender } from './frame-sender.ts'
 import { PathMeasurements } from './path-measurements.ts'
 import { SessionSet } from '../crypto/session-set.ts'
@@ -21,7 +21,8 @@ import {
   isIndirect,
   isEnclosed,
   UnderlayPaths
-} from '../paths/underlay-paths.ts'
+} from '#frame/paths/underlay-paths.ts'
+import { randomNonce } from '../crypto/nonce.ts'
 
 /** Interval at which a new session is requested while the trunk has no path. */
 export const sessionRetryMs = 5_000
@@ -54,7 +55,7 @@ export class Trunk implements FrameSink, TrunkContext {
   readonly paths: UnderlayPaths
   readonly control: ControlSender
   readonly measurements: PathMeasurements
-  readonly dataPort: DataPort = new DataPort()
+  readonly dataPort: DataPort = new DataPort(randomNonce)
   readonly repairs: TrunkFec
   /** When the peer was last reported alive to the elections. */
   aliveReportedMs: number = -Infinity
@@ -81,7 +82,7 @@ export class Trunk implements FrameSink, TrunkContext {
     this.tags = new TagSpace(self, peer, env.random)
     this.env = env
     this.sessions = new SessionSet(({ localIndex }) => env.removeReceiver(localIndex))
-    this.paths = new UnderlayPaths(env.random)
+    this.paths = new UnderlayPaths(env.random, randomNonce)
     this.control = new ControlSender(this)
     this.measurements = new PathMeasurements(this.control)
     this.repairs = new TrunkFec(env.buffers.memory)

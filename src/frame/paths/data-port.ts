@@ -4,7 +4,7 @@
  * mixed, since the kernel combines those with equal addresses and ports (UDP_GRO). A firewall may block the own port. So
  * it is used only while the peer answers probes there.
  */
-import { PendingProbes } from './pending-probes.ts'
+import { type Nonces, PendingProbes } from './pending-probes.ts'
 import {
   isIndirect,
   keepAliveMs,
@@ -20,10 +20,14 @@ export class DataPort {
   /** The path in use. Only a direct one is probed. */
   #path: PathCandidate | null = null
   #isReachable = false
-  readonly #probes = new PendingProbes<null>()
+  readonly #probes: PendingProbes<null>
   #sentMs = Number.NaN
   #missed = 0
   #nextMs = Infinity
+
+  constructor(nonces: Nonces) {
+    this.#probes = new PendingProbes(nonces)
+  }
 
   /** Sets the port that the peer announced, or 0. */
   setPort(port: number, nowMs: number): void {

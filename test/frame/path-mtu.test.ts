@@ -9,10 +9,11 @@ import {
   sizeConfirmMs,
   sizeMaxMissed,
   sizeTimeoutMs
-} from '#slice/forwarder/paths/path-mtu.ts'
+} from '#frame/paths/path-mtu.ts'
+import { randomNonce } from '#slice/forwarder/crypto/nonce.ts'
 
 function started(): PathMtu {
-  const size = new PathMtu()
+  const size = new PathMtu(randomNonce)
   size.reset(0, 'direct', false)
   return size
 }
@@ -87,7 +88,7 @@ test('a relayed datagram fits the base size', () => {
 })
 
 test('the full size over IPv6 leaves room for the longer header', () => {
-  const size = new PathMtu()
+  const size = new PathMtu(randomNonce)
   size.reset(0, 'direct', true)
   const probe = size.nextProbe(0)
   assert.equal(size.probeBytes, 1_452)

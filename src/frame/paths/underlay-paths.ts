@@ -8,8 +8,10 @@
  * Indirect paths ({@link pathKind}) are probed only while no direct path is confirmed. When a direct path answers, it
  * replaces an indirect one.
  */
-import type { Ip } from '#syscalls/sockets/socket-address.ts'
-import { PendingProbes } from './pending-probes.ts'
+import { type Nonces, PendingProbes } from './pending-probes.ts'
+
+/** An IPv4 address as a number, or an IPv6 address as a text. */
+type Ip = number | string
 
 /** Kinds of paths to a peer, in order of preference: a path is used only if no path of a preferred kind answers. */
 export const pathKind = {
@@ -77,13 +79,14 @@ export interface PathCandidate {
 export class UnderlayPaths {
   current: PathCandidate | null = null
   readonly #candidates: PathCandidate[] = []
-  readonly #probes = new PendingProbes<PathCandidate>()
+  readonly #probes: PendingProbes<PathCandidate>
   readonly #random: () => number
   /** Cached, because the worker reads it in every turn; null after a change. */
   #deadlineMs: number | null = null
 
-  constructor(random: () => number) {
+  constructor(random: () => number, nonces: Nonces) {
     this.#random = random
+    this.#probes = new PendingProbes(nonces)
   }
 
   get candidates(): readonly PathCandidate[] {

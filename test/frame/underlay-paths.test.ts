@@ -10,15 +10,16 @@ import {
   probeTimeoutMs,
   relayIp,
   searchMs
-} from '#slice/forwarder/paths/underlay-paths.ts'
-import { maxAnswerAgeMs } from '#slice/forwarder/paths/pending-probes.ts'
+} from '#frame/paths/underlay-paths.ts'
+import { maxAnswerAgeMs } from '#frame/paths/pending-probes.ts'
+import { randomNonce } from '#slice/forwarder/crypto/nonce.ts'
 
 const near = { ip: 0x0a000001, port: 1000 }
 const far = { ip: 0x0a000002, port: 2000 }
 
 /** Simulates addresses that answer after a round trip, on a virtual clock. */
 class Network {
-  readonly paths = new UnderlayPaths(() => 0.5)
+  readonly paths = new UnderlayPaths(() => 0.5, randomNonce)
   readonly rtt = new Map<number, number>()
   /** Ports that do not answer. */
   readonly silent = new Set<number>()

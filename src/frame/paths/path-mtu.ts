@@ -9,8 +9,8 @@ import {
   ipv6HeaderExtraBytes,
   maxDatagramBytes,
   relayKeyBytes
-} from '#frame/trunk/datagram.ts'
-import { PendingProbes } from './pending-probes.ts'
+} from '../trunk/datagram.ts'
+import { type Nonces, PendingProbes } from './pending-probes.ts'
 
 /** Size that every path is expected to carry: RFC 8899's BASE_PLPMTU. */
 export const baseDatagramBytes = 1200
@@ -33,11 +33,15 @@ export class PathMtu {
   bytes: number = baseDatagramBytes
   /** Length of a probe: the full size of a path of 1,500 bytes. */
   probeBytes: number = maxDatagramBytes
-  readonly #probes = new PendingProbes<null>()
+  readonly #probes: PendingProbes<null>
   #sentMs = Number.NaN
   #missed = 0
   #nextMs = Infinity
   #answeredMs = -Infinity
+
+  constructor(nonces: Nonces) {
+    this.#probes = new PendingProbes(nonces)
+  }
 
   /** Starts again for another path. Only a direct path is probed. */
   reset(nowMs: number, path: 'none' | 'direct' | 'relayed', isIpv6: boolean): void {

@@ -1,21 +1,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { PathCandidate, PathKind } from '#slice/forwarder/paths/underlay-paths.ts'
-import {
-  keepAliveMs,
-  maxMissed,
-  pathKind,
-  probeTimeoutMs,
-  spareMs
-} from '#slice/forwarder/paths/underlay-paths.ts'
-import { DataPort } from '#slice/forwarder/paths/data-port.ts'
+import type { PathCandidate, PathKind } from '#frame/paths/underlay-paths.ts'
+import { keepAliveMs, maxMissed, pathKind, probeTimeoutMs, spareMs } from '#frame/paths/underlay-paths.ts'
+import { DataPort } from '#frame/paths/data-port.ts'
+import { randomNonce } from '#slice/forwarder/crypto/nonce.ts'
 
 const pathOf = (kind: PathKind) => ({ port: 4790, kind }) as PathCandidate
 const path = pathOf(pathKind.direct)
 
 /** A port that has answered its first probe at 0 ms. */
 function answered(): DataPort {
-  const dataPort = new DataPort()
+  const dataPort = new DataPort(randomNonce)
   dataPort.setPath(path, 0)
   dataPort.setPort(4791, 0)
   assert.equal(dataPort.on(path), 4790)

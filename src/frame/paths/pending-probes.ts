@@ -2,8 +2,10 @@
  * Probes that wait for an answer. Each has a fresh random nonce, which the peer returns: so an answer proves that the
  * peer received this very probe, and measures its round trip.
  */
-import { randomFillSync } from 'node:crypto'
-import { probeBytes } from '#frame/trunk/control.ts'
+import { probeBytes } from '../trunk/control.ts'
+
+/** Returns the body of a probe: `probeBytes` bytes that the peer cannot guess. */
+export type Nonces = () => Uint8Array
 
 /**
  * Maximum age of a probe whose answer is accepted. A later answer shows that the peer was stalled; it does not measure
@@ -21,6 +23,11 @@ interface PendingProbe<T> {
 export class PendingProbes<T> {
   /** By nonce, in the order of sending. */
   readonly #pending = new Map<string, PendingProbe<T>>()
+  readonly #nonces: Nonces
+
+  constructor(nonces: Nonces) {
+    this.#nonces = nonces
+  }
 
   /** Returns the body of a new probe. */
   add(target: T, nowMs: number): Uint8Array {
@@ -28,7 +35,7 @@ export class PendingProbes<T> {
       if (sentMs + maxAnswerAgeMs >= nowMs && this.#pending.size < maxPending) break
       this.#pending.delete(nonce)
     }
-    const body = randomFillSync(new Uint8Array(probeBytes))
+    const body = this.#nonces()
     this.#pending.set(nonceOf(body), { target, sentMs: nowMs })
     return body
   }
@@ -48,5 +55,5 @@ export class PendingProbes<T> {
 }
 
 function nonceOf(body: Uint8Array): string {
-  return Buffer.from(body.buffer, body.byteOffset, body.length).toString('latin1')
+  return String.fromCharCode(...body.subarray(0, probeBytes + 1))
 }

@@ -1,0 +1,143 @@
+/** One host's end of a trunk. The production code probes its paths, and chooses one of them. */
+import { probeBytes } from '#frame/trunk/control.ts'
+import { isIndirect, keepAliveMs, relayIp, UnderlayPaths } from '#frame/paths/underlay-paths.ts'
+import type { Host } from './host.ts'
+import type { World } from './world.ts'
+
+/** Where a datagram goes or comes from: the peer's only address, or `relayIp` with the index of a relay as the port. */
+export interface Address {
+  readonly ip: number | string
+  readonly port: number
+}
+
+const directAddress: Address = { ip: 1, port: 1 }
+
+/** What an end needs of its trunk. */
+export interface Wire {
+  /** Sends a sealed datagram. `arrive` runs at the other end, with the address from which it came. */
+  transmit(from: TrunkEnd, to: Address, what: string, arrive: (at: TrunkEnd, source: Address) => void): void
+  /** Whether probes cannot change the path of this end until the next change of reachability. */
+  isSettled(end: TrunkEnd): boolean
+}
+
+export function sourceThrough(relay: Host | null): Address {
+  return relay === null ? directAddress : { ip: relayIp, port: relay.index }
+}
+
+/** An end lasts as long as the host's slice. */
+export class TrunkEnd {
+  readonly host: Host
+  readonly peer: Host
+  readonly paths: UnderlayPaths
+  /** Time since which the end has a path; Infinity: it has none. */
+  upSince: number = Infinity
+  readonly #world: World
+  readonly #wire: Wire
+  readonly #incarnation: number
+  /** Time of the timer that counts; Infinity: none is set. */
+  #timerAt = Infinity
+  #probes = 0
+
+  constructor(world: World, wire: Wire, host: Host, peer: Host) {
+    this.#world = world
+    this.#wire = wire
+    this.host = host
+    this.peer = peer
+    this.#incarnation = host.incarnation
+    this.paths = new UnderlayPaths(
+      () => world.random.trunks.next(),
+      () => {
+        const nonce = new Uint8Array(probeBytes)
+        new DataView(nonce.buffer).setUint32(0, this.#probes++)
+        return nonce
+      }
+    )
+  }
+
+  get isAlive(): boolean {
+    return this.host.running && this.host.incarnation === this.#incarnation
+  }
+
+  get isUp(): boolean {
+    return this.upSince !== Infinity && this.isAlive
+  }
+
+  get isDirect(): boolean {
+    return this.isUp && this.paths.current !== null && !isIndirect(this.paths.current)
+  }
+
+  /** Begins a new session, as `Trunks.addSession` does. */
+  addSession(): void {
+    const { host, peer } = this
+    for (const trunk of this.#world.trunksOf(host))
+      if (trunk.other(host) !== peer && trunk.isUp(host)) this.offerRelay(trunk.other(host))
+    this.paths.setAnnounced([directAddress], host.slice.now)
+    if (this.isUp) host.slice.trunkChanged(peer, true, true)
+    this.#schedule()
+  }
+
+  offerRelay(relay: Host): void {
+    this.paths.addRelay(relay.index, this.host.slice.now)
+  }
+
+  close(): void {
+    this.paths.current = null
+    this.#report()
+  }
+
+  noteSource({ ip, port }: Address): void {
+    const { current } = this.paths
+    if (current?.ip === ip && current.port === port) return
+    this.paths.noteSource(ip, port, this.host.slice.now)
+    this.#schedule()
+  }
+
+  /** Probes again after a pause. The probes that were left out would have had any phase. */
+  wake(): void {
+    if (this.#timerAt !== Infinity || this.#wire.isSettled(this)) return
+    const isLate = this.isUp && this.paths.deadlineMs < this.host.slice.now
+    if (isLate) this.#setTimer(this.#world.clock.now + this.#world.random.trunks.next() * keepAliveMs)
+    else this.#schedule()
+  }
+
+  #schedule(): void {
+    const at = Math.max(this.#world.clock.now, this.paths.deadlineMs - this.host.slice.clockMs)
+    if (at < this.#timerAt && this.isAlive && !this.#wire.isSettled(this)) this.#setTimer(at)
+  }
+
+  #setTimer(at: number): void {
+    this.#timerAt = at
+    // The production loop reads all input before it looks at its deadlines.
+    this.#world.clock.at(at + 1e-6, () => {
+      if (this.#timerAt === at && this.isAlive) this.host.threads.worker.run('port', () => this.#tick())
+    })
+  }
+
+  #tick(): void {
+    this.#timerAt = Infinity
+    if (this.#wire.isSettled(this)) return
+    this.paths.sendProbes(this.host.slice.now, (candidate, nonce) =>
+      this.#wire.transmit(this, candidate, 'probe', (other, source) =>
+        this.#wire.transmit(other, source, 'answer', () => this.#handleAnswer(nonce))
+      )
+    )
+    this.#report()
+    this.#schedule()
+  }
+
+  #handleAnswer(nonce: Uint8Array): void {
+    if (!this.isAlive || !this.paths.handleAnswer(nonce, this.host.slice.now)) return
+    this.#report()
+    this.#schedule()
+  }
+
+  #report(): void {
+    const { host, peer } = this
+    const up = this.paths.current !== null
+    if (up === this.isUp) return
+    this.upSince = up ? this.#world.clock.now : Infinity
+    for (const trunk of up ? this.#world.trunksOf(host) : [])
+      if (trunk.other(host) !== peer) trunk.offerRelay(host, peer)
+    host.slice.trunkChanged(peer, up, up)
+  }
+}
