@@ -71,7 +71,7 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
   await adoptSlices(parts)
   cleanup.adopt(await serve(parts), (api) => api.close())
   parts.records.attach(mesh)
-  await startMaintenance({ ...parts, mappings }, running)
+  await startMaintenance(parts, mappings, running)
   // Only now, because a service that fails to start every second would displace all earlier events.
   storing.use(open.eventLog.store())
   storing.defer(() => open.eventLog.add('daemon-stopped', null, 'the daemon stopped'))

@@ -1,5 +1,5 @@
 /** Checks whether this machine can run VIOLINs, by trying it. Temporary changes to the machine are undone at the end. */
-import type { Check } from './checks/check.ts'
+import type { Check } from '#api/tasks.ts'
 import { checkClock, checkDoors, checkOptionalFeatures, checkPrograms } from './checks/features.ts'
 import { checkFolder } from './checks/folder.ts'
 import { runTrial } from './checks/trial.ts'

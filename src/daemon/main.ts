@@ -1,11 +1,12 @@
 /**
  * The daemon's program. `run --dir DIR [--listen MULTIADDR]...` runs the host in the foreground;
- * `init|id|join|doctor|build|kernel|import|pull --dir DIR` run once, read options as JSON from standard input and print one
- * JSON line, `{"ok":…}` or `{"error":…}`.
+ * `TASK --dir DIR` does a task of api/tasks.ts: it reads options as JSON from standard input and prints one JSON line,
+ * `{"ok":…}` or `{"error":…}`.
  */
 import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 import * as z from 'zod'
+import type { Tasks } from '#api/tasks.ts'
 import { ViolinError, errorCodes, errorData } from '#core/base/errors.ts'
 import { runProgram } from '#process/program.ts'
 import { printable } from '#core/base/printable.ts'
@@ -40,6 +41,18 @@ const pulling = z.strictObject({ image: z.string() })
 const pullingLab = z.strictObject({ images: z.array(z.string()) })
 const joining = founding.extend({ token: z.string().max(64 * 1024), via: z.array(z.string()).optional() })
 
+const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]> } = {
+  init: async (dir) => foundMesh(dir, await options(founding)),
+  id: prepareJoin,
+  join: (dir) => options(joining).then(({ token, ...rest }) => joinMesh(dir, token, rest)),
+  build: (dir) => options(building).then(({ image, own }) => buildImage(dir, image, own)),
+  kernel: buildKernelImage,
+  import: async (dir) => importContainer(dir, await options(importing)),
+  pull: async (dir) => pullContainer(dir, await options(pulling)),
+  'pull-lab': async (dir) => pullLabImages(dir, await options(pullingLab)),
+  doctor: async (dir) => ({ checks: await doctor(dir) })
+}
+
 async function run(
   dir: string,
   { listen, announce, debug }: { listen: readonly string[]; announce: readonly string[]; debug: boolean }
@@ -59,7 +72,7 @@ async function run(
   return 0
 }
 
-async function once<T>(work: () => Promise<T>): Promise<number> {
+async function once(work: () => Promise<unknown>): Promise<number> {
   try {
     process.stdout.write(`${JSON.stringify({ ok: await work() })}\n`)
     return 0
@@ -86,40 +99,10 @@ async function main(): Promise<number> {
   })
   const dir = values.dir
   if (dir === undefined) throw new ViolinError('usage', 'no folder given', 'daemon run --dir DIR')
-  switch (positionals[0]) {
-    case 'run':
-      return run(dir, values)
-    case 'init':
-      return once(async () => foundMesh(dir, await options(founding)))
-    case 'id':
-      return once(async () => prepareJoin(dir))
-    case 'join':
-      return once(async () => {
-        const { token, ...rest } = await options(joining)
-        return joinMesh(dir, token, rest)
-      })
-    case 'build':
-      return once(async () => {
-        const { image, own } = await options(building)
-        return buildImage(dir, image, own)
-      })
-    case 'kernel':
-      return once(() => buildKernelImage(dir))
-    case 'import':
-      return once(async () => importContainer(dir, await options(importing)))
-    case 'pull':
-      return once(async () => pullContainer(dir, await options(pulling)))
-    case 'pull-lab':
-      return once(async () => pullLabImages(dir, await options(pullingLab)))
-    case 'doctor':
-      return once(async () => ({ checks: await doctor(dir) }))
-    default:
-      throw new ViolinError(
-        'usage',
-        `no mode ${positionals[0] ?? ''}`,
-        'run, init, id, join, build, kernel, import, pull, pull-lab or doctor'
-      )
-  }
+  const [mode = ''] = positionals
+  if (mode === 'run') return run(dir, values)
+  if (Object.hasOwn(tasks, mode)) return once(() => tasks[mode as keyof Tasks](dir))
+  throw new ViolinError('usage', `no mode ${mode}`, `run, ${Object.keys(tasks).join(', ')}`)
 }
 
 runProgram(() =>

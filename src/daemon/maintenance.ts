@@ -1,13 +1,11 @@
 /** Keeps a running host's records, membership, images and settings current. */
 import { errorData } from '#core/base/errors.ts'
 import type { DaemonParts } from './connect-parts.ts'
-import { watchDuplicateIdentity } from './membership/duplicate-identity.ts'
+import { keepMembership } from './membership/create.ts'
 import { listenPort } from './local/identity.ts'
 import { publishHostRecord } from './peers/host.ts'
 import { watchOwnRevocation } from './membership/own-revocation.ts'
 import type { Port, PortMappings } from './nat/port-mappings.ts'
-import { Renewal } from './membership/renewal.ts'
-import { SlotRecovery } from './membership/slot-recovery.ts'
 import { MetricsServer } from './metrics-server.ts'
 import { Adaptations } from './violins/adaptations.ts'
 import { reloadSettings } from './violins/owner-policy.ts'
@@ -19,43 +17,41 @@ const pathTimerMs = 1_000
 
 /** Publishes this host's record, and starts the regular maintenance, which runs until `cleanup` is disposed. */
 export async function startMaintenance(
-  parts: DaemonParts & { readonly mappings: PortMappings },
+  parts: DaemonParts,
+  mappings: PortMappings,
   cleanup: AsyncDisposableStack
 ): Promise<void> {
-  const { host, records, eventLog, log } = parts
+  const { host, records, peers, loads, violins, images, changes, moves, settings, eventLog, log } = parts
   const publish = (): Promise<boolean> => announceHost(parts)
   await publish()
-  const renewal = new Renewal({ ...parts, onMembershipChanged: publish })
-  const slotRecovery = await SlotRecovery.load({
-    ...parts,
-    onMembershipChanged: async () => {
-      await publish()
-      await renewal.renewViolins()
-    }
-  })
+  const checkMembership = await keepMembership(parts, publish, cleanup)
   cleanup.defer(watchOwnRevocation(parts))
-  cleanup.defer(
-    watchDuplicateIdentity({
-      self: host.identity.host.publicKey,
-      records,
-      publish,
-      warn: (text) => eventLog.add('key-twice', null, text),
-      log
-    })
-  )
   const metrics = cleanup.adopt(new MetricsServer(parts), (one) => one.close())
   const updateMetrics = (): Promise<void> =>
     metrics.update().catch((error: unknown) => eventLog.add('settings', null, errorData(error).message))
   await updateMetrics()
-  const adaptations = new Adaptations({ ...parts, self: host.identity.id })
+  const self = host.identity.id
+  const adaptations = new Adaptations({
+    self,
+    records,
+    peers,
+    loads,
+    violins,
+    images,
+    changes,
+    moves,
+    settings,
+    eventLog
+  })
   const publishMappings = (): void => {
     publish().catch((error: unknown) =>
       log.debug('forwarded ports not published', { reason: errorData(error).message })
     )
   }
-  cleanup.defer(parts.mappings.keep(() => forwardedPorts(parts), publishMappings))
+  cleanup.defer(mappings.keep(() => forwardedPorts(parts), publishMappings))
   const timer = setInterval(() => {
-    maintain(parts, publish, renewal, slotRecovery)
+    maintain(parts, publish)
+    checkMembership()
     void updateMetrics()
   }, maintenanceIntervalMs)
   cleanup.defer(() => clearInterval(timer))
@@ -67,19 +63,12 @@ export async function startMaintenance(
   cleanup.defer(() => clearInterval(pathTimer))
 }
 
-function maintain(
-  parts: DaemonParts,
-  publish: () => Promise<boolean>,
-  renewal: Renewal,
-  slotRecovery: SlotRecovery
-): void {
-  const { reconciler, mesh, images, invites, joinTimes, slices, log } = parts
+function maintain(parts: DaemonParts, publish: () => Promise<boolean>): void {
+  const { reconciler, images, invites, joinTimes, slices, log } = parts
   const logFailure = (message: string) => (error: unknown) =>
     log.warn(message, { reason: errorData(error).message })
   reconciler.refresh()
   publish().catch(logFailure('host record not published'))
-  void slotRecovery.check(mesh.members().length === 0)
-  void renewal.check()
   void images.sweep(Date.now())
   reloadSettings(parts)
     .then(() => slices.applyLimits())

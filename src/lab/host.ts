@@ -11,15 +11,8 @@ import { runSync, spawn, systemEnvironment } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
 import type { HostPlan, LabPlan } from './plan.ts'
 import { processScopeOf } from './plan.ts'
-import {
-  argumentsOf,
-  findProcess,
-  kill,
-  killAllIn,
-  type ProcessId,
-  processesIn,
-  waitForExit
-} from './processes.ts'
+import { argumentsOf, killAllIn, processesIn } from './processes.ts'
+import { findProcess, kill, type ProcessId, waitForExit } from '#process/process-id.ts'
 
 /** Time after which a command is killed, unless the lab is busy. */
 const commandTimeoutMs = 120_000

@@ -31,7 +31,8 @@ import {
   writeState
 } from './plan.ts'
 import { controlGroupsOf, removeControlGroup } from './control-groups.ts'
-import { findProcess, killAllIn, type ProcessId } from './processes.ts'
+import { killAllIn } from './processes.ts'
+import { findProcess, type ProcessId } from '#process/process-id.ts'
 
 /** Time for the underlay to start: its only switch elects itself within a second. */
 const readyTimeoutMs = 15_000

@@ -15,15 +15,8 @@ import { controlGroupsOf } from './control-groups.ts'
 import { asRoot, LabHost } from './host.ts'
 import { removeLab } from './keeper.ts'
 import { type LabPlan, type LabState, type HostSite, planLab, readStates, processScopeOf } from './plan.ts'
-import {
-  argumentsOf,
-  findProcess,
-  isAlive,
-  kill,
-  type ProcessId,
-  processesIn,
-  waitForExit
-} from './processes.ts'
+import { argumentsOf, processesIn } from './processes.ts'
+import { findProcess, isAlive, kill, type ProcessId, waitForExit } from '#process/process-id.ts'
 
 /** Time for a keeper to remove its lab. */
 const shutdownTimeoutMs = 60_000

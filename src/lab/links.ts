@@ -3,7 +3,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { type LinkField, type LinkSettings, mergeLinkSettings } from '#core/spec/link.ts'
 import { isKeeper } from './lab.ts'
 import { type LabState, writeState } from './plan.ts'
-import { kill } from './processes.ts'
+import { kill } from '#process/process-id.ts'
 
 export interface HostLink {
   readonly host: string

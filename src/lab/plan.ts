@@ -6,7 +6,8 @@ import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import { isName } from '#core/base/name.ts'
 import { linkParameters, type LinkSettings } from '#core/spec/link.ts'
-import type { ProcessId, ProcessScope } from './processes.ts'
+import type { ProcessScope } from './processes.ts'
+import type { ProcessId } from '#process/process-id.ts'
 
 /** An overlay host and the one-way delay of its link to the underlay. */
 export interface HostSite {

@@ -2,8 +2,8 @@
  * Checks the addresses and gateways of a topology file. An address must be unique and inside its network, and a gateway
  * must be a router.
  */
-import { formatIpv4, isHostAddress, parseIpv4, parseSubnet } from '#core/base/ipv4.ts'
-import { formatIpv6, isHostAddress6, parseIpv6, parseSubnet6 } from '#core/base/ipv6.ts'
+import { formatIpv4, isHostAddress, parseIpv4, parseSubnet } from '#core/ip/ipv4.ts'
+import { formatIpv6, isHostAddress6, parseIpv6, parseSubnet6 } from '#core/ip/ipv6.ts'
 import { closestMatch } from '#core/base/suggest.ts'
 import { noGateway, type TopologyLan } from '#core/spec/spec.ts'
 import type { PlacedEntity } from './entities.ts'

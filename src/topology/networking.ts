@@ -5,9 +5,9 @@
 import { type DriverName, driverTraits } from '#core/spec/drivers.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { tinyImage } from '#core/spec/image.ts'
-import { parseIpv4, parseSubnet } from '#core/base/ipv4.ts'
-import { formatIpv6, parseIpv6, parseSubnet6 } from '#core/base/ipv6.ts'
-import { type Network, parseNetwork, unusableReason } from '#core/base/networks.ts'
+import { parseIpv4, parseSubnet } from '#core/ip/ipv4.ts'
+import { formatIpv6, parseIpv6, parseSubnet6 } from '#core/ip/ipv6.ts'
+import { type Network, parseNetwork, unusableReason } from '#core/ip/networks.ts'
 import { isName } from '#core/base/name.ts'
 import {
   type EntityKind,

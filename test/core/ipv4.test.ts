@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isIPv4 } from 'node:net'
 import * as fc from 'fast-check'
-import { formatIpv4, isHostAddress, parseIpv4, parseSubnet } from '#core/base/ipv4.ts'
+import { formatIpv4, isHostAddress, parseIpv4, parseSubnet } from '#core/ip/ipv4.ts'
 
 const addresses = fc.integer({ min: 0, max: 2 ** 32 - 1 })
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { isIPv6, SocketAddress } from 'node:net'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { formatIpv6, isHostAddress6, parseIpv6, parseSubnet6 } from '#core/base/ipv6.ts'
+import { formatIpv6, isHostAddress6, parseIpv6, parseSubnet6 } from '#core/ip/ipv6.ts'
 
 /** Arbitrary addresses with many groups of zeros, as in practice. */
 const addresses = fc

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
-import { isHostAddress, parseIpv4, parseSubnet } from '#core/base/ipv4.ts'
+import { isHostAddress, parseIpv4, parseSubnet } from '#core/ip/ipv4.ts'
 import { addressOf, namesOf } from '#core/layout/addresses.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import { entity, host, id, lan, meshes, nobody, router, settle, topologies, topology } from './topologies.ts'
-import type { Subnet } from '#core/base/ipv4.ts'
+import type { Subnet } from '#core/ip/ipv4.ts'
 import type { Spec, SpecEntity, SpecNic, Topology, TopologyLan } from '#core/spec/spec.ts'
 
 const resolve = (wanted: Topology, previous: Spec | null = null): Spec =>

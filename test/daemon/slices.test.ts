@@ -16,7 +16,7 @@ import { buildTiny } from '#images/tiny.ts'
 import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { ControlGroups, groupSupport } from '#daemon/slices/control-groups.ts'
 import { defaultProgram, type SliceProgram } from '#daemon/slices/jail.ts'
-import { findProcess, waitForExit } from '#daemon/slices/process.ts'
+import { findProcess, waitForExit } from '#process/process-id.ts'
 import type { SliceMessage } from '#daemon/slices/connection.ts'
 import type { Slice } from '#daemon/slices/slice.ts'
 import { Slices, type SlicesEvent } from '#daemon/slices/slices.ts'
@@ -648,7 +648,7 @@ test('a slice ends when its folder is removed', needs.jails, async (context) => 
   const id = findProcess(slice.pid)
   await rm(join(host.folder, 'slices', first.slice(0, 16)), { recursive: true })
   await host.until('its end', () => host.events.some(({ kind }) => kind === 'died'))
-  assert.ok(id !== null && (await waitForExit(id, 20_000)))
+  assert.ok(id !== null && (await waitForExit([id], 20_000)))
 })
 
 test('rejects a daemon of a lower generation', needs.jails, async (context) => {

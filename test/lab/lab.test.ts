@@ -19,7 +19,7 @@ import { crypto, freshSeed, signerOf } from '#daemon/local/crypto.ts'
 import { violinProgram } from '#lab/host.ts'
 import { Lab, leftoversOf, removeLabs } from '#lab/lab.ts'
 import { type LabPlan, readStates } from '#lab/plan.ts'
-import { findProcess, isAlive, kill, waitForExit } from '#lab/processes.ts'
+import { findProcess, isAlive, kill, waitForExit } from '#process/process-id.ts'
 import { longestGap } from '#lab/gap.ts'
 
 const places = [

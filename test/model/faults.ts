@@ -1,5 +1,5 @@
 /** What goes wrong while an operation runs. */
-import { kill } from '#lab/processes.ts'
+import { kill } from '#process/process-id.ts'
 import { injectFault, slicesOf } from '../net/chaos/hosts.ts'
 import type { FaultKind } from '../net/chaos/script.ts'
 import type { World } from './world.ts'

@@ -9,14 +9,15 @@ const src = resolve(import.meta.dirname, '../../src')
 const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   core: {
     base: [],
-    spec: ['base'],
-    admission: ['base'],
+    ip: [],
+    spec: ['base', 'ip'],
+    admission: ['base', 'ip'],
     election: ['base'],
-    layout: ['base', 'spec'],
+    layout: ['base', 'ip', 'spec'],
     doors: ['base', 'spec', 'layout'],
     liveness: ['base', 'admission'],
-    records: ['base', 'spec', 'admission'],
-    routing: ['base', 'spec', 'layout'],
+    records: ['base', 'ip', 'spec', 'admission'],
+    routing: ['base', 'ip', 'spec', 'layout'],
     run: ['base', 'spec', 'layout', 'records', 'routing']
   },
   daemon: {

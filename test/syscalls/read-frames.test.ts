@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { parseIpv4 } from '#core/base/ipv4.ts'
+import { parseIpv4 } from '#core/ip/ipv4.ts'
 import { allocate, close, free } from '#syscalls/libc.ts'
 import { SendBatch } from '#syscalls/sockets/mmsg.ts'
 import { frameLengths, readFrames } from '#syscalls/read-frames.ts'

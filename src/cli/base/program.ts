@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
+import type { Tasks } from '#api/tasks.ts'
 import { errorFrom, type ErrorData, ViolinError } from '#core/base/errors.ts'
 import { spawn } from '#process/spawn.ts'
 
@@ -44,12 +45,12 @@ export function replaceProcess(program: 'daemon' | 'lab', args: readonly string[
 }
 
 /** Runs a task of the daemon's program that needs no running daemon. Throws its error. `signal` asks it to end. */
-export async function runDaemonTask(
-  task: 'init' | 'id' | 'join' | 'build' | 'kernel' | 'import' | 'pull' | 'pull-lab' | 'doctor',
+export async function runDaemonTask<T extends keyof Tasks>(
+  task: T,
   dir: string,
-  options: object,
+  options: Tasks[T][0],
   signal?: AbortSignal
-): Promise<unknown> {
+): Promise<Tasks[T][1]> {
   const child = spawn(process.execPath, [pathOf('daemon'), task, '--dir', dir], {
     stdio: ['pipe', 'pipe', 'inherit'],
     // Downloads use the proxies and logins of the user.
@@ -63,7 +64,7 @@ export async function runDaemonTask(
   if (line.error !== undefined) throw errorFrom(line.error)
   if (!('ok' in line))
     throw new ViolinError('internal', `${task} returned no result`, 'run it again with --debug')
-  return line.ok
+  return line.ok as Tasks[T][1]
 }
 
 /**

@@ -19,10 +19,7 @@ export interface NewHost {
 export async function ensureHost(context: Context, options: NewHost): Promise<void> {
   if (!isMember(context.dir)) {
     assertRoot()
-    const created = (await runDaemonTask('init', context.dir, options)) as {
-      name: string
-      rootKeyFile: string
-    }
+    const created = await runDaemonTask('init', context.dir, options)
     reportLine(`created a mesh with its first host ${created.name}`)
     reportLine(`keep its root key in a safe place, away from this machine: ${created.rootKeyFile}`)
   }
@@ -39,7 +36,7 @@ export async function joinMesh(context: Context, token: string, options: NewHost
     )
   assertRoot()
   const joining = runDaemonTask('join', context.dir, { token, ...options })
-  const { name } = (await withProgressLine('contacting members of the mesh', joining)) as { name: string }
+  const { name } = await withProgressLine('contacting members of the mesh', joining)
   reportLine(`${name} joined the mesh`)
   await ensureDaemon(context)
 }

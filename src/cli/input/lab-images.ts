@@ -27,7 +27,7 @@ export function pullImages({ service, dir }: Pick<Context, 'service' | 'dir'>): 
       )
     const elsewhere = await pullFromMembers(service, missing)
     if (elsewhere.length === 0) return new Map()
-    const failures = (await runDaemonTask('pull-lab', dir, { images: elsewhere })) as Record<string, string>
+    const failures = await runDaemonTask('pull-lab', dir, { images: elsewhere })
     return new Map(Object.entries(failures).map(([image, why]) => [image, `${why}; ${remedy}`]))
   }
 }

@@ -23,7 +23,7 @@ export async function pullImage(
     const { code } = errorData(error)
     const isElsewhere = code === 'image-missing' || code === 'not-running'
     if (from !== undefined || !looksLikeReference(image) || !isElsewhere) throw error
-    const text = (await runDaemonTask('pull', dir, { image })) as string
+    const text = await runDaemonTask('pull', dir, { image })
     await showProgress(oneRow({ kind: 'done', text }), json, '')
   }
 }

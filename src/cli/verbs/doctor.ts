@@ -6,18 +6,10 @@ import type { Context } from '../base/context.ts'
 import type { HostRow } from '#api/results.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'
 import { untilInterrupted } from '../base/interruption.ts'
+import type { Check } from '#api/tasks.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { describeBuild, version } from '../base/version.ts'
 import { type JsonFlag, jsonFlag } from './common.ts'
-
-interface Check {
-  readonly name: string
-  readonly ok: boolean
-  /** The host works, but without this feature. */
-  readonly limited?: boolean
-  readonly detail: string
-  readonly remedy: string
-}
 
 /** Exit status of a program that SIGINT ends. */
 const interruptedStatus = 130
@@ -61,7 +53,7 @@ async function machineChecks(dir: string): Promise<readonly Check[] | null> {
   const { signal } = interruption
   try {
     const result = await withProgressLine('starting test machines', runDaemonTask('doctor', dir, {}, signal))
-    return signal.aborted ? null : (result as { checks: readonly Check[] }).checks
+    return signal.aborted ? null : result.checks
   } catch (error: unknown) {
     if (signal.aborted) return null
     throw error

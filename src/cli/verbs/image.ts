@@ -10,13 +10,6 @@ import { type JsonFlag, jsonFlag } from './common.ts'
 
 const builders = ['tiny', 'router', 'host'] as const
 
-interface Built {
-  readonly name: string
-  readonly hash: string | null
-  readonly folder: string
-  readonly seconds: number
-}
-
 /** An image of this host or of other members, with proposals from the daemon. */
 const imageArgument = {
   parse: (text: string): string => text,
@@ -85,19 +78,12 @@ const build: Command<Context> = buildCommand<BuildFlags, [image: (typeof builder
         'build your own image from another one: violin image build router --as lab'
       )
     const custom = name === undefined ? null : { name, packages, copies }
-    const built = (await runDaemonTask('build', this.dir, { image, own: custom })) as Built
+    const built = await runDaemonTask('build', this.dir, { image, own: custom })
     if (json === true) return printJson(built)
     const hash = built.hash === null ? '' : ` (${built.hash.slice(0, 12)})`
     printLine(`built ${built.name}${hash} in ${built.seconds} s: ${built.folder}`)
   }
 })
-
-interface Imported {
-  readonly name: string
-  readonly hash: string
-  readonly command: readonly string[]
-  readonly ports: readonly string[]
-}
 
 interface ImportFlags extends JsonFlag {
   readonly as?: string
@@ -130,7 +116,7 @@ const importCommand: Command<Context> = buildCommand<ImportFlags, [file: string]
   async func({ as: name = null, json }, file) {
     const source =
       file === '-' ? { file: 'standard input', path: `/proc/${process.pid}/fd/0` } : { file, path: file }
-    const imported = (await runDaemonTask('import', this.dir, { ...source, name })) as Imported
+    const imported = await runDaemonTask('import', this.dir, { ...source, name })
     if (json === true) return printJson(imported)
     const { name: image, hash, command, ports } = imported
     printLine(`imported ${image} (${hash.slice(0, 12)})`)

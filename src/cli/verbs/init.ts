@@ -11,11 +11,7 @@ export const init: Command<Context> = buildCommand<NewHostFlags, [], Context>({
   parameters: { flags: { ...newHostFlags, ...jsonFlag } },
   async func({ json, 'network-key': networkKey, ...options }) {
     const initOptions = { ...options, ...networkKeyOption(networkKey) }
-    const founded = (await runDaemonTask('init', this.dir, initOptions)) as {
-      name: string
-      id: string
-      rootKeyFile: string
-    }
+    const founded = await runDaemonTask('init', this.dir, initOptions)
     if (json === true) {
       printJson(founded)
       return startNewHost(this.dir)

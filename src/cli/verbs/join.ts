@@ -48,19 +48,16 @@ export const join: Command<Context> = buildCommand<Flags, [token?: string], Cont
   },
   async func({ json, id: onlyId, 'network-key': networkKey, ...options }, token) {
     if (onlyId === true) {
-      const identity = (await runDaemonTask('id', this.dir, {})) as { id: string }
+      const identity = await runDaemonTask('id', this.dir, {})
       if (json === true) printJson(identity)
       else printLine(identity.id)
       return
     }
     const joinOptions = { token: await readToken(token), ...options, ...networkKeyOption(networkKey) }
-    const joined = (await withProgressLine(
+    const joined = await withProgressLine(
       'contacting members of the mesh',
       runDaemonTask('join', this.dir, joinOptions)
-    )) as {
-      name: string
-      id: string
-    }
+    )
     if (json === true) printJson(joined)
     else printLine(`${joined.name} (${joined.id}) joined the mesh`)
     await startNewHost(this.dir)

@@ -4,12 +4,6 @@ import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { type JsonFlag, jsonFlag } from './common.ts'
 
-interface BuiltKernel {
-  readonly hash: string
-  readonly release: string
-  readonly seconds: number
-}
-
 const build: Command<Context> = buildCommand<JsonFlag, [], Context>({
   docs: {
     brief: "Build a fast kernel from Debian's newest source",
@@ -19,7 +13,7 @@ const build: Command<Context> = buildCommand<JsonFlag, [], Context>({
   },
   parameters: { flags: jsonFlag },
   async func({ json }) {
-    const built = (await runDaemonTask('kernel', this.dir, {})) as BuiltKernel
+    const built = await runDaemonTask('kernel', this.dir, {})
     if (json === true) return printJson(built)
     printLine(
       `built Linux ${built.release} (${built.hash.slice(0, 12)}) in ${built.seconds} s: machines that start from now on use it`

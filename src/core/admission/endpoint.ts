@@ -1,7 +1,7 @@
 /** Parses the addresses at which hosts dial each other, and chooses the addresses for an invite. */
-import { formatIpv4, parseIpv4 } from '../base/ipv4.ts'
-import { formatIpv6, parseIpv6 } from '../base/ipv6.ts'
-import { type Network, overlaps, parseNetwork } from '../base/networks.ts'
+import { formatIpv4, parseIpv4 } from '../ip/ipv4.ts'
+import { formatIpv6, parseIpv6 } from '../ip/ipv6.ts'
+import { type Network, overlaps, parseNetwork } from '../ip/networks.ts'
 
 /** TCP port on which hosts listen by default. */
 export const defaultPort = 4780

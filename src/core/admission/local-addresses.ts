@@ -1,6 +1,6 @@
 /** Chooses the addresses of a machine that other hosts should try, and their order. */
-import { formatIpv4 } from '../base/ipv4.ts'
-import { type Network, overlaps, parseNetwork } from '../base/networks.ts'
+import { formatIpv4 } from '../ip/ipv4.ts'
+import { type Network, overlaps, parseNetwork } from '../ip/networks.ts'
 import { isPrivateIp } from './endpoint.ts'
 
 /** An address of a network interface. */

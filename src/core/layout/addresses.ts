@@ -1,7 +1,7 @@
 /** Assigns addresses to vNICs: first those in the file, then former ones, then the next free ones. Pure. */
 import { ViolinError } from '../base/errors.ts'
-import { formatIpv4, parseIpv4, parseSubnet } from '../base/ipv4.ts'
-import { formatIpv6, parseIpv6, parseSubnet6 } from '../base/ipv6.ts'
+import { formatIpv4, parseIpv4, parseSubnet } from '../ip/ipv4.ts'
+import { formatIpv6, parseIpv6, parseSubnet6 } from '../ip/ipv6.ts'
 import {
   byDhcp,
   type Spec,

@@ -4,8 +4,8 @@
  * address as the next hop.
  */
 import { ViolinError } from '../base/errors.ts'
-import { formatIpv4, parseSubnet } from '../base/ipv4.ts'
-import { type Network, overlaps, parseNetwork } from '../base/networks.ts'
+import { formatIpv4, parseSubnet } from '../ip/ipv4.ts'
+import { type Network, overlaps, parseNetwork } from '../ip/networks.ts'
 import type { Spec, SpecEntity, SpecRoute, Topology } from '../spec/spec.ts'
 import { withoutPrefixLength } from './addresses.ts'
 import { isAttached } from './doors.ts'

@@ -2,7 +2,7 @@
  * Generates dnsmasq's configuration for the vLANs to which an entity provides DHCP, DNS or router advertisements. Pure.
  */
 import type { Mac } from '../base/ids.ts'
-import { formatIpv4, parseSubnet } from '../base/ipv4.ts'
+import { formatIpv4, parseSubnet } from '../ip/ipv4.ts'
 import { addressOf } from '../layout/addresses.ts'
 import {
   type LanService,

@@ -3,7 +3,7 @@
  * script can run again when the rules or their vNICs change. Pure.
  */
 import { isIpv6, addressOf } from '../layout/addresses.ts'
-import { overlaps, parseNetwork } from '../base/networks.ts'
+import { overlaps, parseNetwork } from '../ip/networks.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
 import type { RoutingRule } from '../spec/words.ts'
 

@@ -1,5 +1,5 @@
 /** Ports of an overlay host that lead to machines, in the notation of `ssh -L`: `8080:web:80`. */
-import { isAddress } from '../base/address.ts'
+import { isAddress } from '../ip/address.ts'
 import { isName } from '../base/name.ts'
 
 export interface PublishedPort {

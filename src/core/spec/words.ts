@@ -4,7 +4,7 @@
  *
  * A new word is a field of an interface and an entry of its table. It needs a new record format (capabilities.ts).
  */
-import { isAddress, isPrefix } from '../base/address.ts'
+import { isAddress, isPrefix } from '../ip/address.ts'
 import { isName } from '../base/name.ts'
 import { maxSnapshotMs, minSnapshotMs, specLimits } from './limits.ts'
 import type { Words } from './word-types.ts'

@@ -1,16 +1,6 @@
 /** The result of one check of `violin doctor`. */
+import type { Check } from '#api/tasks.ts'
 import { errorData } from '#core/base/errors.ts'
-
-export interface Check {
-  readonly name: string
-  /** False: the host does not work as it should, and `doctor` exits with 1. */
-  readonly ok: boolean
-  /** The host works, but without this feature, or the feature was not tried. */
-  readonly limited?: true
-  readonly detail: string
-  /** Empty if there is nothing to do. */
-  readonly remedy: string
-}
 
 export function passed(name: string, detail: string): Check {
   return { name, ok: true, detail, remedy: '' }

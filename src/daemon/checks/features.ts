@@ -7,7 +7,8 @@ import { findProgram, installRemedy } from '#process/programs.ts'
 import { testNat } from '../doors/nat.ts'
 import { OwnedTable } from '../doors/tools.ts'
 import { criuProblem } from '../slices/frozen-machine.ts'
-import { type Check, failed, limited, passed } from './check.ts'
+import { failed, limited, passed } from './check.ts'
+import type { Check } from '#api/tasks.ts'
 
 const programs = [
   ['bwrap', 'sandboxes machines and slices'],

@@ -15,7 +15,8 @@ import {
   rootKeyFile
 } from '../local/identity.ts'
 import { Settings } from '../local/settings.ts'
-import { type Check, failed, failedBy, limited, passed } from './check.ts'
+import { failed, failedBy, limited, passed } from './check.ts'
+import type { Check } from '#api/tasks.ts'
 
 /** Minimum free disk space. A host writes little, but must not lose the records that it signs. */
 const minFreeMiB = 64

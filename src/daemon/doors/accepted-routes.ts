@@ -1,6 +1,6 @@
 /** Installs the routes that this host accepts from the other members of a network. */
 import * as z from 'zod'
-import { overlaps, parseNetwork } from '#core/base/networks.ts'
+import { overlaps, parseNetwork } from '#core/ip/networks.ts'
 import type { SpecRoute } from '#core/spec/spec.ts'
 import { ownRoutes } from './attached.ts'
 import { ip, ipJson } from './tools.ts'

@@ -23,7 +23,7 @@ import {
 } from '#core/doors/jetway-rules.ts'
 import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespaceFd, newNetworkNamespace } from '#syscalls/netns.ts'
-import { parseIpv4 } from '#core/base/ipv4.ts'
+import { parseIpv4 } from '#core/ip/ipv4.ts'
 import { sendEmpty } from '#syscalls/sockets/udp.ts'
 import { ownRoutes, deleteInterface } from './attached.ts'
 import { combineReasons, type Door, type DoorPlan, openLanTap } from './door.ts'

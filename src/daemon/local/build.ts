@@ -1,7 +1,8 @@
 /** Builds a guest image in a host's folder, where a running daemon finds it. */
 import { join } from 'node:path'
+import type { BuiltImage, BuiltKernel, ImportedContainer } from '#api/tasks.ts'
 import { errorData } from '#core/base/errors.ts'
-import { type ImageHash, kernelImageName } from '#core/spec/image.ts'
+import { kernelImageName } from '#core/spec/image.ts'
 import { parseReference } from '#core/spec/image-reference.ts'
 import { buildDebian } from '#images/debian.ts'
 import { hostImage } from '#images/host.ts'
@@ -18,15 +19,6 @@ import { ProgressLine } from '#terminal/progress-line.ts'
 import { Settings } from './settings.ts'
 
 const debianImages = { router: routerImage, host: hostImage }
-
-/** Result of a build. */
-export interface BuiltImage {
-  readonly name: string
-  /** Null: `tiny`, which each host builds itself. */
-  readonly hash: ImageHash | null
-  readonly folder: string
-  readonly seconds: number
-}
 
 /**
  * Builds the image `base`, or the user's image `custom`, which extends `base`. Prints its progress on standard error.
@@ -51,11 +43,6 @@ export async function buildImage(
   return { name: base, hash: null, folder, seconds: seconds() }
 }
 
-export interface BuiltKernel extends BuiltImage {
-  /** For example `7.3.4-violin`. */
-  readonly release: string
-}
-
 /** Builds the kernel of virtual machines, and prints its progress on standard error. Throws as {@link buildKernel} does. */
 export async function buildKernelImage(dir: string): Promise<BuiltKernel> {
   const startedAt = performance.now()
@@ -66,18 +53,6 @@ export async function buildKernelImage(dir: string): Promise<BuiltKernel> {
   const release = (await run(join(folder, kernelProgram), ['--version'])).trim()
   const seconds = Math.round((performance.now() - startedAt) / 1_000)
   return { name: kernelImageName, hash, folder, seconds, release }
-}
-
-/** Result of an import. */
-export interface ImportedContainer {
-  readonly name: string
-  readonly hash: ImageHash
-  readonly env: Readonly<Record<string, string>>
-  /** Always empty; kept for `--json` compatibility. */
-  readonly run: ''
-  readonly user: string
-  readonly command: readonly string[]
-  readonly ports: readonly string[]
 }
 
 /** Imports a container image, and prints its progress on standard error. Throws as {@link importImage} does. */

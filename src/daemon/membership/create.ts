@@ -6,11 +6,14 @@ import type { EventLog } from '../local/event-log.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
+import { watchDuplicateIdentity } from './duplicate-identity.ts'
 import { Invites } from './invites.ts'
 import { JoinServer } from './join-server.ts'
 import { JoinTimes } from './join-times.ts'
 import { KnownJoins } from './known-joins.ts'
+import { Renewal } from './renewal.ts'
 import { Revocations } from './revocations.ts'
+import { SlotRecovery } from './slot-recovery.ts'
 
 interface Needs {
   readonly dir: string
@@ -46,5 +49,26 @@ export function createMembership({
     joinTimes,
     invites: new Invites({ dir, host, records, mesh, joinServer, eventLog, store }),
     revocations: new Revocations({ dir, host, records, joinServer, knownJoins, eventLog, log })
+  }
+}
+
+/**
+ * Keeps this host's own membership valid. `publish` publishes the host's record. Returns the check that must run every
+ * minute.
+ */
+export async function keepMembership(
+  { dir, host, records, store, mesh, peers, eventLog, log }: Needs,
+  publish: () => Promise<boolean>,
+  cleanup: AsyncDisposableStack
+): Promise<() => void> {
+  const common = { dir, host, records, mesh, peers, eventLog, log }
+  const renewal = new Renewal({ ...common, store, onMembershipChanged: publish })
+  const onMembershipChanged = (): Promise<unknown> => publish().then(() => renewal.renewViolins())
+  const slotRecovery = await SlotRecovery.load({ ...common, onMembershipChanged })
+  const warn = (text: string): void => eventLog.add('key-twice', null, text)
+  cleanup.defer(watchDuplicateIdentity({ self: host.identity.host.publicKey, records, publish, warn, log }))
+  return () => {
+    void slotRecovery.check(mesh.members().length === 0)
+    void renewal.check()
   }
 }

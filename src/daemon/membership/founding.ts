@@ -1,12 +1,13 @@
 /** Creates a host that founds a mesh, or joins one with an invite. No daemon has to run for this. */
 import { hostname } from 'node:os'
+import type { FoundOptions, Founded, JoinOptions, Joined } from '#api/tasks.ts'
 import { type Chain, issueFoundingChain, membershipLifetimeMs } from '#core/admission/chain.ts'
 import { parseEndpoint } from '#core/admission/endpoint.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { hasOtherSlots } from '#core/admission/slot.ts'
 import { resolveNetworkKey, parseToken } from '#core/admission/token.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
+import type { HostId, WallTime } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
 import { encodeRenewRequest } from '#core/records/renewal.ts'
 import { clockToleranceMs } from '#core/records/set.ts'
@@ -31,23 +32,6 @@ import { renewedChain } from './renewal-client.ts'
  * Lifetime of the founding host's link. All other chains depend on it, so it lasts ten times as long as a membership.
  */
 export const foundingMembershipMs: number = 10 * membershipLifetimeMs
-
-export interface FoundOptions {
-  readonly name?: string | undefined
-  readonly listen?: readonly string[] | undefined
-  /** Addresses at which others reach this host through a NAT. */
-  readonly announce?: readonly string[] | undefined
-  /** File with the key of a closed network. When founding a mesh, `new` creates a key. */
-  readonly networkKey?: string | undefined
-}
-
-export interface Founded {
-  readonly id: HostId
-  readonly name: string
-  readonly mesh: PublicKey
-  readonly rootKeyFile: string
-  readonly listen: readonly string[]
-}
 
 /** Creates the keys of a new mesh and of its first host, an admin. Throws `already-initialised`. */
 export async function foundMesh(dir: string, options: FoundOptions): Promise<Founded> {
@@ -91,20 +75,6 @@ export async function prepareJoin(dir: string): Promise<{ readonly id: HostId }>
   const seed = stored ?? freshSeed()
   if (stored === null) await saveJoinKey(dir, seed)
   return { id: hostIdOf(signerOf(seed).publicKey) }
-}
-
-export interface JoinOptions extends FoundOptions {
-  /** Addresses of members to try before those of the invite. */
-  readonly via?: readonly string[] | undefined
-}
-
-export interface Joined {
-  readonly id: HostId
-  readonly name: string
-  readonly mesh: PublicKey
-  /** The member that admitted this host. */
-  readonly through: HostId
-  readonly listen: readonly string[]
 }
 
 /** Joins the mesh of a token through any member at its addresses. Throws ViolinError with the reason. */

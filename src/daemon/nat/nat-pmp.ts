@@ -1,5 +1,5 @@
 /** Asks a router to forward a port by NAT-PMP (RFC 6886). The library for UPnP can, too, but hides the granted lifetime. */
-import { formatIpv4 } from '#core/base/ipv4.ts'
+import { formatIpv4 } from '#core/ip/ipv4.ts'
 import type { Grant, Port } from './port-mappings.ts'
 import { askRouter } from './router-request.ts'
 

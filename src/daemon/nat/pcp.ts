@@ -2,7 +2,7 @@
  * Asks a router to forward a port by the Port Control Protocol (RFC 6887), the successor of NAT-PMP. No library for it is
  * maintained.
  */
-import { formatIpv4, parseIpv4 } from '#core/base/ipv4.ts'
+import { formatIpv4, parseIpv4 } from '#core/ip/ipv4.ts'
 import type { Grant, Port } from './port-mappings.ts'
 import { askRouter } from './router-request.ts'
 

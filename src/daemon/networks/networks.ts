@@ -9,7 +9,7 @@ import { setTimeout } from 'node:timers/promises'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
-import { overlaps, parseNetwork } from '#core/base/networks.ts'
+import { overlaps, parseNetwork } from '#core/ip/networks.ts'
 import type { HostsRow } from '#core/doors/hosts-file.ts'
 import {
   acceptableRoutes,

@@ -5,14 +5,13 @@
  */
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { Worker } from 'node:worker_threads'
 import * as z from 'zod'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { type HostId, unreachable } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { closeEventfd, openEventfd, wake } from '#syscalls/eventfd.ts'
+import { EpollWorker } from '#syscalls/epoll-worker.ts'
 import { close, errno, SyscallError } from '#syscalls/libc.ts'
 import { formatIp, type Ip, parseIp } from '#syscalls/sockets/socket-address.ts'
 import { type TakenSocket, takeSocket } from '#syscalls/sockets/tcp.ts'
@@ -134,9 +133,8 @@ interface Outlet {
 }
 
 interface Running {
-  readonly worker: Worker
+  readonly worker: EpollWorker<RelayCommand, RelayReport>
   readonly socket: UdpSocket
-  readonly wakeFd: number
 }
 
 type PairReport = Extract<RelayReport, { kind: 'pair' }>
@@ -240,32 +238,25 @@ export class DatagramRelay {
       throw new ViolinError('refused', 'this daemon is stopping', 'another member is tried next')
     const { ports, isPermitted, program, log } = this.#options
     const socket = openFirst(ports)
-    const wakeFd = openEventfd()
-    const start: RelayWorkerStart = { udpFd: socket.fd, wakeFd }
-    const worker = new Worker(program ?? ownProgram(), { workerData: start })
-    worker.on('message', (report: RelayReport) => this.#handleReport(report))
-    worker.on('error', (error) => log.warn('relay failed', { reason: errorData(error).message }))
-    // Stop the worker at the exit: a worker that is blocked in epoll keeps the process alive.
-    const stop = (): void => this.#post({ kind: 'stop' })
-    process.once('exit', stop)
-    worker.once('exit', () => {
-      process.removeListener('exit', stop)
-      this.#running = null
-      for (const [id, answer] of this.#requests) answer({ kind: 'pair', id, accepted: false, ip: 0, port: 0 })
-      this.#requests.clear()
-      close(socket.fd)
-      closeEventfd(wakeFd)
+    const start: Omit<RelayWorkerStart, 'wakeFd'> = { udpFd: socket.fd }
+    const worker = new EpollWorker<RelayCommand, RelayReport>(program ?? ownProgram(), start, {
+      onReport: (report) => this.#handleReport(report),
+      onError: ({ message }) => log.warn('relay failed', { reason: message }),
+      onExit: () => {
+        this.#running = null
+        for (const [id, answer] of this.#requests)
+          answer({ kind: 'pair', id, accepted: false, ip: 0, port: 0 })
+        this.#requests.clear()
+        close(socket.fd)
+      }
     })
-    this.#running = { worker, socket, wakeFd }
+    this.#running = { worker, socket }
     this.#post({ kind: 'permission', relays: isPermitted() })
     return this.#running
   }
 
   #post(command: RelayCommand): void {
-    if (this.#running === null) return
-    // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
-    this.#running.worker.postMessage(command, command.kind === 'received' ? [command.bytes.buffer] : [])
-    wake(this.#running.wakeFd)
+    this.#running?.worker.post(command, command.kind === 'received' ? [command.bytes.buffer] : [])
   }
 
   #handleReport(report: RelayReport): void {

@@ -17,7 +17,7 @@ import {
 import { openSession, SliceConnection, type SliceMessage } from './connection.ts'
 import { openKeptFolder } from './kept-folder.ts'
 import { legacySpec } from './legacy-spec.ts'
-import { isAlive, killProcess, type ProcessId, waitForExit } from './process.ts'
+import { isAlive, killProcess, type ProcessId, waitForExit } from '#process/process-id.ts'
 import {
   type JailRecord,
   makeFolders,
@@ -206,7 +206,7 @@ export class Slice {
     this.#isEnding = true
     // A slice that no longer answers is killed below.
     await this.#connection?.call('stop', {}).catch(() => undefined)
-    await waitForExit(this.#process, stopTimeoutMs)
+    await waitForExit([this.#process], stopTimeoutMs)
     this.close()
     await Slice.removeLeftovers(this.#options)
   }
@@ -277,7 +277,7 @@ export class Slice {
     this.#connection = null
     if (this.#isEnding || this.#hello === null) return
     for (let attempt = 0; attempt < maxReconnects; attempt++) {
-      if ((await waitForExit(this.#process, reconnectAfterMs)) || this.#isEnding) break
+      if ((await waitForExit([this.#process], reconnectAfterMs)) || this.#isEnding) break
       if (await this.#reconnect()) return
     }
     if (this.#isEnding) return

@@ -21,7 +21,7 @@ import { type SliceEvent, sliceFiles, type SliceStart, type ThreadSockets } from
 import { type ControlGroups, unbounded } from './control-groups.ts'
 import { inside, jailArguments, type SliceProgram } from './jail.ts'
 import { keptFilesFolder } from './kept-folder.ts'
-import { findProcess, killProcess, type ProcessId } from './process.ts'
+import { findProcess, killProcess, type ProcessId } from '#process/process-id.ts'
 import { linkProgram } from './program-copy.ts'
 import { systemCallFilter } from './seccomp.ts'
 import { descriptorsOf, localCandidates, openTrunkSockets } from './trunk-socket.ts'

@@ -1,8 +1,7 @@
 /** Chooses a user id for each slice of a root daemon, from a range that no distribution assigns. */
 import { randomInt } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { readFileSync, readdirSync, statSync } from 'node:fs'
 import { ViolinError } from '#core/base/errors.ts'
-import { usersInUse } from './process.ts'
 
 /** Above the ids of users and containers (subuid(5)), below the special ones. */
 const range = { first: 0x7000_0000, last: 0x7fff_0000 } as const
@@ -42,4 +41,15 @@ function isMapped(ids: { readonly first: number; readonly last: number }): boole
       const [from, , count] = line.trim().split(/\s+/).map(Number)
       return from !== undefined && count !== undefined && from <= ids.first && from + count > ids.last
     })
+}
+
+/** Returns the user ids of all running processes. */
+function usersInUse(): Set<number> {
+  const users = new Set<number>()
+  for (const name of readdirSync('/proc')) {
+    if (!/^\d+$/.test(name)) continue
+    const uid = statSync(`/proc/${name}`, { throwIfNoEntry: false })?.uid
+    if (uid !== undefined) users.add(uid)
+  }
+  return users
 }

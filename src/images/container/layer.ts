@@ -8,7 +8,7 @@ import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { ViolinError } from '#core/base/errors.ts'
 import { imageLimits } from '#core/spec/image.ts'
-import { readTar, type TarEntry } from './tar.ts'
+import { readTar, type TarEntry } from '#archive/tar.ts'
 import { type Attributes, type FileTree, imageError, smallerImage } from './tree.ts'
 import { decompressZstd, isZstd } from './zstd.ts'
 

@@ -4,7 +4,7 @@
  */
 import { pipeline } from 'node:stream'
 import { createZstdDecompress, zstdDecompressSync } from 'node:zlib'
-import { ByteReader, cutOff } from './byte-reader.ts'
+import { ByteReader, cutOff } from '#archive/byte-reader.ts'
 
 const frameMagic = 0xfd2fb528
 /** A block of this type has one byte, which is repeated. */

@@ -2,7 +2,7 @@
 import { isIP } from 'node:net'
 import { unescape } from 'node:querystring'
 import { ViolinError } from '#core/base/errors.ts'
-import { overlaps, parseNetwork } from '#core/base/networks.ts'
+import { overlaps, parseNetwork } from '#core/ip/networks.ts'
 
 const schemes = ['http', 'https', 'socks4', 'socks4a', 'socks5', 'socks5h'] as const
 

@@ -2,7 +2,7 @@
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { isIP, type Socket } from 'node:net'
-import { parseIpv6 } from '#core/base/ipv6.ts'
+import { parseIpv6 } from '#core/ip/ipv6.ts'
 import type { Proxy } from './proxy.ts'
 
 const [noLogin, passwordLogin] = [0, 2]

@@ -1,14 +1,8 @@
 /** Starts and stops the forwarding worker from the main thread. */
 import { randomInt } from 'node:crypto'
-import { Worker } from 'node:worker_threads'
 import type { HostKey } from '#core/base/ids.ts'
-import { closeEventfd, openEventfd, wake } from '#syscalls/eventfd.ts'
+import { EpollWorker } from '#syscalls/epoll-worker.ts'
 import type { Command, ForwarderStart, Report, ThreadDescriptors } from '../forwarder/base/contract.ts'
-
-/**
- * A worker that does not stop within this time is terminated without waiting for its end, because its thread may hang.
- */
-const stopMs = 2_000
 
 export interface ForwarderOptions {
   readonly self: HostKey
@@ -33,48 +27,22 @@ export interface Forwarder extends AsyncDisposable {
 
 /** Starts a forwarding worker; it reports `ready` when it runs. */
 export function startForwarder(options: ForwarderOptions): Forwarder {
-  const wakeFd = openEventfd()
-  const start: ForwarderStart = {
+  const start: Omit<ForwarderStart, 'wakeFd'> = {
     self: options.self,
     udpFd: options.udpFd,
-    wakeFd,
     seed: randomInt(2 ** 32),
     ...(options.threads === undefined ? {} : { threads: options.threads })
   }
-  const worker = new Worker(options.program ?? ownProgram(), { workerData: start })
-  let stopping = false
-  let ended = false
-  const post = (command: Command): void => {
-    if (ended) return
-    // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
-    worker.postMessage(command)
-    wake(wakeFd)
-  }
-  // Stop the worker at exit. Otherwise a worker that is blocked in epoll would keep the process alive.
-  const atExit = (): void => post({ kind: 'stop' })
-  process.once('exit', atExit)
-  worker.on('message', (report: Report) => options.onReport(report))
-  worker.on('error', (error: unknown) => {
-    if (!stopping) options.onFailed(error instanceof Error ? error : new Error(String(error)))
+  let isStopping = false
+  const worker = new EpollWorker<Command, Report>(options.program ?? ownProgram(), start, {
+    onReport: options.onReport,
+    onError: (error) => (isStopping ? undefined : options.onFailed(error))
   })
-  const { promise: exited, resolve: resolveExited } = Promise.withResolvers<void>()
-  worker.once('exit', () => {
-    ended = true
-    process.removeListener('exit', atExit)
-    closeEventfd(wakeFd)
-    resolveExited()
-  })
-  const stop = async (): Promise<void> => {
-    stopping = true
-    post({ kind: 'stop' })
-    const timer = setTimeout(() => {
-      void worker.terminate()
-      resolveExited()
-    }, stopMs)
-    await exited
-    clearTimeout(timer)
+  const stop = (): Promise<void> => {
+    isStopping = true
+    return worker.stop()
   }
-  return { post, stop, [Symbol.asyncDispose]: stop }
+  return { post: (command) => worker.post(command), stop, [Symbol.asyncDispose]: stop }
 }
 
 function ownProgram(): URL {

@@ -3,15 +3,12 @@
  * on the ports of a device.
  */
 import { EventEmitter } from 'node:events'
-import { Worker } from 'node:worker_threads'
 import { ViolinError } from '#core/base/errors.ts'
-import { closeEventfd, openEventfd, wake } from '#syscalls/eventfd.ts'
+import { EpollWorker } from '#syscalls/epoll-worker.ts'
 import { close } from '#syscalls/libc.ts'
-import type { ConsoleCommand, ConsoleReport, ConsoleStart } from './console-contract.ts'
+import type { ConsoleCommand, ConsoleReport } from './console-contract.ts'
 import { PortStream } from './port-stream.ts'
 
-/** A worker that does not stop in this time is terminated. */
-const stopMs = 2_000
 /** Default number of ports. Each port takes 24 KB of the guest's memory, and 1 MB after its first use. */
 const defaultPorts = 16
 
@@ -105,31 +102,23 @@ export class ConsoleDevice extends EventEmitter<ConsoleEvents> {
 }
 
 export class Consoles implements AsyncDisposable {
-  readonly #wakeFd = openEventfd()
-  readonly #worker: Worker
-  readonly #exited = Promise.withResolvers<void>()
+  readonly #worker: EpollWorker<ConsoleCommand, ConsoleReport>
   readonly #devices = new Map<number, ConsoleDevice>()
   readonly #streams = new Map<number, PortStream>()
   #count = 0
-  #ended = false
-  /**
-   * Stops the worker when the process exits. Otherwise a worker that is blocked in epoll would keep the process alive.
-   */
-  readonly #atExit = (): void => this.#post({ kind: 'stop' })
 
   private constructor() {
-    const workerData: ConsoleStart = { wakeFd: this.#wakeFd }
-    this.#worker = new Worker(ownProgram(), { workerData })
-    process.once('exit', this.#atExit)
-    this.#worker.on('message', (report: ConsoleReport) => this.#take(report))
     let failure = 'the console worker ended'
-    this.#worker.on('error', (error: unknown) => {
-      failure = `the console worker failed: ${error instanceof Error ? error.message : String(error)}`
-    })
-    this.#worker.once('exit', () => {
-      this.#end(failure)
-      this.#exited.resolve()
-    })
+    this.#worker = new EpollWorker(
+      ownProgram(),
+      {},
+      {
+        onReport: (report) => this.#take(report),
+        onError: ({ message }) => void (failure = `the console worker failed: ${message}`),
+        onExit: () =>
+          Array.from(this.#devices.values()).forEach((device) => device.handleDisconnected(failure))
+      }
+    )
   }
 
   /** Starts the worker, one per slice. */
@@ -155,7 +144,7 @@ export class Consoles implements AsyncDisposable {
       removeDevice: (deviceId) => this.#devices.delete(deviceId)
     })
     this.#devices.set(id, device)
-    if (this.#ended) {
+    if (this.#worker.hasEnded) {
       close(listenFd)
       process.nextTick(() => device.handleDisconnected('the console worker has ended'))
     } else this.#post({ kind: 'attach', device: id, listenFd, maxPorts })
@@ -165,13 +154,7 @@ export class Consoles implements AsyncDisposable {
   /** Ends all devices and the worker; resolves when the worker has stopped. */
   async stop(): Promise<void> {
     for (const device of Array.from(this.#devices.values())) device.close()
-    this.#post({ kind: 'stop' })
-    const timer = setTimeout(() => {
-      void this.#worker.terminate()
-      this.#exited.resolve()
-    }, stopMs)
-    await this.#exited.promise
-    clearTimeout(timer)
+    await this.#worker.stop()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -179,11 +162,7 @@ export class Consoles implements AsyncDisposable {
   }
 
   #post(command: ConsoleCommand): void {
-    if (this.#ended) return
-    const transfer = command.kind === 'data' ? [command.bytes.buffer] : []
-    // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
-    this.#worker.postMessage(command, transfer)
-    wake(this.#wakeFd)
+    this.#worker.post(command, command.kind === 'data' ? [command.bytes.buffer] : [])
   }
 
   #take(report: ConsoleReport): void {
@@ -191,13 +170,6 @@ export class Consoles implements AsyncDisposable {
     else if (report.kind === 'disconnected')
       this.#devices.get(report.device)?.handleDisconnected(report.reason)
     else this.#streams.get(report.stream)?.handleReport(report)
-  }
-
-  #end(reason: string): void {
-    this.#ended = true
-    process.removeListener('exit', this.#atExit)
-    closeEventfd(this.#wakeFd)
-    for (const device of Array.from(this.#devices.values())) device.handleDisconnected(reason)
   }
 }
 

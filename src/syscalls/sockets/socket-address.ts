@@ -3,8 +3,8 @@
  * `===`, without a table of known addresses: an IPv4 address is an unsigned number in host order, an IPv6 address is a
  * string of its eight groups, with one UTF-16 unit for each.
  */
-import { formatIpv4, parseIpv4 } from '#core/base/ipv4.ts'
-import { formatIpv6, parseIpv6 } from '#core/base/ipv6.ts'
+import { formatIpv4, parseIpv4 } from '#core/ip/ipv4.ts'
+import { formatIpv6, parseIpv6 } from '#core/ip/ipv6.ts'
 
 export type Ip = number | string
 

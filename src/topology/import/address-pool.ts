@@ -2,9 +2,9 @@
  * Assigns addresses to vNICs. A vNIC without an address in the lab, such as that of a switch, normally gets the next
  * free one of the vLAN. If this could collide with an address in a script, it gets one that does not occur in the lab.
  */
-import { formatIpv4, parseIpv4 } from '#core/base/ipv4.ts'
-import { formatIpv6, parseIpv6 } from '#core/base/ipv6.ts'
-import type { Network } from '#core/base/networks.ts'
+import { formatIpv4, parseIpv4 } from '#core/ip/ipv4.ts'
+import { formatIpv6, parseIpv6 } from '#core/ip/ipv6.ts'
+import type { Network } from '#core/ip/networks.ts'
 import type { ForeignLab } from './foreign.ts'
 
 /** Highest offset at which the search starts. It goes down, because people assign the lowest addresses first. */

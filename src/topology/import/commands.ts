@@ -2,7 +2,7 @@
  * Sorts the start-up commands of a node, one per line: removes those that the topology covers (addresses, `up`),
  * rewrites those that would conflict with it, and keeps the rest.
  */
-import { parseIpv4 } from '#core/base/ipv4.ts'
+import { parseIpv4 } from '#core/ip/ipv4.ts'
 import type { ForeignCommand, Notes } from './foreign.ts'
 import { isFrr } from './frr.ts'
 import { startCommandOf } from './services.ts'

@@ -1,6 +1,6 @@
 /** Chooses the default gateway of an imported vLAN. */
-import { formatIpv4 } from '#core/base/ipv4.ts'
-import { formatIpv6, parseIpv6 } from '#core/base/ipv6.ts'
+import { formatIpv4 } from '#core/ip/ipv4.ts'
+import { formatIpv6, parseIpv6 } from '#core/ip/ipv6.ts'
 import { noGateway } from '#core/spec/spec.ts'
 import type { Node } from './node.ts'
 import type { Networks } from './numbering.ts'

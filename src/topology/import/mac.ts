@@ -1,5 +1,5 @@
 /** MAC addresses of a lab. A record cannot contain them, so the start-up script of a node sets them. */
-import { formatIpv6 } from '#core/base/ipv6.ts'
+import { formatIpv6 } from '#core/ip/ipv6.ts'
 import type { Node } from './node.ts'
 
 /** Returns a MAC address in lower case; null: invalid, all zeros or a group address. */

@@ -1,6 +1,6 @@
 /** Chooses the networks of vLANs and the addresses of vNICs from those of a lab. */
-import { formatIpv4, isHostAddress, type Subnet } from '#core/base/ipv4.ts'
-import { formatIpv6, type Subnet6 } from '#core/base/ipv6.ts'
+import { formatIpv4, isHostAddress, type Subnet } from '#core/ip/ipv4.ts'
+import { formatIpv6, type Subnet6 } from '#core/ip/ipv6.ts'
 import type { Notes } from './foreign.ts'
 import type { AddressPool } from './address-pool.ts'
 import type { Node } from './node.ts'

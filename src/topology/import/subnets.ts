@@ -1,8 +1,8 @@
 /** Chooses the subnet of each vLAN: the subnet of its addresses in the lab, otherwise a free one. */
 import { ViolinError } from '#core/base/errors.ts'
-import { type Network, overlaps, unusableReason } from '#core/base/networks.ts'
-import { formatIpv4, isHostAddress, parseIpv4, parseSubnet, type Subnet } from '#core/base/ipv4.ts'
-import { formatIpv6, isHostAddress6, parseIpv6, type Subnet6 } from '#core/base/ipv6.ts'
+import { type Network, overlaps, unusableReason } from '#core/ip/networks.ts'
+import { formatIpv4, isHostAddress, parseIpv4, parseSubnet, type Subnet } from '#core/ip/ipv4.ts'
+import { formatIpv6, isHostAddress6, parseIpv6, type Subnet6 } from '#core/ip/ipv6.ts'
 
 /** Address ranges for networks without addresses, starting with those that few labs use. */
 const pools: readonly { readonly base: number; readonly end: number }[] = [

@@ -9,7 +9,7 @@ import { isName } from '#core/base/name.ts'
 import { keyBytes } from '#core/admission/host-id.ts'
 import { ownerProofBytes } from '#core/admission/link.ts'
 import { ascii } from '#core/base/derive.ts'
-import { isAddress, isPrefix } from '#core/base/address.ts'
+import { isAddress, isPrefix } from '#core/ip/address.ts'
 import {
   type SignedRecord,
   type UnknownRecord,

@@ -4,9 +4,9 @@ import { Duplex, PassThrough, Writable } from 'node:stream'
 import type * as z from 'zod'
 import { parseEndpoint } from '#core/admission/endpoint.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { parseIpv4, parseSubnet } from '#core/base/ipv4.ts'
-import { parseIpv6, parseSubnet6 } from '#core/base/ipv6.ts'
-import { parseNetwork } from '#core/base/networks.ts'
+import { parseIpv4, parseSubnet } from '#core/ip/ipv4.ts'
+import { parseIpv6, parseSubnet6 } from '#core/ip/ipv6.ts'
+import { parseNetwork } from '#core/ip/networks.ts'
 import {
   SessionDecoder,
   encodeSessionFrame,

@@ -2,7 +2,8 @@
 import { execFileSync } from 'node:child_process'
 import type { HostRow, Show } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
-import { argumentsOf, kill, type ProcessId } from '#lab/processes.ts'
+import { argumentsOf } from '#lab/processes.ts'
+import { kill, type ProcessId } from '#process/process-id.ts'
 import type { Fault } from './script.ts'
 
 /** Drops all packets that a host sends, since every packet is longer than this burst. */

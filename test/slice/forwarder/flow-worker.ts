@@ -3,7 +3,7 @@
  * arrivals. It is a separate thread, so that both ends have one clock and the benchmark cannot delay it.
  */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
-import { parseIpv4 } from '#core/base/ipv4.ts'
+import { parseIpv4 } from '#core/ip/ipv4.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { allocate, close } from '#syscalls/libc.ts'
 import { ReceiveBatch, SendBatch } from '#syscalls/sockets/mmsg.ts'

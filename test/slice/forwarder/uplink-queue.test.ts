@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { test } from 'node:test'
-import { parseIpv4 } from '#core/base/ipv4.ts'
+import { parseIpv4 } from '#core/ip/ipv4.ts'
 import { allocateBuffers } from '#slice/forwarder/base/buffers.ts'
 import { TrunkSocket } from '#slice/forwarder/trunks/trunk-socket.ts'
 import { UplinkQueue } from '#slice/forwarder/trunks/uplink-queue.ts'

@@ -21,7 +21,7 @@ import {
 } from '../../spec/spec.ts'
 import { maxPublishedPorts, parsePublishedPort } from '../../spec/published-port.ts'
 import { maxNicName, specLimits } from '../../spec/limits.ts'
-import { isAddress, isPrefix } from '../../base/address.ts'
+import { isAddress, isPrefix } from '../../ip/address.ts'
 import {
   MalformedDataError,
   addUnique,

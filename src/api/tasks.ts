@@ -1,0 +1,85 @@
+/** The tasks that the daemon's program does without a running daemon: their options and their results. */
+import type { HostId, PublicKey } from '#core/base/ids.ts'
+import type { ImageHash } from '#core/spec/image.ts'
+
+export interface Tasks {
+  init: [FoundOptions, Founded]
+  /** Returns the id that this host will have after `join`. */
+  id: [object, { readonly id: HostId }]
+  join: [JoinOptions & { readonly token: string }, Joined]
+  build: [{ readonly image: string; readonly own: object | null }, BuiltImage]
+  kernel: [object, BuiltKernel]
+  import: [{ readonly file: string; readonly path: string; readonly name: string | null }, ImportedContainer]
+  /** Returns a line for the user. */
+  pull: [{ readonly image: string }, string]
+  /** Returns the images that cannot be pulled, with the reasons. */
+  'pull-lab': [{ readonly images: readonly string[] }, Readonly<Record<string, string>>]
+  doctor: [object, { readonly checks: readonly Check[] }]
+}
+
+export interface FoundOptions {
+  readonly name?: string | undefined
+  readonly listen?: readonly string[] | undefined
+  /** Addresses at which others reach this host through a NAT. */
+  readonly announce?: readonly string[] | undefined
+  /** File with the key of a closed network. When founding a mesh, `new` creates a key. */
+  readonly networkKey?: string | undefined
+}
+
+export interface Founded {
+  readonly id: HostId
+  readonly name: string
+  readonly mesh: PublicKey
+  readonly rootKeyFile: string
+  readonly listen: readonly string[]
+}
+
+export interface JoinOptions extends FoundOptions {
+  /** Addresses of members to try before those of the invite. */
+  readonly via?: readonly string[] | undefined
+}
+
+export interface Joined {
+  readonly id: HostId
+  readonly name: string
+  readonly mesh: PublicKey
+  /** The member that admitted this host. */
+  readonly through: HostId
+  readonly listen: readonly string[]
+}
+
+export interface BuiltImage {
+  readonly name: string
+  /** Null: `tiny`, which each host builds itself. */
+  readonly hash: ImageHash | null
+  readonly folder: string
+  readonly seconds: number
+}
+
+export interface BuiltKernel extends BuiltImage {
+  readonly hash: ImageHash
+  /** For example `7.3.4-violin`. */
+  readonly release: string
+}
+
+export interface ImportedContainer {
+  readonly name: string
+  readonly hash: ImageHash
+  readonly env: Readonly<Record<string, string>>
+  /** Always empty; kept for `--json` compatibility. */
+  readonly run: ''
+  readonly user: string
+  readonly command: readonly string[]
+  readonly ports: readonly string[]
+}
+
+export interface Check {
+  readonly name: string
+  /** False: the host does not work as it should, and `doctor` exits with 1. */
+  readonly ok: boolean
+  /** The host works, but without this feature, or the feature was not tried. */
+  readonly limited?: true
+  readonly detail: string
+  /** Empty if there is nothing to do. */
+  readonly remedy: string
+}
