@@ -10,8 +10,9 @@ import { lstat, rm } from 'node:fs/promises'
 import { Readable, type Duplex } from 'node:stream'
 import fastify, { type FastifyError, type FastifyInstance, type FastifyReply } from 'fastify'
 import { type ErrorData, ViolinError, errorCodes, errorData } from '#core/base/errors.ts'
-import { SessionDecoder, encodeSessionFrame, sessionFrameType } from '#core/base/session.ts'
+import { SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { parseJson } from '#core/base/json.ts'
+import { failSession } from '#process/fail-session.ts'
 import type { Service } from './contract.ts'
 import {
   type Method,
@@ -153,10 +154,7 @@ function serveSession(request: IncomingMessage, socket: Duplex, head: Buffer, se
     `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${sessionUpgrade}\r\n\r\n`
   )
   if (head.length > 0) socket.unshift(head)
-  openSession(socket, service).catch((error: unknown) => {
-    const data = new TextEncoder().encode(JSON.stringify(errorData(error)))
-    socket.end(encodeSessionFrame(sessionFrameType.failed, data))
-  })
+  openSession(socket, service).catch((error: unknown) => failSession(socket, error))
 }
 
 async function openSession(socket: Duplex, service: Service): Promise<void> {

@@ -1,7 +1,7 @@
 /** Formats the metrics of this host and its VIOLINs in the text format of Prometheus. */
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Mesh, ProtocolTraffic } from '#mesh/contract.ts'
-import type { EntityStatus, SliceCounters, SwitchStatus } from '#slice/contract.ts'
+import type { EntityStatus, SliceCounters, SwitchStatus } from '#slice/status.ts'
 
 /** State of one VIOLIN on this host. */
 export interface ViolinMetrics {

@@ -5,13 +5,12 @@
  *
  * Slices outlive daemons: all requests are idempotent, and `configure` always carries the whole desired state.
  */
-import type { FileHistory } from '#core/run/file-history.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
-import type { SliceFlags } from '#core/spec/capabilities.ts'
 import type { SpecLan } from '#core/spec/spec.ts'
+import type { KeyShare, SliceCounters, SliceEvent, SliceStatus, TrunkPathKind } from './status.ts'
 
 /** Version of this protocol; a slice refuses any other. */
 export const contractVersion = 1
@@ -111,27 +110,6 @@ export interface SliceSpec {
   readonly peers: readonly HostId[]
 }
 
-/** One side's key share of a trunk; the daemons exchange and authenticate it. */
-export interface KeyShare {
-  /** Ephemeral X25519 public key, 64 hex digits. */
-  readonly publicKey: string
-  /** The receiver index in datagrams to this side, 1 to 2³²-1. */
-  readonly index: number
-  /** UDP addresses of this slice's socket, best first. */
-  readonly candidates: readonly { readonly ip: string; readonly port: number }[]
-  /**
-   * ML-KEM-768 in hex: an encapsulation key in an offered key share, a ciphertext in the key share that answers it. Absent: the
-   * key agreement uses X25519 alone, as in earlier releases.
-   */
-  readonly kem?: string
-}
-
-/**
- * How datagrams reach a peer. `direct`: from slice to slice. `relayed`: through the daemon or a slice of a third host.
- * `tunnelled`: over the connection between the two daemons.
- */
-export type TrunkPathKind = 'direct' | 'relayed' | 'tunnelled'
-
 /** A UDP address by which the daemon reaches a peer's slice. */
 export interface TrunkPath {
   readonly kind: TrunkPathKind
@@ -141,128 +119,8 @@ export interface TrunkPath {
   readonly relay?: HostId
 }
 
-export type EntityState = 'pending' | 'booting' | 'running' | 'stopped' | 'failed'
-
 /** Appended to the reason of a failure if this host will restart the entity. */
 export const retryNotice = ' (it is started again soon)'
-
-/** Limits of the warnings in an entity's status: their number, and the characters of each. */
-export const maxWarnings = 16
-export const maxWarningLength = 500
-
-/** One start of a machine. */
-export interface EntityRun {
-  /** Random, 16 hex digits. */
-  readonly id: string
-  /** History of the archive with which the machine started; null: it started without one. */
-  readonly origin: FileHistory | null
-  /** The kept files that it uses; absent: none. */
-  readonly keptSince?: number
-}
-
-export interface EntityStatus {
-  readonly name: string
-  readonly state: EntityState
-  /** Why the entity failed or waits, in one line; the last lines of the console if it did not boot. */
-  readonly reason: string
-  /** The claim under which the entity runs on this host. */
-  readonly claim: number
-  /** A higher claim of another host; because of it, the entity's ports on this host are closed. */
-  readonly superseded: { readonly claim: number; readonly by: HostId } | null
-  /** Whether this host will restart the entity after a pause. */
-  readonly again: boolean
-  /** Its first process, in the slice's PID namespace; absent: its memory cannot be saved. */
-  readonly firstProcess?: number
-  /** Absent: it has no machine now, or the slice is of an older release. Other hosts do not get it. */
-  readonly run?: EntityRun
-  readonly bootMs: number | null
-  /** Problems of an entity that runs, one line each; absent: none. */
-  readonly warnings?: readonly string[]
-  readonly nics: readonly {
-    readonly name: string
-    readonly lan: string
-    readonly mac: string
-    readonly up: boolean
-    /** Addresses assigned at run time, in addition to those in the record; absent: none. */
-    readonly given?: readonly string[]
-  }[]
-}
-
-export interface SwitchStatus {
-  readonly lan: string
-  readonly active: HostId | null
-  readonly standby: HostId | null
-  readonly term: number
-}
-
-export interface TrunkStatus {
-  readonly peer: HostId
-  readonly up: boolean
-  readonly rttMs: number | null
-  /** Smoothed deviation of the round trip; null without a path; absent from a slice of an older release. */
-  readonly jitterMs?: number | null
-  /** Share of the peer's datagrams that the path loses; null: too few have arrived; absent as `jitterMs`. */
-  readonly loss?: number | null
-  /** Rate of the path to the peer in bits per second; null: not measured; absent from a slice of an older release. */
-  readonly rate?: number | null
-  /** The peer's current address, `ip:port`; null without a path. */
-  readonly address: string | null
-  /** The host that relays datagrams to the peer; absent: no host relays them. */
-  readonly relay?: HostId
-  /** Absent without a path, and from a slice of release 0.1.0. */
-  readonly path?: TrunkPathKind
-  /** Longest datagram that the path carries; absent if `path` is absent. */
-  readonly datagramBytes?: number
-  readonly rxFrames: number
-  readonly txFrames: number
-  readonly rxBytes: number
-  readonly txBytes: number
-  /** Rejected datagrams: forged, replayed, or of an expired session. */
-  readonly rejected: number
-}
-
-export interface DropStatus {
-  /** Not a closed union: a slice of another release may report other reasons. */
-  readonly reason: string
-  readonly frames: number
-}
-
-/** Counters since the start of the forwarder. A vNIC's counters restart at 0 when its machine restarts. */
-export interface SliceCounters {
-  /** `rx`: frames to the entity, `tx`: frames from it. */
-  readonly nics: readonly {
-    readonly entity: string
-    readonly nic: string
-    readonly lan: string
-    readonly rxFrames: number
-    readonly txFrames: number
-    readonly rxBytes: number
-    readonly txBytes: number
-    readonly drops: readonly DropStatus[]
-  }[]
-  readonly lans: readonly { readonly lan: string; readonly drops: readonly DropStatus[] }[]
-  readonly trunks: readonly TrunkStatus[]
-  /** Processor time of each forwarding thread since its start; absent: a slice of an older release. */
-  readonly threadsCpuMs?: readonly number[]
-}
-
-export interface SliceStatus extends SliceFlags {
-  readonly contract: number
-  /** Process id in the slice's own PID namespace. */
-  readonly pid: number
-  readonly version: number
-  readonly port: number
-  /** Resident memory of the slice's process, without its machines. */
-  readonly memoryBytes: number
-  readonly entities: readonly EntityStatus[]
-  readonly switches: readonly SwitchStatus[]
-  readonly trunks: readonly TrunkStatus[]
-  /**
-   * Dropped frames by reason (frame/drops.ts); absent: a slice of release 0.1.0, or the forwarder did not answer in
-   * time.
-   */
-  readonly drops?: readonly DropStatus[]
-}
 
 /** Requests: each method with its parameters and its result. */
 export interface SliceMethods {
@@ -324,29 +182,6 @@ export interface SliceMethods {
   stop: [Record<string, never>, Record<string, never>]
   session: [SessionRequest | CaptureRequest, Record<string, never>]
 }
-
-/** Events, sent to every connection that said hello. */
-export type SliceEvent =
-  | { readonly kind: 'entity'; readonly entity: EntityStatus }
-  | { readonly kind: 'switch'; readonly status: SwitchStatus }
-  /** `direct`: no third host and no daemon forwards the datagrams; absent: a slice of release 0.1.0. */
-  | { readonly kind: 'trunk'; readonly peer: HostId; readonly up: boolean; readonly direct?: boolean }
-  /** The slice needs a new session with a peer. */
-  | { readonly kind: 'trunk-wanted'; readonly peer: HostId }
-  /**
-   * An entity needs a TAP, which only a root daemon can create. For a netns entity, the slice has sent the network
-   * namespace to the daemon's `fd.sock` with the text `netns VIOLIN ENTITY`. A daemon that connects later gets the
-   * event again.
-   */
-  | {
-      readonly kind: 'tap-wanted'
-      readonly entity: string
-      readonly nic: string
-      readonly mac: string
-      readonly mtu: number
-      /** Whether the slice accepts frames with offload; absent: a slice of an older release, which does not. */
-      readonly offload?: boolean
-    }
 
 export type SliceRequestLine = {
   [M in keyof SliceMethods]: { readonly id: number; readonly method: M; readonly params: SliceMethods[M][0] }

@@ -5,7 +5,8 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Duplex } from 'node:stream'
-import { contractVersion, type SliceEvent, type SliceMethods, type SliceRequestLine } from './contract.ts'
+import { contractVersion, type SliceMethods, type SliceRequestLine } from './contract.ts'
+import type { SliceEvent } from './status.ts'
 import { decodeLine, encodeLine, LineSplitter } from './json-lines.ts'
 
 /** A daemon with more unread bytes than this is disconnected. It gets the whole status when it connects again. */

@@ -1,15 +1,10 @@
 /** The state that a slice keeps for each of its entities, and the status derived from it. */
 import { randomBytes } from 'node:crypto'
 import type { Mac } from '#core/base/ids.ts'
-import {
-  type EntityRun,
-  type EntityState,
-  type EntityStatus,
-  maxWarnings,
-  type SliceEntity
-} from './contract.ts'
+import type { SliceEntity } from './contract.ts'
+import type { EntityRun, EntityState, EntityStatus } from './status.ts'
+import { maxWarnings, type Machine } from './machines/contract.ts'
 import { readHistory } from './archive-history.ts'
-import type { Machine } from './machines/contract.ts'
 
 /** A machine, from its start to its end. */
 export interface MachineRun {

@@ -18,15 +18,12 @@ import { Captures } from './captures.ts'
 import { Control, type Handlers } from './control.ts'
 import {
   contractVersion,
-  type SliceCounters,
   sliceFiles,
   type SliceStart,
-  type SliceStatus,
   type SliceSpec,
-  type SwitchStatus,
-  type ThreadSockets,
-  type TrunkStatus
+  type ThreadSockets
 } from './contract.ts'
+import type { SliceCounters, SliceStatus, SwitchStatus, TrunkStatus } from './status.ts'
 import { Entities } from './entities.ts'
 import type { LanReport, TrunkReport } from './forwarder/base/contract.ts'
 import type { StartMachine } from './machines/contract.ts'

@@ -8,7 +8,8 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
 import { bindDescriptorSocket, receiveDescriptor, sendDescriptor } from '#syscalls/sockets/descriptors.ts'
 import { close } from '#syscalls/libc.ts'
-import { type SliceEvent, sliceFiles } from './contract.ts'
+import { sliceFiles } from './contract.ts'
+import type { SliceEvent } from './status.ts'
 
 /** Timeout of a request. The entity then fails and may be restarted. */
 const requestTimeoutMs = 60_000

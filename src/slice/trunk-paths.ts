@@ -3,7 +3,8 @@
  */
 import type { HostId, HostKey } from '#core/base/ids.ts'
 import { formatEndpoint, parseIp } from '#syscalls/sockets/socket-address.ts'
-import type { TrunkPath, TrunkPathKind, TrunkStatus } from './contract.ts'
+import type { TrunkPath } from './contract.ts'
+import type { TrunkPathKind, TrunkStatus } from './status.ts'
 import type { Command, TrunkReport } from './forwarder/base/contract.ts'
 import { pathKind } from '#frame/paths/underlay-paths.ts'
 

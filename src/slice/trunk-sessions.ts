@@ -4,7 +4,7 @@
  */
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, HostKey, ViolinId } from '#core/base/ids.ts'
-import type { KeyShare } from './contract.ts'
+import type { KeyShare } from './status.ts'
 import type { TrunkSessionParams } from './forwarder/base/contract.ts'
 import { deriveTrunkSession, createKeyShare, type LocalHalf } from './trunk-keys.ts'
 

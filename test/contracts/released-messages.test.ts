@@ -15,7 +15,7 @@ import { RecordSet } from '#core/records/set.ts'
 import { answerSync, accessToScopes } from '#core/records/sync.ts'
 import { contentBytesOf, decodeManifest, imageHashOf } from '#core/spec/image.ts'
 import { decodeJson } from '#daemon/local/wire.ts'
-import { sliceAnswers, sliceEvent } from '#daemon/slices/schema.ts'
+import { sliceAnswers, sliceEvent } from '#slice/status.ts'
 import { isDatagram } from '#frame/trunk/datagram.ts'
 import type { TrunkSessionParams } from '#slice/forwarder/base/contract.ts'
 import { TrunkSession } from '#slice/forwarder/crypto/trunk-session.ts'
@@ -101,7 +101,7 @@ test('requests of the command line and answers of slices of the last release are
   for (const [name, bytes] of sent('slice')) {
     const line = decodeLine(new TextDecoder().decode(bytes)) as { event?: unknown; result?: { contract?: 1 } }
     if (name !== 'result') sliceEvent.parse(line.event)
-    else if (line.result?.contract !== undefined) sliceAnswers.hello?.parse(line.result)
+    else if (line.result?.contract !== undefined) sliceAnswers.hello.parse(line.result)
   }
 })
 

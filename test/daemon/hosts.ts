@@ -27,7 +27,8 @@ import { watchOwnRevocation } from '#daemon/membership/own-revocation.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
 import { ImageStore } from '#images/store.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import type { SliceCounters, SliceStatus, SliceSpec } from '#slice/contract.ts'
+import type { SliceSpec } from '#slice/contract.ts'
+import type { SliceCounters, SliceStatus } from '#slice/status.ts'
 import { openStore } from '#store/level.ts'
 
 const quiet = (): void => {}

@@ -7,7 +7,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { RestartPolicy } from '#core/spec/words.ts'
 import { entityState } from '#daemon/status/show.ts'
-import type { EntityStatus } from '#slice/contract.ts'
+import type { EntityStatus } from '#slice/status.ts'
 import type { HostStatus } from '#daemon/status/statuses.ts'
 
 const [A, B, C] = ['A', 'B', 'C'] as [HostId, HostId, HostId]

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
 import { Slices } from '#daemon/slices/slices.ts'
-import type { EntityStatus } from '#slice/contract.ts'
+import type { EntityStatus } from '#slice/status.ts'
 import { specEntity } from '../core/topologies.ts'
 
 const folder = process.argv[2] as string

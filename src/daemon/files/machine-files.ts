@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { createGunzip } from 'node:zlib'
 import * as z from 'zod'
-import { errorData, ViolinError } from '#core/base/errors.ts'
+import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import {
@@ -31,7 +31,8 @@ import { splice } from '#api/splice.ts'
 import { makeFolder, renameDurably, syncPath } from '#process/durable.ts'
 import { usualBusyboxPath } from '#process/guest-system.ts'
 import { encodeHistory } from '#slice/archive-history.ts'
-import type { EntityRun } from '#slice/contract.ts'
+import type { EntityRun } from '#slice/status.ts'
+import { failSession } from '#process/fail-session.ts'
 import { firstLine } from '../local/first-line.ts'
 import { parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
@@ -183,8 +184,7 @@ export function serveMachineStream<Q>(
       const line = await firstLine(stream, AbortSignal.timeout(openTimeoutMs))
       await respond(schema.parse(parseJsonBytes(Buffer.from(line))), stream, from)
     } catch (error: unknown) {
-      const data = new TextEncoder().encode(JSON.stringify(errorData(error)))
-      if (stream.writable) stream.end(encodeSessionFrame(sessionFrameType.failed, data))
+      failSession(stream, error)
     }
   }
   mesh.serveStream(name, (stream, from) => void serve(stream, from))

@@ -19,7 +19,7 @@ import { readHistory } from '#slice/archive-history.ts'
 import type { EventLog } from '../local/event-log.ts'
 import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
-import { fileHistory } from '../slices/schema.ts'
+import { fileHistory } from '#slice/status.ts'
 import { storedViolins } from './file-losses.ts'
 import {
   type MachineFiles,

@@ -16,7 +16,7 @@ import { driversOf, missingDriversOf } from './drivers.ts'
 import { currentLoad, type Host } from './host.ts'
 import type { Coordinates } from './coordinates.ts'
 import type { Records } from '../records/records.ts'
-import { text } from '../slices/schema.ts'
+import { text } from '#slice/status.ts'
 import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
 
 const answerTimeoutMs = 1_500

@@ -16,6 +16,7 @@ import { close, errno, SyscallError } from '#syscalls/libc.ts'
 import { formatIp, type Ip, parseIp } from '#syscalls/sockets/socket-address.ts'
 import { type TakenSocket, takeSocket } from '#syscalls/sockets/tcp.ts'
 import { openUdp, type UdpSocket } from '#syscalls/sockets/udp.ts'
+import { concatBytes } from '#core/base/cbor.ts'
 import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
 
 const protocol = 'trunk-relay'
@@ -344,7 +345,7 @@ export class DatagramRelay {
     // Collect all chunks of one turn of the event loop into one message, because each message wakes the thread.
     let chunks: Uint8Array[] = []
     const pass = (): void => {
-      const bytes = joined(chunks)
+      const bytes = concatBytes(...chunks)
       chunks = []
       this.#post({ kind: 'received', stream: number, inlet, bytes })
     }
@@ -379,17 +380,6 @@ export class DatagramRelay {
       if (outlet.stream !== null && outlet.relay !== mesh.relayOf(outlet.peer)) void this.#open(outlet)
       else if (outlet.hasLostSocket) void this.#openSocket(outlet)
   }
-}
-
-/** Copies chunks into one new buffer, which can be transferred to another thread. */
-function joined(chunks: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0))
-  let at = 0
-  for (const chunk of chunks) {
-    bytes.set(chunk, at)
-    at += chunk.length
-  }
-  return bytes
 }
 
 /** Opens the first free port in the ranges. Throws SyscallError if there is none. */

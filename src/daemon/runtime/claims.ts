@@ -18,7 +18,7 @@ import {
   type HostView
 } from '#core/run/claims.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
-import type { EntityStatus } from '#slice/contract.ts'
+import type { EntityStatus } from '#slice/status.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { Host } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'

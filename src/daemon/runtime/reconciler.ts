@@ -15,7 +15,7 @@ import {
   withoutHosts
 } from '#core/run/reconcile.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import type { EntityStatus, SliceStatus } from '#slice/contract.ts'
+import type { EntityStatus, SliceStatus } from '#slice/status.ts'
 import { Backoff } from '../local/backoff.ts'
 import type { Claims } from './claims.ts'
 import { SliceSpecs } from './slice-specs.ts'

@@ -1,7 +1,7 @@
 /** State of the VIOLINs on this host, as their slices report it. Logs the changes. */
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { LocalPart } from '#core/run/reconcile.ts'
-import type { EntityStatus, SwitchStatus } from '#slice/contract.ts'
+import type { EntityStatus, SwitchStatus } from '#slice/status.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { EventLog, EventSubject } from '../local/event-log.ts'
 import type { Records } from '../records/records.ts'

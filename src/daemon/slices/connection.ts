@@ -1,12 +1,13 @@
 /** Sends requests to a slice over its `control.sock`, and receives its events. */
+import type { ZodType } from 'zod'
 import { connect, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { type ErrorData, errorFrom, ViolinError } from '#core/base/errors.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import { stallTimer } from '#process/stall.ts'
-import type { SliceEvent, SliceMethods, SliceReplyLine, SliceStatus } from '#slice/contract.ts'
+import type { SliceMethods, SliceReplyLine } from '#slice/contract.ts'
+import { type SliceEvent, type SliceStatus, sliceAnswers, sliceEvent } from '#slice/status.ts'
 import { decodeLine, encodeLine, LineSplitter } from '#slice/json-lines.ts'
-import { sliceAnswers, sliceEvent } from './schema.ts'
 
 /**
  * Time limit for an answer. Slices answer quickly, except for handoffs; a slice that takes longer than this is stuck.
@@ -101,7 +102,7 @@ export class SliceConnection {
     const call = this.#calls.get(id)
     if (call === undefined) return
     const { method } = call
-    const checked = sliceAnswers[method]?.safeParse(result)
+    const checked = (sliceAnswers as Partial<Record<string, ZodType>>)[method]?.safeParse(result)
     if (checked === undefined) return call.resolve(result)
     if (!checked.success)
       return call.reject(

@@ -6,14 +6,8 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import { sliceCapabilities, type SliceCapability } from '#core/spec/capabilities.ts'
-import {
-  contractVersion,
-  type SliceEvent,
-  type SliceMethods,
-  type SliceSpec,
-  type SliceStatus,
-  type KeyShare
-} from '#slice/contract.ts'
+import { contractVersion, type SliceMethods, type SliceSpec } from '#slice/contract.ts'
+import type { SliceEvent, SliceStatus, KeyShare } from '#slice/status.ts'
 import { openSession, SliceConnection, type SliceMessage } from './connection.ts'
 import { openKeptFolder } from './kept-folder.ts'
 import { legacySpec } from './legacy-spec.ts'

@@ -1,7 +1,7 @@
 /** Merges the counters of a VIOLIN's vNICs, vLANs and trunks from its hosts. Pure. */
 import type { HostId } from '#core/base/ids.ts'
 import type { DroppedFrames, Stats } from '#api/results.ts'
-import type { SliceCounters } from '#slice/contract.ts'
+import type { SliceCounters } from '#slice/status.ts'
 
 /** Adds up the counters of each vLAN, and replaces host ids by names. */
 export function mergeCounters(

@@ -15,7 +15,7 @@ import { StateWaiter } from './state-waiter.ts'
 import { Statuses } from './statuses.ts'
 import { ViolinEvents } from './violin-events.ts'
 import { Violins } from './violins.ts'
-import { dropStatuses, sliceCounters, trunkStatuses } from '../slices/schema.ts'
+import { dropStatuses, sliceCounters, trunkStatuses } from '#slice/status.ts'
 
 interface Needs {
   readonly host: Host

@@ -1,7 +1,7 @@
 /** Formats the status of trunks for people: the path of frames between the hosts of a VIOLIN. */
 import type { HostId } from '#core/base/ids.ts'
 import type { HostPing, ShowPath } from '#api/results.ts'
-import type { TrunkStatus } from '#slice/contract.ts'
+import type { TrunkStatus } from '#slice/status.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { PathRates } from '../trunks/path-rates.ts'

@@ -15,7 +15,7 @@ import { servicesOf } from '#core/routing/services.ts'
 import type { Jetway, Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import type { EntityConfig, Show, ShowEntity, ShowJetway, ShowLan, ViolinState } from '#api/results.ts'
 import { crypto } from '../local/crypto.ts'
-import type { EntityStatus } from '#slice/contract.ts'
+import type { EntityStatus } from '#slice/status.ts'
 import { describeLost } from '../records/superseded-versions.ts'
 import type { HostStatus } from './statuses.ts'
 

@@ -8,7 +8,7 @@ import type { Records } from '../records/records.ts'
 import type { Slice } from '../slices/slice.ts'
 import type { Slices } from '../slices/slices.ts'
 import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
-import { dropStatuses, sliceCounters, trunkStatuses } from '../slices/schema.ts'
+import { dropStatuses, sliceCounters, trunkStatuses } from '#slice/status.ts'
 
 /** Time limit for an answer. A host that takes longer is missing in the result. */
 const answerTimeoutMs = 2_000

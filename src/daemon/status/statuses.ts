@@ -5,10 +5,9 @@ import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { crypto } from '../local/crypto.ts'
-import type { EntityStatus, SwitchStatus } from '#slice/contract.ts'
+import { type EntityStatus, type SwitchStatus, entityStatus, switchStatus, text } from '#slice/status.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import type { Records } from '../records/records.ts'
-import { entityStatus, switchStatus, text } from '../slices/schema.ts'
 import { type JsonMessages, serveJson, requestJson, encodeJson } from '../local/wire.ts'
 
 /** Maximum time for which a request waits. */

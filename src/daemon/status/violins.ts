@@ -22,7 +22,7 @@ import {
   stateOf,
   type StatusMap
 } from './show.ts'
-import type { DropStatus, SliceCounters, TrunkStatus } from '#slice/contract.ts'
+import type { DropStatus, SliceCounters, TrunkStatus } from '#slice/status.ts'
 import { mergeCounters } from './counters.ts'
 import type { SliceReports } from './slice-reports.ts'
 import { showPaths } from './paths.ts'

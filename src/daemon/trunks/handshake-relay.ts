@@ -8,7 +8,7 @@ import type { HostId, Signer, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
-import type { KeyShare } from '#slice/contract.ts'
+import type { KeyShare } from '#slice/status.ts'
 import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
 import {
   isSignedByAuthor,

@@ -1,5 +1,5 @@
 /** Adds addresses of a peer's record to the candidates of its trunk: a key share contains only local IPv4 addresses. */
-import type { KeyShare } from '#slice/contract.ts'
+import type { KeyShare } from '#slice/status.ts'
 
 /** Limit of the schema for key shares. */
 const maxCandidates = 16

@@ -4,7 +4,7 @@
  */
 import { setTimeout as wait } from 'node:timers/promises'
 import type { HostId } from '#core/base/ids.ts'
-import type { TrunkStatus } from '#slice/contract.ts'
+import type { TrunkStatus } from '#slice/status.ts'
 import type { Slices } from '../slices/slices.ts'
 
 /** Time after which a path is measured again. */

@@ -7,9 +7,8 @@ import { randomBytes } from 'node:crypto'
 import { isHostId, publicKeyOf } from '#core/admission/host-id.ts'
 import { ascii, hex, unhex } from '#core/base/derive.ts'
 import { hex256, type HostId, type Signer, type ViolinId } from '#core/base/ids.ts'
-import type { KeyShare } from '#slice/contract.ts'
+import { type KeyShare, keyShare } from '#slice/status.ts'
 import { crypto } from '../local/crypto.ts'
-import { keyShare } from '../slices/schema.ts'
 
 /** A nonce is valid this long. */
 export const nonceLifetimeMs = 10_000

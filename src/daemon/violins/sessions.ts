@@ -3,18 +3,14 @@
  * first line of a mesh stream is a request that the owner signed. Session frames then pass through unchanged.
  */
 import type { Duplex } from 'node:stream'
-import { ViolinError, errorData } from '#core/base/errors.ts'
+import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import {
-  type CaptureRequest,
-  type SessionRequest,
-  encodeSessionFrame,
-  sessionFrameType
-} from '#core/base/session.ts'
+import { type CaptureRequest, type SessionRequest } from '#core/base/session.ts'
 import { sessionRequest } from '#api/requests.ts'
 import { splice } from '#api/splice.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import { failSession } from '#process/fail-session.ts'
 import { firstLine } from '../local/first-line.ts'
 import type { Identity } from '../local/identity.ts'
 import { RequestVerifier, type SignedRequest, signRequest, signedRequest } from '../peers/owner-request.ts'
@@ -65,8 +61,7 @@ export class Sessions {
       const { violin, request } = this.#verifier.verify('session', parseHeader(line), sessionRequest)
       splice(stream, await this.#openLocal(violin, request))
     } catch (error: unknown) {
-      const data = new TextEncoder().encode(JSON.stringify(errorData(error)))
-      stream.end(encodeSessionFrame(sessionFrameType.failed, data))
+      failSession(stream, error)
     }
   }
 }

@@ -11,13 +11,8 @@ import { printable } from '#core/base/printable.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { type ImageProgram, parseProgram, programPath, withSettings } from '#images/container/program.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import {
-  type EntityState,
-  maxWarningLength,
-  maxWarnings,
-  type SliceEntity,
-  type SliceSpec
-} from '#slice/contract.ts'
+import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
+import type { EntityState } from '#slice/status.ts'
 import type { PortSource } from '#slice/forwarder/base/contract.ts'
 
 /** The inputs of a driver. It creates files in `folder` and `kept` only, and {@link Machine.stop} releases all its resources. */
@@ -126,3 +121,7 @@ export function imageProgram(setup: Pick<MachineSetup, 'entity' | 'images'>): Im
     )
   }
 }
+
+/** Limits of the warnings in an entity's status: their number, and the characters of each. */
+export const maxWarnings = 16
+export const maxWarningLength = 500

@@ -5,8 +5,9 @@
  */
 import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { encodeSessionFrame, type SessionRequest, sessionFrameType } from '#core/base/session.ts'
+import { type SessionRequest } from '#core/base/session.ts'
 import { close } from '#syscalls/libc.ts'
+import { failSession } from '#process/fail-session.ts'
 import type { Machine, MachineSetup, StartMachine } from './contract.ts'
 
 /** Starts an entity of driver `tap`; see StartMachine. */
@@ -31,7 +32,7 @@ class TapMachine implements Machine {
       `${this.#setup.entity.name} is not a machine, so no program can run in it`,
       'choose an entity that `violin show` lists with a driver'
     )
-    stream.end(encodeSessionFrame(sessionFrameType.failed, Buffer.from(JSON.stringify(errorData(error)))))
+    failSession(stream, error)
   }
 
   updateNames(): Promise<void> {

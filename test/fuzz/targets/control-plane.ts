@@ -61,7 +61,7 @@ import type { Records } from '#daemon/records/records.ts'
 import type { Host } from '#daemon/peers/host.ts'
 import { knownPeers } from '#daemon/peers/known-peers.ts'
 import { createKeyShare } from '#slice/trunk-keys.ts'
-import { entityStatus, sliceAnswers, sliceEvent, switchStatus, keyShare } from '#daemon/slices/schema.ts'
+import { entityStatus, sliceAnswers, sliceEvent, switchStatus, keyShare } from '#slice/status.ts'
 import { decodeJson, encodeJson, maxJsonBytes } from '#daemon/local/wire.ts'
 import { memoryStore } from '../../store/memory-store.ts'
 import {

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { hostKeyOf } from '#core/base/derive.ts'
 import type { HostId, LanKey, Mac, ViolinId } from '#core/base/ids.ts'
-import type { KeyShare } from '#slice/contract.ts'
+import type { KeyShare } from '#slice/status.ts'
 import type { Command, Report } from '#slice/forwarder/base/contract.ts'
 import { deriveTrunkSession, createKeyShare, type LocalHalf } from '#slice/trunk-keys.ts'
 import { startForwarder } from '#slice/forwarder-client/forwarder.ts'

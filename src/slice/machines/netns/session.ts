@@ -6,7 +6,6 @@ import { closeSync } from 'node:fs'
 import { constants } from 'node:os'
 import type { Duplex, Readable } from 'node:stream'
 import { ReadStream } from 'node:tty'
-import { errorData } from '#core/base/errors.ts'
 import {
   encodeSessionFrame,
   maxSessionPayload,
@@ -18,6 +17,7 @@ import {
 import { openPseudoterminal, resizeTerminal } from '#syscalls/pty.ts'
 import { signalGroup, type PipedProgram, type ProgramContext, spawnInside, spawnWithPipes } from './inside.ts'
 import { pipeBytes } from '#syscalls/pipe.ts'
+import { failSession } from '#process/fail-session.ts'
 import type { Jail } from './jail.ts'
 
 /** Time between SIGHUP and SIGKILL for a program whose caller has disconnected. */
@@ -43,11 +43,6 @@ export function serveSession(
   } catch (error: unknown) {
     failSession(stream, error)
   }
-}
-
-/** Ends a stream with the error that prevented the session. */
-export function failSession(stream: Duplex, error: unknown): void {
-  stream.end(encodeSessionFrame(sessionFrameType.failed, Buffer.from(JSON.stringify(errorData(error)))))
 }
 
 function serveWithPipes(jail: Jail, { child, stdin, stdout, stderr }: PipedProgram, stream: Duplex): void {

@@ -3,7 +3,7 @@
  * streams, or one for a terminal. Ports are reused, because each costs the guest 1 MB.
  */
 import type { Duplex, Readable } from 'node:stream'
-import { errorData, ViolinError } from '#core/base/errors.ts'
+import { ViolinError } from '#core/base/errors.ts'
 import {
   encodeSessionFrame,
   maxSessionPayload,
@@ -13,6 +13,7 @@ import {
   type SessionRequest
 } from '#core/base/session.ts'
 import { quote } from '#core/base/shell.ts'
+import { failSession } from '#process/fail-session.ts'
 import type { Agent } from './agent.ts'
 import { encodeSize, encodeTelnet, TelnetDecoder } from './telnet.ts'
 
@@ -317,12 +318,6 @@ function endSession(stream: Duplex, status: number): void {
   const payload = Buffer.alloc(4)
   payload.writeInt32BE(status)
   if (!stream.destroyed) stream.end(encodeSessionFrame(sessionFrameType.exit, payload))
-}
-
-/** Ends a stream with the error that prevented the session. */
-export function failSession(stream: Duplex, error: unknown): void {
-  if (stream.destroyed || stream.writableEnded) return
-  stream.end(encodeSessionFrame(sessionFrameType.failed, Buffer.from(JSON.stringify(errorData(error)))))
 }
 
 /** Quotes a program and its arguments as one line for the guest's shell. */

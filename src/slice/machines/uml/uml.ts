@@ -25,7 +25,8 @@ import { entityArchive, namingScript } from './archive.ts'
 import { useConsoles, type ConsoleWorkerRef } from './consoles.ts'
 import { writeInitrd } from './initrd.ts'
 import { type Jail, jailSockets, startJail } from './jail.ts'
-import { consolePorts, failSession, Sessions } from './sessions.ts'
+import { consolePorts, Sessions } from './sessions.ts'
+import { failSession } from '#process/fail-session.ts'
 import { listenAll, replaceSocket } from './sockets.ts'
 
 /** Minimum memory for Debian's kernel with vNICs and sessions. */

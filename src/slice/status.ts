@@ -1,0 +1,195 @@
+/**
+ * What a slice reports to its daemon; statuses from other hosts have the same form. The daemon checks them with these
+ * schemas, because a slice runs next to untrusted guests and the daemon has the host's keys. Slices import only the types.
+ */
+import * as z from 'zod'
+import { hex256, type HostId } from '#core/base/ids.ts'
+import { printable } from '#core/base/printable.ts'
+import { maxHistoryRuns, runIdPattern } from '#core/run/file-history.ts'
+import { sliceCapabilities, type SliceFlags } from '#core/spec/capabilities.ts'
+import { maxThreads } from '#core/spec/words.ts'
+import { maxWarnings } from './machines/contract.ts'
+import { kemText } from './trunk-kem.ts'
+
+type DeepReadonly<T> = T extends string ? T : { readonly [K in keyof T]: DeepReadonly<T[K]> }
+type Infer<Schema> = DeepReadonly<z.output<Schema>>
+
+/** Maximum number of rows in a list. No VIOLIN has as many entities or vLANs, and no forwarder as many ports. */
+const maxRows = 1_024
+/** The latest time that a Date can have. */
+const maxTime = 8.64e15
+
+/** Text from any source, made printable and shortened. */
+export const text = z
+  .string()
+  .max(4_000)
+  .transform((one) => printable(one, 2_000))
+const word = z.string().max(128)
+const count = z.number().min(0)
+const hostId = word as unknown as z.ZodType<HostId>
+const runId = z.string().regex(runIdPattern)
+/** `rx`: frames to an entity, or from a peer. */
+const traffic = { rxFrames: count, txFrames: count, rxBytes: count, txBytes: count }
+
+export const fileHistory = z
+  .array(z.object({ run: runId, until: z.int().min(0).max(maxTime) }))
+  .max(maxHistoryRuns)
+
+/** One start of a machine. */
+export type EntityRun = Infer<typeof entityRun>
+const entityRun = z.object({
+  id: runId,
+  /** History of the archive with which the machine started; null: it started without one. */
+  origin: fileHistory.nullable(),
+  /** The kept files that it uses; absent: none. */
+  keptSince: count.exactOptional()
+})
+
+const nicStatus = z.object({
+  name: word,
+  lan: word,
+  mac: word,
+  up: z.boolean(),
+  /** Addresses assigned at run time, in addition to those in the record; absent: none. */
+  given: z.array(z.cidrv4()).max(8).exactOptional()
+})
+
+export type EntityState = EntityStatus['state']
+export type EntityStatus = Infer<typeof entityStatus>
+export const entityStatus = z.object({
+  name: word,
+  state: z.enum(['pending', 'booting', 'running', 'stopped', 'failed']),
+  /** Why the entity failed or waits, in one line; the last lines of the console if it did not boot. */
+  reason: text,
+  /** The claim under which the entity runs on this host. */
+  claim: count,
+  /** A higher claim of another host; because of it, the entity's ports on this host are closed. */
+  superseded: z.object({ claim: count, by: hostId }).nullable(),
+  /** Whether this host will restart the entity after a pause. */
+  again: z.boolean(),
+  /** Its first process, in the slice's PID namespace; absent: its memory cannot be saved. */
+  firstProcess: z.int().positive().exactOptional(),
+  /** Absent: it has no machine now, or the slice is of an older release. Other hosts do not get it. */
+  run: entityRun.exactOptional(),
+  bootMs: z.number().nullable(),
+  /** Problems of an entity that runs, one line each; absent: none. */
+  warnings: z
+    .array(text)
+    .transform((all) => all.slice(0, maxWarnings))
+    .exactOptional(),
+  nics: z.array(nicStatus).max(64)
+})
+
+export type SwitchStatus = Infer<typeof switchStatus>
+export const switchStatus = z.object({
+  lan: word,
+  active: hostId.nullable(),
+  standby: hostId.nullable(),
+  term: count
+})
+
+/** One side's key share of a trunk; the daemons exchange and authenticate it. */
+export type KeyShare = Infer<typeof keyShare>
+export const keyShare = z.strictObject({
+  /** Ephemeral X25519 public key. */
+  publicKey: z.string().regex(hex256),
+  /** The receiver index in datagrams to this side. */
+  index: z.int().min(1).max(0xffff_ffff),
+  /** UDP addresses of this slice's socket, best first. */
+  candidates: z.array(z.strictObject({ ip: z.ipv4(), port: z.int().min(1).max(65_535) })).max(16),
+  /** ML-KEM-768: an encapsulation key in an offer, a ciphertext in its answer. Absent: the agreement uses X25519 alone. */
+  kem: z.string().regex(kemText).exactOptional()
+})
+
+/** Slices of older releases omit the optional measurements. */
+export type TrunkStatus = Infer<typeof trunkStatus>
+const trunkStatus = z.object({
+  peer: hostId,
+  up: z.boolean(),
+  rttMs: z.number().nullable(),
+  /** Smoothed deviation of the round trip; null without a path. */
+  jitterMs: count.nullable().exactOptional(),
+  /** Share of the peer's datagrams that the path loses; null: too few have arrived. */
+  loss: count.nullable().exactOptional(),
+  /** Rate of the path to the peer in bits per second; null: not measured. */
+  rate: count.nullable().exactOptional(),
+  /** The peer's current address, `ip:port`; null without a path. */
+  address: word.nullable(),
+  /** The host that relays datagrams to the peer; absent: no host relays them. */
+  relay: hostId.exactOptional(),
+  /** `relayed`: through the daemon or a slice of a third host. `tunnelled`: over the connection of the two daemons. */
+  path: z.enum(['direct', 'relayed', 'tunnelled']).exactOptional(),
+  /** Longest datagram that the path carries. */
+  datagramBytes: count.exactOptional(),
+  ...traffic,
+  /** Rejected datagrams: forged, replayed, or of an expired session. */
+  rejected: count
+})
+export const trunkStatuses = z.array(trunkStatus).max(maxRows)
+export type TrunkPathKind = NonNullable<TrunkStatus['path']>
+
+/** Dropped frames by reason (frame/drops.ts). A slice of another release may report other reasons. */
+export type DropStatus = Infer<typeof dropStatuses>[number]
+export const dropStatuses = z.array(z.object({ reason: word, frames: count })).max(64)
+
+/** Counters since the start of the forwarder. A vNIC's counters restart at 0 when its machine restarts. */
+export type SliceCounters = Infer<typeof sliceCounters>
+export const sliceCounters = z.object({
+  nics: z
+    .array(z.object({ entity: word, nic: word, lan: word, ...traffic, drops: dropStatuses }))
+    .max(maxRows),
+  lans: z.array(z.object({ lan: word, drops: dropStatuses })).max(maxRows),
+  trunks: trunkStatuses,
+  /** Processor time of each forwarding thread since its start; absent: a slice of an older release. */
+  threadsCpuMs: z.array(count).max(maxThreads).exactOptional()
+})
+
+const flags = Object.values(sliceCapabilities).map(({ flag }) => [flag, z.literal(true).exactOptional()])
+
+export type SliceStatus = Infer<typeof sliceStatus> & SliceFlags
+export const sliceStatus = z.object({
+  contract: count,
+  ...(Object.fromEntries(flags) as object),
+  /** Process id in the slice's own PID namespace. */
+  pid: count,
+  version: count,
+  port: count,
+  /** Resident memory of the slice's process, without its machines. */
+  memoryBytes: count,
+  entities: z.array(entityStatus).max(maxRows),
+  switches: z.array(switchStatus).max(maxRows),
+  trunks: trunkStatuses,
+  /** Absent: a slice of release 0.1.0, or the forwarder did not answer in time. */
+  drops: dropStatuses.exactOptional()
+})
+
+/** Events, sent to every connection that said hello. */
+export type SliceEvent = Infer<typeof sliceEvent>
+export const sliceEvent = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('entity'), entity: entityStatus }),
+  z.object({ kind: z.literal('switch'), status: switchStatus }),
+  // `direct`: no third host and no daemon forwards the datagrams; absent: a slice of release 0.1.0.
+  z.object({ kind: z.literal('trunk'), peer: hostId, up: z.boolean(), direct: z.boolean().exactOptional() }),
+  // The slice needs a new session with a peer.
+  z.object({ kind: z.literal('trunk-wanted'), peer: hostId }),
+  // An entity needs a TAP, which only a root daemon can create. For a netns entity, the slice has sent the network namespace
+  // to the daemon's `fd.sock` with the text `netns VIOLIN ENTITY`. A daemon that connects later gets the event again.
+  z.object({
+    kind: z.literal('tap-wanted'),
+    entity: word,
+    nic: word,
+    mac: word,
+    mtu: count,
+    /** Whether the slice accepts frames with offload; absent: a slice of an older release, which does not. */
+    offload: z.boolean().exactOptional()
+  })
+])
+
+/** Schemas of the answers that the daemon reads. Other methods have empty answers. */
+export const sliceAnswers = {
+  hello: sliceStatus,
+  status: sliceStatus,
+  counters: sliceCounters,
+  trunkOffer: keyShare,
+  handoff: z.object({ active: hostId, term: count })
+}
