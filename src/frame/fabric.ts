@@ -102,11 +102,6 @@ export class Fabric {
       if (this.#macs.find(high, low, nowMs) < 0) this.#macs.setStatic(high, low, ~trunk)
   }
 
-  /** Forgets all MACs behind a trunk. */
-  forgetTrunk(trunk: number): void {
-    this.#macs.forgetLocation(~trunk)
-  }
-
   /** Sets {@link targets} for the frame at `at` from a local port; returns their number. */
   fromPort(memory: Uint8Array, at: number, port: number, nowMs: number): number {
     this.toSites = false

@@ -3,6 +3,7 @@
  * schemas, because a slice runs next to untrusted guests and the daemon has the host's keys. Slices import only the types.
  */
 import * as z from 'zod'
+import type { DeepReadonly } from '#core/base/fields.ts'
 import { hex256, type HostId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { maxHistoryRuns, runIdPattern } from '#core/run/file-history.ts'
@@ -11,7 +12,6 @@ import { maxThreads } from '#core/spec/words.ts'
 import { maxWarnings } from './machines/contract.ts'
 import { kemText } from './trunk-kem.ts'
 
-type DeepReadonly<T> = T extends string ? T : { readonly [K in keyof T]: DeepReadonly<T[K]> }
 type Infer<Schema> = DeepReadonly<z.output<Schema>>
 
 /** Maximum number of rows in a list. No VIOLIN has as many entities or vLANs, and no forwarder as many ports. */

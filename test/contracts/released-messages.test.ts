@@ -14,7 +14,9 @@ import { isRenewRequest } from '#core/records/renewal.ts'
 import { RecordSet } from '#core/records/set.ts'
 import { answerSync, accessToScopes } from '#core/records/sync.ts'
 import { contentBytesOf, decodeManifest, imageHashOf } from '#core/spec/image.ts'
-import { decodeJson } from '#daemon/local/wire.ts'
+import '#daemon/daemon.ts'
+import { decodeJson, jsonProtocols } from '#daemon/local/wire.ts'
+import type { Protocol } from '#mesh/protocols.ts'
 import { sliceAnswers, sliceEvent } from '#slice/status.ts'
 import { isDatagram } from '#frame/trunk/datagram.ts'
 import type { TrunkSessionParams } from '#slice/forwarder/base/contract.ts'
@@ -22,7 +24,6 @@ import { TrunkSession } from '#slice/forwarder/crypto/trunk-session.ts'
 import { decodeLine } from '#slice/json-lines.ts'
 import { allocate } from '#syscalls/libc.ts'
 import { crypto } from '../core/admission/keys.ts'
-import { jsonMessages } from '../fuzz/targets/messages.ts'
 import { decoded, messageFormats, readReleasedMessages } from '../upgrade/messages.ts'
 import { openDatagram } from '../slice/forwarder/open-datagram.ts'
 
@@ -64,9 +65,9 @@ test('requests and answers between daemons of the last release are read', () => 
   }
   for (const channel of ['question', 'answer'] as const)
     for (const [name, bytes] of sent(channel)) {
-      const schema = jsonMessages[name]?.[channel]
+      const schema = jsonProtocols.get(name as Protocol)?.[channel]
       if (schema === undefined) (others[name] ?? assert.fail(name))(bytes, channel === 'question')
-      else if (schema !== null) decodeJson(bytes, schema, from)
+      else if (name !== 'image' || channel === 'question') decodeJson(bytes, schema, from)
     }
   assert.ok(set.size >= 4)
 })

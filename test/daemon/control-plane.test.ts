@@ -13,7 +13,7 @@ import { Loads } from '#daemon/peers/loads.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { reloadSettings } from '#daemon/violins/owner-policy.ts'
 import { RequestVerifier, signRequest } from '#daemon/peers/owner-request.ts'
-import { requestJson } from '#daemon/local/wire.ts'
+import { encodeJson } from '#daemon/local/wire.ts'
 import * as z from 'zod'
 import { specOn } from '../core/records/records.ts'
 import { collect, unpinned, meshOf, oneLan, startHost, until, type TestHost } from './hosts.ts'
@@ -239,7 +239,7 @@ test("all hosts reject another member's changes, deletions and requests", async 
     identity.owner
   )
   await assert.rejects(
-    requestJson(other.mesh, target, 'handoff', sealed, z.unknown(), AbortSignal.timeout(5_000)),
+    other.mesh.request(target, 'handoff', encodeJson(sealed), AbortSignal.timeout(5_000)),
     refusal('not-owner')
   )
   // A host cannot even sign a record for a founding block that does not contain its owner key.

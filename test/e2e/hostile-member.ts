@@ -4,13 +4,12 @@
  * answers to each request.
  */
 import { once } from 'node:events'
-import * as z from 'zod'
 import { errorData, type ErrorData } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import { SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { loadIdentity } from '#daemon/local/identity.ts'
 import { signRequest } from '#daemon/peers/owner-request.ts'
-import { requestJson } from '#daemon/local/wire.ts'
+import { encodeJson } from '#daemon/local/wire.ts'
 import { createMesh } from '#mesh/mesh.ts'
 
 const [dir, address, violin] = process.argv.slice(2) as [string, string, ViolinId]
@@ -31,7 +30,7 @@ const sealed = (kind: string, request: unknown): ReturnType<typeof signRequest> 
 
 async function handOff(): Promise<string> {
   const wish = sealed('handoff', { lan: 'lan1', to: null })
-  return requestJson(mesh, target, 'handoff', wish, z.unknown(), AbortSignal.timeout(10_000)).then(
+  return mesh.request(target, 'handoff', encodeJson(wish), AbortSignal.timeout(10_000)).then(
     () => 'done',
     (error: unknown) => errorData(error).code
   )

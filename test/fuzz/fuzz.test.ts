@@ -83,16 +83,6 @@ test('every decoder of the source is fuzzed', () => {
   }
 })
 
-test('every message that a daemon serves as JSON is fuzzed', () => {
-  const fuzzed = readFileSync('test/fuzz/targets/messages.ts', 'utf8')
-  for (const file of globSync('src/daemon/**/*.ts')) {
-    const source = readFileSync(file, 'utf8')
-    if (!/^ +serveJson\(/m.test(source)) continue
-    const [, name = 'no list of messages'] = /^export const (\w+Messages)\b/m.exec(source) ?? []
-    assert.ok(fuzzed.includes(`...${name}`), `${file}: ${name}`)
-  }
-})
-
 test('every fuzz target names functions that exist', () => {
   for (const { name, enters } of targets)
     for (const entry of enters) {

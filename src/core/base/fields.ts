@@ -18,3 +18,9 @@ export function fromFields<T extends object, Given extends Partial<T> = object>(
     Object.entries({ ...fields, ...given }).filter(([, value]) => value !== undefined)
   ) as T
 }
+
+export type DeepReadonly<T> = T extends string
+  ? T
+  : unknown extends T
+    ? T
+    : { readonly [K in keyof T]: DeepReadonly<T[K]> }

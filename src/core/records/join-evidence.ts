@@ -10,8 +10,8 @@ import { endsWithInvite } from './renewal.ts'
 /** Time in which connected hosts learn of a join, and a daemon restarts. */
 export const joinSpreadMs: number = 10 * 60 * 1000
 
-/** Knowledge of one member about a join. `silent`: the member did not answer. */
-export type JoinEvidence = 'timely' | 'late' | 'unknown' | 'silent'
+/** Knowledge of one member about a join. */
+export type JoinEvidence = 'timely' | 'late' | 'unknown'
 
 /**
  * Returns what this host knows about the join of a host that was unknown until now. `since`: when this host connected.
@@ -46,8 +46,8 @@ export function joinWitnesses(joined: Chain, members: Iterable<Chain>): readonly
  * signature of the admitting member counts, but only after all witnesses have answered. Otherwise that member could
  * choose a moment when the others are unreachable.
  */
-export function isJoinConfirmed(answers: readonly JoinEvidence[]): boolean {
-  const count = (kind: JoinEvidence): number => answers.filter((answer) => answer === kind).length
+export function isJoinConfirmed(answers: readonly (JoinEvidence | 'silent')[]): boolean {
+  const count = (kind: JoinEvidence | 'silent'): number => answers.filter((answer) => answer === kind).length
   const [timely, late] = [count('timely'), count('late')]
   return timely + late > 0 ? timely > late : count('silent') === 0
 }

@@ -18,7 +18,7 @@ import type { KeptState } from '#core/run/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { usedBytes } from '#process/folder-jail.ts'
-import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import { keptFormatOf } from './kept-formats.ts'
 import { hostIdText, type KeptId, type KeptStore, keyOf } from './kept-store.ts'
@@ -45,11 +45,9 @@ const keptState: z.ZodType<KeptState> = z.union([
   z.object({ kind: z.literal('received'), from: hostIdText }),
   z.object({ kind: z.literal('moved'), to: hostIdText })
 ])
-const protocols = { state: 'kept-state', files: 'kept-files', release: 'kept-release' } as const
-export const keptMessages: JsonMessages = {
-  [protocols.state]: { question: stateQuestion, answer: keptState },
-  [protocols.release]: { question: releaseQuestion, answer: z.boolean() }
-}
+const filesProtocol = 'kept-files'
+const keptStateProtocol = jsonProtocol('kept-state', stateQuestion, keptState)
+const keptReleaseProtocol = jsonProtocol('kept-release', releaseQuestion, z.boolean())
 
 export interface KeptHandoverParts {
   readonly records: Records
@@ -79,11 +77,9 @@ export class KeptHandover {
   constructor(parts: KeptHandoverParts) {
     this.#parts = parts
     const { mesh } = parts
-    serveJson(mesh, protocols.state, stateQuestion, (id) => this.ownState(id))
-    serveJson(mesh, protocols.release, releaseQuestion, ({ transfer, ...id }, to) =>
-      this.#release(id, { to, transfer })
-    )
-    serveMachineStream(mesh, protocols.files, filesRequest, (...request) => this.#send(...request))
+    keptStateProtocol.serve(mesh, (id) => this.ownState(id))
+    keptReleaseProtocol.serve(mesh, ({ transfer, ...id }, to) => this.#release(id, { to, transfer }))
+    serveMachineStream(mesh, filesProtocol, filesRequest, (...request) => this.#send(...request))
   }
 
   /** Returns the host to which a machine's files are being sent; null: none. */
@@ -93,14 +89,7 @@ export class KeptHandover {
 
   /** Returns what another host has of the files. Throws ViolinError. */
   stateOn(host: HostId, id: KeptId): Promise<KeptState> {
-    return requestJson(
-      this.#parts.mesh,
-      host,
-      protocols.state,
-      id,
-      keptState,
-      AbortSignal.timeout(answerTimeoutMs)
-    )
+    return keptStateProtocol.ask(this.#parts.mesh, host, id, AbortSignal.timeout(answerTimeoutMs))
   }
 
   /** Returns what this host has of the files. Completes an interrupted hand-over first, if the other host answers. */
@@ -126,7 +115,7 @@ export class KeptHandover {
     const transfer = randomBytes(8).toString('hex')
     const request = { ...id, transfer, claim: claimOf(id.violin, id.entity) }
     await store.inTurn(id, async () => {
-      const stream = await openMachineStream(mesh, from, protocols.files, request)
+      const stream = await openMachineStream(mesh, from, filesProtocol, request)
       try {
         const note = { kind: 'received', from, transfer } as const
         await store.add(
@@ -150,14 +139,7 @@ export class KeptHandover {
     const question = { ...id, transfer: note.transfer }
     const isReleased =
       hasLeft(note.from) ||
-      (await requestJson(
-        mesh,
-        note.from,
-        protocols.release,
-        question,
-        z.boolean(),
-        AbortSignal.timeout(answerTimeoutMs)
-      ))
+      (await keptReleaseProtocol.ask(mesh, note.from, question, AbortSignal.timeout(answerTimeoutMs)))
     await store.inTurn(id, async () => {
       if (store.noteOf(id) !== note) return
       await store.setNote(id, isReleased ? { kind: 'here' } : { kind: 'moved', to: note.from, transfer: '' })

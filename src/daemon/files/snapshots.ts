@@ -17,7 +17,7 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { readHistory } from '#slice/archive-history.ts'
 import type { EventLog } from '../local/event-log.ts'
-import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import { fileHistory } from '#slice/status.ts'
 import { storedViolins } from './file-losses.ts'
@@ -41,7 +41,6 @@ const maxMovePauseMs = 60_000
 export const maxAsideCopies = 3
 const asideMark = '.aside-'
 const protocol = 'snapshots'
-const listProtocol = 'snapshot-history'
 
 interface Copy {
   readonly history: FileHistory
@@ -50,9 +49,7 @@ interface Copy {
 }
 
 const storedCopy: z.ZodType<Copy | null> = z.object({ history: fileHistory, at: z.number() }).nullable()
-export const snapshotMessages: JsonMessages = {
-  [listProtocol]: { question: machineRequest, answer: storedCopy }
-}
+const snapshotHistoryProtocol = jsonProtocol('snapshot-history', machineRequest, storedCopy)
 
 export interface SnapshotsParts {
   readonly self: HostId
@@ -84,7 +81,7 @@ export class Snapshots {
   constructor(parts: SnapshotsParts) {
     this.#parts = parts
     this.#timer = setInterval(() => void this.#check(), checkMs).unref()
-    serveJson(parts.mesh, listProtocol, machineRequest, (request, from) =>
+    snapshotHistoryProtocol.serve(parts.mesh, (request, from) =>
       this.#settledCopy(this.#pathFor(request, from))
     )
     serveMachineStream(parts.mesh, protocol, machineRequest, (request, stream, from) =>
@@ -113,7 +110,7 @@ export class Snapshots {
     const ask = async (host: HostId): Promise<Copy | null> =>
       host === self
         ? this.#settledCopy(path)
-        : requestJson(mesh, host, listProtocol, request, storedCopy, AbortSignal.timeout(openTimeoutMs))
+        : snapshotHistoryProtocol.ask(mesh, host, request, AbortSignal.timeout(openTimeoutMs))
     const asked = [self, ...hosts.filter((host) => records.hasCapability(host, 'storedCopies'))]
     const copies = await Promise.all(asked.map(async (host) => ({ host, copy: await ask(host) })))
     const newest = newestCopy(copies.flatMap(({ host, copy }) => (copy === null ? [] : [{ host, ...copy }])))

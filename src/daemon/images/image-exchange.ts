@@ -22,7 +22,7 @@ import { readExtents } from '#images/tree.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { crypto } from '../local/crypto.ts'
-import { type JsonMessages, serveJson, requestJson, decodeJson, encodeJson } from '../local/wire.ts'
+import { decodeJson, encodeJson, jsonProtocol } from '../local/wire.ts'
 
 /** Time limit for one part. It permits paths with only 100 kB/s. */
 const partTimeoutMs = 30_000
@@ -46,15 +46,14 @@ const partRequest = z.strictObject({
   from: z.int().min(0).optional()
 })
 type PartRequest = z.infer<typeof partRequest>
+/** Its answers are bytes. */
+const partProtocol = jsonProtocol('image', partRequest, z.never())
 const matchRequest = z.strictObject({ word: z.string().max(64) })
 const imageMatches: z.ZodType<readonly ImageMatch[]> = z
   .array(z.strictObject({ hash: imageHash, name: z.string().max(64).nullable() }))
   .max(maxMatches)
 
-export const imageMessages: JsonMessages = {
-  image: { question: partRequest, answer: null },
-  'image-meaning': { question: matchRequest, answer: imageMatches }
-}
+const imageMeaningProtocol = jsonProtocol('image-meaning', matchRequest, imageMatches)
 
 export interface ImageAccess {
   /** Returns whether a member may fetch an image, and find it by its name. */
@@ -74,7 +73,7 @@ export class ImageExchange {
     this.#mesh = mesh
     this.#store = store
     mesh.serve('image', { maxRequestBytes: 1_024 }, async (body, from) => {
-      const request = decodeJson(body, partRequest, from)
+      const request = decodeJson(body, partProtocol.question, from)
       const { image, piece } = request
       if (!this.#permitted.has(`${from} ${image}`) && !(await canFetch(from, image)))
         throw new ViolinError(
@@ -87,7 +86,7 @@ export class ImageExchange {
       const packed = await compress(await this.#readPart(image, piece))
       return piece === null ? packed.subarray(request.from ?? 0).subarray(0, manifestPartBytes) : packed
     })
-    serveJson(mesh, 'image-meaning', matchRequest, async ({ word }, from) => {
+    imageMeaningProtocol.serve(mesh, async ({ word }, from) => {
       const found: ImageMatch[] = []
       for (const one of await store.match(word)) {
         const isDigest = isDigestName(word) && one.name === word
@@ -101,7 +100,7 @@ export class ImageExchange {
   /** Returns the images that match a name, or the beginning of a hash, on a member. Throws ViolinError. */
   async matchesAt(host: HostId, word: string): Promise<readonly ImageMatch[]> {
     const signal = answerTimeout(lookupTimeoutMs)
-    const matches = await requestJson(this.#mesh, host, 'image-meaning', { word }, imageMatches, signal)
+    const matches = await imageMeaningProtocol.ask(this.#mesh, host, { word }, signal)
     return matches.filter(({ hash, name }) => (name === null ? hash.startsWith(word) : name === word))
   }
 

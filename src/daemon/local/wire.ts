@@ -1,6 +1,7 @@
 /** Sends small requests between daemons as JSON, and checks them by a schema. */
 import type * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
+import type { DeepReadonly } from '#core/base/fields.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { parseJson } from '#core/base/json.ts'
 import type { Mesh } from '#mesh/contract.ts'
@@ -9,10 +10,17 @@ import type { Protocol } from '#mesh/protocols.ts'
 /** Longest request or answer, bytes. */
 export const maxJsonBytes: number = 256 * 1024
 
-/** Schemas of a module's requests to other hosts and of their answers, by protocol. Null: the answer is not JSON. */
-export type JsonMessages = Readonly<
-  Record<string, { readonly question: z.ZodType; readonly answer: z.ZodType | null }>
->
+/** A request between daemons and its answer. */
+export interface JsonProtocol<Question, Answer> {
+  readonly question: z.ZodType<Question>
+  readonly answer: z.ZodType<Answer>
+  /** Sends a request to a connected member. Throws ViolinError. */
+  ask(mesh: Mesh, peer: HostId, question: Question, signal: AbortSignal): Promise<Answer>
+  serve(mesh: Mesh, respond: (question: Question, from: HostId, signal: AbortSignal) => Promise<Answer>): void
+}
+
+/** All that are declared, so that the fuzzer misses none. */
+export const jsonProtocols: Map<Protocol, JsonProtocol<unknown, unknown>> = new Map()
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true })
@@ -55,26 +63,21 @@ function removeUnknown(message: unknown, { issues }: z.ZodError): boolean {
   })
 }
 
-/** Sends a request to a connected member. Throws ViolinError. */
-export async function requestJson<T>(
-  mesh: Mesh,
-  peer: HostId,
-  protocol: Protocol,
-  question: unknown,
-  schema: z.ZodType<T>,
-  signal: AbortSignal
-): Promise<T> {
-  return decodeJson(await mesh.request(peer, protocol, encodeJson(question), signal), schema, peer)
-}
-
-/** Answers requests of members. */
-export function serveJson<Q>(
-  mesh: Mesh,
-  protocol: Protocol,
-  schema: z.ZodType<Q>,
-  respond: (question: Q, from: HostId, signal: AbortSignal) => Promise<unknown>
-): void {
-  mesh.serve(protocol, { maxRequestBytes: maxJsonBytes }, async (body, from, signal) =>
-    encodeJson(await respond(decodeJson(body, schema, from), from, signal))
-  )
+export function jsonProtocol<Q, A>(
+  name: Protocol,
+  question: z.ZodType<Q>,
+  answer: z.ZodType<A>
+): JsonProtocol<DeepReadonly<Q>, DeepReadonly<A>> {
+  const protocol: JsonProtocol<unknown, unknown> = {
+    question,
+    answer,
+    ask: async (mesh, peer, sent, signal) =>
+      decodeJson(await mesh.request(peer, name, encodeJson(sent), signal), answer, peer),
+    serve: (mesh, respond) =>
+      mesh.serve(name, { maxRequestBytes: maxJsonBytes }, async (body, from, signal) =>
+        encodeJson(await respond(decodeJson(body, question, from), from, signal))
+      )
+  }
+  jsonProtocols.set(name, protocol)
+  return protocol as JsonProtocol<DeepReadonly<Q>, DeepReadonly<A>>
 }

@@ -11,7 +11,7 @@ import { inviteEnd, isJoinConfirmed, type JoinEvidence, joinWitnesses } from '#c
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
-import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import type { JoinTimes } from './join-times.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -20,7 +20,6 @@ import type { Peers } from '../peers/peers.ts'
 const maxAsked = 16
 /** Time limit for an answer. The host that requests the renewal waits 5 s for this host. */
 const answerTimeoutMs = 2_000
-const protocol = 'join-time'
 
 const question = z.strictObject({
   host: z.string().regex(hex256),
@@ -28,7 +27,7 @@ const question = z.strictObject({
 })
 const answer = z.strictObject({ evidence: z.enum(['timely', 'late', 'unknown']) })
 
-export const joinTimeMessages: JsonMessages = { [protocol]: { question, answer } }
+const protocol = jsonProtocol('join-time', question, answer)
 
 interface Parts {
   readonly records: Records
@@ -42,7 +41,7 @@ export class JoinConfirmation {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    serveJson(parts.mesh, protocol, question, async ({ host, redeemBy }) => ({
+    protocol.serve(parts.mesh, async ({ host, redeemBy }) => ({
       evidence: parts.joinTimes.evidence(host as PublicKey, redeemBy as WallTime)
     }))
   }
@@ -65,7 +64,7 @@ export class JoinConfirmation {
     return isJoinConfirmed(answers)
   }
 
-  async #ask(id: HostId, host: PublicKey, redeemBy: WallTime): Promise<JoinEvidence> {
+  async #ask(id: HostId, host: PublicKey, redeemBy: WallTime): Promise<JoinEvidence | 'silent'> {
     const { mesh, peers } = this.#parts
     if (!mesh.isMember(id)) {
       // Do not wait: the host that requests the renewal repeats its request every minute.
@@ -74,7 +73,7 @@ export class JoinConfirmation {
     }
     try {
       const signal = answerTimeout(answerTimeoutMs)
-      return (await requestJson(mesh, id, protocol, { host, redeemBy }, answer, signal)).evidence
+      return (await protocol.ask(mesh, id, { host, redeemBy }, signal)).evidence
     } catch (error: unknown) {
       // A host with an older release rejects the request, and knows no times of joins.
       return errorData(error).code === 'refused' ? 'unknown' : 'silent'

@@ -15,7 +15,7 @@ import { describeReachability, type Endpoint, type Finding, type OutsideView } f
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { defaultPorts } from '../local/identity.ts'
-import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 import type { Peers } from '../peers/peers.ts'
 
 /**
@@ -47,9 +47,7 @@ const seen = z.object({
   acceptsTcp: z.boolean()
 })
 
-export const reachabilityMessages: JsonMessages = {
-  'outside-view': { question, answer: z.union([opened, seen]) }
-}
+const protocol = jsonProtocol('outside-view', question, z.union([opened, seen]))
 
 interface Parts {
   readonly mesh: Mesh
@@ -63,7 +61,7 @@ export class Reachability {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    serveJson(parts.mesh, 'outside-view', question, async (request, from) => {
+    protocol.serve(parts.mesh, async (request, from) => {
       if ('open' in request) return this.#open(`${from} ${request.open}`)
       const udp = (await this.#waiting.get(`${from} ${request.seen}`)) ?? null
       return { udp, acceptsTcp: await this.#canConnect(from, request.tcpPort) }
@@ -108,13 +106,13 @@ export class Reachability {
     const { mesh, peers } = this.#parts
     const signal = answerTimeout(requestTimeoutMs)
     const secret = randomBytes(16).toString('hex')
-    const { port, ipv6 } = await requestJson(mesh, host, 'outside-view', { open: secret }, opened, signal)
+    const { port, ipv6 } = opened.parse(await protocol.ask(mesh, host, { open: secret }, signal))
     const [, family, ip = ''] = address.split('/')
     const isMeasured = family === 'ip4' || (ipv6 === true && hasIpv6(socket))
     const target = family === 'ip4' && hasIpv6(socket) ? `${mappedPrefix}${ip}` : ip
     if (isMeasured) for (let n = 0; n < probes; n++) socket.send(secret, port, target)
     const request = { seen: secret, tcpPort: this.#tcpPort() }
-    const answer = await requestJson(mesh, host, 'outside-view', request, seen, signal)
+    const answer = seen.parse(await protocol.ask(mesh, host, request, signal))
     const takesUdp =
       isMeasured && (await mesh.addressesOf(host)).some((own) => own.startsWith(`/${family}/${ip}/`))
     return [{ member: peers.nameOf(host), isOutside: !isPrivate(address), takesUdp, ...answer }]

@@ -13,7 +13,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
@@ -57,10 +57,8 @@ export interface Admitted {
 }
 const admitted = z.object({ entity: z.string().max(64), version: z.int() } satisfies Shape<Admitted>)
 
-export const networkMessages: JsonMessages = {
-  networks: { question: noQuestion, answer: offeredNetworks },
-  'network-join': { question: joinQuestion, answer: admitted }
-}
+const networksProtocol = jsonProtocol('networks', noQuestion, offeredNetworks)
+const networkJoinProtocol = jsonProtocol('network-join', joinQuestion, admitted)
 
 /** A network that another member created. */
 export interface OfferedNetwork {
@@ -86,8 +84,8 @@ export class NetworkAdmission {
 
   constructor(parts: NetworkAdmissionParts) {
     this.#parts = parts
-    serveJson(parts.mesh, 'networks', noQuestion, (_, from) => Promise.resolve(this.#networksFor(from)))
-    serveJson(parts.mesh, 'network-join', joinQuestion, ({ violin, routes }, from) =>
+    networksProtocol.serve(parts.mesh, (_, from) => Promise.resolve(this.#networksFor(from)))
+    networkJoinProtocol.serve(parts.mesh, ({ violin, routes }, from) =>
       this.#admitMember(violin as ViolinId, from, routes)
     )
   }
@@ -102,9 +100,7 @@ export class NetworkAdmission {
         .slice(0, maxAsked)
         .map(async (owner) => {
           // Hosts of earlier releases do not support this request.
-          const answer = await requestJson(mesh, owner, 'networks', {}, offeredNetworks, signal).catch(
-            () => null
-          )
+          const answer = await networksProtocol.ask(mesh, owner, {}, signal).catch(() => null)
           return (answer?.networks ?? []).map((one) => ({ ...one, id: one.id as ViolinId, owner }))
         })
     )
@@ -116,7 +112,7 @@ export class NetworkAdmission {
     const { mesh, peers } = this.#parts
     await peers.connect(owner)
     const signal = AbortSignal.timeout(joinTimeoutMs)
-    return requestJson(mesh, owner, 'network-join', { violin: id, routes }, admitted, signal)
+    return networkJoinProtocol.ask(mesh, owner, { violin: id, routes }, signal)
   }
 
   /** Attaches a host to a network of this owner, or changes its routes there. Throws ViolinError. */

@@ -21,7 +21,7 @@ import { findMember, type Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import type { Violins } from '../status/violins.ts'
-import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 
 /**
  * Maximum number of guests per host in one VIOLIN. Each guest takes space in the record, which is limited to 64 KiB.
@@ -38,7 +38,7 @@ export interface AddedEntity {
   /** Default: the next free address. */
   readonly ip?: string
   /** Hash of the guest owner's image `router`, if the guest starts from it. */
-  readonly image?: string
+  readonly image?: ImageHash
 }
 
 const question = z.strictObject({
@@ -56,7 +56,7 @@ const question = z.strictObject({
   take: z.string().max(64).nullable()
 })
 const done = z.strictObject({ version: z.number() })
-export const offerMessages: JsonMessages = { offered: { question, answer: done } }
+const protocol = jsonProtocol('offered', question, done)
 
 export interface OffersParts {
   readonly self: HostId
@@ -73,7 +73,7 @@ export class Offers {
 
   constructor(parts: OffersParts) {
     this.#parts = parts
-    serveJson(parts.mesh, 'offered', question, async ({ violin: id, put, take }, from) => {
+    protocol.serve(parts.mesh, async ({ violin: id, put, take }, from) => {
       const violin = id as ViolinId
       if (put !== null) return { version: await this.#addGuestHere(violin, put as AddedEntity, from) }
       return { version: await this.#removeGuestHere(violin, take ?? '', from) }
@@ -145,7 +145,7 @@ export class Offers {
   }
 
   async #addGuestHere(violin: ViolinId, guest: AddedEntity, from: HostId): Promise<number> {
-    const image = (guest.image as ImageHash | undefined) ?? (await this.#routerImage())
+    const image = guest.image ?? (await this.#routerImage())
     return this.#change(violin, (spec) => {
       assertLan(spec, guest.lan)
       const guestsOfHost = spec.entities.filter(({ by }) => by === from)
@@ -195,7 +195,7 @@ export class Offers {
     const { ownerHost: host, id } = violin
     await peers.connect(host)
     const signal = answerTimeout(signTimeoutMs)
-    return (await requestJson(mesh, host, 'offered', { violin: id, ...request }, done, signal)).version
+    return (await protocol.ask(mesh, host, { violin: id, ...request }, signal)).version
   }
 }
 

@@ -10,7 +10,7 @@ import {
   placedAfter
 } from '#core/layout/coordinate.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 
 /** Intervals between measurements: short ones until the position is known. */
 const firstEveryMs = 1_000
@@ -30,7 +30,7 @@ const coordinate: z.ZodType<Coordinate> = z.strictObject({
   measurements: z.int().min(0).max(placedAfter)
 })
 
-export const coordinateMessages: JsonMessages = { coordinate: { question, answer: coordinate } }
+const protocol = jsonProtocol('coordinate', question, coordinate)
 
 export class Coordinates {
   readonly #mesh: Mesh
@@ -42,7 +42,7 @@ export class Coordinates {
 
   constructor(mesh: Mesh) {
     this.#mesh = mesh
-    serveJson(mesh, 'coordinate', question, () => Promise.resolve(this.#own))
+    protocol.serve(mesh, () => Promise.resolve(this.#own))
     this.#timer = this.#schedule()
   }
 
@@ -81,6 +81,6 @@ export class Coordinates {
   }
 
   #request(peer: HostId, signal: AbortSignal): Promise<Coordinate> {
-    return requestJson(this.#mesh, peer, 'coordinate', {}, coordinate, signal)
+    return protocol.ask(this.#mesh, peer, {}, signal)
   }
 }

@@ -17,7 +17,8 @@ import { currentLoad, type Host } from './host.ts'
 import type { Coordinates } from './coordinates.ts'
 import type { Records } from '../records/records.ts'
 import { text } from '#slice/status.ts'
-import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
+import type { DeepReadonly } from '#core/base/fields.ts'
+import { jsonProtocol } from '../local/wire.ts'
 
 const answerTimeoutMs = 1_500
 /** Time for an answer before a placement: a busy host answers late, and without an answer it gets no entities. */
@@ -57,10 +58,8 @@ const refusalRequest = z.strictObject({
 })
 const refusalResponse = z.array(z.strictObject({ name: text, reason: text })).max(specLimits.entities)
 
-export const loadMessages: JsonMessages = {
-  load: { question, answer: load },
-  refusals: { question: refusalRequest, answer: refusalResponse }
-}
+const loadProtocol = jsonProtocol('load', question, load)
+const refusalsProtocol = jsonProtocol('refusals', refusalRequest, refusalResponse)
 
 /** An entity that all of its hosts would refuse. */
 export interface Refusal {
@@ -82,10 +81,8 @@ export class Loads {
     this.#host = host
     this.#records = records
     this.#mesh = mesh
-    serveJson(mesh, 'load', question, (_question, from) => Promise.resolve(this.#localLoad(from)))
-    serveJson(mesh, 'refusals', refusalRequest, (request, from) =>
-      Promise.resolve(this.#localRefusals(request, from))
-    )
+    loadProtocol.serve(mesh, (_question, from) => Promise.resolve(this.#localLoad(from)))
+    refusalsProtocol.serve(mesh, (request, from) => Promise.resolve(this.#localRefusals(request, from)))
   }
 
   /**
@@ -143,12 +140,12 @@ export class Loads {
     const rows =
       host === self
         ? this.#localRefusals(summaries, self)
-        : await requestJson(this.#mesh, host, 'refusals', summaries, refusalResponse, signal).catch(() => [])
+        : await refusalsProtocol.ask(this.#mesh, host, summaries, signal).catch(() => [])
     return new Map(rows.map(({ name, reason }) => [name, reason]))
   }
 
   #localRefusals(
-    { violin, entities }: z.infer<typeof refusalRequest>,
+    { violin, entities }: DeepReadonly<z.infer<typeof refusalRequest>>,
     from: HostId
   ): z.infer<typeof refusalResponse> {
     const { members, violins } = this.#records.view
@@ -177,7 +174,7 @@ export class Loads {
     const loadOf = (host: HostId): Promise<Load | null> =>
       host === self
         ? Promise.resolve(this.#localLoad(self))
-        : requestJson(this.#mesh, host, 'load', {}, load, answerTimeout(timeoutMs)).catch(() => null)
+        : loadProtocol.ask(this.#mesh, host, {}, answerTimeout(timeoutMs)).catch(() => null)
     return new Map(await Promise.all(hosts.map(async (host) => [host, await loadOf(host)] as const)))
   }
 

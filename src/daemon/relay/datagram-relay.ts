@@ -17,9 +17,8 @@ import { formatIp, type Ip, parseIp } from '#syscalls/sockets/socket-address.ts'
 import { type TakenSocket, takeSocket } from '#syscalls/sockets/tcp.ts'
 import { openUdp, type UdpSocket } from '#syscalls/sockets/udp.ts'
 import { concatBytes } from '#core/base/cbor.ts'
-import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 
-const protocol = 'trunk-relay'
 const streamProtocol = 'trunk-datagrams'
 /** Maximum time for which a member waits for the address of the other end. */
 const addressWaitMs = 1_500
@@ -109,7 +108,7 @@ const reply = z.object({
   ipv6: z.object({ ip: z.ipv6(), port: udpPort }).nullish()
 })
 
-export const datagramRelayMessages: JsonMessages = { [protocol]: { question, answer: reply } }
+const protocol = jsonProtocol('trunk-relay', question, reply)
 
 export interface DatagramRelayOptions {
   readonly mesh: Mesh
@@ -155,7 +154,7 @@ export class DatagramRelay {
   constructor(options: DatagramRelayOptions) {
     this.#options = options
     const { mesh } = options
-    serveJson(mesh, protocol, question, (request, from) => this.#serve(request, from))
+    protocol.serve(mesh, (request, from) => this.#serve(request, from))
     mesh.serveStream(streamProtocol, (stream, from) => this.#receive(stream, from))
     mesh.servePlainSockets((socket, from) => this.#passSocket(socket, from))
     mesh.on((event) => {
@@ -169,14 +168,7 @@ export class DatagramRelay {
   async ask(relay: HostId, ownIndex: number, peer: number, waits: boolean): Promise<RelayAnswer> {
     const request = { index: ownIndex, peer, waits }
     const signal = answerTimeout(requestTimeoutMs)
-    const { port, address, ipv6 } = await requestJson(
-      this.#options.mesh,
-      relay,
-      protocol,
-      request,
-      reply,
-      signal
-    )
+    const { port, address, ipv6 } = await protocol.ask(this.#options.mesh, relay, request, signal)
     return { port, address: address ?? ipv6 ?? null }
   }
 

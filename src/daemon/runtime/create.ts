@@ -53,7 +53,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
     cleanup
   )
   const relays = (): boolean => settings.relay
-  const reconciler: Reconciler = new Reconciler(
+  const reconciler: Reconciler = new Reconciler({
     host,
     records,
     slices,
@@ -61,9 +61,9 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
     doors,
     eventLog,
     images,
-    files,
-    relays
-  )
+    relays,
+    ...files
+  })
   cleanup.defer(() => reconciler.close())
   images.onChange(() => reconciler.reconcile())
   mesh.on(() => reconciler.reconcile())

@@ -11,14 +11,14 @@ import { RequestVerifier, signRequest, signedRequest } from '../peers/owner-requ
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
-import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 
 /** Time limit for a handoff on another host. */
 const handoffTimeoutMs = 15_000
 
 const handoffRequest = z.strictObject({ lan: z.string().max(256), to: z.string().max(128).nullable() })
 const handoffResult = z.strictObject({ active: z.string(), term: z.number() })
-export const handoffMessages: JsonMessages = { handoff: { question: signedRequest, answer: handoffResult } }
+const protocol = jsonProtocol('handoff', signedRequest, handoffResult)
 
 /** The active vSwitch after a handoff. */
 export interface HandoffResult {
@@ -44,7 +44,7 @@ export class Handoffs {
     this.#peers = parts.peers
     this.#mesh = parts.mesh
     const verifier = new RequestVerifier(parts.identity.id, parts.records)
-    serveJson(parts.mesh, 'handoff', signedRequest, async (signed) => {
+    protocol.serve(parts.mesh, async (signed) => {
       const { violin, request } = verifier.verify('handoff', signed, handoffRequest)
       return this.handoffHere(violin, request.lan, request.to as HostId | null)
     })
@@ -70,14 +70,7 @@ export class Handoffs {
     if (active === id) return this.handoffHere(violin, lan, to)
     await this.#peers.connect(active)
     const signed = signRequest('handoff', active, violin, { lan, to }, mesh, owner)
-    const result = await requestJson(
-      this.#mesh,
-      active,
-      'handoff',
-      signed,
-      handoffResult,
-      AbortSignal.timeout(handoffTimeoutMs)
-    )
+    const result = await protocol.ask(this.#mesh, active, signed, AbortSignal.timeout(handoffTimeoutMs))
     return { active: result.active as HostId, term: result.term }
   }
 }

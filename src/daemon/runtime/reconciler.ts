@@ -36,16 +36,21 @@ import type { Slices } from '../slices/slices.ts'
 /** Delay after an entity's report, so that one reconciliation handles the reports of many entities. */
 const reportsDelayMs = 20
 
+interface ReconcilerParts {
+  readonly host: Host
+  readonly records: Records
+  readonly slices: Slices
+  readonly claims: Claims
+  readonly doors: Doors
+  readonly eventLog: EventLog
+  readonly images: Pick<Images, 'setWanted' | 'canUse'>
+  readonly movedFiles: MovedFiles
+  readonly keptFiles: KeptFiles
+  readonly relays: () => boolean
+}
+
 export class Reconciler {
-  readonly #host: Host
-  readonly #records: Records
-  readonly #slices: Slices
-  readonly #eventLog: EventLog
-  readonly #claims: Claims
-  readonly #images: Pick<Images, 'setWanted' | 'canUse'>
-  readonly #doors: Doors
-  readonly #movedFiles: MovedFiles
-  readonly #keptFiles: KeptFiles
+  readonly #parts: ReconcilerParts
   readonly violins: RunningViolins
   readonly #busy = new Set<ViolinId>()
   /** Configurations that are on their way to a slice. */
@@ -54,34 +59,17 @@ export class Reconciler {
   readonly #backoff = new Backoff<ViolinId>(() => this.reconcile())
   #retryTimer: NodeJS.Timeout | null = null
   #reportsTimer: NodeJS.Timeout | null = null
-  readonly #parts: SliceSpecs
+  readonly #specs: SliceSpecs
   #retryInMs: number | null = null
   /** Whether all running slices were adopted. Reconciling earlier could stop their entities, or start them twice. */
   #started = false
   #leaving = false
   #closed = false
 
-  constructor(
-    host: Host,
-    records: Records,
-    slices: Slices,
-    claims: Claims,
-    doors: Doors,
-    eventLog: EventLog,
-    images: Pick<Images, 'setWanted' | 'canUse'>,
-    { movedFiles, keptFiles }: { readonly movedFiles: MovedFiles; readonly keptFiles: KeptFiles },
-    relays: () => boolean
-  ) {
-    this.#movedFiles = movedFiles
-    this.#keptFiles = keptFiles
-    this.#images = images
-    this.#host = host
-    this.#records = records
-    this.#slices = slices
-    this.#claims = claims
-    this.#doors = doors
-    this.#parts = new SliceSpecs(host.identity.id, records, claims, relays)
-    this.#eventLog = eventLog
+  constructor(parts: ReconcilerParts) {
+    this.#parts = parts
+    const { host, records, claims, doors, eventLog, movedFiles, relays } = parts
+    this.#specs = new SliceSpecs(host.identity.id, records, claims, relays)
     this.violins = new RunningViolins(records, claims, doors, eventLog, (violin, entity) =>
       movedFiles.warningOf(violin, entity)
     )
@@ -101,14 +89,14 @@ export class Reconciler {
   reconcile(): void {
     if (this.#closed || !this.#started) return
     // With a wrong clock, valid records can look expired and expired ones valid.
-    if (this.#records.clockIsWrong && !this.#leaving) return
-    void this.#keptFiles.prune()
+    if (this.#parts.records.clockIsWrong && !this.#leaving) return
+    void this.#parts.keptFiles.prune()
     const desired = [...this.#desired(), ...this.#awaitingRecord()]
     // Doors close at once, even while the slice is busy.
     for (const { violin, part } of desired) this.#closeUnusedDoors(violin, part)
     // Include VIOLINs without a slice: a failed start may have left files to remove.
     const localViolins = new Set([
-      ...this.#slices.all().map(({ violin }) => violin),
+      ...this.#parts.slices.all().map(({ violin }) => violin),
       ...this.violins.all().keys()
     ])
     const running = new Map(
@@ -121,14 +109,14 @@ export class Reconciler {
 
   /** Returns the names of a VIOLIN's entities that run or will run here. */
   entitiesToRun(violin: ViolinId): string[] {
-    return Array.from(this.#claims.entities(violin)).flatMap(([name, { state }]) =>
+    return Array.from(this.#parts.claims.entities(violin)).flatMap(([name, { state }]) =>
       state === 'refused' || state === 'failed' ? [] : [name]
     )
   }
 
   /** Returns the machines whose kept files are on this host, as NAME/ENTITY. */
   keptHere(): string[] {
-    return this.#keptFiles.storedHere()
+    return this.#parts.keptFiles.storedHere()
   }
 
   /** Returns whether no machine uses these kept files, and none will unless they are provided again. */
@@ -138,7 +126,7 @@ export class Reconciler {
     const usesThem = ({ name, keptSince }: LocalPart['entities'][number]): boolean =>
       name === entity && keptSince === since
     if (!isSettled()) return false
-    const slice = this.#slices.get(violin)
+    const slice = this.#parts.slices.get(violin)
     if (slice === null) return true
     const { part = null } = this.violins.get(violin) ?? {}
     if (part === null || part.entities.some(usesThem)) return false
@@ -185,12 +173,12 @@ export class Reconciler {
     // may have changed which entities it may run.
     for (const entity of status.entities) running.entities.set(entity.name, entity)
     for (const one of status.switches) running.switches.set(one.lan, one)
-    for (const { peer, up } of status.trunks) this.#claims.trunkChanged(violin, peer, up)
-    this.#claims.adopt(violin, status.entities)
+    for (const { peer, up } of status.trunks) this.#parts.claims.trunkChanged(violin, peer, up)
+    this.#parts.claims.adopt(violin, status.entities)
     const count = status.entities.length
     // A slice can have vSwitches but no entities.
     const adopted = count === 0 ? 'its slice' : count === 1 ? '1 entity' : `${count} entities`
-    this.#eventLog.add(
+    this.#parts.eventLog.add(
       'adopted',
       this.violins.subject(violin),
       `adopted ${adopted} that kept running without a daemon`
@@ -213,15 +201,15 @@ export class Reconciler {
     else if (event.kind === 'entity') this.#handleEntity(violin, event.entity)
     else if (event.kind === 'switch') this.violins.updateSwitch(violin, event.status)
     else if (event.kind === 'trunk') {
-      this.#claims.trunkChanged(violin, event.peer, event.up)
+      this.#parts.claims.trunkChanged(violin, event.peer, event.up)
       this.reconcile()
     }
     this.violins.changed(violin)
   }
 
   #handleStatus(violin: ViolinId, { entities, switches, trunks }: SliceStatus): void {
-    const toRun = this.#claims.entities(violin)
-    for (const { peer, up } of trunks) this.#claims.trunkChanged(violin, peer, up)
+    const toRun = this.#parts.claims.entities(violin)
+    for (const { peer, up } of trunks) this.#parts.claims.trunkChanged(violin, peer, up)
     // Skip entities that this host gave up: the slice is still stopping them.
     for (const entity of entities) if (toRun.has(entity.name)) this.#handleEntity(violin, entity)
     for (const status of switches) this.violins.updateSwitch(violin, status)
@@ -229,18 +217,18 @@ export class Reconciler {
 
   #handleEntity(violin: ViolinId, entity: EntityStatus): void {
     // A machine whose files are sent stays pending, so that it keeps its claim and starts again if the transfer fails.
-    const wanted = findByName(this.#records.view.violins.get(violin)?.spec?.entities ?? [], entity.name)
+    const wanted = findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], entity.name)
     if (
       wanted !== undefined &&
-      this.#keptFiles.isHeld(violin, wanted) &&
-      this.#claims.entities(violin).has(entity.name)
+      this.#parts.keptFiles.isHeld(violin, wanted) &&
+      this.#parts.claims.entities(violin).has(entity.name)
     )
       return
     const { changed, supersededBy } = this.violins.updateEntity(violin, entity)
     if (entity.state === 'running') this.#handleRunning(violin, entity)
     // Fetch the other host's records, because it may have given up that claim meanwhile.
     if (supersededBy !== null)
-      void this.#records.sync.runInBackground(supersededBy).then(() => this.reconcile())
+      void this.#parts.records.sync.runInBackground(supersededBy).then(() => this.reconcile())
     if (changed || supersededBy !== null)
       this.#reportsTimer ??= setTimeout(() => {
         this.#reportsTimer = null
@@ -249,11 +237,11 @@ export class Reconciler {
   }
 
   #handleRunning(id: ViolinId, entity: EntityStatus): void {
-    const violin = this.#records.view.violins.get(id)
+    const violin = this.#parts.records.view.violins.get(id)
     const machine = this.#configured(id, entity.name)
     // Otherwise the status is repeated when the slice is configured.
     if (violin !== undefined && machine !== undefined && isMachine(machine))
-      this.#movedFiles.started(violin, machine, entity)
+      this.#parts.movedFiles.started(violin, machine, entity)
   }
 
   /** Returns an entity as this daemon last sent it to its slice. */
@@ -263,29 +251,29 @@ export class Reconciler {
 
   /** Handles the unexpected end of a slice. */
   handleSliceEnd(violin: ViolinId, reason: string): void {
-    this.#eventLog.add('slice-ended', this.violins.subject(violin), reason)
+    this.#parts.eventLog.add('slice-ended', this.violins.subject(violin), reason)
     this.violins.delete(violin)
-    this.#claims.sliceEnded(violin)
+    this.#parts.claims.sliceEnded(violin)
     this.#closeUnusedDoors(violin, null)
     this.violins.changed(violin)
     this.#backoff.failed(violin)
   }
 
   #closeUnusedDoors(violin: ViolinId, part: LocalPart | null): void {
-    this.#doors.closeExcept(violin, new Set(part?.entities.map(({ name }) => name)))
+    this.#parts.doors.closeExcept(violin, new Set(part?.entities.map(({ name }) => name)))
   }
 
   #desired(): DesiredViolin[] {
     if (this.#leaving) return []
-    const { claims, changed, retryInMs } = this.#claims.decide()
+    const { claims, changed, retryInMs } = this.#parts.claims.decide()
     if (changed.length > 0) this.#publisher.publishNow()
     this.#scheduleRetry(retryInMs)
-    const desired = [...this.#records.view.violins.values()].map((violin) => ({
+    const desired = [...this.#parts.records.view.violins.values()].map((violin) => ({
       violin,
-      part: this.#parts.of(violin, claims.get(violin.id) ?? new Map<string, number>())
+      part: this.#specs.of(violin, claims.get(violin.id) ?? new Map<string, number>())
     }))
     for (const { violin, part } of desired) this.violins.removePending(violin.id, part)
-    const missing = this.#images.setWanted(this.#wantedImages(desired))
+    const missing = this.#parts.images.setWanted(this.#wantedImages(desired))
     return desired.map(({ violin, part }) => ({
       violin: violin.id,
       part: part === null ? null : this.#readyToStart(violin, part, missing),
@@ -296,8 +284,8 @@ export class Reconciler {
   #isRecordAwaited(violin: ViolinId): boolean {
     return (
       !this.#leaving &&
-      !this.#records.view.violins.has(violin) &&
-      this.#records.missingRecordGraceMs(violin) > 0
+      !this.#parts.records.view.violins.has(violin) &&
+      this.#parts.records.missingRecordGraceMs(violin) > 0
     )
   }
 
@@ -305,14 +293,18 @@ export class Reconciler {
   #awaitingRecord(): DesiredViolin[] {
     const awaited = [...this.violins.all()].filter(([violin]) => this.#isRecordAwaited(violin))
     const graceMs = awaited
-      .map(([violin]) => this.#records.missingRecordGraceMs(violin))
+      .map(([violin]) => this.#parts.records.missingRecordGraceMs(violin))
       .filter(Number.isFinite)
     if (graceMs.length > 0) this.#scheduleRetry(Math.min(...graceMs, this.#retryInMs ?? Infinity))
     return awaited.flatMap(([violin, { part }]) => {
       if (part === null) return []
       const hosts = part.lans.flatMap(({ members }) => members)
       return [
-        { violin, part: withoutHosts(part, this.#records.membership.revokedAmong(hosts)), deleted: false }
+        {
+          violin,
+          part: withoutHosts(part, this.#parts.records.membership.revokedAmong(hosts)),
+          deleted: false
+        }
       ]
     })
   }
@@ -327,7 +319,9 @@ export class Reconciler {
         if (image.hash !== null && !this.violins.isRunning(violin.id, name))
           images.set(image.hash, {
             name: image.name,
-            hosts: [violin.ownerHost, ...violin.holders].filter((host) => host !== this.#host.identity.id)
+            hosts: [violin.ownerHost, ...violin.holders].filter(
+              (host) => host !== this.#parts.host.identity.id
+            )
           })
     return images
   }
@@ -336,10 +330,10 @@ export class Reconciler {
   #readyToStart(violin: ViolinView, part: LocalPart, missing: ReadonlyMap<ImageHash, string>): LocalPart {
     const ready = part.entities.filter((entity) => {
       const { name, image } = entity
-      const keptReason = this.#keptFiles.waitsFor(violin, entity)
+      const keptReason = this.#parts.keptFiles.waitsFor(violin, entity)
       if (keptReason === null && this.violins.isRunning(violin.id, name)) return true
       const imageReason = image.hash === null ? undefined : missing.get(image.hash)
-      const canUse = image.hash === null || this.#images.canUse(violin, image.hash)
+      const canUse = image.hash === null || this.#parts.images.canUse(violin, image.hash)
       // The slice restarts a failed machine by itself, with the files that it has.
       const hasFiles = this.#configured(violin.id, name) !== undefined
       const reason =
@@ -348,7 +342,7 @@ export class Reconciler {
         (canUse
           ? hasFiles
             ? null
-            : this.#movedFiles.waitsFor(violin, entity)
+            : this.#parts.movedFiles.waitsFor(violin, entity)
           : `waiting until its owner's host proves that it has the image ${image.name}`)
       if (reason === null) return true
       this.violins.setPending(violin.id, entity, reason)
@@ -374,7 +368,7 @@ export class Reconciler {
         (error: unknown) => {
           const { message } = errorData(error)
           this.violins.getOrAdd(violin).error = message
-          this.#eventLog.add('step-failed', this.violins.subject(violin), message)
+          this.#parts.eventLog.add('step-failed', this.violins.subject(violin), message)
           this.violins.changed(violin)
           this.#backoff.failed(violin)
         }
@@ -391,14 +385,15 @@ export class Reconciler {
     const { violin } = step
     if (step.kind === 'stop') {
       this.#closeUnusedDoors(violin, null)
-      await this.#slices.remove(violin)
-      await this.#doors.waitIdle(violin)
-      await this.#movedFiles.prune()
-      await this.#keptFiles.prune(violin)
+      await this.#parts.slices.remove(violin)
+      await this.#parts.doors.waitIdle(violin)
+      await this.#parts.movedFiles.prune()
+      await this.#parts.keptFiles.prune(violin)
       this.violins.delete(violin)
-      this.#eventLog.add('stopped', this.violins.subject(violin), step.why)
+      this.#parts.eventLog.add('stopped', this.violins.subject(violin), step.why)
       this.violins.changed(violin)
-      if (!this.#records.isHolder(violin, this.#host.identity.id)) await this.#records.forget(violin)
+      if (!this.#parts.records.isHolder(violin, this.#parts.host.identity.id))
+        await this.#parts.records.forget(violin)
       return
     }
     const running = this.violins.getOrAdd(violin)
@@ -406,21 +401,21 @@ export class Reconciler {
     if (part.entities.length + part.lans.length === 0) {
       // Run no slice without entities and vSwitches. Otherwise, a blocked owner could make this host start a process
       // for each VIOLIN.
-      await this.#slices.remove(violin)
+      await this.#parts.slices.remove(violin)
       running.entities.clear()
       running.switches.clear()
       Object.assign(running, { part, error: '' })
       this.violins.changed(violin)
       return
     }
-    const slice = await this.#slices.ensure(violin, part.threads, part.name)
+    const slice = await this.#parts.slices.ensure(violin, part.threads, part.name)
     this.#publisher.signClaims(violin, part.entities)
-    this.#movedFiles.provide(violin, part.entities)
-    await slice.configure({ ...part, keptMiB: this.#keptFiles.limitMiB })
+    this.#parts.movedFiles.provide(violin, part.entities)
+    await slice.configure({ ...part, keptMiB: this.#parts.keptFiles.limitMiB })
     // Wait until doors are closed before reporting the version as applied, because peers rely on that.
-    await this.#doors.waitIdle(violin)
+    await this.#parts.doors.waitIdle(violin)
     running.part = part
-    const toRun = this.#claims.entities(violin)
+    const toRun = this.#parts.claims.entities(violin)
     for (const name of running.entities.keys())
       if (!part.entities.some((entity) => entity.name === name) && !toRun.has(name))
         running.entities.delete(name)

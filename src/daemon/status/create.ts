@@ -1,5 +1,4 @@
 /** Creates the parts that report the state of VIOLINs. */
-import * as z from 'zod'
 import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { EventLog } from '../local/event-log.ts'
@@ -10,12 +9,11 @@ import type { Reconciler } from '../runtime/reconciler.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { PathRates } from '../trunks/path-rates.ts'
 import { Pointers } from './pointers.ts'
-import { SliceReports } from './slice-reports.ts'
+import { countersProtocol, dropsProtocol, SliceReports, trunksProtocol } from './slice-reports.ts'
 import { StateWaiter } from './state-waiter.ts'
 import { Statuses } from './statuses.ts'
 import { ViolinEvents } from './violin-events.ts'
 import { Violins } from './violins.ts'
-import { dropStatuses, sliceCounters, trunkStatuses } from '#slice/status.ts'
 
 interface Needs {
   readonly host: Host
@@ -45,20 +43,17 @@ export function createStatus(needs: Needs, cleanup: AsyncDisposableStack): Statu
   const reporting = { self, records, slices, mesh }
   const drops = new SliceReports({
     ...reporting,
-    protocol: 'drops',
-    schema: dropStatuses,
+    protocol: dropsProtocol,
     read: async (slice) => (await slice.call('status', {})).drops ?? []
   })
   const trunks = new SliceReports({
     ...reporting,
-    protocol: 'trunk-status',
-    schema: trunkStatuses,
+    protocol: trunksProtocol,
     read: async (slice) => pathRates.share((await slice.call('status', {})).trunks)
   })
   const counters = new SliceReports({
     ...reporting,
-    protocol: 'counters',
-    schema: z.array(sliceCounters).max(1),
+    protocol: countersProtocol,
     read: async (slice) => (slice.supports('counters') === true ? [await slice.call('counters', {})] : [])
   })
   const violins = new Violins({ host, records, peers, statuses, drops, trunks, counters })

@@ -21,13 +21,14 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { Show } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import type { DeepReadonly } from '#core/base/fields.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Host } from '../peers/host.ts'
 import { type Peers, isHostKey, isValidHostRecord, newestHostRecord, findOwnerHost } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import { stateOf } from './show.ts'
 import type { Violins } from './violins.ts'
-import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 
 /** Interval for publishing pointers again, because they expire in the DHT and its hosts change. */
 const publishEveryMs: number = 3600 * 1000
@@ -50,12 +51,10 @@ const summary = z.strictObject({
   expiresAt: z.string().max(40),
   hosts: z.array(z.string().max(128)).max(1_024)
 })
-type Summary = z.infer<typeof summary>
+type Summary = DeepReadonly<z.infer<typeof summary>>
 
-export const pointerMessages: JsonMessages = {
-  find: { question, answer: summary },
-  pointer: { question: pointerQuestion, answer: pointerAnswer }
-}
+const findProtocol = jsonProtocol('find', question, summary)
+const pointerProtocol = jsonProtocol('pointer', pointerQuestion, pointerAnswer)
 
 function isDeleted(summary: Summary): summary is Summary & { readonly state: 'stopping' | 'gone' } {
   return summary.state === 'stopping' || summary.state === 'gone'
@@ -84,8 +83,8 @@ export class Pointers {
       (key, values) =>
         isHostKey(key) ? newestHostRecord(key, values, records) : this.#selectBest(key, values)
     )
-    serveJson(mesh, 'find', question, ({ violin }) => this.#summarise(violin as ViolinId))
-    serveJson(mesh, 'pointer', pointerQuestion, async ({ key }) => ({ pointer: this.#ownPointer(key) }))
+    findProtocol.serve(mesh, ({ violin }) => this.#summarise(violin as ViolinId))
+    pointerProtocol.serve(mesh, async ({ key }) => ({ pointer: this.#ownPointer(key) }))
     this.#unlisten = records.onChange((changed) => {
       const ownerKey = parts.host.identity.owner.publicKey
       for (const record of changed)
@@ -185,7 +184,7 @@ export class Pointers {
       hosts.map(async (host) => {
         try {
           await peers.connect(host)
-          const { pointer } = await requestJson(mesh, host, 'pointer', { key }, pointerAnswer, signal)
+          const { pointer } = await pointerProtocol.ask(mesh, host, { key }, signal)
           return pointer === null ? [] : [Buffer.from(pointer, 'base64')]
         } catch (error: unknown) {
           log.debug('fetching a pointer failed', { host, reason: errorData(error).message })
@@ -215,7 +214,7 @@ export class Pointers {
     if (host === own.identity.id) return null
     try {
       await peers.connect(host)
-      return await requestJson(mesh, host, 'find', { violin }, summary, answerTimeout(lookupTimeoutMs))
+      return await findProtocol.ask(mesh, host, { violin }, answerTimeout(lookupTimeoutMs))
     } catch (error: unknown) {
       log.debug('asking for the hosts of a VIOLIN failed', { host, reason: errorData(error).message })
       return null

@@ -3,32 +3,44 @@ import * as z from 'zod'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import type { Protocol } from '#mesh/protocols.ts'
 import type { Records } from '../records/records.ts'
 import type { Slice } from '../slices/slice.ts'
 import type { Slices } from '../slices/slices.ts'
-import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
-import { dropStatuses, sliceCounters, trunkStatuses } from '#slice/status.ts'
+import { type JsonProtocol, jsonProtocol } from '../local/wire.ts'
+import {
+  type DropStatus,
+  dropStatuses,
+  type SliceCounters,
+  sliceCounters,
+  type TrunkStatus,
+  trunkStatuses
+} from '#slice/status.ts'
 
 /** Time limit for an answer. A host that takes longer is missing in the result. */
 const answerTimeoutMs = 2_000
 
 const question = z.strictObject({ violin: z.string().regex(hex256) })
 
-export const sliceReportMessages: JsonMessages = {
-  drops: { question, answer: dropStatuses },
-  'trunk-status': { question, answer: trunkStatuses },
-  counters: { question, answer: z.array(sliceCounters).max(1) }
-}
+type ReportProtocol<Row> = JsonProtocol<{ readonly violin: string }, readonly Row[]>
+
+export const dropsProtocol: ReportProtocol<DropStatus> = jsonProtocol('drops', question, dropStatuses)
+export const trunksProtocol: ReportProtocol<TrunkStatus> = jsonProtocol(
+  'trunk-status',
+  question,
+  trunkStatuses
+)
+export const countersProtocol: ReportProtocol<SliceCounters> = jsonProtocol(
+  'counters',
+  question,
+  z.array(sliceCounters).max(1)
+)
 
 export interface SliceReportsOptions<Row> {
   readonly self: HostId
   readonly records: Records
   readonly slices: Slices
   readonly mesh: Mesh
-  /** Name of the protocol, as in {@link sliceReportMessages}. */
-  readonly protocol: Protocol
-  readonly schema: z.ZodType<readonly Row[]>
+  readonly protocol: ReportProtocol<Row>
   readonly read: (slice: Slice) => Promise<readonly Row[]>
 }
 
@@ -38,7 +50,7 @@ export class SliceReports<Row> {
   constructor(options: SliceReportsOptions<Row>) {
     this.#options = options
     const { mesh, protocol, records } = options
-    serveJson(mesh, protocol, question, async ({ violin }, from) => {
+    protocol.serve(mesh, async ({ violin }, from) => {
       const isHolder = records.view.violins.get(violin as ViolinId)?.holders.has(from) ?? false
       return isHolder ? this.#local(violin as ViolinId) : []
     })
@@ -53,10 +65,10 @@ export class SliceReports<Row> {
   }
 
   #ask(host: HostId, violin: ViolinId): Promise<readonly Row[]> {
-    const { self, mesh, protocol, schema } = this.#options
+    const { self, mesh, protocol } = this.#options
     if (host === self) return this.#local(violin)
     const signal = answerTimeout(answerTimeoutMs)
-    return requestJson(mesh, host, protocol, { violin }, schema, signal)
+    return protocol.ask(mesh, host, { violin }, signal)
   }
 
   async #local(violin: ViolinId): Promise<readonly Row[]> {

@@ -8,7 +8,7 @@ import { crypto } from '../local/crypto.ts'
 import { type EntityStatus, type SwitchStatus, entityStatus, switchStatus, text } from '#slice/status.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import type { Records } from '../records/records.ts'
-import { type JsonMessages, serveJson, requestJson, encodeJson } from '../local/wire.ts'
+import { encodeJson, jsonProtocol } from '../local/wire.ts'
 
 /** Maximum time for which a request waits. */
 const maxLongPollMs = 10_000
@@ -45,7 +45,7 @@ const question = z.strictObject({
   known: text.nullable(),
   holdMs: z.number().min(0).max(maxLongPollMs)
 })
-export const statusMessages: JsonMessages = { status: { question, answer: status } }
+const protocol = jsonProtocol('status', question, status)
 
 export class Statuses {
   readonly #self: HostId
@@ -58,7 +58,7 @@ export class Statuses {
     this.#records = records
     this.#reconciler = reconciler
     this.#mesh = mesh
-    serveJson(mesh, 'status', question, async (request, from, signal) => {
+    protocol.serve(mesh, async (request, from, signal) => {
       const violin = request.violin as ViolinId
       const current = records.view.violins.get(violin)
       if (current !== undefined && !current.holders.has(from)) return none
@@ -139,7 +139,7 @@ export class Statuses {
   ): Promise<HostStatus> {
     if (host === this.#self) return this.#local(violin, knownDigest, holdMs, signal)
     const bounded = AbortSignal.any([signal, answerTimeout(holdMs + answerTimeoutMs)])
-    return requestJson(this.#mesh, host, 'status', { violin, known: knownDigest, holdMs }, status, bounded)
+    return protocol.ask(this.#mesh, host, { violin, known: knownDigest, holdMs }, bounded)
   }
 
   async #local(

@@ -14,7 +14,7 @@ import type { Mesh } from '#mesh/contract.ts'
 import type { EventKind } from '../local/event-kinds.ts'
 import type { EventLog } from '../local/event-log.ts'
 import type { Records } from '../records/records.ts'
-import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 
 /** Maximum number of events that one host returns, so that they fit into one answer. */
 const maxRows = 400
@@ -29,7 +29,7 @@ const question = z.strictObject({ violin: z.string().regex(hex256) })
 const rows: z.ZodType<HostEvents> = z
   .array(z.strictObject({ at: z.iso.datetime(), kind: z.string().max(64), text: z.string().max(maxText) }))
   .max(maxRows)
-export const eventMessages: JsonMessages = { events: { question, answer: rows } }
+const protocol = jsonProtocol('events', question, rows)
 
 export class ViolinEvents {
   readonly #self: HostId
@@ -53,7 +53,7 @@ export class ViolinEvents {
     parts.records.onChange((changed) => {
       for (const record of changed) parts.eventLog.observe(record.issuedAt)
     })
-    serveJson(parts.mesh, 'events', question, (request, from) => {
+    protocol.serve(parts.mesh, (request, from) => {
       const current = this.#records.view.violins.get(request.violin as ViolinId)
       return Promise.resolve(
         current !== undefined && mayRead(current, from) ? this.#localEvents(current) : []
@@ -85,7 +85,7 @@ export class ViolinEvents {
   #request(host: HostId, violin: ViolinView): Promise<HostEvents | null> {
     if (host === this.#self) return Promise.resolve(this.#localEvents(violin))
     const signal = answerTimeout(answerTimeoutMs)
-    return requestJson(this.#mesh, host, 'events', { violin: violin.id }, rows, signal).catch(() => null)
+    return protocol.ask(this.#mesh, host, { violin: violin.id }, signal).catch(() => null)
   }
 
   #localEvents(violin: ViolinView): HostEvents {

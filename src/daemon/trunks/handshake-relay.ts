@@ -9,7 +9,7 @@ import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
 import type { KeyShare } from '#slice/status.ts'
-import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 import {
   isSignedByAuthor,
   nonceRequest,
@@ -21,10 +21,7 @@ import {
   signHalf
 } from './relayed-key-share.ts'
 
-const protocol = 'trunk-by'
-export const trunkRelayMessages: JsonMessages = {
-  [protocol]: { question: relayedHalf, answer: relayedHalf }
-}
+const protocol = jsonProtocol('trunk-by', relayedHalf, relayedHalf)
 /** Maximum number of relays to try, one after another. */
 const maxRelays = 3
 
@@ -55,7 +52,7 @@ export class HandshakeRelay {
 
   constructor(options: TrunkRelayOptions) {
     this.#options = options
-    serveJson(options.mesh, protocol, relayedHalf, (request, from, signal) =>
+    protocol.serve(options.mesh, (request, from, signal) =>
       request.to === options.self ? this.#answer(request, from) : this.#forward(request, from, signal)
     )
   }
@@ -101,7 +98,7 @@ export class HandshakeRelay {
       answers: string
     ): Promise<[RelayedKeyShare, RelayedKeyShare]> => {
       const request = signHalf({ violin, from: self, to: peer, half: sent, answers }, signer)
-      const answer = await requestJson(mesh, relay, protocol, request, relayedHalf, signal)
+      const answer = await protocol.ask(mesh, relay, request, signal)
       if (answer.violin === violin && answer.from === peer && answer.to === self && isSignedByAuthor(answer))
         return [request, answer]
       throw new ViolinError(
@@ -139,7 +136,7 @@ export class HandshakeRelay {
         `this host cannot relay from ${from} to ${to}`,
         'it is retried automatically'
       )
-    return requestJson(mesh, to, protocol, request, relayedHalf, signal)
+    return protocol.ask(mesh, to, request, signal)
   }
 
   async #answer(request: RelayedKeyShare, relay: HostId): Promise<RelayedKeyShare> {

@@ -13,12 +13,12 @@ import type { Mesh } from '#mesh/contract.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
 import type { TrunkPath } from '#slice/contract.ts'
 import type { KeyShare } from '#slice/status.ts'
-import { type JsonMessages, requestJson, serveJson } from '../local/wire.ts'
+import type { DeepReadonly } from '#core/base/fields.ts'
+import { jsonProtocol } from '../local/wire.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { DatagramRelay } from '../relay/datagram-relay.ts'
 import { ipOf } from './outside-candidates.ts'
 
-const protocol = 'trunk-paths'
 /** Time for a new trunk to find a direct path by itself. */
 const headStartMs = 250
 /** The host with the higher id waits this long, so that the other host can send the first request. */
@@ -47,7 +47,7 @@ const reply = z.object({
   relays: z.array(hostId).max(maxRelays)
 })
 
-export const trunkPathMessages: JsonMessages = { [protocol]: { question, answer: reply } }
+const protocol = jsonProtocol('trunk-paths', question, reply)
 
 interface Trunk {
   readonly violin: ViolinId
@@ -82,7 +82,7 @@ export class TrunkPathFinder {
 
   constructor(options: TrunkPathsOptions) {
     this.#options = options
-    serveJson(options.mesh, protocol, question, (request, from) => this.#answer(request, from))
+    protocol.serve(options.mesh, (request, from) => this.#answer(request, from))
   }
 
   /** Notes a new trunk session, and starts a search unless the session soon finds a direct path by itself. */
@@ -169,12 +169,15 @@ export class TrunkPathFinder {
     const members = this.#relaysFor(peer).slice(0, maxNamed)
     const signal = answerTimeout(requestTimeoutMs)
     const request = { violin, own, peer: other, members }
-    const { relays } = await requestJson(mesh, peer, protocol, request, reply, signal)
+    const { relays } = await protocol.ask(mesh, peer, request, signal)
     this.#use(trunk, relays as HostId[])
   }
 
   /** Answers the search of a peer: chooses the relays, and uses them for this end of the trunk as well. */
-  #answer({ violin, own, peer, members }: z.infer<typeof question>, from: HostId): Promise<unknown> {
+  #answer(
+    { violin, own, peer, members }: DeepReadonly<z.infer<typeof question>>,
+    from: HostId
+  ): Promise<{ relays: string[] }> {
     const trunk = this.#trunks.get(`${violin} ${from}`)
     if (trunk === undefined || trunk.own !== peer || trunk.other !== own)
       throw new ViolinError('refused', 'the two hosts have no such trunk', 'it is retried automatically')

@@ -16,7 +16,7 @@ import { type KeyShare, keyShare } from '#slice/status.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
-import { type JsonMessages, serveJson, requestJson } from '../local/wire.ts'
+import { jsonProtocol } from '../local/wire.ts'
 import { withOutsideCandidates } from './outside-candidates.ts'
 import type { DatagramRelay } from '../relay/datagram-relay.ts'
 import { TrunkPathFinder } from './trunk-paths.ts'
@@ -37,7 +37,7 @@ const question = z.strictObject({
   half: keyShare.nullable()
 })
 const reply = z.strictObject({ half: keyShare.nullable() })
-export const trunkMessages: JsonMessages = { trunk: { question, answer: reply } }
+const protocol = jsonProtocol('trunk', question, reply)
 
 export class TrunkAgreement {
   readonly #self: HostId
@@ -70,7 +70,7 @@ export class TrunkAgreement {
     this.#slices = options.slices
     this.#mesh = mesh
     this.#log = log
-    serveJson(mesh, 'trunk', question, async ({ violin, half }, from) => ({
+    protocol.serve(mesh, async ({ violin, half }, from) => ({
       half: await this.#answer(violin as ViolinId, half, from)
     }))
     this.#relay = new HandshakeRelay({
@@ -203,7 +203,7 @@ export class TrunkAgreement {
   ): Promise<KeyShare | null> {
     if (!this.#mesh.isMember(peer)) return this.#relay.exchange(violin, peer, half, signal)
     const sent = half !== null && this.#hasHybridKeys(peer) === false ? withoutKem(half) : half
-    return (await requestJson(this.#mesh, peer, 'trunk', { violin, half: sent }, reply, signal)).half
+    return (await protocol.ask(this.#mesh, peer, { violin, half: sent }, signal)).half
   }
 
   #hasHybridKeys(host: HostId): boolean | null {

@@ -25,48 +25,30 @@ const moveTimeoutMs = 120_000
 const maxNotifiedMembers = 8
 const notifyTimeoutMs = 3_000
 
+interface DepartureParts {
+  readonly host: Host
+  readonly records: Records
+  readonly reconciler: Reconciler
+  readonly slices: Slices
+  readonly violins: Violins
+  readonly changes: ViolinEditor
+  readonly handoffs: Handoffs
+  readonly mesh: Mesh
+  readonly eventLog: EventLog
+  /** Called when the host has left. Stops everything except the API, and deletes the identity. */
+  readonly onLeft: () => Promise<void>
+  /** Called last. Stops the daemon. */
+  readonly shutdown: () => void
+}
+
 export class Departure {
+  readonly #parts: DepartureParts
   /** Whether this host drains, as published in its record. */
   draining: boolean
   left = false
-  readonly #host: Host
-  readonly #records: Records
-  readonly #reconciler: Reconciler
-  readonly #slices: Slices
-  readonly #violins: Violins
-  readonly #changes: ViolinEditor
-  readonly #handoffs: Handoffs
-  readonly #mesh: Mesh
-  readonly #eventLog: EventLog
-  readonly #onLeft: () => Promise<void>
-  readonly #shutdown: () => void
 
-  constructor(parts: {
-    readonly host: Host
-    readonly records: Records
-    readonly reconciler: Reconciler
-    readonly slices: Slices
-    readonly violins: Violins
-    readonly changes: ViolinEditor
-    readonly handoffs: Handoffs
-    readonly mesh: Mesh
-    readonly eventLog: EventLog
-    /** Called when the host has left. Stops everything except the API, and deletes the identity. */
-    readonly onLeft: () => Promise<void>
-    /** Called last. Stops the daemon. */
-    readonly shutdown: () => void
-  }) {
-    this.#host = parts.host
-    this.#records = parts.records
-    this.#reconciler = parts.reconciler
-    this.#slices = parts.slices
-    this.#violins = parts.violins
-    this.#changes = parts.changes
-    this.#handoffs = parts.handoffs
-    this.#mesh = parts.mesh
-    this.#eventLog = parts.eventLog
-    this.#onLeft = parts.onLeft
-    this.#shutdown = parts.shutdown
+  constructor(parts: DepartureParts) {
+    this.#parts = parts
     // Draining continues after a restart.
     this.draining = parts.records.view.members.get(parts.host.identity.id)?.body.draining ?? false
   }
@@ -77,22 +59,22 @@ export class Departure {
   async *drain(timeoutMs: number): AsyncGenerator<Progress, void, void> {
     this.draining = true
     await this.#publishState()
-    yield { kind: 'step', text: `${this.#host.identity.name} accepts no new entities` }
+    yield { kind: 'step', text: `${this.#parts.host.identity.name} accepts no new entities` }
     yield* this.#handOverAll(timeoutMs)
     const remaining = this.#runningHere()
     const rest =
       remaining.length === 0
         ? 'no entity runs here'
         : `${remaining.map(({ name }) => name).join(', ')} cannot move`
-    yield { kind: 'done', text: `${this.#host.identity.name} is drained: ${rest}` }
+    yield { kind: 'done', text: `${this.#parts.host.identity.name} is drained: ${rest}` }
   }
 
   /** Accepts entities again. */
   async *undrain(): AsyncGenerator<Progress, void, void> {
     this.draining = false
     await this.#publishState()
-    this.#reconciler.reconcile()
-    yield { kind: 'done', text: `${this.#host.identity.name} accepts entities again` }
+    this.#parts.reconciler.reconcile()
+    yield { kind: 'done', text: `${this.#parts.host.identity.name} accepts entities again` }
   }
 
   /** Moves entities and vSwitches to the next host in their lists; reports those that cannot move. */
@@ -120,26 +102,28 @@ export class Departure {
 
   /** Returns the entities that run or will run here. */
   #runningHere(): { readonly violin: ViolinId; readonly entity: string; readonly name: string }[] {
-    return [...this.#records.view.violins.values()].flatMap(({ id, name }) =>
-      this.#reconciler.entitiesToRun(id).map((entity) => ({ violin: id, entity, name: `${name}/${entity}` }))
+    return [...this.#parts.records.view.violins.values()].flatMap(({ id, name }) =>
+      this.#parts.reconciler
+        .entitiesToRun(id)
+        .map((entity) => ({ violin: id, entity, name: `${name}/${entity}` }))
     )
   }
 
   /** Returns why no other host can take over an entity; null: another host can. */
   #objectionToMove(violin: ViolinId, name: string): string | null {
-    const { view } = this.#records
+    const { view } = this.#parts.records
     const entity = view.violins.get(violin)?.spec?.entities.find((one) => one.name === name)
-    const others = (entity?.hosts ?? []).filter((host) => host !== this.#host.identity.id)
+    const others = (entity?.hosts ?? []).filter((host) => host !== this.#parts.host.identity.id)
     if (others.length === 0)
       return entity?.pinned === true ? 'the topology file pins it to this host' : 'no other host may run it'
     const isThere = (host: HostId): boolean =>
-      this.#mesh.members().includes(host) && view.members.get(host)?.body.draining === false
+      this.#parts.mesh.members().includes(host) && view.members.get(host)?.body.draining === false
     return others.some(isThere) ? null : 'no other host that may run it is reachable'
   }
 
   /** Leaves the mesh; `stop` also stops entities that cannot move. Throws `entities-running` otherwise. */
   async *leave(stop: boolean): AsyncGenerator<Progress, void, void> {
-    const owned = this.#violins.listWithOneOwnerKey()
+    const owned = this.#parts.violins.listWithOneOwnerKey()
     const shared = owned.filter(({ others }) => others.length > 0)
     const endingNames = owned.filter(({ others }) => others.length === 0).map(({ name }) => name)
     if (endingNames.length > 0 && !stop) {
@@ -153,7 +137,7 @@ export class Departure {
       yield { kind: 'step', text: this.#describeRemainingOwners(name, others) }
     for (const name of endingNames) {
       yield { kind: 'warning', text: `deleting ${name}, because its owner leaves` }
-      yield* this.#changes.delete(name, stopTimeoutMs, true)
+      yield* this.#parts.changes.delete(name, stopTimeoutMs, true)
     }
     const { draining } = this
     this.draining = true
@@ -161,14 +145,14 @@ export class Departure {
     try {
       await this.#publishState()
       yield* this.#moveAway(stop)
-      this.#reconciler.leave()
+      this.#parts.reconciler.leave()
       await this.#waitStopped()
       isOver = true
     } finally {
       // Leaving failed, or the command was interrupted.
       if (!isOver) {
         this.draining = draining
-        this.#reconciler.cancelLeave()
+        this.#parts.reconciler.cancelLeave()
         await this.#publishState()
       }
     }
@@ -177,24 +161,24 @@ export class Departure {
     await this.#publishState()
     const signal = answerTimeout(notifyTimeoutMs)
     const remainingOwners = new Set(shared.flatMap(({ others }) => others))
-    const members = this.#mesh
+    const members = this.#parts.mesh
       .members()
       .toSorted((a, b) => Number(remainingOwners.has(b)) - Number(remainingOwners.has(a)))
     await Promise.allSettled(
-      members.slice(0, maxNotifiedMembers).map((peer) => this.#records.sync.run(peer, [], signal))
+      members.slice(0, maxNotifiedMembers).map((peer) => this.#parts.records.sync.run(peer, [], signal))
     )
-    this.#eventLog.add('left', null, 'this host left the mesh')
-    await this.#onLeft()
-    yield { kind: 'done', text: `${this.#host.identity.name} has left the mesh` }
-    this.#shutdown()
+    this.#parts.eventLog.add('left', null, 'this host left the mesh')
+    await this.#parts.onLeft()
+    yield { kind: 'done', text: `${this.#parts.host.identity.name} has left the mesh` }
+    this.#parts.shutdown()
   }
 
   /** Describes a VIOLIN that continues without this host. */
   #describeRemainingOwners(name: string, others: readonly HostId[]): string {
-    const { members } = this.#records.view
+    const { members } = this.#parts.records.view
     const names = others.map((host) => {
       const called = members.get(host)?.body.name ?? host
-      return this.#mesh.members().includes(host) ? called : `${called} (unreachable)`
+      return this.#parts.mesh.members().includes(host) ? called : `${called} (unreachable)`
     })
     return `${name} stays: its owner key is also on ${names.join(', ')}`
   }
@@ -213,7 +197,7 @@ export class Departure {
         `${remaining.length} entities run on this host and cannot move (${remaining.slice(0, 5).join(', ')})`,
         'delete them first, or stop them with `violin leave --yes`'
       )
-    const kept = this.#reconciler.keptHere().join(', ')
+    const kept = this.#parts.reconciler.keptHere().join(', ')
     if (kept === '') return
     if (!stop)
       throw new ViolinError(
@@ -225,8 +209,8 @@ export class Departure {
   }
 
   async *#handOverSwitches(): AsyncGenerator<Progress, void, void> {
-    const self = this.#host.identity.id
-    for (const [violin, running] of this.#reconciler.violins.all()) {
+    const self = this.#parts.host.identity.id
+    for (const [violin, running] of this.#parts.reconciler.violins.all()) {
       for (const { lan, active, standby } of running.switches.values()) {
         if (active !== self || standby === null) continue
         yield await this.#handOver(violin, lan)
@@ -235,10 +219,10 @@ export class Departure {
   }
 
   async #handOver(violin: ViolinId, lan: string): Promise<Progress> {
-    const name = this.#records.view.violins.get(violin)?.name ?? violin
+    const name = this.#parts.records.view.violins.get(violin)?.name ?? violin
     try {
-      const { active } = await this.#handoffs.handoffHere(violin, lan, null)
-      const to = this.#records.view.members.get(active)?.body.name ?? active
+      const { active } = await this.#parts.handoffs.handoffHere(violin, lan, null)
+      const to = this.#parts.records.view.members.get(active)?.body.name ?? active
       return { kind: 'step', text: `${to} is now the vSwitch of ${name}/${lan}` }
     } catch (error: unknown) {
       return {
@@ -250,11 +234,15 @@ export class Departure {
 
   async #publishState(): Promise<void> {
     const { draining, left } = this
-    await publishHostRecord(this.#host, this.#records, { addresses: this.#mesh.addresses(), draining, left })
+    await publishHostRecord(this.#parts.host, this.#parts.records, {
+      addresses: this.#parts.mesh.addresses(),
+      draining,
+      left
+    })
   }
 
   #waitStopped(): Promise<void> {
-    const allStopped = (): boolean => this.#slices.all().length === 0
+    const allStopped = (): boolean => this.#parts.slices.all().length === 0
     return this.#until(allStopped, stopTimeoutMs, () => 'some entities did not stop')
   }
 
@@ -276,7 +264,7 @@ export class Departure {
       const timeOut = (): void =>
         settle(() => reject(new ViolinError('timeout', what(), 'see `violin events`, and try again')))
       const timer = setTimeout(timeOut, timeoutMs)
-      const unwatches = [this.#reconciler.violins.watch(check), this.#records.onChange(check)]
+      const unwatches = [this.#parts.reconciler.violins.watch(check), this.#parts.records.onChange(check)]
     })
   }
 }

@@ -1,48 +1,9 @@
 /** The JSON messages between daemons: requests and their answers. */
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { decodeJson, encodeJson, type JsonMessages, maxJsonBytes } from '#daemon/local/wire.ts'
-import { coordinateMessages } from '#daemon/peers/coordinates.ts'
-import { joinTimeMessages } from '#daemon/membership/join-confirmation.ts'
-import { loadMessages } from '#daemon/peers/loads.ts'
-import { reachabilityMessages } from '#daemon/nat/reachability.ts'
-import { datagramRelayMessages } from '#daemon/relay/datagram-relay.ts'
-import { handoffMessages } from '#daemon/runtime/handoff.ts'
-import { imageMessages } from '#daemon/images/image-exchange.ts'
-import { trunkPathMessages } from '#daemon/trunks/trunk-paths.ts'
-import { trunkRelayMessages } from '#daemon/trunks/handshake-relay.ts'
-import { trunkMessages } from '#daemon/trunks/trunks.ts'
-import { networkMessages } from '#daemon/networks/network-admission.ts'
-import { offerMessages } from '#daemon/networks/offers.ts'
-import { pointerMessages } from '#daemon/status/pointers.ts'
-import { sliceReportMessages } from '#daemon/status/slice-reports.ts'
-import { keptMessages } from '#daemon/files/kept-handover.ts'
-import { snapshotMessages } from '#daemon/files/snapshots.ts'
-import { statusMessages } from '#daemon/status/statuses.ts'
-import { eventMessages } from '#daemon/status/violin-events.ts'
+import '#daemon/daemon.ts'
+import { decodeJson, encodeJson, jsonProtocols, maxJsonBytes } from '#daemon/local/wire.ts'
 import type { Target } from '../target.ts'
-
-/** By protocol. */
-export const jsonMessages: JsonMessages = {
-  ...coordinateMessages,
-  ...joinTimeMessages,
-  ...loadMessages,
-  ...reachabilityMessages,
-  ...datagramRelayMessages,
-  ...handoffMessages,
-  ...imageMessages,
-  ...trunkPathMessages,
-  ...trunkRelayMessages,
-  ...trunkMessages,
-  ...networkMessages,
-  ...offerMessages,
-  ...pointerMessages,
-  ...sliceReportMessages,
-  ...statusMessages,
-  ...keptMessages,
-  ...snapshotMessages,
-  ...eventMessages
-}
 
 const sender = '12D3KooWGoDm8BAexKgg8oVGn793ia6GfrvrRqvR3SwDdCsk4r54' as HostId
 const id = 'ab'.repeat(32)
@@ -87,8 +48,8 @@ const requestsAndAnswers: Target = {
   weight: 1,
   decode(bytes) {
     let taken = false
-    for (const { question, answer } of Object.values(jsonMessages))
-      for (const schema of answer === null ? [question] : [question, answer])
+    for (const { question, answer } of jsonProtocols.values())
+      for (const schema of [question, answer])
         try {
           // An accepted value must be accepted again after encoding.
           decodeJson(encodeJson(decodeJson(bytes, schema, sender)), schema, sender)
