@@ -6,7 +6,7 @@ import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import type { EventRow, HostRow } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
-import { apply, meshOf, refused, succeeded, until } from './world.ts'
+import { apply, meshOf, refused, remove, show, succeeded, until } from './world.ts'
 
 /** Counted from the start of the command. */
 const goalMs = 2_000
@@ -91,4 +91,20 @@ test('revoking a host closes its connections and trunks everywhere within two se
     rows.map(({ name }) => name).toSorted((a, b) => (a < b ? -1 : 1)),
     ['founder', 'good', 'other']
   )
+})
+
+test('a machine of a revoked host reports that it has lost its files', async () => {
+  await remove(founder, 'net')
+  await apply(
+    founder,
+    '{ name: one, driver: netns, lans: { lan1: { subnet: 10.0.0.0/24 } }, hosts: { m: { lan: lan1 } } }'
+  )
+  await founder.violin('migrate', 'one/m', '--to', 'other')
+  await founder.violin('revoke', 'other', '--yes')
+  const [machine] = await until(
+    'm on another host',
+    async () => setTimeout(200, (await show(founder, 'one')).entities),
+    ([row]) => row?.state === 'running' && row.host !== 'other'
+  )
+  assert.match(machine?.warnings?.join() ?? '', /^it started without the files that it had on other/)
 })

@@ -12,7 +12,9 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { generationOf } from '#core/run/claims.ts'
 import { type MachineSpec, restartValues } from '#core/run/machine-change.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import { makeFolder, replaceFile } from '#process/durable.ts'
 import type { EntityRun } from '#slice/status.ts'
 import { crypto } from '../local/crypto.ts'
@@ -20,8 +22,10 @@ import type { EventLog } from '../local/event-log.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 
-/** The last run of a machine on this host. */
-interface LastRun {
+/** The last run of a machine on this host, or on another host if it has not run here. */
+type LastRun = OwnRun | { readonly host: string; readonly claim: number }
+
+interface OwnRun {
   readonly id: string
   /** Digest of the settings whose change restarts the machine. The plan has announced that loss. */
   readonly settings: string
@@ -29,8 +33,9 @@ interface LastRun {
   readonly warning: string
 }
 
+const ownRun = z.object({ id: z.string(), settings: z.string(), warning: z.string() })
 const storedRuns = z.array(
-  z.tuple([z.string(), z.object({ id: z.string(), settings: z.string(), warning: z.string() })])
+  z.tuple([z.string(), ownRun.or(z.object({ host: z.string(), claim: z.number() }))])
 )
 
 export interface FileLossesParts {
@@ -57,6 +62,10 @@ export class FileLosses {
       const { data = [] } = storedRuns.safeParse(parseJsonBytes(readFileSync(join(parts.folder, violin))))
       this.#runs.set(violin, new Map(data))
     }
+    parts.records.onChange((changed) => {
+      for (const record of changed) if (record.kind === 'runs') this.#noteOtherRuns(record.body.violin)
+    })
+    for (const violin of parts.records.view.runs.keys()) this.#noteOtherRuns(violin)
   }
 
   /** Resolves when all runs are stored. Stores no later ones. */
@@ -67,12 +76,30 @@ export class FileLosses {
 
   /** Returns whether a machine has run on this host, and its owner has not stopped it since. */
   hasRun(violin: ViolinId, entity: string): boolean {
-    return this.#runs.get(violin)?.has(entity) === true
+    return this.#ownRun(violin, entity) !== undefined
+  }
+
+  /** Returns whether the record lets a machine run on this host. */
+  mayStartHere(violin: ViolinId, name: string): boolean {
+    const { records, self } = this.#parts
+    const entity = findByName(records.view.violins.get(violin)?.spec?.entities ?? [], name)
+    return entity !== undefined && entity.stopped !== true && entity.hosts.includes(self)
+  }
+
+  /**
+   * Returns the host that ran a machine which is new here, although no record says so any more: that host has refused it,
+   * failed to restart it, or was revoked. Null: there is none.
+   */
+  abandonedBy(violin: ViolinId, { name, generation }: SpecEntity): HostId | null {
+    const last = this.#runs.get(violin)?.get(name)
+    return last !== undefined && 'host' in last && generationOf(last.claim) === generation
+      ? (last.host as HostId)
+      : null
   }
 
   /** Returns the warning about the files of a running machine; empty: none. */
   warningOf(violin: ViolinId, entity: string): string {
-    return this.#runs.get(violin)?.get(entity)?.warning ?? ''
+    return this.#ownRun(violin, entity)?.warning ?? ''
   }
 
   /** Notes that the next start lacks files. `where` completes "the files that it had". */
@@ -83,8 +110,7 @@ export class FileLosses {
   /** Handles that a machine runs. `isComplete`: it has got all files that it had. */
   started(violin: ViolinView, machine: MachineSpec, run: EntityRun, isComplete: boolean): void {
     const { name } = machine
-    const runs = this.#runs.get(violin.id) ?? new Map<string, LastRun>()
-    const last = runs.get(name)
+    const last = this.#ownRun(violin.id, name)
     const expected = this.#expected.get(`${violin.id} ${name}`)
     if (last?.id === run.id && expected === undefined) return
     this.#expected.delete(`${violin.id} ${name}`)
@@ -98,20 +124,16 @@ export class FileLosses {
     const text = hasCopy ? `with the files that it had ${copy}` : loss
     if (text !== '')
       this.#parts.eventLog.add(hasCopy ? 'snapshot-used' : 'files-lost', violin, `${name} starts ${text}`)
-    runs.set(name, { id: run.id, settings, warning: text === '' ? '' : `it started ${text}` })
-    this.#runs.set(violin.id, runs)
-    this.#save(violin.id)
+    this.#store(violin.id, name, { id: run.id, settings, warning: text === '' ? '' : `it started ${text}` })
   }
 
   /** Forgets the machines that their owner has stopped or removed. Resolves when that is stored. */
   prune(): Promise<void> {
-    const { records, self } = this.#parts
-    const isWanted = (violin: ViolinId, name: string): boolean => {
-      const current = records.view.violins.get(violin)
-      if (current === undefined) return records.missingRecordGraceMs(violin) > 0
-      const entity = findByName(current.spec?.entities ?? [], name)
-      return entity !== undefined && entity.stopped !== true && entity.hosts.includes(self)
-    }
+    const { records } = this.#parts
+    const isWanted = (violin: ViolinId, name: string): boolean =>
+      records.view.violins.has(violin)
+        ? this.mayStartHere(violin, name)
+        : records.missingRecordGraceMs(violin) > 0
     for (const key of this.#expected.keys())
       if (!isWanted(...(key.split(' ') as [ViolinId, string]))) this.#expected.delete(key)
     for (const [violin, runs] of this.#runs) {
@@ -121,6 +143,27 @@ export class FileLosses {
       if (unwanted.length > 0 || runs.size === 0) this.#save(violin)
     }
     return this.#saving
+  }
+
+  #ownRun(violin: ViolinId, entity: string): OwnRun | undefined {
+    const last = this.#runs.get(violin)?.get(entity)
+    return last !== undefined && 'id' in last ? last : undefined
+  }
+
+  #noteOtherRuns(violin: ViolinId): void {
+    const { records, self } = this.#parts
+    for (const [host, { body }] of records.view.runs.get(violin) ?? [])
+      for (const { name, claim, state } of host === self ? [] : body.entities) {
+        const last = this.#runs.get(violin)?.get(name)
+        const isNewer = last === undefined || ('host' in last && last.claim < claim)
+        if (state === 'running' && isNewer && this.mayStartHere(violin, name))
+          this.#store(violin, name, { host, claim })
+      }
+  }
+
+  #store(violin: ViolinId, entity: string, run: LastRun): void {
+    this.#runs.set(violin, (this.#runs.get(violin) ?? new Map<string, LastRun>()).set(entity, run))
+    this.#save(violin)
   }
 
   /** Stores the runs of a VIOLIN. Changes during one write share the next. */

@@ -7,11 +7,10 @@ import { existsSync, linkSync, renameSync, rmSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorData } from '#core/base/errors.ts'
-import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { generationOf, hostLossTimeoutMs } from '#core/run/claims.ts'
+import { hostLossTimeoutMs } from '#core/run/claims.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { movedMemoryName } from '#slice/contract.ts'
@@ -58,8 +57,6 @@ export class MovedFiles {
   readonly #transfers = new Map<string, Transfer>()
   /** The lost host from which each entity was taken over. Its record still lists the entity at later starts. */
   readonly #lostHosts = new Map<string, HostId>()
-  /** The other host whose record last listed each entity as running, and its claim. */
-  readonly #formerRuns = new Map<string, { readonly host: HostId; readonly claim: number }>()
 
   constructor(parts: MovedFilesParts) {
     this.#parts = parts
@@ -67,9 +64,7 @@ export class MovedFiles {
     rmSync(parts.folder, { recursive: true, force: true })
     parts.records.onChange((changed) => {
       if (changed.some(({ kind }) => kind === 'violin')) void this.prune()
-      for (const record of changed) if (record.kind === 'runs') this.#noteRuns(record.body.violin)
     })
-    for (const violin of parts.records.view.runs.keys()) this.#noteRuns(violin)
   }
 
   /**
@@ -89,7 +84,7 @@ export class MovedFiles {
       losses.expect(violin.id, entity.name, `on ${nameOf(lost)}, which is lost`)
     if (lost === null) this.#lostHosts.delete(key)
     else this.#lostHosts.set(key, lost)
-    const former = from === null && lost === null ? this.#abandonedBy(violin.id, entity) : null
+    const former = from === null && lost === null ? losses.abandonedBy(violin.id, entity) : null
     if (former !== null)
       losses.expect(violin.id, entity.name, `on ${nameOf(former)}, which no longer runs it`)
     if (from === null && entity.snapshotSeconds === undefined) return null
@@ -119,7 +114,6 @@ export class MovedFiles {
     const { losses, snapshots } = this.#parts
     const key = `${violin.id} ${machine.name}`
     const transfer = this.#transfers.get(key)
-    this.#formerRuns.delete(key)
     const hasCopy = transfer !== undefined && snapshots.ownCopy(violin.id, machine) !== null
     // A slice of an older release does not report its runs.
     losses.started(
@@ -142,36 +136,9 @@ export class MovedFiles {
   async prune(): Promise<void> {
     const { snapshots, losses } = this.#parts
     for (const [key, { reason }] of this.#transfers)
-      if (reason === '' && !this.#mayStartHere(key)) this.#forget(key)
-    for (const key of this.#formerRuns.keys()) if (!this.#mayStartHere(key)) this.#formerRuns.delete(key)
+      if (reason === '' && !losses.mayStartHere(...(key.split(' ') as [ViolinId, string]))) this.#forget(key)
     snapshots.prune()
     await losses.prune()
-  }
-
-  #mayStartHere(key: string): boolean {
-    const { records, self } = this.#parts
-    const [violin, name] = key.split(' ') as [ViolinId, string]
-    const entity = findByName(records.view.violins.get(violin)?.spec?.entities ?? [], name)
-    return entity !== undefined && entity.hosts.includes(self) && entity.stopped !== true
-  }
-
-  #noteRuns(violin: ViolinId): void {
-    const { records, self } = this.#parts
-    for (const [host, { body }] of records.view.runs.get(violin) ?? [])
-      for (const { name, claim, state } of host === self ? [] : body.entities) {
-        const key = `${violin} ${name}`
-        if (state === 'running' && this.#mayStartHere(key)) this.#formerRuns.set(key, { host, claim })
-      }
-  }
-
-  /**
-   * Returns the host that ran a machine which is new here, although no record says so any more: that host has refused it,
-   * failed to restart it, or was revoked. Null: there is none.
-   */
-  #abandonedBy(violin: ViolinId, { name, generation }: SpecEntity): HostId | null {
-    const former = this.#formerRuns.get(`${violin} ${name}`)
-    if (former === undefined || this.#parts.losses.hasRun(violin, name)) return null
-    return generationOf(former.claim) === generation ? former.host : null
   }
 
   #forget(key: string): void {

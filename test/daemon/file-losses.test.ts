@@ -1,0 +1,31 @@
+import assert from 'node:assert/strict'
+import { mkdtempDisposableSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import type { ViolinId } from '#core/base/ids.ts'
+import { silentLog } from '#core/base/log.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import { FileLosses } from '#daemon/files/file-losses.ts'
+
+const violin = 'a'.repeat(64) as ViolinId
+const entity = { name: 'm', hosts: ['old', 'new'], generation: 0 } as unknown as SpecEntity
+
+/** Returns the losses of the host `new` after a start of its daemon, with these entities in the record of `old`. */
+function started(folder: string, entities: object[]): FileLosses {
+  const view = {
+    violins: new Map([[violin, { spec: { entities: [entity] } }]]),
+    runs: new Map([[violin, new Map([['old', { body: { entities } }]])]])
+  }
+  return new FileLosses({ self: 'new', records: { view, onChange() {} }, folder, log: silentLog } as never)
+}
+
+test('a host remembers where a machine ran, also after a restart of its daemon', async () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-losses-'))
+  await started(folder.path, [{ name: 'm', state: 'running', claim: 1 }]).close()
+  const losses = started(folder.path, [])
+  assert.equal(losses.abandonedBy(violin, entity), 'old')
+  assert.equal(losses.hasRun(violin, 'm'), false)
+  // Its owner has moved or restarted it since.
+  assert.equal(losses.abandonedBy(violin, { ...entity, generation: 1 }), null)
+})
