@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../config/topology.schema.json
 # Two OSPF routers with two links between them.
-name: lab
+name: ospf
 driver: netns
 defaults: { routing: ospf }
 lans:

@@ -143,7 +143,7 @@ export function plotsOf(measured: Measured): Record<string, Plot> {
     }))
   })
   return {
-    underlay: over('What four overlay hosts send each other', 'kB/s', (found) =>
+    underlay: over('What four hosts send each other', 'kB/s', (found) =>
       middle(found.map((one) => kilobytesOf(measured, one)))
     ),
     processor: over('Processor time of all hosts together', 'ms a second', (found) =>
