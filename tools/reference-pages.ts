@@ -130,7 +130,7 @@ has ended or that daemon has restarted. The order does not apply when hosts rest
 function settingsPage(schema: Schema): string {
   return [
     `# Host settings\n\n${generated}\n`,
-    'The JSON file `settings.json` in the folder of a host. All words are optional: [limits of a host](../guides/host-limits.md).\n',
+    'The JSON file `settings.json` in the folder of a host. All settings are optional: [limits of a host](../guides/host-limits.md).\n',
     ...tables('', schema)
   ].join('\n')
 }
@@ -148,7 +148,7 @@ function tables(place: string, schema: Schema): string[] {
   }
   const title =
     place === '' ? 'The file' : place === 'hosts.NAME' ? '`hosts.NAME`, `routers.NAME`' : `\`${place}\``
-  const head = `## ${title}\n\n| word | value | required | meaning |\n| --- | --- | --- | --- |`
+  const head = `## ${title}\n\n| keyword | value | required | meaning |\n| --- | --- | --- | --- |`
   return [`${head}\n${rows.join('\n')}\n`, ...deeper]
 }
 

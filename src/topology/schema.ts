@@ -80,7 +80,10 @@ const settings = {
   driver: z
     .enum(machineDrivers)
     .exactOptional()
-    .meta({ description: 'User-Mode Linux machine or network namespace' }),
+    .meta({
+      description:
+        'How machines run: `uml` as User-Mode Linux virtual machines, `netns` in network namespaces (default: uml)'
+    }),
   image: text.exactOptional().meta({
     description:
       'Image: tiny (busybox, the default), router (FRR, nftables…), another image of the host, or a container image such as frrouting/frr:10.2'
@@ -115,7 +118,11 @@ const entity = z.strictObject({
   ip: text.exactOptional().meta({ description: 'IPv4 address of that vNIC' }),
   ipv6: text.exactOptional().meta({ description: 'IPv6 address of that vNIC' }),
   link,
-  nics: z.array(nic).max(maxNicsPerEntity).exactOptional(),
+  nics: z
+    .array(nic)
+    .max(maxNicsPerEntity)
+    .exactOptional()
+    .meta({ description: 'Its vNICs, instead of `lan:`' }),
   ...wordSchemas(placementWords, (word) => !hasDefault(word)),
   count: integerBetween(1, maxEntities).exactOptional().meta({ description: 'Creates name1 … nameN' }),
   frr: localFile.exactOptional().meta({ description: 'FRR configuration file, instead of a generated one' }),
@@ -159,7 +166,7 @@ const lan = z.strictObject({
 const jetway = z.strictObject({
   lan: text.meta({ description: 'The vLAN to connect' }),
   on: text.exactOptional().meta({
-    description: 'The overlay host with the real network, by name or id; not for mode ports'
+    description: 'The host with the real network, by name or id; not for mode ports'
   }),
   mode: z.enum(jetwayModes).meta({
     description:
@@ -179,7 +186,7 @@ const jetway = z.strictObject({
 } satisfies Shape<FileJetway>)
 
 const file = z.strictObject({
-  name: text,
+  name: text.meta({ description: 'Name of the VIOLIN' }),
   include: include.exactOptional().meta({
     description: 'Other topology files, whose entries this file extends or replaces'
   }),
@@ -189,11 +196,23 @@ const file = z.strictObject({
   }),
   driver: settings.driver,
   ...wordSchemas(violinWords),
-  defaults: z.strictObject(settings).exactOptional(),
-  lans: z.record(z.string(), lan),
-  hosts: z.record(z.string(), entity.nullable()).exactOptional(),
-  routers: z.record(z.string(), entity.nullable()).exactOptional(),
-  jetways: z.record(z.string(), jetway).exactOptional()
+  defaults: z
+    .strictObject(settings)
+    .exactOptional()
+    .meta({ description: 'Values for all machines that do not set their own' }),
+  lans: z.record(z.string(), lan).meta({ description: 'The vLANs, by name' }),
+  hosts: z
+    .record(z.string(), entity.nullable())
+    .exactOptional()
+    .meta({ description: 'The vHosts, by name: machines, not hosts of the mesh' }),
+  routers: z
+    .record(z.string(), entity.nullable())
+    .exactOptional()
+    .meta({ description: 'The vRouters, by name: machines that forward between their vLANs' }),
+  jetways: z
+    .record(z.string(), jetway)
+    .exactOptional()
+    .meta({ description: 'Connections of vLANs to real networks, by name' })
 } satisfies Shape<OwnFields<TopologyFile>>)
 
 export const schema: z.ZodType<TopologyFile> = file

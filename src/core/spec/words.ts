@@ -68,8 +68,8 @@ export interface LanWords {
 }
 
 export const lanWords: Words<LanWords> = {
-  subnet: { type: text(isPrefix), brief: 'IPv4 network, such as 192.168.1.0/24' },
-  ipv6: { type: text(isPrefix), brief: 'IPv6 network, such as fd00:1::/64' },
+  subnet: { type: text(isPrefix), brief: 'IPv4 subnet, such as 192.168.1.0/24' },
+  ipv6: { type: text(isPrefix), brief: 'IPv6 subnet, such as fd00:1::/64' },
   mtu: { type: integer(minLanMtu, maxLanMtu), brief: `MTU of its vNICs; ${lanMtu} when left out`, format: 2 },
   reliability: {
     type: choice(['fec']),
@@ -89,9 +89,9 @@ export interface RoutingRule {
 }
 
 export const ruleWords: Words<RoutingRule> = {
-  from: { type: text(isPrefix, isName), brief: 'A network, an address or a vLAN (default: any)' },
+  from: { type: text(isPrefix, isName), brief: 'A subnet, an address or a vLAN (default: any)' },
   to: { type: text(isPrefix, isName), brief: 'As `from`' },
-  proto: { type: choice(['tcp', 'udp', 'icmp']) },
+  proto: { type: choice(['tcp', 'udp', 'icmp']), brief: 'IP protocol (default: any)' },
   port: { type: integer(1, 65_535), brief: 'Destination port of tcp or udp' },
   via: {
     type: text(isAddress, isName),
@@ -124,7 +124,7 @@ export const entityWords: Words<EntityWords> = {
   },
   routing: {
     type: choice(routingModes),
-    brief: 'Routes of a router: none, static (computed from this file), or a routing protocol',
+    brief: 'Routes of a router: none, static (the default, computed from this file), or a routing protocol',
     only: 'router',
     hasDefault: true,
     restarts: true
@@ -199,7 +199,7 @@ export interface PlacementWords {
 }
 
 export const placementWords: Words<PlacementWords> = {
-  on: { type: text(() => true), brief: 'The overlay host that runs it, by name or id' },
+  on: { type: text(() => true), brief: 'The host that runs it, by name or id' },
   after: { type: names, brief: 'Entities that must run before `apply` starts this one' },
   near: {
     type: names,
