@@ -171,7 +171,7 @@ async function findSource(work: string): Promise<{ name: string; options: readon
   throw new ViolinError(
     'refused',
     'apt finds no source of the kernel',
-    'check that this machine reaches http://deb.debian.org, and try again'
+    'check that this host reaches http://deb.debian.org, and try again'
   )
 }
 

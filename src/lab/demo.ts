@@ -73,7 +73,7 @@ async function runDemo(
   keep: boolean
 ): Promise<void> {
   try {
-    await steps.step(`${sites.length} overlay hosts, each in a network namespace`, async () => {
+    await steps.step(`${sites.length} hosts, each in a network namespace`, async () => {
       const { plan, hosts } = await creating
       return `lab ${plan.name}: ${hosts.map(({ name, address }) => `${name} ${address}`).join(', ')}`
     })
@@ -117,7 +117,7 @@ async function runSteps(lab: Lab, steps: Steps, findings: Results): Promise<void
   await steps.step('vLAN 1 survives a kill -9 of everything on its vSwitch’s host', () =>
     failover(lab, user, findings)
   )
-  await steps.step('add a vHost while the network runs', () => addVhost(user))
+  await steps.step('add a vHost while the VIOLIN runs', () => addVhost(user))
 }
 
 function figure2(): string {
@@ -211,7 +211,7 @@ function keepLab(lab: Lab, steps: Steps): void {
   lab.keepAfterExit()
   const { namespace, folder } = lab.host('chicago')
   const violin = `ip netns exec ${namespace} ${violinCommand()} --dir ${folder}`
-  steps.print(`\nThe network keeps running. Commands to explore it (as root):`)
+  steps.print(`\nThe VIOLIN keeps running. Commands to explore it (as root):`)
   steps.show(
     [
       `alias v='${violin}'`,

@@ -53,7 +53,7 @@ function requireRoot(command: string): void {
   if (process.getuid?.() === 0) return
   throw new ViolinError(
     'needs-root',
-    'only root can make the network namespaces of overlay hosts',
+    'only root can make the network namespaces of a lab',
     `type: ${asRoot(command)}`
   )
 }
@@ -88,7 +88,7 @@ function link(
   if (set !== undefined) requireRoot('lab link')
   const lab = findLab(name, 'violin lab link --lab LAB')
   if (lab === null)
-    throw new ViolinError('usage', 'no lab runs on this machine', 'start one: violin lab up --hosts 5')
+    throw new ViolinError('usage', 'no lab runs on this computer', 'start one: violin lab up --hosts 5')
   const links =
     set === undefined || host === undefined
       ? linksOf(lab, host)
@@ -123,13 +123,13 @@ function findLab(name: string | undefined, usage: string): LabState | null {
   if (name !== undefined) {
     const named = labs.find((lab) => lab.name === name)
     if (named !== undefined) return named
-    throw new ViolinError('usage', `no lab ${name} on this machine`, `available: ${namesOf(labs)}`)
+    throw new ViolinError('usage', `no lab ${name} on this computer`, `available: ${namesOf(labs)}`)
   }
   const abandoned = labs.filter(isDetached)
   if (abandoned.length > 1)
     throw new ViolinError(
       'usage',
-      `this machine has ${abandoned.length} labs`,
+      `this computer has ${abandoned.length} labs`,
       `${usage}, one of: ${namesOf(abandoned)}`
     )
   return abandoned[0] ?? null

@@ -174,7 +174,7 @@ function listenError(error: Error, listen: readonly string[]): Error {
   return new ViolinError(
     'usage',
     `cannot listen on ${at}`,
-    'use an address of this machine that the daemon may bind',
+    'use an address of this host that the daemon may bind',
     {
       cause: error
     }

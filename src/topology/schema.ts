@@ -77,13 +77,10 @@ type OwnFields<T> = Omit<
 const hasDefault = (word: Word): boolean => word.hasDefault === true
 
 const settings = {
-  driver: z
-    .enum(machineDrivers)
-    .exactOptional()
-    .meta({
-      description:
-        'How machines run: `uml` as User-Mode Linux virtual machines, `netns` in network namespaces (default: uml)'
-    }),
+  driver: z.enum(machineDrivers).exactOptional().meta({
+    description:
+      'How machines run: `uml` as User-Mode Linux virtual machines, `netns` in network namespaces (default: uml)'
+  }),
   image: text.exactOptional().meta({
     description:
       'Image: tiny (busybox, the default), router (FRR, nftables…), another image of the host, or a container image such as frrouting/frr:10.2'

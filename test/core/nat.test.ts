@@ -33,7 +33,7 @@ test('tells the kind of NAT from the outside ports of one socket', () => {
 
 test('prefers members at other sites, and says where there are none', () => {
   const near = view('a', '192.168.1.4:5000', { isOutside: false })
-  assert.match(udp(near), /^no NAT.*; all connected members are in private networks/)
+  assert.match(udp(near), /^no NAT.*; all connected members have private addresses/)
   assert.match(udp(near, view('b', '198.51.100.1:6000')), /^NAT at 198\.51\.100\.1; a second member/)
 })
 

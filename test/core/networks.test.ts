@@ -61,7 +61,7 @@ test('a host can offer only private networks', () => {
     'fd00::/8',
     'lan'
   ])
-    assert.throws(() => checkOfferedRoutes([text]), /is not the network of a site/, text)
+    assert.throws(() => checkOfferedRoutes([text]), /is not the subnet of a site/, text)
 })
 
 test('members take the routes of the others, the first offer of each', () => {

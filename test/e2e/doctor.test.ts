@@ -165,6 +165,6 @@ test('doctor fails on a port that another daemon has, and on an address of anoth
   assert.match(await problemWith(), /4780 is in use$/)
   assert.match(
     await problemWith('--listen', '/ip4/44.1.2.9/tcp/5000'),
-    /5000 is not an address of this machine$/
+    /5000 is not an address of this host$/
   )
 })

@@ -97,7 +97,7 @@ test('join reports a host whose network key differs from the invite', async () =
   const began = performance.now()
   refused(
     await guest.runViolin(['join', '-', '--name', 'guest'], { input: token }),
-    /a closed network, but this host has no network key/
+    /a closed mesh, but this host has no network key/
   )
   // A member that does not answer is dropped after ten seconds.
   assert.ok(performance.now() - began < 10_000)

@@ -45,7 +45,7 @@ test('one command on each machine connects them, by address and by name', async 
   const joined = succeeded(
     await h2.runViolin(['network', 'join', token, '--name', 'h2', '--via', h1.address])
   )
-  assert.match(joined.stdout + joined.stderr, /found the network home of h1$/m)
+  assert.match(joined.stdout + joined.stderr, /found the private network home of h1$/m)
   await ping(h1, addressOf(h1, 'h2'))
   await ping(h2, addressOf(h2, 'h1.home.violin'))
   const { members } = (await h2.json('network', 'show', 'home')) as NetworkShow
@@ -95,7 +95,7 @@ test('the LAN of a site is reached only by members that accept its route', async
     succeeded(await h1.run(['sh', '-c', 'echo 1 >/proc/sys/net/ipv4/ip_forward']))
     succeeded(await h1.runViolin(['network', 'join', 'home', '--route', '192.168.7.0/24']))
     const astray = await h2.runViolin(['network', 'join', 'home', '--route', '8.8.8.0/24'])
-    assert.match(astray.stderr, /"8\.8\.8\.0\/24" is not the network of a site; /)
+    assert.match(astray.stderr, /"8\.8\.8\.0\/24" is not the subnet of a site; /)
     assert.notEqual((await h2.run(['ping', '-c', '1', '-W', '1', '192.168.7.9'])).status, 0)
     succeeded(await h2.runViolin(['network', 'join', 'home', '--accept-routes']))
     await ping(h2, '192.168.7.9')

@@ -88,7 +88,7 @@ export const ordinaryUser: Step = {
   async run(machine) {
     await machine.run('useradd --create-home someone')
     const { output } = await machine.attempt('runuser -u someone -- violin hosts')
-    assert.match(output, /this machine runs a host in \/var\/lib\/violin: use sudo/)
+    assert.match(output, /this computer runs a host in \/var\/lib\/violin: use sudo/)
   }
 }
 

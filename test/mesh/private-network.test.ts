@@ -16,9 +16,9 @@ const refusedFor = (why: RegExp) => (error: unknown) =>
   error instanceof ViolinError && error.code === 'refused' && why.test(error.message)
 
 for (const [from, to, told, why] of [
-  ['open', 'closed', 'closed', /a closed network, but this host has no network key/],
-  ['closed', 'open', 'open', /an open network, but this host has a network key/],
-  ['closed', 'other-key', 'other-key', /a closed network with another key/]
+  ['open', 'closed', 'closed', /a closed mesh, but this host has no network key/],
+  ['closed', 'open', 'open', /an open mesh, but this host has a network key/],
+  ['closed', 'other-key', 'other-key', /a closed mesh with another key/]
 ] as const) {
   // Repeated, because the first bytes are random, and so is how the other host interprets them.
   test(`dialling from a network that is ${from} into one that is ${to} fails at once and is reported once`, async () => {

@@ -71,7 +71,7 @@ test('a topology word or size that an older host does not know is refused with i
     .replace('hosts: {', 'hosts: { c: { lan: lan1, on: new, count: 400 },')
   refused(
     await current.runViolin(['apply', '-'], { input: large }),
-    /^violin: old would not understand a record of this size; upgrade violin there, or split the network/
+    /^violin: old would not understand a record of this size; upgrade violin there, or split the VIOLIN/
   )
   await inside(current, 'two/a', 'ping', '-c', '1', '10.0.0.2')
 })

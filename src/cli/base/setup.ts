@@ -21,7 +21,7 @@ export async function ensureHost(context: Context, options: NewHost): Promise<vo
     assertRoot()
     const created = await runDaemonTask('init', context.dir, options)
     reportLine(`created a mesh with its first host ${created.name}`)
-    reportLine(`keep its root key in a safe place, away from this machine: ${created.rootKeyFile}`)
+    reportLine(`keep its root key in a safe place, away from this host: ${created.rootKeyFile}`)
   }
   await ensureDaemon(context)
 }
@@ -32,7 +32,7 @@ export async function joinMesh(context: Context, token: string, options: NewHost
     throw new ViolinError(
       'already-initialised',
       'this host is already a member of a mesh',
-      'join by the name of the network: violin network join NAME'
+      'join by the name of the private network: violin network join NAME'
     )
   assertRoot()
   const joining = runDaemonTask('join', context.dir, { token, ...options })

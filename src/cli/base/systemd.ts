@@ -39,7 +39,7 @@ export function isTheService(): boolean {
 /** Returns a hint for an ordinary user who may mean root's host; null: root runs none, or the user named a folder. */
 export function sudoHint(dir: string): string | null {
   const isBeside = dir !== systemDir && dir === defaultDir() && existsSync(join(systemDir, 'api.sock'))
-  return isBeside ? `this machine runs a host in ${systemDir}: use sudo` : null
+  return isBeside ? `this computer runs a host in ${systemDir}: use sudo` : null
 }
 
 /** Returns how the user gets a running daemon for a folder. */

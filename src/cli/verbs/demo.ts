@@ -10,14 +10,14 @@ interface DemoFlags extends JsonFlag {
 }
 
 export const demo: Command<Context> = buildCommand<DemoFlags, [], Context>({
-  docs: { brief: 'Play Figure 2 of the paper on this machine' },
+  docs: { brief: 'Play Figure 2 of the paper on this computer' },
   parameters: {
     flags: {
       keep: {
         kind: 'boolean',
         optional: true,
         withNegated: false,
-        brief: 'Keep the network running and print commands to explore it'
+        brief: 'Keep the VIOLIN running and print commands to explore it'
       },
       ...jsonFlag
     }
@@ -32,7 +32,7 @@ interface UpFlags extends JsonFlag {
 }
 
 const up: Command<Context> = buildCommand<UpFlags, [], Context>({
-  docs: { brief: 'Start overlay hosts in network namespaces, as one mesh' },
+  docs: { brief: 'Start hosts in network namespaces, as one mesh' },
   parameters: {
     flags: {
       hosts: { kind: 'parsed', parse: String, default: '5', placeholder: 'N', brief: 'Number of hosts' },
@@ -100,7 +100,12 @@ const down: Command<Context> = buildCommand<DownFlags, [string?], Context>({
       ]
     },
     flags: {
-      all: { kind: 'boolean', optional: true, withNegated: false, brief: 'Remove every lab of this machine' },
+      all: {
+        kind: 'boolean',
+        optional: true,
+        withNegated: false,
+        brief: 'Remove every lab of this computer'
+      },
       ...jsonFlag
     }
   },
@@ -116,5 +121,5 @@ function flag(name: string, isSet: boolean | undefined): readonly string[] {
 
 export const lab: RouteMap<Context> = buildRouteMap({
   routes: { up, link, down },
-  docs: { brief: 'Run several overlay hosts on this machine' }
+  docs: { brief: 'Run several hosts on this computer' }
 })

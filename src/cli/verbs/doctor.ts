@@ -20,7 +20,7 @@ interface Flags extends JsonFlag {
 
 export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
   docs: {
-    brief: 'Check this machine and print commands that fix problems',
+    brief: 'Check this host and print commands that fix problems',
     fullDescription:
       'Boots a test machine of each driver, and removes it. ✔ worked, ! marks a limitation, and ✘ failed: the exit status is then 1.'
   },

@@ -33,7 +33,7 @@ const build: Command<Context> = buildCommand<BuildFlags, [image: (typeof builder
     fullDescription:
       'tiny: busybox only, 2 MB; every host builds it by itself. router: FRR, packet filters and measuring tools. ' +
       'host: router plus this program, for a VIOLIN inside a VIOLIN. ' +
-      'Add packages and files to make an image of your own: `violin image build router --as lab --with python3 --copy ./click:/usr/local/bin/click`. Packages are unpacked; their scripts do not run.'
+      'Add packages and files to make an image of your own: `violin image build router --as course --with python3 --copy ./click:/usr/local/bin/click`. Packages are unpacked; their scripts do not run.'
   },
   parameters: {
     flags: {
@@ -58,7 +58,7 @@ const build: Command<Context> = buildCommand<BuildFlags, [image: (typeof builder
         optional: true,
         variadic: true,
         placeholder: 'FILE:/PATH',
-        brief: 'A file or folder of this machine to add'
+        brief: 'A file or folder of this host to add'
       },
       ...jsonFlag
     },
@@ -75,7 +75,7 @@ const build: Command<Context> = buildCommand<BuildFlags, [image: (typeof builder
       throw new ViolinError(
         'usage',
         `${image === 'tiny' ? image : name} is a built-in image and cannot be changed`,
-        'build your own image from another one: violin image build router --as lab'
+        'build your own image from another one: violin image build router --as course'
       )
     const custom = name === undefined ? null : { name, packages, copies }
     const built = await runDaemonTask('build', this.dir, { image, own: custom })

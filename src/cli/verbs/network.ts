@@ -22,14 +22,14 @@ interface OptionFlags extends JsonFlag {
 }
 
 const optionFlags = {
-  name: { ...nameFlag.name, brief: 'Name of a machine that is in no mesh yet (default: its host name)' },
+  name: { ...nameFlag.name, brief: 'Name of this host, if it is in no mesh yet (default: its hostname)' },
   route: {
     kind: 'parsed',
     parse: String,
     optional: true,
     variadic: true,
     placeholder: 'NETWORK',
-    brief: 'Route packets of the others to a network of this site, such as 192.168.7.0/24'
+    brief: 'Route packets of the others to a subnet of this site, such as 192.168.7.0/24'
   },
   'accept-routes': {
     kind: 'boolean',
@@ -42,7 +42,7 @@ const optionFlags = {
 const networkArgument = {
   parse: (text: string): string => text,
   placeholder: 'NAME',
-  brief: 'Name of a network',
+  brief: 'Name of a private network',
   async proposeCompletions(this: Context): Promise<readonly string[]> {
     const networks = await this.service.networks({}).catch(() => [])
     return networks.map(({ name }) => name)
@@ -57,9 +57,9 @@ interface CreateFlags extends OptionFlags {
 
 const create: Command<Context> = buildCommand<CreateFlags, [name: string], Context>({
   docs: {
-    brief: 'Create a network with this host, and print how others join',
+    brief: 'Create a private network, and print how others join',
     fullDescription:
-      'Creates a mesh and starts its daemon first if this machine is in none. The host stays in the network until `violin network leave`, also after a reboot.'
+      'Creates a mesh and starts its daemon first if this host is in none. The host stays in the private network until `violin network leave`, also after a reboot.'
   },
   parameters: {
     flags: {
@@ -68,7 +68,7 @@ const create: Command<Context> = buildCommand<CreateFlags, [name: string], Conte
         parse: String,
         optional: true,
         placeholder: 'CIDR',
-        brief: 'Addresses of the network (default: a free /24 of 10.0.0.0/8)'
+        brief: 'Subnet of the private network (default: a free /24 of 10.0.0.0/8)'
       },
       approve: {
         kind: 'boolean',
@@ -82,7 +82,7 @@ const create: Command<Context> = buildCommand<CreateFlags, [name: string], Conte
     },
     positional: {
       kind: 'tuple',
-      parameters: [{ parse: String, placeholder: 'NAME', brief: 'Name of the network' }]
+      parameters: [{ parse: String, placeholder: 'NAME', brief: 'Name of the private network' }]
     }
   },
   async func({ subnet, approve, announce = [], ...flags }, name) {
@@ -107,7 +107,7 @@ async function printInvite({ service }: Context, name: string, json: boolean): P
     return
   }
   if (json) return printJson({ kind: 'invite', ...created })
-  reportLine(`run this on up to ${inviteUses} other machines within ${inviteHours} hours:`)
+  reportLine(`run this on up to ${inviteUses} other hosts within ${inviteHours} hours:`)
   printLine(`violin network join ${created.token}`)
 }
 
@@ -117,9 +117,9 @@ interface JoinFlags extends OptionFlags {
 
 const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>({
   docs: {
-    brief: 'Join a network permanently',
+    brief: 'Join a private network permanently',
     fullDescription:
-      'With an invite, this machine first joins its mesh. Run it again to change the options of this host.'
+      'With an invite, this host first joins its mesh. Run it again to change the options of this host.'
   },
   parameters: {
     flags: {
@@ -139,7 +139,7 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
         {
           ...networkArgument,
           placeholder: 'NAME|TOKEN',
-          brief: 'The network, or an invite: its text, @FILE, or -'
+          brief: 'The private network, or an invite: its text, @FILE, or -'
         }
       ]
     }
@@ -148,13 +148,13 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
     const isInvite = what.startsWith(tokenPrefix) || what.startsWith('@') || what === '-'
     if (isInvite) await joinMesh(this, await readToken(what), { via, ...nameOf(flags) })
     const joining = this.service.joinNetwork({ ...optionsOf(flags), ...(isInvite ? {} : { name: what }) })
-    await showProgress(joining, flags.json === true, 'looking for the network')
+    await showProgress(joining, flags.json === true, 'looking for the private network')
   }
 })
 
 const leave: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
   docs: {
-    brief: 'Leave a network',
+    brief: 'Leave a private network',
     fullDescription: 'Removes its interface, names and routes. The host stays a member of the mesh.'
   },
   parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
@@ -165,12 +165,12 @@ const leave: Command<Context> = buildCommand<JsonFlag, [name: string], Context>(
 })
 
 const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
-  docs: { brief: 'List the networks of this host, and those that it can join' },
+  docs: { brief: 'List the private networks that this host is in or can join' },
   parameters: { flags: jsonFlag },
   async func({ json }) {
     const rows = await this.service.networks({})
     if (json === true) return printJson(rows)
-    if (rows.length === 0) return printLine('no networks; create one: violin network create NAME')
+    if (rows.length === 0) return printLine('no private networks; create one: violin network create NAME')
     const cells = rows.map(({ name, owner, subnet, address, detached, members, open }) => [
       name,
       detached == null ? (address ?? (open ? 'can join' : 'needs approval')) : 'not attached',
@@ -184,7 +184,7 @@ const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
 })
 
 const show: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
-  docs: { brief: 'Show the members of a network and how this host reaches them' },
+  docs: { brief: 'Show the members of a private network and the paths to them' },
   parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
   async func({ json }, name) {
     const shown = await this.service.network({ name })

@@ -12,9 +12,9 @@ interface Flags {
 
 export const ui: Command<Context> = buildCommand<Flags, [], Context>({
   docs: {
-    brief: 'Serve the dashboard for a browser on this machine',
+    brief: 'Serve the dashboard for a browser on this host',
     fullDescription:
-      'Prints an address for your browser and serves the dashboard until Ctrl-C. From another machine, open a tunnel first: ssh -t -L 4788:127.0.0.1:4788 HOST'
+      'Prints an address for your browser and serves the dashboard until Ctrl-C. From another computer, open a tunnel first: ssh -t -L 4788:127.0.0.1:4788 HOST'
   },
   parameters: {
     flags: {

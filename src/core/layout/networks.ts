@@ -49,15 +49,15 @@ export function networkTopology(name: string, subnet: string): Topology {
 /** Returns the routes that a member can offer, as written in records. Throws ViolinError `usage`. */
 export function checkOfferedRoutes(routes: readonly string[]): readonly string[] {
   if (routes.length > maxOfferedRoutes)
-    throw new ViolinError('usage', `a host can offer ${maxOfferedRoutes} routes`, 'combine networks')
+    throw new ViolinError('usage', `a host can offer ${maxOfferedRoutes} routes`, 'combine subnets')
   return [...new Set(routes)].map((text) => {
     const network = parseNetwork(text)
     const isSite = network !== null && siteNetworks.some((siteNetwork) => contains(siteNetwork, network))
     if (isSite && text === cidrOf(network)) return text
     throw new ViolinError(
       'usage',
-      `${JSON.stringify(text.slice(0, 50))} is not the network of a site`,
-      'write a private network, such as 192.168.7.0/24'
+      `${JSON.stringify(text.slice(0, 50))} is not the subnet of a site`,
+      'write a private subnet, such as 192.168.7.0/24'
     )
   })
 }

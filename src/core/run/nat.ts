@@ -48,7 +48,7 @@ export function describeReachability(
       }
     ]
   const where =
-    outside.length > 0 ? '' : '; all connected members are in private networks, perhaps behind the same NAT'
+    outside.length > 0 ? '' : '; all connected members have private addresses, perhaps behind the same NAT'
   return [udpFinding(respondents, ownAddresses, udpPort, where), tcpFinding(respondents, tcpPort)]
 }
 

@@ -94,7 +94,7 @@ async function meshPort(dir: string, listen: readonly string[]): Promise<Check> 
         ? 'is in use'
         : code === 'EACCES'
           ? 'needs root'
-          : 'is not an address of this machine'
+          : 'is not an address of this host'
     const remedy = existsSync(join(dir, 'identity'))
       ? `change "listen" in ${join(dir, 'identity', 'host.json')}`
       : 'choose another: violin init --listen /ip4/0.0.0.0/tcp/PORT'

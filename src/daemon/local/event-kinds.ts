@@ -38,9 +38,9 @@ export const eventKinds = {
   'door-broke': 'A jetway or an attachment passes no traffic; correct the cause in the text.',
   'door-failed': 'A jetway or an attachment could not be opened or shut; run `violin doctor`.',
   'network-left':
-    'This host is no longer in a network, because it was deleted or the owner removed the host.',
+    'This host is no longer in a private network, because it was deleted or the owner removed the host.',
   'network-failed':
-    'The names or routes of a network could not be set on this host; correct the cause in the text. The daemon tries again.',
+    'The names or routes of a private network could not be set on this host; correct the cause in the text. The daemon tries again.',
   // Images
   'image-fetched': 'An image was downloaded from other members.',
   'image-withheld': 'A member asked for an image that its release cannot read.',

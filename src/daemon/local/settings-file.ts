@@ -98,7 +98,7 @@ export const settingsFile: z.ZodType<SettingsFile> = z.strictObject({
     .exactOptional()
     .meta({
       description:
-        'Registries of container images that may use plain HTTP or any certificate, such as `registry.lan:5000`; default: only those on this machine. Others in the network can then read your login and change the images'
+        'Registries of container images that may use plain HTTP or any certificate, such as `registry.lan:5000`; default: only those on this host. Others in the network can then read your login and change the images'
     }),
   cpus: z.number().min(0.05).max(4_096).exactOptional().meta({
     description: 'Processor time of all VIOLINs; 1.5 is one and a half processors; default: no limit'
@@ -120,7 +120,7 @@ export const settingsFile: z.ZodType<SettingsFile> = z.strictObject({
   }),
   moveMemory: z.boolean().exactOptional().meta({
     description:
-      'Whether programs of `netns` machines that move from this host continue on the new one, with the help of criu; default: false. Criu gets rights of the host for this (docs/guides/security.md)'
+      'Whether programs of `netns` machines that move from this host continue on the new one, with the help of criu; default: false. Criu gets rights of the host for this (docs/design/threat-model.md)'
   }),
   adaptAfter: z
     .string()
@@ -132,7 +132,7 @@ export const settingsFile: z.ZodType<SettingsFile> = z.strictObject({
     }),
   hostsFile: z.string().max(4_096).startsWith('/').nullable().exactOptional().meta({
     description:
-      'File for the names of the members of networks (`violin network`); default: /etc/hosts. With null none are written'
+      'File for the names of the members of private networks (`violin network`); default: /etc/hosts. With null none are written'
   }),
   metrics: z
     .string()

@@ -257,7 +257,7 @@ export class Settings {
     this.error = new ViolinError(
       'usage',
       `${this.#path} is not valid: ${reason}`,
-      'see docs/reference/settings.md for its words'
+      'see docs/reference/settings.md for the settings'
     )
     return this.error
   }

@@ -161,7 +161,7 @@ export class NetworkAdmission {
     const violin = records.view.violins.get(id)
     if (violin !== undefined && this.#mayJoin(violin, from))
       return this.admit(id, from, checkOfferedRoutes(routes))
-    throw needsOffer(violin?.name ?? 'the network', peers.nameOf(self), peers.nameOf(from))
+    throw needsOffer(violin?.name ?? 'the private network', peers.nameOf(self), peers.nameOf(from))
   }
 }
 

@@ -64,8 +64,8 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     throw new ViolinError(
       match === undefined ? 'not-running-here' : 'ambiguous-name',
       match === undefined
-        ? `this host is not in a network ${name}`
-        : `this host is in ${matches.length} networks ${name}`,
+        ? `this host is not in a private network ${name}`
+        : `this host is in ${matches.length} private networks ${name}`,
       match === undefined ? `join it: violin network join ${name}` : 'use an id: violin network list --json'
     )
   const { violin, row } = match

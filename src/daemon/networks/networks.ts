@@ -116,7 +116,7 @@ export class Networks {
     const violin = violins.findOwned(name)
     const admits = approve ? 'offered' : 'members'
     await memberships.set(violin.id, { entity: null, version: violin.version, admits, ...options })
-    yield { kind: 'step', text: `created the network ${name}, ${subnet}` }
+    yield { kind: 'step', text: `created the private network ${name}, ${subnet}` }
     yield* this.#enter(violin.id, name, options, null)
   }
 
@@ -149,7 +149,10 @@ export class Networks {
       name: network.name,
       ...(network.subnet === null ? {} : { subnet: network.subnet })
     })
-    yield { kind: 'step', text: `found the network ${network.name} of ${peers.nameOf(network.owner)}` }
+    yield {
+      kind: 'step',
+      text: `found the private network ${network.name} of ${peers.nameOf(network.owner)}`
+    }
     yield* this.#enter(network.id, network.name, options, network)
   }
 
@@ -164,7 +167,7 @@ export class Networks {
     if (violin === null || row === undefined)
       throw new ViolinError(
         'not-running-here',
-        `this host is in no network ${name}`,
+        `this host is in no private network ${name}`,
         'see `violin network list`'
       )
     const isMine = violins.isMine(violin)
@@ -189,13 +192,13 @@ export class Networks {
     if (this.#failure !== null)
       yield {
         kind: 'warning',
-        text: `the names or routes of the network are still here: ${this.#failure}; the daemon tries again every ${updateAgainMs / 1_000} s`
+        text: `the names or routes of the private network are still here: ${this.#failure}; the daemon tries again every ${updateAgainMs / 1_000} s`
       }
     const rest =
       isMine && others.length > 0
         ? `; ${others.length} other members keep it until \`violin delete ${name}\``
         : ''
-    yield { kind: 'done', text: `this host left the network ${violin.name}${rest}` }
+    yield { kind: 'done', text: `this host left the private network ${violin.name}${rest}` }
   }
 
   /**
@@ -264,7 +267,7 @@ export class Networks {
       if (entity !== null) doors.release(id, entity)
       await memberships.delete(id)
       const why = violin.spec === null ? 'it was deleted' : 'its owner removed this host'
-      eventLog.add('network-left', violin, `this host is no longer in the network: ${why}`)
+      eventLog.add('network-left', violin, `this host is no longer in the private network: ${why}`)
     }
   }
 
@@ -342,7 +345,7 @@ export class Networks {
         const names = all.map((one) => one.name).join(', ')
         throw new ViolinError(
           'unknown-violin',
-          `no connected member has ${name === undefined ? 'a network' : `the network ${name}`}`,
+          `no connected member has ${name === undefined ? 'a private network' : `the private network ${name}`}`,
           names === '' ? 'create one: violin network create NAME' : `choose one of ${names}`
         )
       }
@@ -376,7 +379,7 @@ export class Networks {
     const attached = await attachments.waitAttached(id, entity, never, formerMembership?.entity === entity)
     await this.#updateNow()
     const place = attached === null ? '' : `: ${attached.ips.join(', ')} on ${attached.device}`
-    yield { kind: 'done', text: `this host is ${entity} in the network ${name}${place}` }
+    yield { kind: 'done', text: `this host is ${entity} in the private network ${name}${place}` }
   }
 
   #optionsOf({ routes, acceptRoutes }: NetworkOptions, formerOptions: Options | null): Options {
@@ -397,7 +400,7 @@ function severalNetworks(networks: readonly OfferedNetwork[], nameOf: (host: Hos
   const choices = networks.map(({ name, owner }) => (isUnique ? name : `${name}@${nameOf(owner)}`))
   return new ViolinError(
     'ambiguous-name',
-    `the members of this mesh have ${networks.length} such networks`,
+    `the members of this mesh have ${networks.length} such private networks`,
     `name one, as in \`violin network join ${choices[0]}\`: ${choices.join(', ')}`
   )
 }

@@ -142,11 +142,7 @@ export class Slice {
   static async removeLeftovers(options: SliceOptions): Promise<void> {
     const jail = await readJail(pathsOf(options).home)
     if (jail !== null && !(await killProcess(jail)))
-      throw new ViolinError(
-        'internal',
-        `process ${jail.pid} of a slice cannot be killed`,
-        'restart this machine'
-      )
+      throw new ViolinError('internal', `process ${jail.pid} of a slice cannot be killed`, 'reboot this host')
     await rm(pathsOf(options).home, { recursive: true, force: true })
     await options.groups?.remove(options.violin)
   }

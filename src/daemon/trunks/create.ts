@@ -47,7 +47,7 @@ export function createTrunks(needs: Needs, cleanup: AsyncDisposableStack): Trunk
   )
   cleanup.use(
     watchForRestore(() => {
-      log.debug('this machine was restored or cloned: trunks get new keys')
+      log.debug('this host was restored or cloned: trunks get new keys')
       trunks.endSessions()
     })
   )

@@ -99,6 +99,6 @@ function assertReadable(
   throw new ViolinError(
     'refused',
     `${names} would not understand ${words.join(', ')}`,
-    `upgrade violin there, or ${packed === true ? 'split the network' : 'leave the word out'}`
+    `upgrade violin there, or ${packed === true ? 'split the VIOLIN' : 'omit the keyword'}`
   )
 }

@@ -202,7 +202,7 @@ interface FloorProps extends PictureProps {
 export function HostFloor({ board, show, hosts, selection, select }: FloorProps): VNode {
   return (
     <div class="floor" style={{ width: px(board.width) }}>
-      {!board.isNarrow && <span class="caption">Overlay hosts</span>}
+      {!board.isNarrow && <span class="caption">Hosts</span>}
       {board.columns.map(({ host, width }) => {
         const row = hosts.find(({ name }) => name === host)
         const isSilent = show.stale.includes(host)

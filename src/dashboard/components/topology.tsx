@@ -27,7 +27,7 @@ export function TopologyEditor({ violin, version, selected, report, close }: Top
       </button>
       <div class="text" ref={text.place} />
       <div class="plan" role="status">
-        {!isEdited && <p class="dim">Change the text to see what would change in the network.</p>}
+        {!isEdited && <p class="dim">Change the text to see what would change in the VIOLIN.</p>}
         {isEdited && planned === null && <p class="dim">Checking…</p>}
         {planned !== null && 'problem' in planned && (
           <p class="broken">

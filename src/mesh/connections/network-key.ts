@@ -172,9 +172,9 @@ function hostAndPort(address: string): string {
 /** Returns the error for dialling into another network. */
 export function mismatchError(address: string, mismatch: NetworkMismatch): ViolinError {
   const description = {
-    open: 'an open network, but this host has a network key',
-    closed: 'a closed network, but this host has no network key',
-    'other-key': 'a closed network with another key'
+    open: 'an open mesh, but this host has a network key',
+    closed: 'a closed mesh, but this host has no network key',
+    'other-key': 'a closed mesh with another key'
   }[mismatch]
   return new ViolinError(
     'refused',

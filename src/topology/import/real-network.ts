@@ -76,7 +76,7 @@ export function noteOutsideLinks(
     const options = ip === undefined ? '' : ` --ip ${ip}`
     const text =
       to === 'host'
-        ? `${lan} is connected to this machine only while you run \`violin attach ${lan}${options}\``
+        ? `${lan} is connected to this host only while you run \`violin attach ${lan}${options}\``
         : `${lan} is not connected to ${to.slice(0, 60)}: add a jetway to the vLAN`
     notes.add(place, 'real network', text)
   }

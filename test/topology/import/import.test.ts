@@ -532,7 +532,7 @@ topology:
       /the environment variable MISSING is not set/,
       /yml:11: `startup-delay` delays only the commands of b/,
       /yml:14: a command of b for the host is not imported/,
-      /yml:15: the commands of c are for this machine/,
+      /yml:15: the commands of c are for this host/,
       /yml:18: the MTU 9500 is not imported/,
       /yml:20: x\/a-c is connected .* `violin attach x\/a-c --ip 10.2.0.9`/
     ])

@@ -65,7 +65,7 @@ export function readContainerlab(
     notes.add(
       lab.at(['topology', 'nodes', node]),
       'start-up commands',
-      `the commands of ${node} are for this machine, and are not run`
+      `the commands of ${node} are for this host, and are not run`
     )
   const { nodes: links, outside } = readLinks(lab)
   const machines = names.filter((node) => !isBridge(lab, node) && !isExternal(lab, node))
