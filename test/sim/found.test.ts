@@ -32,7 +32,8 @@ const found = [
   { name: 'restart-never-after-backup', seed: 8_204_881 },
   { name: 'new-first-host', seed: 8_205_262 },
   { name: 'relayed-voters', seed: 1_601_845_813 },
-  { name: 'start-after-stop', seed: 1_143 }
+  { name: 'start-after-stop', seed: 1_143 },
+  { name: 'move-after-partition', seed: 1_184 }
 ]
 
 function read(name: string): Scenario {

@@ -34,6 +34,8 @@ export class ClaimLedger {
   readonly #entries = new Map<ViolinId, Map<string, LedgerEntry>>()
   /** Claims of entities that ran here before a restart and that only this host may start again. */
   readonly #former = new Map<ViolinId, Map<string, number>>()
+  /** When this host learned of the generation of each entity that has moved. */
+  readonly #moves = new Map<ViolinId, Map<string, { readonly generation: number; readonly at: number }>>()
   /** Versions of the `runs` records published since the start, and of those restored from before it. */
   readonly #publishedVersions = new Map<ViolinId, number>()
   readonly #restoredVersions = new Map<ViolinId, number>()
@@ -73,6 +75,7 @@ export class ClaimLedger {
   forget(violin: ViolinId): void {
     this.#entries.delete(violin)
     this.#former.delete(violin)
+    this.#moves.delete(violin)
   }
 
   /** Returns the inputs for decisions about the entities that list this host. Drops outdated entries. */
@@ -89,7 +92,14 @@ export class ClaimLedger {
     if (formerClaims !== undefined) restoreFormerClaims(claims, formerClaims, listed, entries, this.#self)
     const inputs = buildClaimInputs(listed, claims, entries, holders, view, contact)
     for (const { name, local } of inputs) if (local === null) entries.delete(name)
-    return inputs
+    const moves = this.#moves.get(violin) ?? new Map<string, { generation: number; at: number }>()
+    this.#moves.set(violin, moves)
+    return inputs.map((input) => {
+      const { name, generation } = input
+      if (generation === 0) return input
+      if (moves.get(name)?.generation !== generation) moves.set(name, { generation, at: contact.now })
+      return { ...input, movedForMs: contact.now - (moves.get(name)?.at as number) }
+    })
   }
 
   /** Returns the rows of this host's next `runs` record. */

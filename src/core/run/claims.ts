@@ -17,6 +17,8 @@ import type { RestartPolicy } from '../spec/words.ts'
 const claimsPerGeneration = 0x1_0000
 /** A host is lost after this much silence, which is longer than a restart of its daemon. */
 export const hostLossTimeoutMs = 10_000
+/** The target of a move has just answered its owner. Hosts that have lost it get this time to reach it again. */
+const moveGraceMs = 3_000
 /** Entities that a host boots at once when it takes over, so that the load of a dead host arrives in batches. */
 export const maxConcurrentTakeovers = 2
 
@@ -38,6 +40,8 @@ export interface ClaimInput {
   /** Hosts that may run it, in order. */
   readonly hosts: readonly HostId[]
   readonly generation: number
+  /** Time since this host learned of the generation; absent: it is the first one. */
+  readonly movedForMs?: number
   readonly restart: RestartPolicy
   /** Published claims, those of this host included. */
   readonly claims: ReadonlyMap<HostId, PeerClaim>
@@ -282,7 +286,8 @@ function claimAfter(
         isTakenOver ? hostLossTimeoutMs : null
       )
     hasLostHosts = true
-    if (lostForMs < hostLossTimeoutMs) retryInMs = Math.max(retryInMs ?? 0, hostLossTimeoutMs - lostForMs)
+    const waitMs = Math.max(hostLossTimeoutMs - lostForMs, moveGraceMs - (input.movedForMs ?? Infinity))
+    if (waitMs > 0) retryInMs = Math.max(retryInMs ?? 0, waitMs)
   }
   if (retryInMs !== null)
     return standDown('waiting until the hosts listed before this one count as lost', retryInMs)
