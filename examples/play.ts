@@ -1,5 +1,5 @@
 /**
- * Runs an example on overlay hosts of this machine, and removes everything afterwards:
+ * Runs an example on hosts of this machine, and removes everything afterwards:
  *
  *     npm run example -- NAME
  *

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../config/topology.schema.json
-# Two publishers and three subscribers of two topics, on three overlay hosts.
+# Two publishers and three subscribers of two topics, on three hosts.
 name: pubsub
 driver: netns
 defaults: { routing: ospf, multicast: pim }

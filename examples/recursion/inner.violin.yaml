@@ -1,4 +1,4 @@
-# Level 2, applied inside of level 1: its overlay hosts are machines of level 1.
+# Level 2, applied inside of level 1: its hosts are machines of level 1.
 name: inner
 driver: netns
 defaults: { image: host }

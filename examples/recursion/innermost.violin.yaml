@@ -1,4 +1,4 @@
-# Level 3, applied inside of level 2: its overlay hosts are machines of level 2.
+# Level 3, applied inside of level 2: its hosts are machines of level 2.
 name: innermost
 driver: netns
 defaults: { image: host }

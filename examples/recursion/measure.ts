@@ -9,7 +9,7 @@ const echoHeaders = 28
 const pings = 20
 const seconds = 5
 
-/** A place to run commands: an overlay host, or a machine of any level. */
+/** A place to run commands: a host, or a machine of any level. */
 export interface Place {
   readonly name: string
   /** Starts a command there. */

@@ -1,4 +1,4 @@
-# Level 1: virtual machines that can be overlay hosts themselves, on two vLANs with a router between.
+# Level 1: virtual machines that can be hosts themselves, on two vLANs with a router between.
 name: outer
 lans:
   lan1: { subnet: 10.1.1.0/24 }

@@ -1,5 +1,5 @@
 /**
- * Runs a VIOLIN inside a VIOLIN: overlay hosts on this machine, virtual machines that are overlay hosts in turn, and a
+ * Runs a VIOLIN inside a VIOLIN: hosts on this machine, virtual machines that are hosts in turn, and a
  * network on these. Needs root, and removes everything afterwards. `--json` prints one document on standard output.
  */
 import { readFileSync } from 'node:fs'
@@ -44,7 +44,7 @@ async function play(lab: Lab, image: HostImage): Promise<void> {
   await level('level 1', ['10.1.1.2', '10.1.2.1'], a as Place, b as Place, '10.1.2.1')
 
   const [onA, onB] = [a, b].map((guest) => within(guest as Place, ['env', 'VIOLIN_DIR=/var/lib/violin-2']))
-  await steps.step('a machine of level 1 has what an overlay host needs: `violin doctor`', () =>
+  await steps.step('a machine of level 1 has what a host needs: `violin doctor`', () =>
     run(onA as Place, ['violin', 'doctor'])
   )
   await found('level 2', onA as Place, onB as Place, 'inner.violin.yaml')
@@ -60,7 +60,7 @@ async function play(lab: Lab, image: HostImage): Promise<void> {
   await level('level 3', ['10.3.1.2', '10.3.2.1'], p, q, '10.3.2.1')
 }
 
-/** Founds a mesh of two overlay hosts, and applies a topology at the first. */
+/** Founds a mesh of two hosts, and applies a topology at the first. */
 async function found(name: string, first: Place, second: Place, topology: string): Promise<void> {
   await steps.step(`${name}: a mesh is founded in ${first.name}, and ${second.name} joins it`, async () => {
     await run(first, ['violin', 'init', '--name', first.name])
@@ -93,7 +93,7 @@ async function level(
   })
 }
 
-/** Returns a machine of a VIOLIN as a place, reached from its overlay host `host`. */
+/** Returns a machine of a VIOLIN as a place, reached from its host `host`. */
 function machine(host: Place, violin: string, name: string, program: readonly string[] = ['violin']): Place {
   return { ...within(host, [...program, 'exec', `${violin}/${name}`, '--']), name }
 }
@@ -145,7 +145,7 @@ async function runDemo(): Promise<void> {
   })
   const making = Lab.create(places)
   try {
-    await steps.step('two overlay hosts, with a mesh between them', async () => {
+    await steps.step('two hosts, with a mesh between them', async () => {
       const lab = await making
       for (const host of lab.hosts) give(image as unknown as HostImage, host.folder)
       await lab.foundMesh()

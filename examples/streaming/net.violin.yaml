@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../config/topology.schema.json
-# Video from a studio to homes behind two other routers, each on an overlay host of its own.
+# Video from a studio to homes behind two other routers, each on a host of its own.
 name: streaming
 driver: netns
 defaults: { routing: ospf, multicast: pim }

@@ -1,5 +1,5 @@
 /**
- * The image `host` for machines that are overlay hosts themselves, with a VIOLIN inside a VIOLIN. It contains
+ * The image `host` for machines that are hosts themselves, with a VIOLIN inside a VIOLIN. It contains
  * everything in the image `router`, this program, Node, and the tools for jails.
  */
 import { existsSync } from 'node:fs'

@@ -1,5 +1,5 @@
 /**
- * Finds the control groups of overlay hosts by the identity in the folder of each host, because the groups can remain
+ * Finds the control groups of hosts by the identity in the folder of each host, because the groups can remain
  * when all processes have ended.
  */
 import { readFileSync } from 'node:fs'

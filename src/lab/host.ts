@@ -1,4 +1,4 @@
-/** Controls one overlay host of a lab: runs commands in its namespace, starts and kills its daemon. */
+/** Controls one host of a lab: runs commands in its namespace, starts and kills its daemon. */
 import type { ChildProcess } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
 /**
- * Creates labs: overlay hosts on one machine, each in its own network namespace, connected by this project's forwarder
+ * Creates labs: hosts on one machine, each in its own network namespace, connected by this project's forwarder
  * with delays. Needs root. A lab is removed completely when it is disposed, or when the process that created it ends.
  */
 import type { ChildProcess } from 'node:child_process'

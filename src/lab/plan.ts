@@ -9,7 +9,7 @@ import { linkParameters, type LinkSettings } from '#core/spec/link.ts'
 import type { ProcessScope } from './processes.ts'
 import type { ProcessId } from '#process/process-id.ts'
 
-/** An overlay host and the one-way delay of its link to the underlay. */
+/** A host and the one-way delay of its link to the underlay. */
 export interface HostSite {
   readonly name: string
   readonly delayMs: number

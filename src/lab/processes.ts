@@ -1,4 +1,4 @@
-/** Finds and ends the processes of overlay hosts by their network namespace or their mounts of the host's folder. */
+/** Finds and ends the processes of hosts by their network namespace or their mounts of the host's folder. */
 import { readdirSync, statSync } from 'node:fs'
 import {
   findProcess,

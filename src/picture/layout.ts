@@ -1,5 +1,5 @@
 /**
- * Arranges a VIOLIN by host: a column is an overlay host, a line is a vLAN. An entity hangs below its line in the column
+ * Arranges a VIOLIN by host: a column is a host, a line is a vLAN. An entity hangs below its line in the column
  * of its host; one with several vLANs has a pole with a tap on each. Pure, so that the dashboard and files show the same.
  */
 import type { Show, ShowEntity, ShowLan } from '#api/results.ts'

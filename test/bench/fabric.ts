@@ -1,5 +1,5 @@
 /**
- * A fat tree of k = 4 (20 routers that speak OSPF with BFD, 16 vHosts) over four overlay hosts of this machine: how long
+ * A fat tree of k = 4 (20 routers that speak OSPF with BFD, 16 vHosts) over four hosts of this machine: how long
  * from `apply` until all run, until every vHost reaches every other, and the silence when a core router dies.
  *
  *     npm run bench:fabric -- --help
@@ -19,7 +19,7 @@ const ports = 4
 const half = ports / 2
 const values = readOptions({
   command: 'npm run bench:fabric --',
-  measures: 'A fat tree of 20 routers and 16 vHosts over four overlay hosts of this machine. Needs root.',
+  measures: 'A fat tree of 20 routers and 16 vHosts over four hosts of this machine. Needs root.',
   options: {
     json,
     runs: numberOption('times that all is started', 1),
@@ -34,7 +34,7 @@ const routerDriver = values.routers ?? driver
 const upMs = 60_000
 /** After a cut that is detected only by missing hello packets. */
 const healMs = 1_000
-/** An overlay host's round trip to another, ms. */
+/** A host's round trip to another, ms. */
 const delayMs = 0.25
 
 interface Link {
@@ -45,7 +45,7 @@ interface Link {
 const pods = Array.from({ length: ports }, (_, pod) => pod)
 const places = Array.from({ length: half }, (_, index) => index)
 
-/** Each pod on an overlay host of its own, each core router on the host of its number. */
+/** Each pod on a host of its own, each core router on the host of its number. */
 function fatTree(): string {
   const links: Link[] = pods.flatMap((pod) =>
     places.flatMap((up) => [

@@ -1,6 +1,6 @@
 /**
  * Compares multicast by the network and by the application: the same messages from one source to all receivers, by IP multicast
- * in a VIOLIN (PIM between routers, a vLAN of receivers on each overlay host) and by gossipsub between processes on the
+ * in a VIOLIN (PIM between routers, a vLAN of receivers on each host) and by gossipsub between processes on the
  * same hosts, in turns.
  *
  *     npm run bench:multicast -- --help
@@ -155,7 +155,7 @@ async function inViolin(lab: Lab, program: Program, receivers: number): Promise<
   }
 }
 
-/** On the overlay hosts themselves; resolves when each has its neighbours. */
+/** On the hosts themselves; resolves when each has its neighbours. */
 async function inOverlay(lab: Lab, program: Program, receivers: number): Promise<Application> {
   const start = (place: string, number: number): Promise<Peer> => {
     const host = lab.host(place)

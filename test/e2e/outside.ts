@@ -1,4 +1,4 @@
-/** Simulates the real network outside overlay hosts in a namespace, with routers and servers that VIOLIN does not manage. */
+/** Simulates the real network outside hosts in a namespace, with routers and servers that VIOLIN does not manage. */
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'

@@ -1,4 +1,4 @@
-/** Shared parts of the end-to-end tests: overlay hosts in a mesh, controlled by the bundled command line. */
+/** Shared parts of the end-to-end tests: hosts in a mesh, controlled by the bundled command line. */
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Show } from '#api/results.ts'

@@ -1,7 +1,7 @@
 /**
  * Generates the packet filters of doors as commands for nft(8), one a line. A jetway with address translation has rules
  * in two places. The first is its own network namespace, which the vLAN's addresses never leave. The second is the
- * overlay host, which sees only one address of the jetway.
+ * host, which sees only one address of the jetway.
  */
 
 /**

@@ -7,7 +7,7 @@
 export const machineDrivers = ['uml', 'netns'] as const
 export type MachineDriver = (typeof machineDrivers)[number]
 
-/** `tap`: no machine, but a network device of the overlay host itself or of its jetway. */
+/** `tap`: no machine, but a network device of the host itself or of its jetway. */
 export type DriverName = MachineDriver | 'tap'
 export const drivers: readonly DriverName[] = [...machineDrivers, 'tap']
 export const defaultDriver: MachineDriver = 'uml'

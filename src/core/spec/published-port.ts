@@ -1,4 +1,4 @@
-/** Ports of an overlay host that lead to machines, in the notation of `ssh -L`: `8080:web:80`. */
+/** Ports of a host that lead to machines, in the notation of `ssh -L`: `8080:web:80`. */
 import { isAddress } from '../ip/address.ts'
 import { isName } from '../base/name.ts'
 

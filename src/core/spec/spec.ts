@@ -35,7 +35,7 @@ export const byDhcp = 'dhcp'
 /** Address translation, membership in a bridge of the host, or ports of the host that lead to machines. */
 export const jetwayModes = ['nat', 'bridge', 'ports'] as const
 
-/** A connection between a vLAN and the real network of an overlay host. */
+/** A connection between a vLAN and the real network of a host. */
 export interface Jetway {
   readonly mode: (typeof jetwayModes)[number]
   /** The host's bridge that the jetway joins; empty for the other modes. */

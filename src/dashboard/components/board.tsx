@@ -198,7 +198,7 @@ interface FloorProps extends PictureProps {
   readonly hosts: readonly HostRow[]
 }
 
-/** The overlay hosts, at the foot of their columns. */
+/** The hosts, at the foot of their columns. */
 export function HostFloor({ board, show, hosts, selection, select }: FloorProps): VNode {
   return (
     <div class="floor" style={{ width: px(board.width) }}>

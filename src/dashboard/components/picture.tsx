@@ -9,9 +9,9 @@ import { MapView } from './map-view.tsx'
 import type { Selection } from '../state/selection.ts'
 import type { View } from '../state/view.ts'
 
-/** Height of the overlay hosts below the picture. */
+/** Height of the hosts below the picture. */
 const floorHeight = 58
-/** Height of the header, the overlay hosts and the events: consoles do not change the size of the cards. */
+/** Height of the header, the hosts and the events: consoles do not change the size of the cards. */
 const aroundPicture = 230
 
 interface PictureProps {

@@ -1,4 +1,4 @@
-/** Measures the cost of overlay hosts: bytes on the underlay, and processor time by kind of process. */
+/** Measures the cost of hosts: bytes on the underlay, and processor time by kind of process. */
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import type { Lab } from '#lab/lab.ts'

@@ -20,7 +20,7 @@ const hosts = Array.from({ length: 5 }, (_, index) =>
   hostIdOf(keyFromBytes(new Uint8Array(32).fill(index + 1)))
 )
 
-/** Returns a network of `count` hosts on one vLAN, spread over five overlay hosts. */
+/** Returns a network of `count` hosts on one vLAN, spread over five hosts. */
 function network(count: number): Spec {
   const yaml = `name: large\nlans: { l: { subnet: 10.0.0.0/20 } }\nhosts: { h: { lan: l, count: ${count} } }\n`
   const topology = parseTopology(yaml, { file: 'x', readFile: () => assert.fail() })

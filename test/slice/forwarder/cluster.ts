@@ -1,5 +1,5 @@
 /**
- * Overlay hosts as processes that tests kill, partition and restart, with one machine each.
+ * Hosts as processes that tests kill, partition and restart, with one machine each.
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { createHash } from 'node:crypto'

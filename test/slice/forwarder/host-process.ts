@@ -1,5 +1,5 @@
 /**
- * One overlay host as a separate process, so that it can be killed: a forwarder with a socket in one namespace and a
+ * One host as a separate process, so that it can be killed: a forwarder with a socket in one namespace and a
  * TAP in another, controlled by its parent.
  */
 import { createHash } from 'node:crypto'

@@ -1,5 +1,5 @@
 /**
- * Two overlay hosts in network namespaces, each with several forwarding threads and vLANs. The machine of a host is on
+ * Two hosts in network namespaces, each with several forwarding threads and vLANs. The machine of a host is on
  * all vLANs. Needs root.
  */
 import { createHash } from 'node:crypto'

@@ -1,5 +1,5 @@
 /**
- * Network namespaces of overlay hosts on one bridge of veth pairs, and of their machines. They are deleted however
+ * Network namespaces of hosts on one bridge of veth pairs, and of their machines. They are deleted however
  * the process ends. Needs root.
  */
 import { execFileSync } from 'node:child_process'
@@ -15,10 +15,10 @@ export function inNamespace(namespace: string, ...command: string[]): string {
   return run('ip', 'netns', 'exec', namespace, ...command)
 }
 
-/** Namespaces and addresses of one overlay host. */
+/** Namespaces and addresses of one host. */
 export interface Site {
   readonly number: number
-  /** Namespace of the overlay host, and of the machine on its port. */
+  /** Namespace of the host, and of the machine on its port. */
   readonly host: string
   readonly machine: string
   /** Address on the underlay, and the machine's on the vLAN. */

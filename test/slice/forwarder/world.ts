@@ -1,5 +1,5 @@
 /**
- * Overlay hosts in network namespaces on a bridge of veth pairs. Each has a forwarder in this process and one
+ * Hosts in network namespaces on a bridge of veth pairs. Each has a forwarder in this process and one
  * machine, which is another namespace with a TAP. Needs root.
  */
 import { createHash } from 'node:crypto'
