@@ -3,7 +3,7 @@ import { type Application, type CommandContext, generateHelpTextForAllCommands }
 import { buildApp } from '#cli/app.ts'
 import { eventKinds } from '#daemon/local/event-kinds.ts'
 import { settingsSchema } from '#daemon/local/settings-file.ts'
-import { jsonSchema } from '#topology/schema.ts'
+import { editorSchema, jsonSchema } from '#topology/schema.ts'
 import { openApi } from './openapi.ts'
 
 /** A JSON Schema, as far as the schemas here use it. */
@@ -29,7 +29,8 @@ export async function referencePages(): Promise<ReadonlyMap<string, string>> {
     ['docs/reference/topology.md', topologyPage(jsonSchema() as Schema)],
     ['docs/reference/settings.md', settingsPage(settingsSchema() as Schema)],
     ['docs/reference/events.md', eventsPage()],
-    ['docs/reference/openapi.yaml', openApi()]
+    ['docs/reference/openapi.yaml', openApi()],
+    ['config/topology.schema.json', `${JSON.stringify(editorSchema(), null, 2)}\n`]
   ])
 }
 

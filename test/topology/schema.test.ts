@@ -1,13 +1,9 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { editorSchema, plannedKeys, keysBySection } from '#topology/schema.ts'
+import { plannedKeys, keysBySection } from '#topology/schema.ts'
 
 const published = readFileSync(new URL('../../config/topology.schema.json', import.meta.url), 'utf8')
-
-test('the published schema is current (otherwise run tools/topology-schema.ts)', () => {
-  assert.equal(published, `${JSON.stringify(editorSchema(), null, 2)}\n`)
-})
 
 test('the published schema has all supported keys, and no later ones', () => {
   const words = new Set([...published.matchAll(/"(\w+)": \{/g)].map(([, word]) => word as string))
