@@ -6,9 +6,8 @@ import { type Token, mintToken } from '#core/admission/token.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { WallTime } from '#core/base/ids.ts'
 import { trunkPeers } from '#core/run/reconcile.ts'
-import type { Host } from './host.ts'
+import type { Host, World } from './contract.ts'
 import { signerNamed, signerFromSeed, virtualCrypto } from './keys.ts'
-import type { World } from './world.ts'
 
 const yearMs = 365 * 24 * 3600_000
 const dayMs = 24 * 3600_000

@@ -9,9 +9,8 @@ import type { WallTime } from '#core/base/ids.ts'
 import { maxLifetimeMs, signRecord } from '#core/records/record.ts'
 import { hostBody } from './daemon.ts'
 import type { ByzantineAct } from './faults.ts'
-import type { Host } from './host.ts'
+import type { Host, World } from './contract.ts'
 import { unverifiedCrypto, signerNamed, signerFromSeed, virtualCrypto } from './keys.ts'
-import type { World } from './world.ts'
 
 const dayMs = 24 * 3600_000
 const yearMs = 365 * dayMs

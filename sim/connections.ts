@@ -4,8 +4,7 @@
  */
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { holderNeighbours } from '#core/records/holders.ts'
-import type { Host } from './host.ts'
-import type { World } from './world.ts'
+import type { Connections, Host, World } from './contract.ts'
 
 /** Longest random delay before a lost neighbour is redialled. */
 const redialMs = 1_500
@@ -14,8 +13,7 @@ const dialCpuMs = 4
 /** Round trips of a dial before the first request: TCP, noise, yamux and the exchange of memberships. */
 const dialRoundTrips = 4
 
-export class Connections {
-  /** Members to which this host keeps connections. */
+export class VirtualConnections implements Connections {
   readonly neighbours: Set<number> = new Set()
   readonly connected: Set<number> = new Set()
   readonly #world: World
@@ -37,12 +35,10 @@ export class Connections {
     this.#cpuBusyUntil = 0
   }
 
-  /** Returns the holders to which a VIOLIN's records are gossiped. */
   topicPeers(violin: ViolinId): readonly number[] {
     return this.#topics.get(violin) ?? []
   }
 
-  /** Updates the holders of a VIOLIN; empty: this host no longer holds it. */
   setHolders(violin: ViolinId, holders: ReadonlySet<HostId>): void {
     if (holders.size === 0) return void this.#topics.delete(violin)
     const chosen = holderNeighbours(holders, this.#host.id)
@@ -52,7 +48,6 @@ export class Connections {
     if (this.#host.running) this.refresh()
   }
 
-  /** Drops connections whose path is closed, and redials reachable neighbours. */
   refresh(): void {
     if (!this.#host.running) return
     const isMember = this.#host.daemon.chain !== null
@@ -68,7 +63,6 @@ export class Connections {
     }
   }
 
-  /** Whether a peer is reachable and accepts this host. */
   reaches(index: number): boolean {
     return this.#canReach(index) && !this.#world.host(index).daemon.hasRevoked(this.#host)
   }
@@ -94,7 +88,6 @@ export class Connections {
     })
   }
 
-  /** Connects to a host unless connected, then calls `then`. A failed dial is dropped. */
   dial(index: number, then: () => void): void {
     if (this.connected.has(index)) return then()
     if (!this.#canReach(index) || !this.#world.network.canBeDialled(index)) return
@@ -106,7 +99,8 @@ export class Connections {
       if (incarnation !== this.#host.incarnation || !this.#canReach(index)) return
       const peer = this.#world.host(index)
       this.call(peer, 'dial', (reply) => {
-        peer.daemon.connections.#connect(this.#host.index)
+        const there = peer.daemon.connections as VirtualConnections
+        there.#connect(this.#host.index)
         reply(() => {
           this.#connect(index)
           then()
@@ -123,7 +117,6 @@ export class Connections {
     this.#host.entityRunner?.reconcileSoon()
   }
 
-  /** Runs `serve` in a peer's daemon, and its reply in this one, while both run. */
   call(peer: Host, what: string, serve: (reply: (run: () => void) => void) => void): void {
     const host = this.#host
     const { incarnation } = host

@@ -10,15 +10,14 @@ import { type RecordDraft, type SignedRecord, maxLifetimeMs, signRecord } from '
 import type { RecordSet } from '#core/records/set.ts'
 import { isPostdated } from '#core/records/republish.ts'
 import { type MeshView, viewRecords } from '#core/records/view.ts'
-import { Connections } from './connections.ts'
+import type { Connections, Daemon, Gossip, Host, Joining, Repair, ViolinOwner, World } from './contract.ts'
 import { Disk } from './disk.ts'
-import { Gossip } from './gossip.ts'
-import type { Host } from './host.ts'
-import { Joining } from './joining.ts'
 import { type VirtualSigner, virtualCrypto } from './keys.ts'
-import { ViolinOwner } from './owner.ts'
-import { Repair } from './repair.ts'
-import type { World } from './world.ts'
+import { VirtualConnections } from './connections.ts'
+import { VirtualGossip } from './gossip.ts'
+import { VirtualRepair } from './repair.ts'
+import { VirtualJoining } from './joining.ts'
+import { VirtualViolinOwner } from './owner.ts'
 
 /** Superseded records kept for replay by byzantine hosts. */
 const maxReplacedRecords = 64
@@ -46,8 +45,7 @@ export function hostBody(
   }
 }
 
-export class Daemon {
-  /** The membership chain; null: not admitted yet. */
+export class VirtualDaemon implements Daemon {
   chain: Chain | null = null
   set: RecordSet
   readonly disk: Disk = new Disk()
@@ -56,9 +54,7 @@ export class Daemon {
   readonly repair: Repair
   readonly joining: Joining
   readonly owner: ViolinOwner
-  /** Whether the host drains: it hands over its entities and accepts no new ones. */
   draining = false
-  /** The last host record published by this host. */
   published: SignedRecord | null = null
   readonly #world: World
   readonly #host: Host
@@ -71,18 +67,17 @@ export class Daemon {
     this.#world = world
     this.#host = host
     this.set = world.newRecordSet()
-    this.connections = new Connections(world, host)
-    this.gossip = new Gossip(world, host)
-    this.repair = new Repair(world, host)
-    this.joining = new Joining(world, host)
-    this.owner = new ViolinOwner(world, host)
+    this.connections = new VirtualConnections(world, host)
+    this.gossip = new VirtualGossip(world, host)
+    this.repair = new VirtualRepair(world, host)
+    this.joining = new VirtualJoining(world, host)
+    this.owner = new VirtualViolinOwner(world, host)
   }
 
   get wallNow(): WallTime {
     return this.#host.wallNow
   }
 
-  /** Returns the current view of the records, cached until they change or ten seconds pass. */
   get view(): MeshView {
     if (
       this.#cachedView === null ||
@@ -102,17 +97,14 @@ export class Daemon {
       : this.#world.sharedResults.view(this.set, this.wallNow, () => viewRecords(this.set, this.wallNow))
   }
 
-  /** Incremented by every change of the records. */
   get revision(): number {
     return this.#revision
   }
 
-  /** Returns the known holders of a VIOLIN; empty if this host does not hold it. */
   holdersOf(violin: ViolinId): ReadonlySet<HostId> {
     return this.#holders.get(violin) ?? noHosts
   }
 
-  /** Returns the members admitted by an invite, as this host sees them. */
   membersByInvite(token: PublicKey): readonly PublicKey[] {
     const settled = [...this.view.members.values()].map((member) => member.record)
     const shown = this.#world.hasBug('slots-unsettled')
@@ -132,7 +124,6 @@ export class Daemon {
 
   // Publishing.
 
-  /** Makes this host an initial member and returns its first host record. */
   becomeFirstMember(chain: Chain): SignedRecord {
     this.chain = chain
     const { id, index, signer } = this.#host
@@ -148,13 +139,11 @@ export class Daemon {
     return this.published
   }
 
-  /** Starts with the same records as another daemon. */
   copyRecords(other: Daemon): void {
     this.set = other.set.fork()
     this.#revision++
   }
 
-  /** Publishes a new version of the host record. */
   publish(): void {
     const { chain } = this
     if (chain === null) return
@@ -172,7 +161,6 @@ export class Daemon {
     })
   }
 
-  /** Starts or ends draining. */
   setDraining(on: boolean): void {
     if (this.draining === on) return
     this.draining = on
@@ -180,18 +168,15 @@ export class Daemon {
     this.#host.entityRunner?.reconcileSoon()
   }
 
-  /** Whether this host knows that a peer is revoked. */
   hasRevoked(peer: Host): boolean {
     const { chain } = peer.daemon
     return chain !== null && this.set.isRevoked(chain)
   }
 
-  /** Whether this host knows of its own revocation. */
   get isRevoked(): boolean {
     return this.set.isRevoked(this.chain)
   }
 
-  /** Publishes the revocation of a host or an owner. */
   revoke(target: Chain): void {
     const { chain } = this
     if (chain === null) return
@@ -206,7 +191,6 @@ export class Daemon {
     })
   }
 
-  /** Signs, stores and gossips a record. */
   publishRecord(signer: VirtualSigner, draft: RecordDraft): SignedRecord {
     const record = signRecord(draft, this.#world.root.publicKey, signer, virtualCrypto)
     // Set before the merge, which would otherwise treat the record as a foreign version of our own.
@@ -219,7 +203,6 @@ export class Daemon {
 
   // Storing.
 
-  /** Merges a record and returns it; null: it was known, outdated or invalid. */
   merge(bytes: Uint8Array): SignedRecord | null {
     const merged = this.set.merge(bytes, this.wallNow, (record) =>
       wantsRecord(this.set, this.#host.id, record)
@@ -229,7 +212,6 @@ export class Daemon {
     return merged.record
   }
 
-  /** Handles added and removed records. */
   recordsChanged(records: readonly SignedRecord[], removed: readonly SignedRecord[]): void {
     this.#revision++
     this.disk.write(records, removed)
@@ -281,7 +263,6 @@ export class Daemon {
     if (this.published !== null && record.hash !== this.published.hash) this.publish()
   }
 
-  /** Peers reject records dated in the future: publishes them again once the clock is right. */
   republishAfterSkew(): void {
     if (this.published !== null && isPostdated(this.published, this.wallNow)) this.publish()
     this.owner.renewSignatures()
@@ -289,12 +270,10 @@ export class Daemon {
 
   // The disk.
 
-  /** Returns all stored records. */
   backup(): readonly Uint8Array[] {
     return Array.from(this.set.all(), ({ bytes }) => bytes)
   }
 
-  /** Replaces the contents of the disk; the next start of the daemon reads them. */
   restore(saved: readonly Uint8Array[]): void {
     this.disk.reset()
     this.#replaceRecords(saved)

@@ -23,9 +23,8 @@ import { isUpToDate } from '#core/records/republish.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { formatMac } from '#frame/ethernet.ts'
-import type { Host } from './host.ts'
+import type { EntityRunner, Host, World } from './contract.ts'
 import type { EntitiesPlan } from './scenario.ts'
-import type { World } from './world.ts'
 
 /** As in the daemon's reconciler and peers. */
 const republishMs = 6_000
@@ -42,7 +41,7 @@ interface PendingDecision {
   readonly question: ClaimInput
 }
 
-export class EntityRunner {
+export class VirtualEntityRunner implements EntityRunner {
   readonly #world: World
   readonly #host: Host
   readonly #incarnation: number
@@ -67,20 +66,17 @@ export class EntityRunner {
     this.#ledger = new ClaimLedger(host.id, () => host.daemon.view)
   }
 
-  /** Publishes the current state first: what an earlier incarnation published is outdated. */
   start(): void {
     for (const violin of this.#host.daemon.view.runs.keys()) this.#publish(violin)
     this.reconcileSoon()
   }
 
-  /** Schedules one reconciliation for all changes at this instant. */
   reconcileSoon(): void {
     if (this.#reconcilePending) return
     this.#reconcilePending = true
     this.#world.clock.after(0, () => this.#runInDaemon(() => this.#reconcile()))
   }
 
-  /** Renews runs records before they expire, and after the clock was wrong. */
   republish(): void {
     if (this.#clockWasWrong) this.reconcileSoon()
     this.#publishWithin(0)
@@ -93,7 +89,6 @@ export class EntityRunner {
     })
   }
 
-  /** The worker closed an entity's port because another host has a higher claim. */
   portSuperseded(mac: Mac, claim: number, by: Host): void {
     this.#runInDaemon(() => {
       for (const [violin, name] of this.#entityNames()) {
@@ -107,17 +102,14 @@ export class EntityRunner {
     })
   }
 
-  /** Supersedes a runs record of this host that an earlier incarnation published. */
   ownRecordReceived(): void {
     this.#publishWithin(republishMs)
   }
 
-  /** Returns the state of an entity on this host; null: it has none. */
   stateOf(violin: ViolinId, name: string): Readonly<LedgerEntry> | null {
     return this.#ledger.entity(violin, name)
   }
 
-  /** Returns the host that holds an entity's claim, as this host sees it. */
   claimHolder(violin: ViolinView, entity: SpecEntity): HostId | null {
     const claims = this.#claimsByEntity(violin.id).get(entity.name) ?? new Map<HostId, PeerClaim>()
     return expectedRunner(this.#runs(violin.id), { ...entity, hosts: this.#listedHosts(entity, claims) })

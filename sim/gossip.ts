@@ -5,10 +5,9 @@
 import { AuthorRateLimit } from '#core/records/budget.ts'
 import { isInvalidRecord, scopeOf } from '#core/records/record.ts'
 import { GossipMesh } from './gossip-mesh.ts'
-import type { Host } from './host.ts'
-import type { World } from './world.ts'
+import type { Gossip, Host, World } from './contract.ts'
 
-export class Gossip {
+export class VirtualGossip implements Gossip {
   readonly #world: World
   readonly #host: Host
   #budget: AuthorRateLimit | null = null
@@ -32,17 +31,14 @@ export class Gossip {
     this.#mesh.clear()
   }
 
-  /** Called when a connection opens. */
   peerConnected(): void {
     this.#mesh.peerConnected()
   }
 
-  /** Called when a connection closes. */
   peerDisconnected(peer: number): void {
     this.#mesh.peerDisconnected(peer)
   }
 
-  /** Sends a record to the connected subscribers of its topic, except the one it came from. */
   publish(bytes: Uint8Array, from: number | null): void {
     if (!this.#world.gossipEnabled) return
     for (const index of this.#targets(bytes, from === null)) {
@@ -50,7 +46,7 @@ export class Gossip {
       this.#host.sent.gossipBytes += bytes.length
       const peer = this.#world.host(index)
       this.#world.network.sendStream(this.#host.index, index, 'gossip', () => {
-        peer.threads.daemon.run('datagram', () => peer.daemon.gossip.#receive(bytes, this.#host.index))
+        peer.threads.daemon.run('datagram', () => gossipOf(peer).#receive(bytes, this.#host.index))
       })
     }
   }
@@ -67,7 +63,7 @@ export class Gossip {
   #graft(index: number, refused: () => void): void {
     const peer = this.#world.host(index)
     this.#host.daemon.connections.call(peer, 'graft', (reply) => {
-      if (!peer.daemon.gossip.#mesh.acceptGraft(this.#host.index)) reply(refused)
+      if (!gossipOf(peer).#mesh.acceptGraft(this.#host.index)) reply(refused)
     })
   }
 
@@ -86,4 +82,8 @@ export class Gossip {
     this.#budget ??= new AuthorRateLimit()
     if (this.#budget.take(record.chain, this.#world.clock.now)) this.publish(bytes, from)
   }
+}
+
+function gossipOf(host: Host): VirtualGossip {
+  return host.daemon.gossip as VirtualGossip
 }

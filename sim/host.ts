@@ -5,24 +5,14 @@
 import { hostKeyOf } from '#core/base/derive.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import type { HostId, HostKey, WallTime } from '#core/base/ids.ts'
-import { EntityRunner } from './entity-runner.ts'
-import { Daemon } from './daemon.ts'
-import { LivenessMonitor } from './liveness.ts'
+import type { Daemon, EntityRunner, Host, LivenessMonitor, SentBytes, Slice, World } from './contract.ts'
 import { type VirtualSigner, signerNamed, virtualCrypto } from './keys.ts'
 import type { Presence } from './network.ts'
-import { Slice } from './slice.ts'
 import { Thread, type ThreadName, threadNames } from './thread.ts'
-import type { World } from './world.ts'
-
-/** Traffic sent by one host. */
-export interface SentBytes {
-  /** Extrapolated from the messages that are really encoded. */
-  trunkBytes: number
-  messages: number
-  gossipBytes: number
-  syncBytes: number
-  livenessBytes: number
-}
+import { VirtualDaemon } from './daemon.ts'
+import { VirtualLivenessMonitor } from './liveness.ts'
+import { VirtualEntityRunner } from './entity-runner.ts'
+import { VirtualSlice } from './slice.ts'
 
 interface Identity {
   readonly signer: VirtualSigner
@@ -35,7 +25,7 @@ interface Identity {
  */
 const identities: Identity[] = []
 
-export class Host {
+export class VirtualHost implements Host {
   readonly index: number
   readonly signer: VirtualSigner
   readonly id: HostId
@@ -43,14 +33,10 @@ export class Host {
   readonly threads: Readonly<Record<ThreadName, Thread>>
   readonly daemon: Daemon
   readonly sent: SentBytes = { trunkBytes: 0, messages: 0, gossipBytes: 0, syncBytes: 0, livenessBytes: 0 }
-  /** Error of the wall clock; positive: ahead. */
   clockAheadMs = 0
-  /** Number of starts. */
   incarnation = 0
   slice: Slice
-  /** Null: the scenario runs without liveness detection. */
   livenessMonitor: LivenessMonitor | null = null
-  /** Null: the scenario has no entities. */
   entityRunner: EntityRunner | null = null
   readonly #world: World
 
@@ -66,8 +52,8 @@ export class Host {
       main: new Thread(world.clock),
       daemon: new Thread(world.clock)
     }
-    this.daemon = new Daemon(world, this)
-    this.slice = new Slice(world, this)
+    this.daemon = new VirtualDaemon(world, this)
+    this.slice = new VirtualSlice(world, this)
   }
 
   get presence(): Presence {
@@ -78,18 +64,15 @@ export class Host {
     this.#world.network.setPresence(this.index, presence)
   }
 
-  /** Whether its processes exist, even if stalled or suspended with the machine. */
   get running(): boolean {
     const { presence } = this
     return presence === 'running' || presence === 'suspended'
   }
 
-  /** Time shown by its own wall clock. */
   get wallNow(): WallTime {
     return (this.#world.wallNow + this.clockAheadMs) as WallTime
   }
 
-  /** Whether any of its threads is stalled. */
   get stalled(): boolean {
     return threadNames.some((name) => this.threads[name].stalled)
   }
@@ -97,19 +80,18 @@ export class Host {
   start(): void {
     this.incarnation++
     this.presence = 'running'
-    this.slice = new Slice(this.#world, this)
+    this.slice = new VirtualSlice(this.#world, this)
     this.slice.start()
     this.daemon.start()
     const { liveness, hosts, violins } = this.#world.scenario
     if (!liveness || this.index >= hosts) return
-    this.livenessMonitor = new LivenessMonitor(this.#world, this)
+    this.livenessMonitor = new VirtualLivenessMonitor(this.#world, this)
     this.livenessMonitor.start()
     if (violins.every(({ entities }) => entities === undefined)) return
-    this.entityRunner = new EntityRunner(this.#world, this)
+    this.entityRunner = new VirtualEntityRunner(this.#world, this)
     this.entityRunner.start()
   }
 
-  /** Kills all processes; `off` cuts the power of the machine as well. */
   stop(presence: 'dead' | 'off'): void {
     this.presence = presence
     for (const name of threadNames) this.threads[name].kill()

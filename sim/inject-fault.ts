@@ -1,10 +1,9 @@
 /** Effects of each fault on a world. */
 import type { Chain } from '#core/admission/chain.ts'
 import { type Fault, describeFault } from './faults.ts'
-import type { Host } from './host.ts'
+import type { Host, World } from './contract.ts'
 import { actByzantine } from './byzantine.ts'
 import { type ThreadName, threadNames } from './thread.ts'
-import type { World } from './world.ts'
 
 /** Stalls up to this length are weather, not faults. */
 export const maxWeatherStallMs = 300

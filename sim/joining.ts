@@ -13,15 +13,14 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { PublicKey } from '#core/base/ids.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import { linkNewcomer } from './bootstrap.ts'
-import type { Host } from './host.ts'
+import type { Host, Joining, World } from './contract.ts'
 import { signerFromSeed, virtualCrypto } from './keys.ts'
-import type { World } from './world.ts'
 
 /** Retry interval and bound of a join request without answer. */
 const joinRetryMs = 2_000
 const maxJoinAttempts = 40
 
-export class Joining {
+export class VirtualJoining implements Joining {
   readonly #world: World
   readonly #host: Host
   /** Slots granted by this host whose host record has not arrived yet. */
@@ -33,7 +32,6 @@ export class Joining {
     this.#host = host
   }
 
-  /** Redeems an invite at a member, and retries until admitted or refused. */
   join(token: Token, via: number): void {
     this.#token = token
     const { index } = this.#host
@@ -59,7 +57,7 @@ export class Joining {
     )
     const member = this.#world.host(via)
     this.#host.daemon.connections.call(member, 'join', (reply) => {
-      const bytes = member.daemon.joining.#admit(request, this.#host)
+      const bytes = (member.daemon.joining as VirtualJoining).#admit(request, this.#host)
       if (bytes === null) return
       reply(() => {
         if (answered || this.#host.daemon.chain !== null) return
@@ -117,7 +115,6 @@ export class Joining {
     daemon.connections.refresh()
   }
 
-  /** If another host holds this host's slot by the rules of admission, claims the next free slot. */
   recordReceived(record: SignedRecord): void {
     const { daemon } = this.#host
     const own = daemon.chain === null ? null : slotOf(daemon.chain)

@@ -12,13 +12,11 @@ import { DropCounters } from '#frame/drops.ts'
 import { Fabric } from '#frame/fabric.ts'
 import type { Frame } from './events.ts'
 import { machineMac } from './frame-bytes.ts'
-import type { Host } from './host.ts'
+import type { Host, Lan, Slice, World, OpenPort } from './contract.ts'
 import { Replication } from './replication.ts'
 import type { LanPlan } from './scenario.ts'
-import type { Slice } from './slice.ts'
 import type { Grant } from './tags.ts'
 import { lanPrefix, messageLabel } from './trace.ts'
-import type { World } from './world.ts'
 
 /** Learned MACs of a simulated vLAN: enough for all its hosts, in little memory. */
 const fabricEntries = 64
@@ -32,22 +30,13 @@ const codecEvery = 31
 /** The claim of the one machine that each host has on a vLAN. */
 const machineClaim = 1
 
-interface OpenPort {
-  readonly port: number
-  readonly claim: number
-  readonly openedAt: number
-}
-
-export class Lan {
+export class VirtualLan implements Lan {
   readonly index: number
   readonly plan: LanPlan
   readonly election: Election
   readonly fabric: Fabric
-  /** Open ports and their claims. Port 0 belongs to the host's own machine, the others to entities. */
   readonly ports: Map<Mac, OpenPort> = new Map()
-  /** Hosts that may run each entity, by VIOLIN and MAC. */
   readonly owners: Map<ViolinId, ReadonlyMap<Mac, MacOwner>> = new Map()
-  /** Time at which the election last received the owners. */
   ownersSetAt = 0
   role: ForwardingRole = { kind: 'edge', uplink: null }
   view: SwitchView = { active: null, standby: null, term: 0, role: 'edge' }
@@ -82,7 +71,6 @@ export class Lan {
     this.fabric = new Fabric(new DropCounters(), Math.max(fabricEntries, 2 * this.plan.hosts.length))
   }
 
-  /** Joins the vLAN, and opens the port of the host's own machine. */
   start(): void {
     this.configure()
     if (!this.plan.hosts.includes(this.#host.index)) return
@@ -96,7 +84,6 @@ export class Lan {
     this.#reportPorts()
   }
 
-  /** Opens an entity's port, or changes its claim. */
   openPort(mac: Mac, claim: number): void {
     const parsed = parseMac(mac)
     if (parsed === null) return
@@ -115,14 +102,12 @@ export class Lan {
     this.#reportPorts()
   }
 
-  /** Sets which hosts may run the entities of a VIOLIN. */
   setOwners(violin: ViolinId, owners: ReadonlyMap<Mac, MacOwner>): void {
     this.owners.set(violin, owners)
     this.ownersSetAt = this.#world.clock.now
     this.configure()
   }
 
-  /** Passes the hosts that take part to the election, without revoked ones. */
   configure(): void {
     const { plan } = this
     const world = this.#world
@@ -138,7 +123,6 @@ export class Lan {
     this.handle({ kind: 'configure', candidates, members, owners })
   }
 
-  /** Byzantine: claims the ports of all other hosts, and keeps its own. */
   claimAllPorts(): void {
     const entities = [...this.owners.values()].flatMap((owners) =>
       [...owners].flatMap(([mac, { hosts }]) => (hosts.includes(this.#host.key) ? [] : mac))
@@ -164,14 +148,12 @@ export class Lan {
 
   // Frames.
 
-  /** Sends a frame from the machine at this host's port. */
   sendFromPort(frame: Frame): void {
     if (this.#isSwitch) this.fabric.setDistant(this.#replication.check())
     const count = this.fabric.fromPort(frame.bytes, 0, 0, this.#slice.now)
     this.#switchFrame(count, frame, [this.#host.index])
   }
 
-  /** Switches a frame that arrived under a tag. `up`: this host gave out the tag. */
   receiveFrame(from: Host, up: boolean, frame: Frame, path: readonly number[]): void {
     if (this.#isSwitch) this.fabric.setDistant(this.#replication.check())
     const count = this.fabric.fromTrunk(frame.bytes, 0, from.index, this.#slice.now, up)
@@ -199,14 +181,12 @@ export class Lan {
 
   // Elections.
 
-  /** Passes an input to the election, and carries out its effects. */
   handle(input: ElectionInput<ElectionMessage>): void {
     if (this.#incarnation !== this.#host.incarnation || !this.#host.running) return
     for (const effect of this.election.handle(input, this.#slice.now)) this.#apply(effect)
     this.#schedule(input.kind)
   }
 
-  /** Handles a message of an election, unless a planted bug ignores it. */
   receiveMessage(from: Host, message: ElectionMessage, grant: Grant | null): void {
     this.#slice.noteContact(from)
     if (message.kind === 'beat' && grant !== null) this.#slice.tagsOf(from).announced.set(message.tag, grant)

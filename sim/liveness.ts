@@ -7,10 +7,9 @@ import { type LivenessEffect, Liveness } from '#core/liveness/liveness.ts'
 import type { MessageBatch } from '#core/liveness/message.ts'
 import { keepaliveMs, tickMs } from '#core/liveness/settings.ts'
 import { ReceivedSigns } from './received-signs.ts'
-import type { Host } from './host.ts'
+import type { Host, LivenessMonitor, World } from './contract.ts'
 import { virtualCrypto } from './keys.ts'
 import type { PathId } from './network.ts'
-import type { World } from './world.ts'
 
 /** As in the daemon. */
 const acrossPeers = 8
@@ -34,7 +33,7 @@ interface SignTarget {
   row: number
 }
 
-export class LivenessMonitor {
+export class VirtualLivenessMonitor implements LivenessMonitor {
   readonly liveness: Liveness
   readonly #world: World
   readonly #host: Host
@@ -67,7 +66,6 @@ export class LivenessMonitor {
     })
   }
 
-  /** Starts the periodic tasks, and gossip links once all hosts exist. */
   start(): void {
     const { clock, random } = this.#world
     this.#apply(this.liveness.membersChanged(this.#now))
@@ -134,9 +132,9 @@ export class LivenessMonitor {
       if (at === Infinity) continue
       if (target.receiver !== receiver) {
         target.receiver = receiver
-        target.row = (this.#world.host(target.index).livenessMonitor as LivenessMonitor).#receivedSigns.rowOf(
-          this.#host.id
-        )
+        target.row = (
+          monitorOf(this.#world.host(target.index)) as VirtualLivenessMonitor
+        ).#receivedSigns.rowOf(this.#host.id)
       }
       signs.schedule(target.row, at)
     }
@@ -215,10 +213,11 @@ export class LivenessMonitor {
   }
 
   /** Sends over a connection to the peer's daemon. */
-  #send(peer: Host, arrive: (there: LivenessMonitor) => void): void {
+  #send(peer: Host, arrive: (there: VirtualLivenessMonitor) => void): void {
     this.#world.network.sendStream(this.#host.index, peer.index, 'liveness', () => {
       peer.threads.daemon.run('datagram', () => {
-        if (peer.livenessMonitor !== null) arrive(peer.livenessMonitor)
+        const there = monitorOf(peer)
+        if (there !== null) arrive(there)
       })
     })
   }
@@ -226,7 +225,11 @@ export class LivenessMonitor {
   /** Gossip links are bidirectional. */
   #addGossipPeer(peer: Host): void {
     if (!this.#gossipPeers.includes(peer)) this.#gossipPeers.push(peer)
-    const other = peer.livenessMonitor
+    const other = monitorOf(peer)
     if (other !== null && !other.#gossipPeers.includes(this.#host)) other.#gossipPeers.push(this.#host)
   }
+}
+
+function monitorOf(host: Host): VirtualLivenessMonitor | null {
+  return host.livenessMonitor as VirtualLivenessMonitor | null
 }

@@ -1,6 +1,6 @@
 /** Figures of liveness detection: detection time, false deaths, suspicions, traffic. */
-import type { Figure } from './measure.ts'
-import type { World } from './world.ts'
+import type { Figure } from './figure.ts'
+import type { World } from './contract.ts'
 
 /** Deaths detected by too few hosts within this time count as Infinity. */
 const detectedWithinMs = 10_000

@@ -1,6 +1,6 @@
 /** Time from a fault of its host until an entity runs on another host. */
-import type { Figure } from './measure.ts'
-import type { World } from './world.ts'
+import type { Figure } from './figure.ts'
+import type { World } from './contract.ts'
 
 /** Measures the failover of entities in a world. */
 export function measureFailover(world: World): { readonly figures: () => Figure[] } {

@@ -5,7 +5,8 @@ import { measureFailover } from './measure-failover.ts'
 import type { Outcome } from './run.ts'
 import type { Scenario } from './scenario.ts'
 import type { WorldEvent } from './events.ts'
-import type { World } from './world.ts'
+import type { Figure } from './figure.ts'
+import type { World } from './contract.ts'
 
 /** Shorter gaps are ignored: two lost frames. */
 const minGapMs = 45
@@ -18,12 +19,6 @@ const stableMs = 500
 /** Frames at the start and the end of a run are not counted. */
 const warmUpMs = 5_000
 const coolDownMs = 1_000
-
-export interface Figure {
-  readonly name: string
-  readonly unit: string
-  readonly values: readonly number[]
-}
 
 /** CPU time and real time of a run after its initial connections. */
 export interface RunTime {

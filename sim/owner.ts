@@ -11,15 +11,14 @@ import { type FoundingBlock, type LocalOwnerKey, violinIdOf } from '#core/record
 import { maxClockErrorMs } from '#core/records/clock.ts'
 import { type ViolinRecord, maxLifetimeMs } from '#core/records/record.ts'
 import { type Spec, type SpecEntity, hostsPerEntity } from '#core/spec/spec.ts'
-import type { Host } from './host.ts'
+import type { Host, ViolinOwner, World } from './contract.ts'
 import { type VirtualSigner, signerNamed, virtualCrypto } from './keys.ts'
 import type { EntitiesPlan, ViolinPlan } from './scenario.ts'
-import type { World } from './world.ts'
 
 /** Candidates for the vSwitch of a VIOLIN's vLAN. */
 const candidates = 3
 
-export class ViolinOwner {
+export class VirtualViolinOwner implements ViolinOwner {
   readonly #world: World
   readonly #host: Host
   /** The host's own owner key, or the copy of another host's. */
@@ -41,7 +40,6 @@ export class ViolinOwner {
       violins.some(({ owner, copies }) => owner === host.index && copies !== undefined)
   }
 
-  /** Returns the entry in the host record for an owner key with copies; null: the key has no copy. */
   get copiedKey(): LocalOwnerKey | null {
     if (!this.#isCopied) return null
     const { publicKey } = this.#host.signer
@@ -49,13 +47,11 @@ export class ViolinOwner {
     return { key: this.#signer.publicKey, proof }
   }
 
-  /** Returns the chain from the host to its owner key; null: the host is not a member. */
   get chain(): Chain | null {
     const { chain } = this.#host.daemon
     return chain === null ? null : this.#chainOn(chain)
   }
 
-  /** Returns the id of this owner's VIOLIN with this index. */
   violinId(index: number): ViolinId {
     return violinIdOf(this.#foundingOf(index), virtualCrypto)
   }
@@ -66,7 +62,6 @@ export class ViolinOwner {
     return { nonce, owners: [this.#signer.publicKey] }
   }
 
-  /** Publishes a version of a VIOLIN with a machine on each of these hosts; none ends the VIOLIN. */
   publishVersion(index: number, hosts: readonly HostId[]): void {
     if (this.#host.daemon.chain === null) return
     const former = this.#currentVersion(index)
@@ -77,7 +72,6 @@ export class ViolinOwner {
     this.#sign(index, spec, hosts)
   }
 
-  /** Moves an entity to a reachable host that accepts it, as the daemon does. */
   migrate(index: number, entity: number, to: Host): void {
     const { connections } = this.#host.daemon
     const move = (): void => {
@@ -95,7 +89,6 @@ export class ViolinOwner {
     else connections.dial(to.index, move)
   }
 
-  /** Stops or starts an entity, as the daemon does. */
   setPower(index: number, entity: number, on: boolean): void {
     if (this.isStopped(index, entity) !== on) return
     const runs = this.#host.daemon.view.runs.get(this.violinId(index)) ?? new Map()
@@ -104,7 +97,6 @@ export class ViolinOwner {
     )
   }
 
-  /** Whether an entity is stopped, as far as this owner knows. */
   isStopped(index: number, entity: number): boolean {
     return this.#currentVersion(index)?.body.spec?.entities[entity]?.stopped === true
   }
@@ -156,7 +148,6 @@ export class ViolinOwner {
     if (!daemon.disk.isFull) this.#sendToHosts(id, new Set([...hosts, ...before]))
   }
 
-  /** Signs records again that were dated by a clock ahead of time, as the daemon does. */
   renewSignatures(): void {
     const { daemon, wallNow, clockAheadMs } = this.#host
     const violins = daemon.set.violins()

@@ -12,20 +12,18 @@ import {
   maxSyncRounds,
   syncRequest
 } from '#core/records/sync.ts'
-import type { Host } from './host.ts'
-import type { World } from './world.ts'
+import type { Host, Repair, World } from './contract.ts'
 
 /** As in the daemon. */
 const repairEveryMs = 3_000
 const repairTimeoutMs = 20_000
 const maxForwardedRecords = 16
 
-export class Repair {
+export class VirtualRepair implements Repair {
   readonly #world: World
   readonly #host: Host
   /** Start of the running synchronization with each peer. */
   readonly #syncingSince = new Map<number, number>()
-  /** Start of the last completed synchronization with each peer since this host started. */
   readonly syncedSince: Map<number, number> = new Map()
 
   constructor(world: World, host: Host) {
@@ -66,10 +64,6 @@ export class Repair {
     if (index !== undefined) daemon.connections.dial(index, () => this.syncWith(index))
   }
 
-  /**
-   * Synchronizes records with a peer; `also` names VIOLINs that the peer held before, so that it receives
-   * their new version.
-   */
   syncWith(index: number, also: readonly ViolinId[] = []): void {
     const { daemon } = this.#host
     if (daemon.chain === null || this.#world.hasBug('repair-off')) return
@@ -93,7 +87,7 @@ export class Repair {
       if (request === null || over || ++rounds > maxSyncRounds) return void this.#syncingSince.delete(index)
       this.#host.sent.syncBytes += request.length
       daemon.connections.call(peer, 'exchange', (reply) => {
-        const answer = peer.daemon.repair.#answer(request, this.#host.id)
+        const answer = (peer.daemon.repair as VirtualRepair).#answer(request, this.#host.id)
         if (answer !== null) reply(() => ask(this.#apply(answer, access)))
       })
     }

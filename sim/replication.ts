@@ -7,8 +7,7 @@ import { silenceTimeoutMs } from '#core/election/settings.ts'
 import type { ForwardingRole } from '#core/election/types.ts'
 import type { HostKey } from '#core/base/ids.ts'
 import type { Frame } from './events.ts'
-import type { Host } from './host.ts'
-import type { World } from './world.ts'
+import type { Host, World } from './contract.ts'
 
 /** Interval at which hosts check their neighbours. */
 const checkMs = 100

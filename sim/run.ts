@@ -5,7 +5,9 @@ import type { HostKey } from '#core/base/ids.ts'
 import type { Scenario } from './scenario.ts'
 import type { WorldEvent } from './events.ts'
 import { formatTraceEntry, lanPrefix } from './trace.ts'
-import { settleMs, type Violation, World } from './world.ts'
+import { settleMs } from './world.ts'
+import type { Violation, World } from './contract.ts'
+import { VirtualWorld } from './world.ts'
 
 /** Interval at which invariants sample the state of the world. */
 const sampleEveryMs = 250
@@ -37,7 +39,7 @@ export interface RunOptions {
 
 /** Runs a scenario to its end, or to the first violated invariant. */
 export function runScenario(scenario: Scenario, options: RunOptions): Outcome {
-  const world = new World(scenario, options)
+  const world = new VirtualWorld(scenario, options)
   const watchers = invariants.map((invariant) => invariant.createChecker(world))
   for (const { onEvent: see } of watchers) if (see !== undefined) world.subscribe(see)
   world.subscribe((event) => traceEvent(world, event))

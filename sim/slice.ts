@@ -3,18 +3,17 @@ import type { ElectionMessage } from '#core/election/message.ts'
 import type { ElectionInput } from '#core/election/types.ts'
 import type { HostKey, Instant } from '#core/base/ids.ts'
 import type { Frame } from './events.ts'
-import type { Host } from './host.ts'
-import { Lan } from './lan.ts'
+import type { Host, Lan, Slice, World } from './contract.ts'
 import { type Grant, TagSpace } from './tags.ts'
 import { lanPrefix } from './trace.ts'
-import type { World } from './world.ts'
+import { VirtualLan } from './lan.ts'
 
 /** Data from a peer counts as a sign of life at most this often (as in the slice's forwarder). */
 const aliveEveryMs = 10
 /** A tick later than this means that the worker was stalled (as in the slice's forwarder). */
 const lateTickMs = 25
 
-export class Slice {
+export class VirtualSlice implements Slice {
   readonly lans: Map<number, Lan> = new Map()
   readonly #world: World
   readonly #host: Host
@@ -29,22 +28,19 @@ export class Slice {
     this.#clockMs = 1_000 + Math.floor(world.random.hosts.next() * 100_000)
   }
 
-  /** Joins the host's vLANs. */
   start(): void {
     for (const [index, plan] of this.#world.scenario.lans.entries()) {
       if (!plan.hosts.includes(this.#host.index) && !plan.candidates.includes(this.#host.index)) continue
-      const lan = new Lan(this.#world, this.#host, this, index)
+      const lan = new VirtualLan(this.#world, this.#host, this, index)
       this.lans.set(index, lan)
       lan.start()
     }
   }
 
-  /** Offset of the stall-compensated clock, which stalls reduce. */
   get clockMs(): number {
     return this.#clockMs
   }
 
-  /** Time of the stall-compensated clock. */
   get now(): Instant {
     return (this.#world.clock.now + this.#clockMs) as Instant
   }
@@ -64,7 +60,6 @@ export class Slice {
     this.#notifyLans(peer, { kind: 'trunk', peer: peer.key, up, rttMs: up ? rttMs : null, fresh })
   }
 
-  /** When a datagram of a peer last arrived; -Infinity: the peer's kernel refused one since. */
   lastContactAt(peer: Host): number {
     return this.#lastContactAt.get(peer.index) ?? -Infinity
   }
@@ -82,15 +77,10 @@ export class Slice {
     this.lans.get(index)?.handle({ kind: 'handoff', to })
   }
 
-  /** Updates the participants of all vLANs, after a revocation. */
   reconfigure(): void {
     for (const lan of this.lans.values()) lan.configure()
   }
 
-  /**
-   * Ends a stall of the worker. The stall-compensated clock leaves out the delay of the next tick, and queued
-   * input is read before any timeout is judged, so an active beats immediately (as in the slice's forwarder).
-   */
   resumed(stalledMs: number, readWaiting: () => void): void {
     let tickAt = Infinity
     for (const { election } of this.lans.values()) {
@@ -102,7 +92,6 @@ export class Slice {
     for (const lan of this.lans.values()) lan.handle({ kind: 'tick' })
   }
 
-  /** Sends a frame under a tag. The receiver sends it on to `neighbours`, under this host's tags for them. */
   sendFrame(
     to: Host,
     tag: number,
@@ -116,9 +105,9 @@ export class Slice {
     this.#world.trunk(this.#host, to)?.send(this.#host, what, () => {
       for (const copy of copies)
         this.#world.trunk(to, copy.host)?.send(to, what, () => {
-          copy.host.slice.#receiveFrame(this.#host, to, copy.tag, copy.grant, frame, path)
+          sliceOf(copy.host).#receiveFrame(this.#host, to, copy.tag, copy.grant, frame, path)
         })
-      to.slice.#receiveFrame(this.#host, this.#host, tag, sentUnder, frame, path)
+      sliceOf(to).#receiveFrame(this.#host, this.#host, tag, sentUnder, frame, path)
     })
   }
 
@@ -165,4 +154,8 @@ export class Slice {
       if (lan.plan.hosts.includes(peer.index) || lan.plan.candidates.includes(peer.index)) lan.handle(input)
     }
   }
+}
+
+function sliceOf(host: Host): VirtualSlice {
+  return host.slice as VirtualSlice
 }

@@ -1,7 +1,7 @@
 /** Test traffic between the machines of the vLANs. */
 import type { Frame } from './events.ts'
 import { frameBytes } from './frame-bytes.ts'
-import type { World } from './world.ts'
+import type { World } from './contract.ts'
 
 /** Starts periodic frames at every port, each with a random phase. */
 export function startTraffic(world: World): void {

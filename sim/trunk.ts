@@ -3,10 +3,9 @@
  * relay. Each end chooses its path (trunk-end.ts). Invariants ask here which paths would work.
  */
 import { isEnclosed } from '#frame/paths/underlay-paths.ts'
-import type { Host } from './host.ts'
+import type { Host, Trunk, World } from './contract.ts'
 import { Datagram } from './network.ts'
 import { type Address, sourceThrough, TrunkEnd, type Wire } from './trunk-end.ts'
-import type { World } from './world.ts'
 
 /** A worker stalled for longer leaves probes unanswered. */
 const maxUnansweredMs = 400
@@ -39,7 +38,7 @@ class Hop extends Datagram {
   }
 }
 
-export class Trunk implements Wire {
+export class VirtualTrunk implements Trunk, Wire {
   readonly hosts: readonly [Host, Host]
   /** Null: the host has had no session since its start. */
   readonly #ends: [TrunkEnd | null, TrunkEnd | null] = [null, null]
@@ -62,22 +61,18 @@ export class Trunk implements Wire {
     return this.#endOf(host)?.isUp === true
   }
 
-  /** Whether a host sends without a relay. */
   isDirect(host: Host): boolean {
     return this.#endOf(host)?.isDirect === true
   }
 
-  /** Time since which both ends have a path; Infinity: one of them has none. */
   get upSince(): number {
     return Math.max(...this.#ends.map((end) => (end?.isUp === true ? end.upSince : Infinity)))
   }
 
-  /** Whether both ends have had a path for at least this long, and the direct one works. */
   stableFor(ms: number): boolean {
     return this.upSince + ms <= this.#world.clock.now && this.#directWorks()
   }
 
-  /** Whether frames can pass, directly or through a relay. */
   get isLinked(): boolean {
     if (this.#directWorks()) return true
     return (
@@ -85,7 +80,6 @@ export class Trunk implements Wire {
     )
   }
 
-  /** Handles a change of reachability. */
   refresh(): void {
     const { clock, random } = this.#world
     if (!this.#hasSession() && !this.#isAgreeing && this.#canAgreeSession()) {
@@ -95,19 +89,16 @@ export class Trunk implements Wire {
     for (const end of this.#ends) if (end?.isAlive === true) end.wake()
   }
 
-  /** Tells the end of a host that its trunk to another host has come up. */
   offerRelay(host: Host, relay: Host): void {
     this.#endOf(host)?.offerRelay(relay)
     if (this.#world.network.hasBrokenPaths) this.refresh()
   }
 
-  /** Sends a sealed message on the path that a host has chosen. */
   send(from: Host, what: string, arrive: () => void): void {
     const end = this.#endOf(from)
     if (end?.isUp === true && end.paths.current !== null) this.transmit(end, end.paths.current, what, arrive)
   }
 
-  /** Closes the trunk at this end because the other host is revoked. */
   close(host: Host): void {
     this.#session = null
     this.#world.topologyChangedAt = this.#world.clock.now
@@ -133,7 +124,6 @@ export class Trunk implements Wire {
     })
   }
 
-  /** Sends the datagram of another trunk. Nothing is relayed twice. */
   enclose(from: Host, what: string, arrive: () => void): void {
     const end = this.#endOf(from)
     if (end?.isDirect === true) this.transmit(end, sourceThrough(null), what, arrive)
@@ -169,7 +159,10 @@ export class Trunk implements Wire {
   #findRelay(): Host | undefined {
     const [a, b] = this.hosts
     const works = (leg: Trunk | undefined): boolean =>
-      leg !== undefined && leg !== this && leg.hosts.every((host) => leg.isDirect(host)) && leg.#directWorks()
+      leg !== undefined &&
+      leg !== this &&
+      leg.hosts.every((host) => leg.isDirect(host)) &&
+      (leg as VirtualTrunk).#directWorks()
     for (const relay of this.#world.peersOf(a))
       if (works(this.#world.trunk(a, relay)) && works(this.#world.trunk(relay, b))) return relay
     return undefined

@@ -3,7 +3,7 @@ import { slowBeatMs } from '#core/election/settings.ts'
 import { stallThreads } from './inject-fault.ts'
 import { Clock } from './clock.ts'
 import { threadNames } from './thread.ts'
-import type { World } from './world.ts'
+import type { World } from './contract.ts'
 
 /**
  * Calm is skipped in whole periods of the slow beat (and so of the fast one), which keeps the phase of

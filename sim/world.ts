@@ -16,7 +16,7 @@ import { Clock } from './clock.ts'
 import { firstRunner } from './entity-runner.ts'
 import { stepEndsAt, type HostRef } from './faults.ts'
 import { SharedResults } from './shared-results.ts'
-import { Host } from './host.ts'
+import type { Host, Streams, Trunk, Violation, World } from './contract.ts'
 import { RecordCache, type VirtualSigner, unverifiedCrypto, signerNamed, virtualCrypto } from './keys.ts'
 import { Network } from './network.ts'
 import { Random } from './random.ts'
@@ -25,8 +25,9 @@ import type { EntitiesPlan, Scenario, ViolinPlan } from './scenario.ts'
 import type { WorldEvent } from './events.ts'
 import type { TraceEntry } from './trace.ts'
 import { startTraffic } from './traffic.ts'
-import { Trunk } from './trunk.ts'
 import { startWeather } from './weather.ts'
+import { VirtualHost } from './host.ts'
+import { VirtualTrunk } from './trunk.ts'
 
 /** Wall-clock time at which every world starts. */
 const worldEpochMs = 1_800_000_000_000
@@ -45,34 +46,13 @@ const manyHosts = 1_000
 const maxTraceEntries = 400
 const maxTraceEntriesWithMessages = 20_000
 
-export interface Violation {
-  readonly invariant: string
-  readonly atMs: number
-  readonly what: string
-}
-
 export interface WorldOptions {
   readonly seed: number
   readonly bugs?: ReadonlySet<Bug>
   readonly traceMessages?: boolean
 }
 
-interface Streams {
-  readonly hosts: Random
-  readonly trunks: Random
-  readonly network: Random
-  readonly mesh: Random
-  readonly traffic: Random
-  readonly weather: Random
-  /** One stream per election: a restarted host draws new numbers. */
-  election(hostIndex: number, incarnation: number, lan: number): Random
-  /** One stream per boot of a machine. */
-  boot(hostIndex: number, incarnation: number, what: string): Random
-  /** One stream per fault: removing a fault leaves the randomness of the others unchanged. */
-  fault(name: string): Random
-}
-
-export class World {
+export class VirtualWorld implements World {
   readonly scenario: Scenario
   readonly seed: number
   readonly clock: Clock = new Clock()
@@ -82,26 +62,17 @@ export class World {
   readonly root: VirtualSigner = signerNamed('root')
   readonly recordCache: RecordCache
   readonly tokens: Token[] = []
-  /** The initial members, as each host's liveness detector knows them. */
   readonly ring: Ring
-  /** Signs of life that hosts receive from those members. */
   readonly signs: SignColumns
-  /** Keys of hosts that a member admitted. */
   readonly admitted: Set<string> = new Set()
-  /** Fictitious members created by a byzantine admin; bounds on record counts include them. */
   mintedMembers = 0
-  /** A sample of superseded records, replayed by byzantine hosts. */
   readonly replacedRecords: SignedRecord[] = []
   readonly sharedResults: SharedResults = new SharedResults()
   readonly violations: Violation[] = []
   readonly trace: TraceEntry[] = []
-  /** Whether the trace includes messages. */
   readonly tracesMessages: boolean
-  /** Last change of reachability between hosts, or start or stop of one. Weather does not count. */
   topologyChangedAt = 0
-  /** Stalls of workers caused by weather, the main risk for an active vSwitch. */
   workerStalls = 0
-  /** Calm time that was skipped instead of simulated. */
   skippedMs = 0
   readonly #bugs: ReadonlySet<Bug>
   readonly #byKey = new Map<HostKey, Host>()
@@ -138,7 +109,7 @@ export class World {
         this.#addToTrace({ kind: 'message', atMs: this.clock.now, ...message })
     }
     for (let hostIndex = 0; hostIndex < places; hostIndex++) {
-      const host = new Host(this, hostIndex)
+      const host = new VirtualHost(this, hostIndex)
       this.hosts.push(host)
       this.#byKey.set(host.key, host)
       this.#byId.set(host.id, host)
@@ -150,7 +121,6 @@ export class World {
     createTrunks(this)
   }
 
-  /** The correct wall-clock time. */
   get wallNow(): WallTime {
     return Math.floor(worldEpochMs + this.clock.now) as WallTime
   }
@@ -183,7 +153,6 @@ export class World {
     return this.#byId.get(id)
   }
 
-  /** Resolves a reference to the host that plays this role now; null: no host does. */
   resolve(ref: HostRef): Host | null {
     if (typeof ref === 'number') return this.host(ref)
     if (ref === 'runner') return firstRunner(this)
@@ -204,28 +173,24 @@ export class World {
     return this.#trunksOf[host.index] as Trunk[]
   }
 
-  /** Returns the hosts that share a trunk with this host. */
   *peersOf(host: Host): Generator<Host> {
     for (const trunk of this.trunksOf(host)) yield trunk.other(host)
   }
 
-  /** Creates the trunk between two hosts unless it exists. */
   createTrunk(one: number, other: number): void {
     const [a, b] = [Math.min(one, other), Math.max(one, other)]
     if (this.#trunks.has(a * 65_536 + b)) return
-    const trunk = new Trunk(this, this.host(a), this.host(b))
+    const trunk = new VirtualTrunk(this, this.host(a), this.host(b))
     this.#trunks.set(a * 65_536 + b, trunk)
     ;(this.#trunksOf[a] as Trunk[]).push(trunk)
     ;(this.#trunksOf[b] as Trunk[]).push(trunk)
   }
 
-  /** Returns the id and the owner's host of a VIOLIN of the scenario. */
   violin(index: number): { readonly id: ViolinId; readonly owner: Host } {
     const owner = this.host((this.scenario.violins[index] as ViolinPlan).owner)
     return { id: owner.daemon.owner.violinId(index), owner }
   }
 
-  /** Returns the plan for a VIOLIN's entities; null: the VIOLIN consists of records only. */
   entitiesPlan(violin: ViolinId): EntitiesPlan | null {
     this.#entitiesPlans ??= new Map(
       this.scenario.violins.map(({ entities }, index) => [this.violin(index).id, entities ?? null])
@@ -244,22 +209,16 @@ export class World {
     return { ...record, version: maxVersion - record.version }
   }
 
-  /** Stops gossip delivery until the returned function is called. */
   suspendGossip(): () => void {
     this.#gossipSuspensions++
     return () => void this.#gossipSuspensions--
   }
 
-  /**
-   * Returns the phase of a host's periodic timers, 0 to 1, at random. In a large world timers fire in the
-   * order of the hosts' memory: processor caches then save a third of the run time.
-   */
   timerPhase(hostIndex: number): number {
     const chance = this.random.mesh.next()
     return this.hosts.length < manyHosts ? chance : (hostIndex + chance) / this.hosts.length
   }
 
-  /** Re-evaluates trunks and connections after a change of reachability of one host, or of all (null). */
   topologyChanged(host: Host | null): void {
     this.topologyChangedAt = this.clock.now
     // While paths are cut, other hosts may use this one as a relay.
@@ -295,14 +254,12 @@ export class World {
     this.trace.push(line)
   }
 
-  /** Records the first violation, which ends the run after the current event. */
   violate(invariant: string, what: string): void {
     if (this.violations.length > 0) return
     this.violations.push({ invariant, atMs: this.clock.now, what })
     this.log(`VIOLATED ${invariant}: ${what}`)
   }
 
-  /** Returns the hosts to sample now: all of them, or the next part of a large world. */
   sampledHosts(): readonly Host[] {
     const size = Math.max(minSampledHosts, Math.ceil(this.hosts.length / samplesPerRound))
     if (this.#sampledFrom >= this.hosts.length) this.#sampledFrom = 0
@@ -311,12 +268,10 @@ export class World {
 
   // Run.
 
-  /** Admits the initial members and gives each the records of all. */
   bootstrap(): void {
     admitInitialMembers(this)
   }
 
-  /** Runs the scenario until its end or the first violation. */
   run(check: () => void, lookEveryMs: number): void {
     for (const host of this.hosts) host.start()
     this.topologyChanged(null)
@@ -333,7 +288,6 @@ export class World {
     this.clock.run(this.endsAt, () => this.violations.length > 0)
   }
 
-  /** End of the last fault. */
   get faultsEndAt(): number {
     return settleMs + Math.max(0, ...this.scenario.steps.map(stepEndsAt))
   }

@@ -1,4 +1,4 @@
-import type { Host } from '../host.ts'
+import type { Host } from '../contract.ts'
 import type { Invariant } from './invariant.ts'
 import { revokedIn } from './shut-out.ts'
 

@@ -1,4 +1,4 @@
-import type { Host } from '../host.ts'
+import type { Host } from '../contract.ts'
 import type { Invariant } from './invariant.ts'
 
 /** Time for a vLAN to recover after the last fault, and longest gap in traffic from then on. */

@@ -1,6 +1,6 @@
 /** A property that must hold in every world. */
 import type { WorldEvent } from '../events.ts'
-import type { World } from '../world.ts'
+import type { World } from '../contract.ts'
 
 export interface Invariant {
   readonly name: string

@@ -1,6 +1,6 @@
 import { generationOf } from '#core/run/claims.ts'
 import type { WorldEvent } from '../events.ts'
-import type { World } from '../world.ts'
+import type { World } from '../contract.ts'
 import { formatHosts, mayRun, runnersOf, currentSpec, entitiesUpWithinMs } from './entities-up.ts'
 import type { Invariant } from './invariant.ts'
 import { revokedIn } from './shut-out.ts'

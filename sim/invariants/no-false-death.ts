@@ -1,7 +1,6 @@
 import { watchersPerSide } from '#core/liveness/settings.ts'
-import type { Host } from '../host.ts'
+import type { Host, World } from '../contract.ts'
 import { maxWeatherStallMs } from '../inject-fault.ts'
-import type { World } from '../world.ts'
 import type { Invariant } from './invariant.ts'
 
 /** Time until a fault has no effect any more: the longest timeout and the end of isolation. */

@@ -1,4 +1,4 @@
-import type { Host } from '../host.ts'
+import type { Host } from '../contract.ts'
 import { maxWeatherStallMs } from '../inject-fault.ts'
 import type { Invariant } from './invariant.ts'
 

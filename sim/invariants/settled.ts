@@ -1,7 +1,7 @@
 import { namesHost } from '#core/records/holders.ts'
 import type { ViolinRecord } from '#core/records/record.ts'
 import { supersedes } from '#core/records/set.ts'
-import type { World } from '../world.ts'
+import type { World } from '../contract.ts'
 import type { Invariant } from './invariant.ts'
 import { revokedIn } from './shut-out.ts'
 

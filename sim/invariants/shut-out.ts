@@ -1,7 +1,6 @@
 import type { Chain } from '#core/admission/chain.ts'
 import type { RecordSet } from '#core/records/set.ts'
-import type { Host } from '../host.ts'
-import type { World } from '../world.ts'
+import type { Host, World } from '../contract.ts'
 import type { Invariant } from './invariant.ts'
 
 /** Time to close all paths to a host after learning of its revocation. */

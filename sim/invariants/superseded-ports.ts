@@ -1,9 +1,7 @@
 import { beatMs, maxWitnesses, slowBeatMs } from '#core/election/settings.ts'
 import type { HostKey, Mac } from '#core/base/ids.ts'
 import { maxWeatherStallMs } from '../inject-fault.ts'
-import type { Host } from '../host.ts'
-import type { Lan } from '../lan.ts'
-import type { World } from '../world.ts'
+import type { Host, Lan, World } from '../contract.ts'
 import type { Invariant } from './invariant.ts'
 
 /** Accepted probability that all messages in the allowed time are lost. */

@@ -1,9 +1,17 @@
 /** The report as a self-contained HTML page with tables and plots. */
-import type { MeasuredSection } from './report.ts'
+import type { Section } from './sections/section.ts'
 import { type RowSummary, formatGoal } from './rows.ts'
-import { formatNumber } from '#plot/plot.ts'
+import { formatNumber, type Plot } from '#plot/plot.ts'
 import { figureOf, pageOf } from '#plot/page.ts'
 import { escape } from '#plot/svg.ts'
+
+/** A section with its results. */
+export interface MeasuredSection {
+  readonly section: Section
+  readonly lines: readonly RowSummary[]
+  readonly plots: readonly Plot[]
+  readonly tookMs: number
+}
 
 export function renderReport(measured: readonly MeasuredSection[], machine: Record<string, unknown>): string {
   const lines = measured.flatMap((one) => one.lines)

@@ -3,23 +3,14 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { renderReport } from './html-report.ts'
+import { type MeasuredSection, renderReport } from './html-report.ts'
 import { type RowSummary, summarize, machine, formatTable } from './rows.ts'
 import { sections } from './sections/list.ts'
-import type { Plot } from '#plot/plot.ts'
 import type { Result, Section } from './sections/section.ts'
 import { type Options, UsageError } from './options.ts'
 
 /** Ten thousand hosts exceed the default heap, and memory measurements need the garbage collector. */
 const execArgv = ['--expose-gc', '--max-old-space-size=12288']
-
-/** A section with its results. */
-export interface MeasuredSection {
-  readonly section: Section
-  readonly lines: readonly RowSummary[]
-  readonly plots: readonly Plot[]
-  readonly tookMs: number
-}
 
 /** Throws UsageError before any measurement starts. */
 export async function reportCommand(options: Options): Promise<number> {

@@ -1,6 +1,7 @@
 /** `violin-sim SCENARIO`: runs one scenario with one or several seeds. */
 import { readFileSync } from 'node:fs'
-import { type Figure, startMeasurement } from '../measure.ts'
+import { startMeasurement } from '../measure.ts'
+import type { Figure } from '../figure.ts'
 import { Random } from '../random.ts'
 import { runScenario } from '../run.ts'
 import type { Scenario } from '../scenario.ts'

@@ -3,7 +3,7 @@ import type { Fault } from '../faults.ts'
 import { lossyNetwork, twoSites } from '../network.ts'
 import type { Random } from '../random.ts'
 import { type Scenario, type Stalls, scenario } from '../scenario.ts'
-import type { Family } from './list.ts'
+import type { Family } from './family.ts'
 
 const rounds = 20
 /** A gap is measured between two hosts that the fault does not affect. */

@@ -2,7 +2,7 @@
 import { switchCandidates } from '#core/run/reconcile.ts'
 import type { Fault } from '../faults.ts'
 import { scenario } from '../scenario.ts'
-import type { Family } from './list.ts'
+import type { Family } from './family.ts'
 
 const rounds = 5
 /** Interval between faults, in which every entity recovers. */

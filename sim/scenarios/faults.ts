@@ -6,7 +6,7 @@ import { type Fault, type ByzantineAct, type Step, byzantineActs } from '../faul
 import { lossyNetwork, wideAreaNetwork } from '../network.ts'
 import type { Random } from '../random.ts'
 import { type Scenario, scenario } from '../scenario.ts'
-import type { Family } from './list.ts'
+import type { Family } from './family.ts'
 
 const hourMs = 3600_000
 const recordsAlone = { lans: [], traffic: null } as const

@@ -1,21 +1,9 @@
 /** All named scenarios. */
-import type { Random } from '../random.ts'
-import type { Scenario } from '../scenario.ts'
+import type { Family } from './family.ts'
 import { elections } from './elections.ts'
 import { entities } from './entities.ts'
 import { faults } from './faults.ts'
 import { lives } from './liveness.ts'
 import { members } from './membership.ts'
-
-/** A named scenario for any number of hosts. The random generator chooses its details. */
-export interface Family {
-  readonly name: string
-  readonly why: string
-  /** Default number of hosts. */
-  readonly hosts: number
-  /** Smallest useful number of hosts; absent: 2. */
-  readonly least?: number
-  make(hosts: number, random: Random): Scenario
-}
 
 export const families: readonly Family[] = [...elections, ...members, ...lives, ...faults, ...entities]

@@ -2,7 +2,7 @@
 import type { Step } from '../faults.ts'
 import { lossyNetwork } from '../network.ts'
 import { scenario } from '../scenario.ts'
-import type { Family } from './list.ts'
+import type { Family } from './family.ts'
 
 const alone = { lans: [], traffic: null, records: false, liveness: true } as const
 const awayMs = 10_000

@@ -2,7 +2,7 @@
 import type { Step } from '../faults.ts'
 import { lossyNetwork } from '../network.ts'
 import { type LanPlan, scenario } from '../scenario.ts'
-import type { Family } from './list.ts'
+import type { Family } from './family.ts'
 
 const small = { lans: [], traffic: null } as const
 /** Hosts of each VIOLIN whose propagation is measured. */

@@ -17,11 +17,11 @@ import { summarize, machine, quantile, formatTable, type Row } from '../../sim/p
 import { cdf, type Result } from '../../sim/program/sections/section.ts'
 import { runScenario } from '../../sim/run.ts'
 import { scenario, type Scenario } from '../../sim/scenario.ts'
-import { World } from '../../sim/world.ts'
 import { readOptions, flag, json } from './usage.ts'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
 import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
 import type { Libp2p } from 'libp2p'
+import { VirtualWorld } from '../../sim/world.ts'
 
 const hosts = 100
 /** One way. Much above what a message costs this processor, which a hundred nodes share. */
@@ -198,7 +198,7 @@ async function meshed(nodes: readonly Node[]): Promise<void> {
 }
 
 async function realDeliveries(records: number): Promise<{ deliveries: Deliveries; hops: readonly number[] }> {
-  const world = new World(virtualMesh(0, [delayMs]), { seed })
+  const world = new VirtualWorld(virtualMesh(0, [delayMs]), { seed })
   world.bootstrap()
   const edges = world.hosts.flatMap(({ index, daemon }) =>
     [...daemon.connections.neighbours]

@@ -6,7 +6,7 @@ import { startMeasurement } from '../../sim/measure.ts'
 import { Random } from '../../sim/random.ts'
 import { lastEvents, runScenario } from '../../sim/run.ts'
 import { families } from '../../sim/scenarios/list.ts'
-import type { Violation } from '../../sim/world.ts'
+import type { Violation } from '../../sim/contract.ts'
 
 /** Includes the first two rounds of a scenario. */
 const roundsMs = 120_000

@@ -4,11 +4,12 @@ import { test } from 'node:test'
 import { injectFault } from '../../sim/inject-fault.ts'
 import type { Fault } from '../../sim/faults.ts'
 import { scenario } from '../../sim/scenario.ts'
-import { World } from '../../sim/world.ts'
+import type { World } from '../../sim/contract.ts'
+import { VirtualWorld } from '../../sim/world.ts'
 
 /** Starts a mesh that has run for ten seconds. */
 function meshOf(hosts = 4): { world: World; runMs: (ms: number) => void; inject: (fault: Fault) => void } {
-  const world = new World(scenario('test', 'a mesh for faults', hosts, { lans: [], traffic: null }), {
+  const world = new VirtualWorld(scenario('test', 'a mesh for faults', hosts, { lans: [], traffic: null }), {
     seed: 1
   })
   world.bootstrap()

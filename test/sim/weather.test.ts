@@ -4,7 +4,7 @@ import { Random } from '../../sim/random.ts'
 import { runScenario } from '../../sim/run.ts'
 import type { Scenario } from '../../sim/scenario.ts'
 import { families } from '../../sim/scenarios/list.ts'
-import type { World } from '../../sim/world.ts'
+import type { World } from '../../sim/contract.ts'
 
 const minuteMs = 60_000
 /** Period of the slow beat: calm is skipped in multiples of it. */

@@ -58,3 +58,15 @@ for (const [layer, folders] of Object.entries(layers))
       []
     )
   })
+
+test('the files of the simulator import each other without a cycle, types included', () => {
+  const visit = (file: string, path: readonly string[], done: Set<string>): void => {
+    assert.ok(!path.includes(file), [...path, file].join(' imports '))
+    if (done.has(file)) return
+    for (const [, target] of readFileSync(file, 'utf8').matchAll(/ from '(\.[^']+\.ts)'/g))
+      visit(join(dirname(file), target as string), [...path, file], done)
+    done.add(file)
+  }
+  const done = new Set<string>()
+  for (const file of globSync(join(src, '../sim/**/*.ts'))) visit(file, [], done)
+})

@@ -1,5 +1,5 @@
 /** Cost of a host in traffic and CPU time, and of a large world in memory and run time. */
-import { type Figure } from '../../measure.ts'
+import type { Figure } from '../../figure.ts'
 import type { Row } from '../rows.ts'
 import { scenarioCommand, measureRetainedBytes, runSeed, valuesOf } from './runs.ts'
 import type { Point } from '#plot/plot.ts'

@@ -1,7 +1,8 @@
 /** Runs scenarios for the report and collects their figures. */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { type Figure, type RunTime, startMeasurement } from '../../measure.ts'
+import { type RunTime, startMeasurement } from '../../measure.ts'
+import type { Figure } from '../../figure.ts'
 import { Random } from '../../random.ts'
 import { type Outcome, lastEvents, runScenario } from '../../run.ts'
 import type { Scenario } from '../../scenario.ts'
