@@ -1,7 +1,7 @@
 /** Builds the reference pages from the command line's help and from the schemas by which files are checked. */
 import { type Application, type CommandContext, generateHelpTextForAllCommands } from '@stricli/core'
 import { buildApp } from '#cli/app.ts'
-import { eventKinds } from '#daemon/local/event-kinds.ts'
+import { eventKinds } from '#daemon/events/event-kinds.ts'
 import { settingsSchema } from '#daemon/local/settings-file.ts'
 import { editorSchema, jsonSchema } from '#topology/schema.ts'
 import { openApi } from './openapi.ts'

@@ -8,8 +8,8 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ViolinError } from '#core/base/errors.ts'
 import { isRuntimeFile, moduleFolders, nativeModules } from '#process/native-modules.ts'
-import type { DebianImage } from './debian.ts'
-import { routerImage } from './router.ts'
+import type { DebianImage } from './debian/build.ts'
+import { routerImage } from './debian/router.ts'
 
 /** Folder of the program in the image. */
 const programFolder = 'usr/lib/violin/program'

@@ -6,15 +6,19 @@ import { formatEndpoint, parseIp } from '#syscalls/sockets/socket-address.ts'
 import type { TrunkPath } from './contract.ts'
 import type { TrunkPathKind, TrunkStatus } from './status.ts'
 import type { Command, TrunkReport } from './forwarder/base/contract.ts'
-import { pathKind } from '#frame/paths/underlay-paths.ts'
+import { type PathKind, pathKind } from '#frame/paths/underlay-paths.ts'
 
 type WorkerPaths = Extract<Command, { kind: 'trunk-paths' }>['paths']
 
 /** Maximum number of remembered relay addresses; the oldest are dropped. */
 const maxRelays = 256
 
-const kinds = { direct: pathKind.direct, relayed: pathKind.relayed, tunnelled: pathKind.tunnelled } as const
-const names: readonly TrunkPathKind[] = ['direct', 'relayed', 'relayed', 'tunnelled']
+const names: Readonly<Record<PathKind, TrunkPathKind>> = {
+  [pathKind.direct]: 'direct',
+  [pathKind.relayed]: 'relayed',
+  [pathKind.enclosed]: 'relayed',
+  [pathKind.tunnelled]: 'tunnelled'
+}
 
 export class TrunkPaths {
   /** Relaying members by endpoint. */
@@ -30,7 +34,7 @@ export class TrunkPaths {
       if (kind === 'tunnelled') this.#tunnelRelays.set(peer, relay)
       else this.#addRelay(ip, port, relay)
     }
-    return paths.map(({ kind, ip, port }) => ({ kind: kinds[kind], ip, port }))
+    return paths.map(({ kind, ip, port }) => ({ kind: pathKind[kind], ip, port }))
   }
 
   /** Returns the status of the trunk to a peer. `hosts` maps the worker's keys to hosts. */
@@ -41,7 +45,7 @@ export class TrunkPaths {
       ...rest,
       peer,
       ...(relay === undefined ? {} : { relay }),
-      ...(kind === null ? {} : { path: names[kind] as TrunkPathKind }),
+      ...(kind === null ? {} : { path: names[kind] }),
       ...(datagramBytes === null ? {} : { datagramBytes })
     }
   }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { eventKinds } from '#daemon/local/event-kinds.ts'
+import { eventKinds } from '#daemon/events/event-kinds.ts'
 
 test('every kind of event has a one-line description', () => {
   for (const [kind, meaning] of Object.entries(eventKinds)) {

@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
-import { EventLog } from '#daemon/local/event-log.ts'
+import { EventLog } from '#daemon/events/event-log.ts'
 import { run } from '#process/spawn.ts'
 
 const net = { id: 'e'.repeat(64) as ViolinId, name: 'net' }

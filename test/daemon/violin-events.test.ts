@@ -4,7 +4,7 @@ import * as fc from 'fast-check'
 import { withEntity, withOffer } from '#core/layout/doors.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'
-import { EventLog } from '#daemon/local/event-log.ts'
+import { EventLog } from '#daemon/events/event-log.ts'
 import { ViolinEvents, mergeEvents, type HostEvents } from '#daemon/status/violin-events.ts'
 import { collect, meshOf, oneLan, type TestHost, until } from './hosts.ts'
 

@@ -13,8 +13,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { ViolinError } from '#core/base/errors.ts'
-import { mmdebstrapError } from '#images/debian.ts'
-import { type Copy, type CustomImage, customImage } from '#images/custom.ts'
+import { mmdebstrapError } from '#images/debian/build.ts'
+import { type Copy, type CustomImage, customImage } from '#images/debian/custom.ts'
 
 const base = { name: 'router', packages: ['frr'] }
 

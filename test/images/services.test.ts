@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, readFile, readlink, rm, stat, writeFile } from 'node:fs
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { prepareServices } from '#images/services.ts'
+import { prepareServices } from '#images/debian/services.ts'
 
 test('services of added packages start without their installation scripts', async (context) => {
   const root = await mkdtemp(join(tmpdir(), 'services-'))

@@ -23,20 +23,43 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
   daemon: {
     slices: [],
     local: [],
-    records: ['local'],
-    doors: ['local', 'records'],
-    peers: ['slices', 'local', 'records'],
-    membership: ['local', 'records', 'peers'],
-    nat: ['local', 'peers'],
-    relay: ['local'],
-    trunks: ['slices', 'local', 'records', 'peers', 'relay'],
-    images: ['local', 'records', 'peers'],
-    files: ['slices', 'local', 'records', 'peers'],
-    runtime: ['slices', 'local', 'records', 'doors', 'peers', 'images', 'files'],
-    status: ['slices', 'local', 'records', 'peers', 'trunks', 'runtime'],
-    violins: ['slices', 'local', 'records', 'doors', 'peers', 'membership', 'images', 'runtime', 'status'],
-    networks: ['slices', 'local', 'records', 'doors', 'peers', 'images', 'runtime', 'status', 'violins'],
-    checks: ['slices', 'local', 'doors', 'peers']
+    events: ['local'],
+    records: ['local', 'events'],
+    doors: ['local', 'events', 'records'],
+    peers: ['slices', 'local', 'events', 'records'],
+    membership: ['local', 'events', 'records', 'peers'],
+    nat: ['local', 'events', 'peers'],
+    relay: ['local', 'events'],
+    trunks: ['slices', 'local', 'events', 'records', 'peers', 'relay'],
+    images: ['local', 'events', 'records', 'peers'],
+    files: ['slices', 'local', 'events', 'records', 'peers'],
+    runtime: ['slices', 'local', 'events', 'records', 'doors', 'peers', 'images', 'files'],
+    status: ['slices', 'local', 'events', 'records', 'peers', 'trunks', 'runtime'],
+    violins: [
+      'slices',
+      'local',
+      'events',
+      'records',
+      'doors',
+      'peers',
+      'membership',
+      'images',
+      'runtime',
+      'status'
+    ],
+    networks: [
+      'slices',
+      'local',
+      'events',
+      'records',
+      'doors',
+      'peers',
+      'images',
+      'runtime',
+      'status',
+      'violins'
+    ],
+    checks: ['slices', 'local', 'events', 'doors', 'peers']
   }
 }
 

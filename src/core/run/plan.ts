@@ -3,8 +3,8 @@ import type { HostId, Mac } from '../base/ids.ts'
 import type { Placement } from '../layout/resolve.ts'
 import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
 import type { Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
-import { wordList } from '../spec/word-types.ts'
-import { entityWords } from '../spec/words.ts'
+import type { WordTable } from '../spec/word-types.ts'
+import { entityWords, lanWords, violinWords } from '../spec/words.ts'
 import { isLiveChange, type MachineSpec, restartCauses } from './machine-change.ts'
 import { machineSpecOf } from './reconcile.ts'
 import { entityValueChanges, lanValueChanges, type ValueChange, violinValueChanges } from './value-changes.ts'
@@ -110,7 +110,7 @@ function violinChanges(before: Spec | null, after: Spec): Change[] {
     {
       ...base,
       kind: 'change',
-      why: `changed: ${words.join(', ')}`,
+      why: `changed: ${words.map((field) => keyOf(violinWords, field)).join(', ')}`,
       values: violinValueChanges(before, after)
     }
   ]
@@ -133,7 +133,7 @@ function lanChange(before: SpecLan | undefined, after: SpecLan, placement: Place
       ? 'its subnet changed'
       : settings.length === 0
         ? `candidates of its vSwitch: ${why}`
-        : `changed: ${settings.join(', ')}`
+        : `changed: ${settings.map((field) => keyOf(lanWords, field)).join(', ')}`
   return { ...base, kind: 'change', values: lanValueChanges(before, after), why: reason }
 }
 
@@ -173,8 +173,12 @@ function changedWords(before: SpecEntity, after: SpecEntity): string[] {
     if (field === 'container') return changedFields(before.container ?? {}, after.container ?? {})
     const isRelinked =
       field === 'nics' && isDeepEqual(withoutLinkSettings(before.nics), withoutLinkSettings(after.nics))
-    return isRelinked ? 'links' : (wordList(entityWords).find((word) => word.field === field)?.key ?? field)
+    return isRelinked ? 'links' : keyOf(entityWords, field)
   })
+}
+
+function keyOf(words: WordTable, field: string): string {
+  return words[field]?.key ?? field
 }
 
 /** Returns the fields that differ, also those that only one side has. */

@@ -3,7 +3,7 @@
  * first answer. Code asks these tables before it uses one; it never compares releases or reads the text of an error.
  */
 
-/** The field `protocols` of a host's record. Every release accepts further names and versions in it. */
+/** The field `protocols` of a host's record. Every release accepts up to 32 names in it, each with eight versions. */
 export type Announcements = readonly { readonly name: string; readonly versions: readonly number[] }[]
 
 export const hostCapabilities = {
@@ -56,8 +56,13 @@ export function announcements(lacking: readonly HostCapability[] = []): Announce
   )
   return [...Map.groupBy(rows, ({ name }) => name)].map(([name, all]) => ({
     name,
-    versions: [...new Set([1, ...all.map(({ version }) => version)])]
+    versions: listedVersions(Math.max(...all.map(({ version }) => version)))
   }))
+}
+
+/** Release 0.2.0 looks for each version that it knows. For later releases, a version includes all below it. */
+export function listedVersions(highest: number): number[] {
+  return [...[1, 2, 3, 4, 5, 6].filter((version) => version < highest), highest]
 }
 
 /** Returns the flags of a slice of this release, without the capabilities that it lacks. */
@@ -66,9 +71,12 @@ export function sliceFlags(lacking: readonly SliceCapability[]): SliceFlags {
   return Object.fromEntries(rows.map(([, { flag }]) => [flag, true]))
 }
 
-/** Returns whether a host's record has a name with a version. */
+/** Returns whether a host's record has a name with a version, or with a later one. */
 export function announces(host: Announcer | undefined, name: string, version: number = 1): boolean {
-  return host?.protocols.some((one) => one.name === name && one.versions.includes(version)) === true
+  return (
+    host?.protocols.some((one) => one.name === name && one.versions.some((other) => other >= version)) ===
+    true
+  )
 }
 
 export function hasCapability(host: Announcer | undefined, capability: HostCapability): boolean {

@@ -38,8 +38,8 @@ export interface Word<Type = WordType> {
   /** The value of a file that means the same as omitting the word. */
   readonly usual?: string | number
   readonly isRequired?: true
-  /** The first record format with the field (capabilities.ts); absent: 1. */
-  readonly format?: number
+  /** The first record format with the field (capabilities.ts); null: records do not have it. */
+  readonly format: number | null
   /** For entities: a change restarts the machine. */
   readonly restarts?: true
   /** For entities: `defaults:` can have it. */

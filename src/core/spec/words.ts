@@ -43,7 +43,7 @@ export interface ViolinWords {
 }
 
 export const violinWords: Words<ViolinWords> = {
-  rendezvous: { type: text(isName), brief: 'The PIM rendezvous point' },
+  rendezvous: { type: text(isName), brief: 'The PIM rendezvous point', format: 1 },
   placement: {
     type: choice(placementPolicies),
     brief:
@@ -68,8 +68,8 @@ export interface LanWords {
 }
 
 export const lanWords: Words<LanWords> = {
-  subnet: { type: text(isPrefix), brief: 'IPv4 subnet, such as 192.168.1.0/24' },
-  ipv6: { type: text(isPrefix), brief: 'IPv6 subnet, such as fd00:1::/64' },
+  subnet: { type: text(isPrefix), brief: 'IPv4 subnet, such as 192.168.1.0/24', format: 1 },
+  ipv6: { type: text(isPrefix), brief: 'IPv6 subnet, such as fd00:1::/64', format: 1 },
   mtu: { type: integer(minLanMtu, maxLanMtu), brief: `MTU of its vNICs; ${lanMtu} when left out`, format: 2 },
   reliability: {
     type: choice(['fec']),
@@ -89,14 +89,15 @@ export interface RoutingRule {
 }
 
 export const ruleWords: Words<RoutingRule> = {
-  from: { type: text(isPrefix, isName), brief: 'A subnet, an address or a vLAN (default: any)' },
-  to: { type: text(isPrefix, isName), brief: 'As `from`' },
-  proto: { type: choice(['tcp', 'udp', 'icmp']), brief: 'IP protocol (default: any)' },
-  port: { type: integer(1, 65_535), brief: 'Destination port of tcp or udp' },
+  from: { type: text(isPrefix, isName), brief: 'A subnet, an address or a vLAN (default: any)', format: 1 },
+  to: { type: text(isPrefix, isName), brief: 'As `from`', format: 1 },
+  proto: { type: choice(['tcp', 'udp', 'icmp']), brief: 'IP protocol (default: any)', format: 1 },
+  port: { type: integer(1, 65_535), brief: 'Destination port of tcp or udp', format: 1 },
   via: {
     type: text(isAddress, isName),
     brief: 'Next hop: a neighbour of the router, or its address',
-    isRequired: true
+    isRequired: true,
+    format: 1
   }
 }
 
@@ -127,31 +128,36 @@ export const entityWords: Words<EntityWords> = {
     brief: 'Routes of a router: none, static (the default, computed from this file), or a routing protocol',
     only: 'router',
     hasDefault: true,
-    restarts: true
+    restarts: true,
+    format: 1
   },
   multicast: {
     type: choice(['pim']),
     brief: 'Multicast forwarding of a router with PIM sparse mode',
     only: 'router',
     hasDefault: true,
-    restarts: true
+    restarts: true,
+    format: 1
   },
   nat: {
     type: text(isName),
     brief: 'The outside vLAN: packets to it get the address of the router',
     only: 'router',
-    restarts: true
+    restarts: true,
+    format: 1
   },
   rules: {
     type: { kind: 'list', of: { kind: 'map', words: ruleWords }, max: specLimits.rules },
     brief: 'Policy routing: the first matching rule decides',
-    only: 'router'
+    only: 'router',
+    format: 1
   },
   anycast: {
     type: { kind: 'list', of: text(isAddress), max: specLimits.anycast, maxWritten: maxAnycast },
     brief: 'Addresses shared by several vHosts; routers forward to the nearest',
     only: 'host',
-    restarts: true
+    restarts: true,
+    format: 1
   }
 }
 
@@ -171,16 +177,19 @@ export interface ContainerSettings {
 export const containerWords: Words<ContainerSettings> = {
   entrypoint: {
     type: { kind: 'command' },
-    brief: 'Replaces the entry point and the command of a container image'
+    brief: 'Replaces the entry point and the command of a container image',
+    format: 2
   },
-  command: { type: { kind: 'command' }, brief: 'Replaces the command of a container image' },
+  command: { type: { kind: 'command' }, brief: 'Replaces the command of a container image', format: 2 },
   user: {
     type: { ...text(isContainerUser), hint: 'is not a user: write `web` or `1000:1000`' },
-    brief: 'Runs the program of a container image as this user, such as web or 1000:1000'
+    brief: 'Runs the program of a container image as this user, such as web or 1000:1000',
+    format: 2
   },
   services: {
     type: choice(['none']),
-    brief: 'none: `files:` such as /etc/frr/frr.conf start no service, because the image or `run:` does that'
+    brief: 'none: `files:` such as /etc/frr/frr.conf start no service, because the image or `run:` does that',
+    format: 2
   }
 }
 
@@ -199,22 +208,29 @@ export interface PlacementWords {
 }
 
 export const placementWords: Words<PlacementWords> = {
-  on: { type: text(() => true), brief: 'The host that runs it, by name or id' },
-  after: { type: names, brief: 'Entities that must run before `apply` starts this one' },
+  on: { type: text(() => true), brief: 'The host that runs it, by name or id', format: null },
+  after: { type: names, brief: 'Entities that must run before `apply` starts this one', format: null },
   near: {
     type: names,
-    brief: 'Entities beside which it runs: on their host if it fits there, else close to it'
+    brief: 'Entities beside which it runs: on their host if it fits there, else close to it',
+    format: null
   },
-  apart: { type: names, brief: 'Entities that must run on other hosts than this one, also its own copies' },
+  apart: {
+    type: names,
+    brief: 'Entities that must run on other hosts than this one, also its own copies',
+    format: null
+  },
   restart: {
     type: choice(restartPolicies),
     brief:
       'After a failure of the machine or its host: failover to another host, on-failure on the same host, or never',
-    hasDefault: true
+    hasDefault: true,
+    format: null
   },
   keep: {
     type: { kind: 'flag' },
     brief: 'Stores its changed files on the disk of its host, so that they survive restarts and reboots',
-    hasDefault: true
+    hasDefault: true,
+    format: null
   }
 }

@@ -18,7 +18,7 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import { makeFolder, replaceFile } from '#process/durable.ts'
 import type { EntityRun } from '#slice/status.ts'
 import { crypto } from '../local/crypto.ts'
-import type { EventLog } from '../local/event-log.ts'
+import type { EventLog } from '../events/event-log.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 

@@ -15,7 +15,7 @@ import { renameDurably, syncFileSystem, syncPath } from '#process/durable.ts'
 import { inFolder } from '#process/folder-jail.ts'
 import { programPath } from '#process/programs.ts'
 import { run, spawn } from '#process/spawn.ts'
-import { nextData } from '#syscalls/sparse-file.ts'
+import { nextData } from '#syscalls/files/sparse-file.ts'
 
 /** The files of one machine: an entry in the folder of a slice. */
 export interface KeptEntry {

@@ -16,7 +16,7 @@ import { descendsFrom, type FileHistory, newestCopy } from '#core/run/file-histo
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { readHistory } from '#slice/archive-history.ts'
-import type { EventLog } from '../local/event-log.ts'
+import type { EventLog } from '../events/event-log.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import { fileHistory } from '#slice/status.ts'

@@ -15,7 +15,7 @@ import type { PullProgress } from '#images/pull.ts'
 import type { ImageStore } from '#images/store.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
-import type { EventLog } from '../local/event-log.ts'
+import type { EventLog } from '../events/event-log.ts'
 import type { Settings } from '../local/settings.ts'
 import { ImageExchange } from './image-exchange.ts'
 import { ImageLookup } from './image-lookup.ts'
@@ -59,29 +59,32 @@ export class Images {
 
   constructor(parts: ImagesParts) {
     this.#parts = parts
-    this.#store = parts.store
+    const { store, database, mesh, records, peers, eventLog, settings, limits } = parts
+    const onChange = (): void => this.#changed()
+    this.#store = store
     this.#exchange = new ImageExchange(parts.mesh, parts.store, {
       canFetch: (member, image) => this.#owners.canFetch(member, image),
       canRead: (member, image) => this.#canRead(member, image)
     })
     this.#owners = new ImageOwners({
-      ...parts,
+      ...{ store, database, records, onChange },
       owner: parts.owner.publicKey,
       self: parts.mesh.self,
       publicImages: () => parts.limits().publicImages,
       showsImage: async (host, image) => {
         await parts.peers.connect(host).catch(() => undefined)
         return this.#exchange.showsImage(host, image)
-      },
-      onChange: () => this.#changed()
+      }
     })
-    this.#pulls = new ImagePulls({ ...parts, exchange: this.#exchange })
-    this.#lookup = new ImageLookup({ ...parts, exchange: this.#exchange })
+    this.#pulls = new ImagePulls({ store, mesh, peers, exchange: this.#exchange })
+    this.#lookup = new ImageLookup({ store, mesh, records, peers, settings, exchange: this.#exchange })
     this.#wanted = new WantedImages({
-      ...parts,
+      store,
+      eventLog,
+      limits,
+      onChange,
       pulls: this.#pulls,
-      owners: this.#owners,
-      onChange: () => this.#changed()
+      owners: this.#owners
     })
     parts.mesh.on(({ kind }) => {
       if (kind === 'member-connected') this.#wanted.retryAll()

@@ -19,8 +19,8 @@ import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from 
 import { parseJson } from '#core/base/json.ts'
 import { settingsCopyName } from './settings.ts'
 import { crypto, signerOf } from './crypto.ts'
-import { eventsFolderName } from './event-file.ts'
 
+export const eventsFolderName = 'events'
 /** Unknown fields come from newer releases and are ignored. */
 const hostFile = z.object({
   name: z.string(),

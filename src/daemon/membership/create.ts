@@ -2,7 +2,7 @@
 import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
-import type { EventLog } from '../local/event-log.ts'
+import type { EventLog } from '../events/event-log.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'

@@ -5,7 +5,7 @@ import { answerJoinRequest, encodeJoinAnswer, type JoinAnswer, maxJoinBytes } fr
 import type { HostId, PublicKey } from '#core/base/ids.ts'
 import { checkRenewRequest, grantRenewal, isRenewRequest, unconfirmedJoin } from '#core/records/renewal.ts'
 import { crypto } from '../local/crypto.ts'
-import type { EventLog } from '../local/event-log.ts'
+import type { EventLog } from '../events/event-log.ts'
 import type { Records } from '../records/records.ts'
 import type { Host } from '../peers/host.ts'
 import type { KnownJoins } from './known-joins.ts'

@@ -11,7 +11,7 @@ import type { SignedRecord } from '#core/records/record.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
 import * as z from 'zod'
-import type { EventLog } from '../local/event-log.ts'
+import type { EventLog } from '../events/event-log.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 

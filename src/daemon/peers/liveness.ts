@@ -15,7 +15,7 @@ import type { SignedRecord } from '#core/records/record.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
 import { crypto } from '../local/crypto.ts'
-import type { EventLog } from '../local/event-log.ts'
+import type { EventLog } from '../events/event-log.ts'
 import { meshTopic } from '../records/record-gossip.ts'
 import type { Records } from '../records/records.ts'
 

@@ -13,7 +13,7 @@ import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
 import type { HostRow } from '#api/results.ts'
 import { crypto } from '../local/crypto.ts'
-import type { EventLog } from '../local/event-log.ts'
+import type { EventLog } from '../events/event-log.ts'
 import { type Host, localMembership } from './host.ts'
 import type { Records } from '../records/records.ts'
 import { storeAddresses, withLastGood } from './known-peers.ts'
@@ -69,7 +69,7 @@ export class Peers {
     this.coordinates = new Coordinates(options.mesh)
     this.#checkTimer = setInterval(() => this.#disconnectNonMembers(), checkEveryMs)
     this.#liveness = new LivenessMonitor({
-      ...options,
+      ...{ records: options.records, mesh: options.mesh, eventLog: options.eventLog, log: options.log },
       self: identity.id,
       signer: identity.host,
       nameOf: (host) => this.nameOf(host),

@@ -1,7 +1,7 @@
 /** Compares this host's clock with those of its neighbours, and reports when they disagree. */
 import type { HostId, Instant, WallTime } from '#core/base/ids.ts'
 import { ClockMonitor, maxClockErrorMs } from '#core/records/clock.ts'
-import type { EventLog } from '../local/event-log.ts'
+import type { EventLog } from '../events/event-log.ts'
 
 export class NeighbourClocks {
   readonly #monitor = new ClockMonitor()

@@ -4,7 +4,7 @@ import { errorData } from '#core/base/errors.ts'
 import type { RecordName } from '#core/records/record.ts'
 import type { Store } from '#store/contract.ts'
 import { crypto } from '../local/crypto.ts'
-import type { EventLog } from '../local/event-log.ts'
+import type { EventLog } from '../events/event-log.ts'
 
 const section = 'records'
 

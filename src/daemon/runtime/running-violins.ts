@@ -3,7 +3,7 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { LocalPart } from '#core/run/reconcile.ts'
 import type { EntityStatus, SwitchStatus } from '#slice/status.ts'
 import type { Doors } from '../doors/doors.ts'
-import type { EventLog, EventSubject } from '../local/event-log.ts'
+import type { EventLog, EventSubject } from '../events/event-log.ts'
 import type { Records } from '../records/records.ts'
 import type { Claims } from './claims.ts'
 

@@ -67,8 +67,11 @@ export class HandshakeRelay {
     const { mesh, coHosts, hasHybridKeys, log } = this.#options
     const isOld = (host: HostId): boolean => hasHybridKeys(host) === false
     const relays = [...coHosts(violin)].filter((host) => host !== peer && mesh.isMember(host))
-    const ordered = shuffled(relays).toSorted((a, b) => Number(isOld(a)) - Number(isOld(b)))
-    for (const relay of ordered.slice(0, maxRelays)) {
+    // An old relay may be the only one that reaches the peer, so each can be drawn.
+    const ordered = shuffled(relays)
+      .slice(0, maxRelays)
+      .toSorted((a, b) => Number(isOld(a)) - Number(isOld(b)))
+    for (const relay of ordered) {
       const sent = half !== null && (isOld(relay) || isOld(peer)) ? withoutKem(half) : half
       try {
         return await this.#exchangeThrough(relay, { violin, peer, half: sent }, signal)

@@ -2,7 +2,7 @@
 import type { Store } from '#store/contract.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { Images } from '../images/images.ts'
-import type { EventLog } from '../local/event-log.ts'
+import type { EventLog } from '../events/event-log.ts'
 import type { Host } from '../peers/host.ts'
 import type { Loads } from '../peers/loads.ts'
 import type { Peers } from '../peers/peers.ts'

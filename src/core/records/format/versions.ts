@@ -32,9 +32,11 @@ interface Need {
   readonly word: string
 }
 
-function needsOfWords<T>(words: Words<T>, from: NoInfer<T>, of: string, least: number = 1): Need[] {
-  return wordList(words).flatMap(({ field, key, format = least }) =>
-    format === 1 || from[field] === undefined ? [] : [{ version: format, word: `\`${key}:\`${of}` }]
+function needsOfWords<T>(words: Words<T>, from: NoInfer<T>, of: string): Need[] {
+  return wordList(words).flatMap(({ field, key, format }) =>
+    format === null || format === 1 || from[field] === undefined
+      ? []
+      : [{ version: format, word: `\`${key}:\`${of}` }]
   )
 }
 
@@ -46,7 +48,7 @@ function needsOfEntity(entity: SpecEntity): Need[] {
       : [{ version: hostCapabilities[capability].version, word: `\`${key}:\` of ${name}` }]
   return [
     ...needsOfWords(entityWords, entity, ` of ${name}`),
-    ...needsOfWords(containerWords, container, ` of ${name}`, hostCapabilities.extensibleRecords.version),
+    ...needsOfWords(containerWords, container, ` of ${name}`),
     ...need('extensibleRecords', 'memory', limitsPrograms),
     ...need(
       'extensibleRecords',

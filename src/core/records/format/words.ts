@@ -10,14 +10,26 @@ import {
   type UnknownFields
 } from '../../base/cbor.ts'
 import { specLimits } from '../../spec/limits.ts'
-import { collectWords, wordList, type Words, type WordType } from '../../spec/word-types.ts'
+import {
+  collectWords,
+  type Word,
+  wordList,
+  type Words,
+  type WordTable,
+  type WordType
+} from '../../spec/word-types.ts'
 
-/** Release 0.1.0 needs each of its fields, and rejects all others. So later words are written only if they are set. */
+/** A map always has the words of the format that introduced it, its oldest. Later ones are written only if they are set. */
+function isAlwaysWritten<T>(words: Words<T>, { format }: Word): boolean {
+  return Object.values(words as WordTable).every((other) => (format ?? 0) <= (other.format ?? 0))
+}
+
 export function wordsToWire<T>(words: Words<T>, from: NoInfer<T>): Record<string, unknown> {
-  return collectWords(words, ({ field, type, format }) => {
+  return collectWords(words, (word) => {
+    const { field, type } = word
     const value = from[field]
     if (value !== undefined) return valueToWire(type, value)
-    if (format !== undefined) return undefined
+    if (!isAlwaysWritten(words, word)) return undefined
     return type.kind === 'list' ? [] : null
   }) as Record<string, unknown>
 }
@@ -38,7 +50,7 @@ export function readMapWithWords<T, K extends string>(
   required: readonly K[],
   optional: readonly K[] = []
 ): { readonly values: T; readonly fields: Record<K, unknown>; readonly unknown: UnknownFields | undefined } {
-  const first = wordList(words).flatMap(({ field, format }) => (format === undefined ? [field] : []))
+  const first = wordList(words).flatMap((word) => (isAlwaysWritten(words, word) ? [word.field] : []))
   const { fields, unknown = {} } = readExtensibleMap(value, name, [...required, ...first])
   const others = Object.entries(unknown).filter(
     ([field]) => !Object.hasOwn(words, field) && !optional.includes(field as K)
@@ -53,8 +65,8 @@ export function readMapWithWords<T, K extends string>(
 function wordsFromWire<T>(words: Words<T>, wire: Readonly<Record<string, unknown>>): T {
   return collectWords(words, ({ field, type, isRequired, format }) => {
     const item = wire[field] ?? null
-    const isAlwaysWritten = isRequired === true || (type.kind === 'list' && format === undefined)
-    const value = item === null && !isAlwaysWritten ? undefined : valueFromWire(type, item, field)
+    const isNeverNull = isRequired === true || (type.kind === 'list' && format === 1)
+    const value = item === null && !isNeverNull ? undefined : valueFromWire(type, item, field)
     return type.kind === 'list' && (value as unknown[] | undefined)?.length === 0 ? undefined : value
   })
 }

@@ -4,7 +4,7 @@ import { chmodSync, closeSync, constants, mkdirSync, openSync, renameSync, write
 import { basename, dirname } from 'node:path'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { SyscallError } from '#syscalls/libc.ts'
-import { openFolderIn } from '#syscalls/open-folder.ts'
+import { openFolderIn } from '#syscalls/files/open-folder.ts'
 import type { Jail } from './jail.ts'
 
 /**

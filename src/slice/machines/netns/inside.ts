@@ -8,7 +8,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
-import { openPipe, pipeBytes } from '#syscalls/pipe.ts'
+import { openPipe, pipeBytes } from '#syscalls/files/pipe.ts'
 import type { Jail } from './jail.ts'
 import { launchInside } from './launcher.ts'
 

@@ -16,7 +16,7 @@ import {
 } from '#core/base/session.ts'
 import { openPseudoterminal, resizeTerminal } from '#syscalls/pty.ts'
 import { signalGroup, type PipedProgram, type ProgramContext, spawnInside, spawnWithPipes } from './inside.ts'
-import { pipeBytes } from '#syscalls/pipe.ts'
+import { pipeBytes } from '#syscalls/files/pipe.ts'
 import { failSession } from '#process/fail-session.ts'
 import type { Jail } from './jail.ts'
 

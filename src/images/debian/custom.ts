@@ -5,7 +5,7 @@ import { dirname, join, resolve } from 'node:path'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { isName, maxNameLength } from '#core/base/name.ts'
 import { kernelImageName } from '#core/spec/image.ts'
-import type { DebianImage } from './debian.ts'
+import type { DebianImage } from './build.ts'
 
 /** A file or folder to copy from this machine to the image. */
 export interface Copy {

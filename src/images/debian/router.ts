@@ -1,5 +1,5 @@
 /** The image `router`: routing daemons, packet filters, network tools, and everyday commands. */
-import type { DebianImage } from './debian.ts'
+import type { DebianImage } from './build.ts'
 
 export const routerImage: DebianImage = {
   name: 'router',

@@ -1,7 +1,7 @@
 /** Gives an image the commands of iptables, in the variant that the kernel of each entity supports. */
 import { symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ownFolder } from './layout.ts'
+import { ownFolder } from '../layout.ts'
 
 /**
  * User-Mode Linux, which alone has /proc/exitcode, supports only the legacy variant. A `netns` entity can use that only

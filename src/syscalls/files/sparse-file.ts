@@ -1,5 +1,5 @@
 /** Finds the data of a file with holes (lseek(2)). */
-import { check, lastErrno, libc } from './libc.ts'
+import { check, lastErrno, libc } from '../libc.ts'
 
 const lseek = libc.func('long lseek(int fd, long offset, int whence)')
 const SEEK_DATA = 3

@@ -3,7 +3,7 @@
  * file systems mounted there are refused, because a file system in user space (FUSE) could block the caller forever.
  */
 import { constants } from 'node:fs'
-import { allocate, check, libc } from './libc.ts'
+import { allocate, check, libc } from '../libc.ts'
 
 /** Number of the system call, the same on x86-64 and arm64. */
 const openat2Number = 437

@@ -1,5 +1,5 @@
 /** Pipes (pipe(7)). Unlike a socket, a program can open its end of a pipe again by name, for example as /dev/stdout. */
-import { allocate, check, libc } from './libc.ts'
+import { allocate, check, libc } from '../libc.ts'
 
 /** Capacity of a pipe or a terminal. */
 export const pipeBytes = 65_536

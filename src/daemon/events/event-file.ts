@@ -6,9 +6,8 @@ import { appendFileSync, mkdirSync, readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import * as z from 'zod'
 import type { EventRow } from '#api/results.ts'
-import { parseJsonBytes } from './wire.ts'
-
-export const eventsFolderName = 'events'
+import { eventsFolderName } from '../local/identity.ts'
+import { parseJsonBytes } from '../local/wire.ts'
 
 export interface StoredEvent {
   readonly row: EventRow

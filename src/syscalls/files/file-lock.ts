@@ -1,5 +1,5 @@
 /** Locks on open files (flock(2)). The kernel releases a lock when its file is closed, also after a crash. */
-import { errno, lastErrno, libc, SyscallError } from './libc.ts'
+import { errno, lastErrno, libc, SyscallError } from '../libc.ts'
 
 const [LOCK_EX, LOCK_NB] = [2, 4]
 const flockCall = libc.func('int flock(int fd, int operation)')
