@@ -190,7 +190,7 @@ const neighbours: Target = {
 
 const trainReports: Target = {
   name: 'report on the rate of a path',
-  enters: ['slice/forwarder/paths/path-rate.ts decodeTrainReport'],
+  enters: ['frame/paths/path-rate.ts decodeTrainReport'],
   form: 'bytes',
   samples: [encodeTrainReport({ train: 3, rate: 94_000_000 })],
   maxBytes: 16,
@@ -487,10 +487,7 @@ const near = { ip: 0x0a00_0001, port: 4790 }
 /** The input is XORed with the correct answer, because its nonce is random. */
 const answers: Target = {
   name: 'answers to probes',
-  enters: [
-    'slice/forwarder/paths/underlay-paths.ts handleAnswer',
-    'slice/forwarder/paths/path-mtu.ts handleAnswer'
-  ],
+  enters: ['frame/paths/underlay-paths.ts handleAnswer', 'frame/paths/path-mtu.ts handleAnswer'],
   form: 'bytes',
   samples: [new Uint8Array(probeBytes)],
   maxBytes: 64,

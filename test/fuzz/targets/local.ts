@@ -329,11 +329,11 @@ const topologies: Target = {
 const words: Target = {
   name: 'addresses and durations',
   enters: [
-    'core/base/ipv4.ts parseIpv4',
-    'core/base/ipv4.ts parseSubnet',
-    'core/base/ipv6.ts parseIpv6',
-    'core/base/ipv6.ts parseSubnet6',
-    'core/base/networks.ts parseNetwork',
+    'core/ip/ipv4.ts parseIpv4',
+    'core/ip/ipv4.ts parseSubnet',
+    'core/ip/ipv6.ts parseIpv6',
+    'core/ip/ipv6.ts parseSubnet6',
+    'core/ip/networks.ts parseNetwork',
     'syscalls/sockets/socket-address.ts parseIp',
     'cli/base/duration.ts parseDuration'
   ],
