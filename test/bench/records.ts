@@ -2,7 +2,8 @@
  * Measures the cost of records at planned sizes: bytes until two large stores agree, time of a change,
  * memory of a host in a process of many, time of a view.
  */
-import { answerSync, applySync, accessToScopes, syncRequest } from '#core/records/sync.ts'
+import { answerSync, applySync, syncRequest } from '#core/records/sync.ts'
+import { accessToScopes } from '../core/records/access.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import { nodeCache } from '#core/records/tree.ts'
 import { viewRecords } from '#core/records/view.ts'

@@ -4,7 +4,7 @@ import { Election } from '#core/election/election.ts'
 import { decodeMessage, encodeMessage } from '#core/election/message.ts'
 import type { Command, ForwarderStart } from '#slice/forwarder/base/contract.ts'
 import { ForwarderLoop } from '#slice/forwarder/loop.ts'
-import { openTapSource } from '#slice/forwarder/ports/ports.ts'
+import { openTapSource } from './forwarder/tap-source.ts'
 
 const port = parentPort
 if (port === null) throw new Error('runs in a worker thread')

@@ -89,11 +89,6 @@ export interface SyncAccess {
   readonly provesHolder: (record: SignedRecord) => boolean
 }
 
-/** Returns access to these scopes only. */
-export function accessToScopes(scopes: readonly Scope[]): SyncAccess {
-  return { allows: (scope) => scopes.includes(scope), wants: () => true, provesHolder: () => false }
-}
-
 /** Creates the first request for these scopes. The caller only passes scopes that both sides hold. */
 export function syncRequest(set: RecordSet, scopes: readonly Scope[], now: WallTime): Uint8Array {
   const digest = new Digest(set, now)

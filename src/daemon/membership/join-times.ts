@@ -24,35 +24,31 @@ const storedTime = z.object({ since: z.number(), until: z.number() })
 /** Longest host name that an event prints. */
 const maxPrintedName = 64
 
+interface JoinTimesParts {
+  readonly records: Records
+  readonly mesh: Pick<Mesh, 'members'>
+  readonly store: Store
+  readonly eventLog: EventLog
+}
+
 export class JoinTimes {
-  readonly #records: Records
-  readonly #mesh: Pick<Mesh, 'members'>
-  readonly #store: Store
-  readonly #eventLog: EventLog
+  readonly #parts: JoinTimesParts
   /** Latest period in which this host was connected, short breaks included; null: none yet. */
   #connected: { readonly since: number; readonly until: number } | null
 
-  constructor(parts: {
-    readonly records: Records
-    readonly mesh: Pick<Mesh, 'members'>
-    readonly store: Store
-    readonly eventLog: EventLog
-  }) {
-    this.#records = parts.records
-    this.#mesh = parts.mesh
-    this.#store = parts.store
-    this.#eventLog = parts.eventLog
-    const stored = this.#store.get(lateSection, connectedKey)
+  constructor(parts: JoinTimesParts) {
+    this.#parts = parts
+    const stored = this.#parts.store.get(lateSection, connectedKey)
     this.#connected = stored === null ? null : (storedTime.safeParse(parseJsonBytes(stored)).data ?? null)
-    this.#records.onChange((changed) => this.#checkRecords(changed))
+    this.#parts.records.onChange((changed) => this.#checkRecords(changed))
   }
 
   /** Returns what this host knows about the join of a host by an invite that ended at `redeemBy`. */
   evidence(host: PublicKey, redeemBy: WallTime): JoinEvidence {
-    if (this.#store.get(lateSection, host) !== null) return 'late'
-    if (this.#store.get(timelySection, host) !== null) return 'timely'
-    const isKnown = this.#records.set.chainOf(host) !== null
-    return evidenceOfNewHost(redeemBy, isKnown ? never : this.#connectedSince(), this.#records.now)
+    if (this.#parts.store.get(lateSection, host) !== null) return 'late'
+    if (this.#parts.store.get(timelySection, host) !== null) return 'timely'
+    const isKnown = this.#parts.records.set.chainOf(host) !== null
+    return evidenceOfNewHost(redeemBy, isKnown ? never : this.#connectedSince(), this.#parts.records.now)
   }
 
   /** Returns whether a host that requests a renewal is known to have joined after its invite had ended. */
@@ -65,19 +61,19 @@ export class JoinTimes {
    * it every minute.
    */
   async check(): Promise<void> {
-    const { now } = this.#records
+    const { now } = this.#parts.records
     const ended = [lateSection, timelySection].flatMap((section) =>
-      this.#store
+      this.#parts.store
         .entries(section)
         .filter(({ key, value }) => key !== connectedKey && Number(parseJsonBytes(value)) < now)
         .map(({ key }) => ({ section, key, value: null }))
     )
-    if (this.#mesh.members().length > 0) {
+    if (this.#parts.mesh.members().length > 0) {
       const last = this.#connected
       const isContinued = last !== null && now - last.until < joinSpreadMs && now >= last.since
       this.#connected = { since: isContinued ? last.since : now, until: now }
     }
-    await this.#store.write([
+    await this.#parts.store.write([
       ...ended,
       ...this.#timelyJoins(),
       {
@@ -90,27 +86,27 @@ export class JoinTimes {
 
   /** Stores that a host joined late, and warns the operator. */
   reportLate(chain: Chain): void {
-    const record = this.#records.set.get('host', chain.subject, '')
+    const record = this.#parts.records.set.get('host', chain.subject, '')
     const name = printable(record?.body.name ?? chain.host ?? '', maxPrintedName)
     const end = new Date(inviteOf(chain)?.redeemBy ?? 0).toISOString()
-    this.#eventLog.add(
+    this.#parts.eventLog.add(
       'invite-used',
       null,
       `${name} joined with an invite that had ended on ${end}; to remove it: violin revoke ${name}`
     )
     const value = encodeJson(chain.endsAt)
     // If writing fails, as on a full disk, the event still warns the operator.
-    this.#store.write([{ section: lateSection, key: chain.subject, value }]).catch(() => undefined)
+    this.#parts.store.write([{ section: lateSection, key: chain.subject, value }]).catch(() => undefined)
   }
 
   /** Returns the entries for hosts that joined in time and are not stored yet. */
   #timelyJoins(): { readonly section: string; readonly key: string; readonly value: Uint8Array }[] {
-    const { now, view } = this.#records
+    const { now, view } = this.#parts.records
     return Array.from(view.members.values(), ({ record }) => record.chain as Chain)
       .filter((chain) => {
         const redeemBy = inviteEnd(chain)
         const isTimely = redeemBy !== null && evidenceOfNewHost(redeemBy, never, now) === 'timely'
-        return isTimely && this.#store.get(timelySection, chain.subject) === null
+        return isTimely && this.#parts.store.get(timelySection, chain.subject) === null
       })
       .map(({ subject, endsAt }) => ({ section: timelySection, key: subject, value: encodeJson(endsAt) }))
   }
@@ -118,11 +114,11 @@ export class JoinTimes {
   /** Returns since when this host is connected; {@link never} if it is not. */
   #connectedSince(): WallTime {
     const { since, until } = this.#connected ?? { since: Infinity, until: -Infinity }
-    return this.#records.now - until < joinSpreadMs ? (since as WallTime) : never
+    return this.#parts.records.now - until < joinSpreadMs ? (since as WallTime) : never
   }
 
   #checkRecords(changed: readonly SignedRecord[]): void {
-    const { set, now } = this.#records
+    const { set, now } = this.#parts.records
     for (const record of changed) {
       if (record.kind !== 'host' || record.chain === null) continue
       const redeemBy = inviteEnd(record.chain)

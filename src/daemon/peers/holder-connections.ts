@@ -15,25 +15,21 @@ const syncEveryMs = 5_000
 /** Maximum number of VIOLINs per round, to keep rounds short. The next round continues with the remaining ones. */
 const violinsPerRound = 16
 
+interface HolderConnectionsOptions {
+  readonly self: HostId
+  readonly records: Records
+  readonly peers: Peers
+  readonly log: Log
+}
+
 export class HolderConnections {
-  readonly #self: HostId
-  readonly #records: Records
-  readonly #peers: Peers
-  readonly #log: Log
+  readonly #options: HolderConnectionsOptions
   readonly #timer: NodeJS.Timeout
   readonly #unlisten: () => void
   #next = 0
 
-  constructor(options: {
-    readonly self: HostId
-    readonly records: Records
-    readonly peers: Peers
-    readonly log: Log
-  }) {
-    this.#self = options.self
-    this.#records = options.records
-    this.#peers = options.peers
-    this.#log = options.log
+  constructor(options: HolderConnectionsOptions) {
+    this.#options = options
     this.#timer = setInterval(() => this.#syncSome(), syncEveryMs)
     this.#unlisten = options.records.onChange((changed) => {
       const violins = changed.filter(({ kind }) => kind === 'violin').map(({ key }) => key as ViolinId)
@@ -48,29 +44,29 @@ export class HolderConnections {
 
   /** Connects to the holders that are this host's neighbours in the gossip topic. */
   #connectNeighbours(violin: ViolinId): void {
-    const holders = this.#records.view.violins.get(violin)?.holders ?? new Set<HostId>()
-    for (const host of holderNeighbours(holders, this.#self)) this.#connect(host, () => undefined)
+    const holders = this.#options.records.view.violins.get(violin)?.holders ?? new Set<HostId>()
+    for (const host of holderNeighbours(holders, this.#options.self)) this.#connect(host, () => undefined)
   }
 
   #syncSome(): void {
-    const violins = this.#records.set.violins()
+    const violins = this.#options.records.set.violins()
     for (let i = 0; i < Math.min(violinsPerRound, violins.length); i++) {
       const violin = violins[this.#next++ % violins.length] as ViolinId
-      const holders = this.#records.view.violins.get(violin)?.holders
+      const holders = this.#options.records.view.violins.get(violin)?.holders
       if (holders === undefined) continue
-      const owners = ownerHosts(this.#records.set, violin)
-      const host = chooseSyncPartner(holders, owners, this.#self, Math.random())
-      if (host !== null) this.#connect(host, () => this.#records.sync.runInBackground(host))
+      const owners = ownerHosts(this.#options.records.set, violin)
+      const host = chooseSyncPartner(holders, owners, this.#options.self, Math.random())
+      if (host !== null) this.#connect(host, () => this.#options.records.sync.runInBackground(host))
     }
   }
 
   /** Connects to a host unless it left or was revoked. */
   #connect(host: HostId, onConnected: () => unknown): void {
-    if (this.#peers.stateOf(host) === 'left') return
-    this.#peers
+    if (this.#options.peers.stateOf(host) === 'left') return
+    this.#options.peers
       .connect(host)
       .then(onConnected, (error: unknown) =>
-        this.#log.debug('holder not reached', { host, reason: errorData(error).message })
+        this.#options.log.debug('holder not reached', { host, reason: errorData(error).message })
       )
   }
 }

@@ -34,15 +34,19 @@ const dialTimeoutMs = 5_000
 const maxFormerNames = 1_024
 const lookupTimeoutMs = 5_000
 
+interface PeersOptions {
+  readonly host: Host
+  readonly records: Records
+  readonly store: Store
+  readonly mesh: Mesh
+  readonly eventLog: EventLog
+  readonly log: Log
+}
+
 export class Peers {
+  readonly #options: PeersOptions
   readonly coordinates: Coordinates
-  readonly #host: Host
   readonly #self: HostId
-  readonly #records: Records
-  readonly #store: Store
-  readonly #mesh: Mesh
-  readonly #eventLog: EventLog
-  readonly #log: Log
   readonly #dialling = new Map<HostId, Promise<void>>()
   readonly #liveness: LivenessMonitor
   readonly #dialledAt = new Map<HostId, number>()
@@ -50,22 +54,10 @@ export class Peers {
   readonly #formerNames = new Map<HostId, string>()
   readonly #checkTimer: NodeJS.Timeout
 
-  constructor(options: {
-    readonly host: Host
-    readonly records: Records
-    readonly store: Store
-    readonly mesh: Mesh
-    readonly eventLog: EventLog
-    readonly log: Log
-  }) {
+  constructor(options: PeersOptions) {
+    this.#options = options
     const { identity } = options.host
-    this.#host = options.host
     this.#self = identity.id
-    this.#records = options.records
-    this.#store = options.store
-    this.#mesh = options.mesh
-    this.#eventLog = options.eventLog
-    this.#log = options.log
     this.coordinates = new Coordinates(options.mesh)
     this.#checkTimer = setInterval(() => this.#disconnectNonMembers(), checkEveryMs)
     this.#liveness = new LivenessMonitor({
@@ -96,23 +88,23 @@ export class Peers {
 
   /** Publishes this host's record in the DHT. */
   async announce(record: Uint8Array, self: PublicKey): Promise<void> {
-    await this.#mesh
+    await this.#options.mesh
       .putDhtValue(dhtKey(self), record, answerTimeout(lookupTimeoutMs))
       .catch((error: unknown) => {
-        this.#log.debug('storing the record of this host in the DHT failed', {
+        this.#options.log.debug('storing the record of this host in the DHT failed', {
           reason: errorData(error).message
         })
       })
   }
 
   isConnected(host: HostId): boolean {
-    return host === this.#self || this.#mesh.isMember(host)
+    return host === this.#self || this.#options.mesh.isMember(host)
   }
 
   /** Connects to a member unless it is connected. Throws ViolinError `nobody-reachable`, `revoked`. */
   async connect(host: HostId): Promise<void> {
     if (this.isConnected(host)) return
-    if (localMembership(this.#host, this.#records) === 'revoked')
+    if (localMembership(this.#options.host, this.#options.records) === 'revoked')
       throw new ViolinError(
         'revoked',
         `this host was revoked: ${this.nameOf(host)} rejects its records`,
@@ -131,7 +123,7 @@ export class Peers {
    */
   async connectNamed(namesOrIds: readonly string[]): Promise<void> {
     const wanted = new Set(namesOrIds)
-    const named = [...this.#records.view.members.values()].filter(
+    const named = [...this.#options.records.view.members.values()].filter(
       ({ host, body }) => wanted.has(host) || wanted.has(body.name)
     )
     const living = named.filter(({ host }) => !['dead', 'left'].includes(this.stateOf(host)))
@@ -141,12 +133,12 @@ export class Peers {
   /** Returns the display name of a host, also of a former member; its id if no name is known. */
   nameOf(host: HostId): string {
     const key = publicKeyOf(host)
-    const record = key === null ? null : this.#records.set.get('host', key, '')
+    const record = key === null ? null : this.#options.records.set.get('host', key, '')
     return record?.body.name ?? this.#formerNames.get(host) ?? host
   }
 
   isRevoked(host: HostId): boolean {
-    return this.#records.membership.revokedAmong([host]).size > 0
+    return this.#options.records.membership.revokedAmong([host]).size > 0
   }
 
   /** Returns whether a host left the mesh or was revoked. */
@@ -155,7 +147,7 @@ export class Peers {
   }
 
   stateOf(host: HostId): HostRow['state'] {
-    if (this.#records.view.members.get(host)?.body.left === true) return 'left'
+    if (this.#options.records.view.members.get(host)?.body.left === true) return 'left'
     return this.#liveness.stateOf(host)
   }
 
@@ -177,27 +169,27 @@ export class Peers {
     if (lostForMs === null) return null
     const now = performance.now()
     const isTried = this.isConnected(host) || now - (this.#dialledAt.get(host) ?? -Infinity) < redialAfterMs
-    if (!isTried && this.#records.view.members.has(host)) {
+    if (!isTried && this.#options.records.view.members.has(host)) {
       this.#dialledAt.set(host, now)
       this.connect(host).catch((error: unknown) =>
-        this.#log.debug('host not reached', { host, reason: errorData(error).message })
+        this.#options.log.debug('host not reached', { host, reason: errorData(error).message })
       )
     }
     return this.#liveness.stateOf(host) === 'dead' ? lostForMs : null
   }
 
   async #dial(host: HostId): Promise<void> {
-    const announced = this.#records.view.members.get(host)?.body.addresses ?? []
-    const dialError = await this.#tryDial(host, withLastGood(this.#store, host, announced))
+    const announced = this.#options.records.view.members.get(host)?.body.addresses ?? []
+    const dialError = await this.#tryDial(host, withLastGood(this.#options.store, host, announced))
     if (dialError === null) return
     // The host's address may have changed since its record arrived here.
-    const key = this.#records.view.members.get(host)?.key
+    const key = this.#options.records.view.members.get(host)?.key
     const stored =
       key === undefined
         ? null
-        : await this.#mesh.getDhtValue(dhtKey(key), answerTimeout(lookupTimeoutMs)).catch(() => null)
+        : await this.#options.mesh.getDhtValue(dhtKey(key), answerTimeout(lookupTimeoutMs)).catch(() => null)
     if (key !== undefined && stored !== null) {
-      const record = parseHostRecord(dhtKey(key), stored, this.#records.set.root)
+      const record = parseHostRecord(dhtKey(key), stored, this.#options.records.set.root)
       if (record !== null && (await this.#tryDial(host, record.addresses)) === null) return
     }
     throw new ViolinError(
@@ -208,7 +200,7 @@ export class Peers {
   }
 
   async #tryDial(host: HostId, addresses: readonly string[]): Promise<unknown> {
-    return this.#mesh.connect(host, addresses, answerTimeout(dialTimeoutMs)).then(
+    return this.#options.mesh.connect(host, addresses, answerTimeout(dialTimeoutMs)).then(
       () => null,
       (error: unknown) => error
     )
@@ -219,31 +211,31 @@ export class Peers {
    * connect again.
    */
   #disconnectNonMembers(): void {
-    const members = this.#mesh.members()
-    const { membership, view } = this.#records
+    const members = this.#options.mesh.members()
+    const { membership, view } = this.#options.records
     const revoked = membership.revokedAmong(members)
     for (const peer of members) {
       const name = this.nameOf(peer)
-      if (revoked.has(peer)) this.#eventLog.add('host-revoked', null, `${name} was revoked`)
+      if (revoked.has(peer)) this.#options.eventLog.add('host-revoked', null, `${name} was revoked`)
       else if (view.displaced.has(peer)) {
         const holder = membership.slotHolderOf(peer)
         const by = holder === null ? 'another host' : this.nameOf(holder)
-        this.#eventLog.add('host-displaced', null, `${name} lost its invite slot to ${by}`)
+        this.#options.eventLog.add('host-displaced', null, `${name} lost its invite slot to ${by}`)
       } else if (this.#hasLapsed(peer))
-        this.#eventLog.add('host-lapsed', null, `the membership of ${name} expired`)
+        this.#options.eventLog.add('host-lapsed', null, `the membership of ${name} expired`)
       else continue
-      this.#mesh
+      this.#options.mesh
         .hangUp(peer)
         .catch((error: unknown) =>
-          this.#log.debug('closing a connection failed', { peer, reason: errorData(error).message })
+          this.#options.log.debug('closing a connection failed', { peer, reason: errorData(error).message })
         )
     }
   }
 
   #hasLapsed(peer: HostId): boolean {
     const key = publicKeyOf(peer)
-    const chain = key === null ? null : this.#records.membership.chainOf(key)
-    return chain !== null && chain.endsAt <= this.#records.now
+    const chain = key === null ? null : this.#options.records.membership.chainOf(key)
+    return chain !== null && chain.endsAt <= this.#options.records.now
   }
 
   /**
@@ -251,15 +243,16 @@ export class Peers {
    * serve every pair. Only connections that liveness or a request needs are relayed.
    */
   #connectInSmallMesh(host: HostId): void {
-    const member = this.#records.view.members.get(host)
+    const member = this.#options.records.view.members.get(host)
     if (member === undefined || member.body.left || this.isConnected(host)) return
-    if (this.#records.view.members.size > maxFullMesh) return
-    const addresses = withLastGood(this.#store, host, member.body.addresses)
-    if (addresses.length === 0 || localMembership(this.#host, this.#records) === 'revoked') return
-    this.#mesh
+    if (this.#options.records.view.members.size > maxFullMesh) return
+    const addresses = withLastGood(this.#options.store, host, member.body.addresses)
+    if (addresses.length === 0 || localMembership(this.#options.host, this.#options.records) === 'revoked')
+      return
+    this.#options.mesh
       .dial(addresses, answerTimeout(dialTimeoutMs))
       .catch((error: unknown) =>
-        this.#log.debug('member not reached', { host, reason: errorData(error).message })
+        this.#options.log.debug('member not reached', { host, reason: errorData(error).message })
       )
   }
 
@@ -272,9 +265,12 @@ export class Peers {
 
   async #saveAddresses(peer: HostId, dialled: readonly string[]): Promise<void> {
     try {
-      await storeAddresses(this.#store, peer, dialled, await this.#mesh.addressesOf(peer))
+      await storeAddresses(this.#options.store, peer, dialled, await this.#options.mesh.addressesOf(peer))
     } catch (error: unknown) {
-      this.#log.debug('storing the address of a peer failed', { peer, reason: errorData(error).message })
+      this.#options.log.debug('storing the address of a peer failed', {
+        peer,
+        reason: errorData(error).message
+      })
     }
   }
 }

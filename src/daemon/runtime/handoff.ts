@@ -26,23 +26,19 @@ export interface HandoffResult {
   readonly term: number
 }
 
-export class Handoffs {
-  readonly #identity: Identity
-  readonly #slices: Slices
-  readonly #peers: Peers
-  readonly #mesh: Mesh
+interface HandoffsParts {
+  readonly identity: Identity
+  readonly records: Records
+  readonly slices: Slices
+  readonly peers: Peers
+  readonly mesh: Mesh
+}
 
-  constructor(parts: {
-    readonly identity: Identity
-    readonly records: Records
-    readonly slices: Slices
-    readonly peers: Peers
-    readonly mesh: Mesh
-  }) {
-    this.#identity = parts.identity
-    this.#slices = parts.slices
-    this.#peers = parts.peers
-    this.#mesh = parts.mesh
+export class Handoffs {
+  readonly #parts: HandoffsParts
+
+  constructor(parts: HandoffsParts) {
+    this.#parts = parts
     const verifier = new RequestVerifier(parts.identity.id, parts.records)
     protocol.serve(parts.mesh, async (signed) => {
       const { violin, request } = verifier.verify('handoff', signed, handoffRequest)
@@ -52,7 +48,7 @@ export class Handoffs {
 
   /** Hands over a vSwitch that is active on this host; `to` null: to the next candidate. Throws ViolinError. */
   async handoffHere(violin: ViolinId, lan: string, to: HostId | null): Promise<HandoffResult> {
-    const slice = this.#slices.get(violin)
+    const slice = this.#parts.slices.get(violin)
     if (slice !== null) return slice.call('handoff', { lan, to })
     throw new ViolinError(
       'not-running-here',
@@ -66,11 +62,11 @@ export class Handoffs {
    * ViolinError.
    */
   async handoffAt(active: HostId, violin: ViolinId, lan: string, to: HostId | null): Promise<HandoffResult> {
-    const { id, mesh, owner } = this.#identity
+    const { id, mesh, owner } = this.#parts.identity
     if (active === id) return this.handoffHere(violin, lan, to)
-    await this.#peers.connect(active)
+    await this.#parts.peers.connect(active)
     const signed = signRequest('handoff', active, violin, { lan, to }, mesh, owner)
-    const result = await protocol.ask(this.#mesh, active, signed, AbortSignal.timeout(handoffTimeoutMs))
+    const result = await protocol.ask(this.#parts.mesh, active, signed, AbortSignal.timeout(handoffTimeoutMs))
     return { active: result.active as HostId, term: result.term }
   }
 }

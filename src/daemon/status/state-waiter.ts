@@ -22,16 +22,10 @@ export interface WaitingParts {
 }
 
 export class StateWaiter {
-  readonly #violins: Violins
-  readonly #records: Records
-  readonly #peers: Peers
-  readonly #statuses: Statuses
+  readonly #parts: WaitingParts
 
   constructor(parts: WaitingParts) {
-    this.#violins = parts.violins
-    this.#records = parts.records
-    this.#peers = parts.peers
-    this.#statuses = parts.statuses
+    this.#parts = parts
   }
 
   /**
@@ -50,10 +44,10 @@ export class StateWaiter {
     const hosts = hostsOf(original)
     /** Entities that failed once. True: they were started again since. */
     const failed = new Map<string, boolean>()
-    const nameOf = (host: HostId): string => this.#peers.nameOf(host)
+    const nameOf = (host: HostId): string => this.#parts.peers.nameOf(host)
     let missing = describeMissing(violin, 'running', new Map(), nameOf)
-    for await (const statuses of this.#statuses.follow(hosts, violin.id, deadline)) {
-      const now = this.#records.view.violins.get(violin.id) ?? violin
+    for await (const statuses of this.#parts.statuses.follow(hosts, violin.id, deadline)) {
+      const now = this.#parts.records.view.violins.get(violin.id) ?? violin
       if (now.record.hash !== violin.record.hash && continuesStart(now, original))
         violin = withoutUnavailable(now, away)
       let running = 0
@@ -65,7 +59,7 @@ export class StateWaiter {
         const isNext = waitsFor.every((one) => reported.has(one) || findByName(expected, one) === undefined)
         if (state === 'running' && isNext && !reported.has(entity.name)) {
           reported.add(entity.name)
-          const where = this.#peers.nameOf(host as HostId)
+          const where = this.#parts.peers.nameOf(host as HostId)
           yield {
             kind: 'step',
             text: `${entity.name} runs on ${where}${bootMs === null ? '' : ` (${(bootMs / 1000).toFixed(1)} s)`}`
@@ -110,13 +104,13 @@ export class StateWaiter {
     timeoutMs: number
   ): AsyncGenerator<Progress, void, void> {
     const hosts = hostsOf(violin)
-    for await (const statuses of this.#statuses.follow(hosts, violin.id, deadline)) {
+    for await (const statuses of this.#parts.statuses.follow(hosts, violin.id, deadline)) {
       // Do not wait for hosts that are disconnected now: they receive the deletion later.
       const runningHosts = hosts.filter(
-        (host) => this.#peers.isConnected(host) && statuses.get(host)?.runs !== null
+        (host) => this.#parts.peers.isConnected(host) && statuses.get(host)?.runs !== null
       )
       if (runningHosts.length > 0) {
-        const names = runningHosts.map((host) => this.#peers.nameOf(host)).join(', ')
+        const names = runningHosts.map((host) => this.#parts.peers.nameOf(host)).join(', ')
         yield {
           kind: 'waiting',
           text: `stopping ${violin.name} on ${runningHosts.length} of ${hosts.length} hosts: ${names}`
@@ -124,8 +118,8 @@ export class StateWaiter {
         continue
       }
       const unreachable = hosts
-        .filter((host) => !this.#peers.isConnected(host) && !this.#peers.isFormerMember(host))
-        .map((host) => this.#peers.nameOf(host))
+        .filter((host) => !this.#parts.peers.isConnected(host) && !this.#parts.peers.isFormerMember(host))
+        .map((host) => this.#parts.peers.nameOf(host))
       yield {
         kind: 'done',
         text:
@@ -145,13 +139,13 @@ export class StateWaiter {
   /** Resolves when the VIOLIN is in a state. Throws `unknown-violin`, and `timeout` with the missing parts. */
   async wait(name: string, state: 'running' | 'gone', timeoutMs: number): Promise<{ state: ViolinState }> {
     const deadline = AbortSignal.timeout(timeoutMs)
-    const violin = this.#violins.find(name, state === 'gone')
+    const violin = this.#parts.violins.find(name, state === 'gone')
     const hosts = hostsOf(violin)
-    const nameOf = (host: HostId): string => this.#peers.nameOf(host)
+    const nameOf = (host: HostId): string => this.#parts.peers.nameOf(host)
     let missing = describeMissing(violin, state, new Map(), nameOf)
-    for await (const statuses of this.#statuses.follow(hosts, violin.id, deadline)) {
+    for await (const statuses of this.#parts.statuses.follow(hosts, violin.id, deadline)) {
       // Read the record again, because it may have changed.
-      const now = this.#records.view.violins.get(violin.id)
+      const now = this.#parts.records.view.violins.get(violin.id)
       const reached = now === undefined ? 'gone' : stateOf(now, statuses)
       // The VIOLIN is gone only if all hosts have answered: the others may still run it.
       if (reached === state && (state === 'running' || statuses.size === hosts.length))

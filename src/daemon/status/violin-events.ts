@@ -31,30 +31,24 @@ const rows: z.ZodType<HostEvents> = z
   .max(maxRows)
 const protocol = jsonProtocol('events', question, rows)
 
-export class ViolinEvents {
-  readonly #self: HostId
-  readonly #records: Records
-  readonly #eventLog: EventLog
-  readonly #mesh: Mesh
-  readonly #nameOf: (host: HostId) => string
+interface ViolinEventsParts {
+  readonly self: HostId
+  readonly records: Records
+  readonly eventLog: EventLog
+  readonly mesh: Mesh
+  readonly nameOf: (host: HostId) => string
+}
 
-  constructor(parts: {
-    readonly self: HostId
-    readonly records: Records
-    readonly eventLog: EventLog
-    readonly mesh: Mesh
-    readonly nameOf: (host: HostId) => string
-  }) {
-    this.#self = parts.self
-    this.#records = parts.records
-    this.#eventLog = parts.eventLog
-    this.#mesh = parts.mesh
-    this.#nameOf = parts.nameOf
+export class ViolinEvents {
+  readonly #parts: ViolinEventsParts
+
+  constructor(parts: ViolinEventsParts) {
+    this.#parts = parts
     parts.records.onChange((changed) => {
       for (const record of changed) parts.eventLog.observe(record.issuedAt)
     })
     protocol.serve(parts.mesh, (request, from) => {
-      const current = this.#records.view.violins.get(request.violin as ViolinId)
+      const current = this.#parts.records.view.violins.get(request.violin as ViolinId)
       return Promise.resolve(
         current !== undefined && mayRead(current, from) ? this.#localEvents(current) : []
       )
@@ -63,19 +57,19 @@ export class ViolinEvents {
 
   /** Returns the events from all hosts, followed by an event for each host that did not answer. */
   async *read(violin: ViolinView): AsyncGenerator<EventRow, void, void> {
-    const hosts = mayRead(violin, this.#self) ? [...violin.holders] : [this.#self]
+    const hosts = mayRead(violin, this.#parts.self) ? [...violin.holders] : [this.#parts.self]
     const histories = await Promise.all(
       hosts.map(async (host) => [host, await this.#request(host, violin)] as const)
     )
     yield* mergeEvents(
       histories.flatMap(([host, history]) =>
-        history === null ? [] : [{ host: this.#nameOf(host), history }]
+        history === null ? [] : [{ host: this.#parts.nameOf(host), history }]
       ),
       violin.name
     )
     for (const [host, history] of histories) {
       if (history !== null) continue
-      const name = this.#nameOf(host)
+      const name = this.#parts.nameOf(host)
       const text = `${name} does not answer; its events are missing`
       const kind: EventKind = 'not-reached'
       yield { at: new Date().toISOString(), kind, violin: violin.name, text, host: name }
@@ -83,13 +77,13 @@ export class ViolinEvents {
   }
 
   #request(host: HostId, violin: ViolinView): Promise<HostEvents | null> {
-    if (host === this.#self) return Promise.resolve(this.#localEvents(violin))
+    if (host === this.#parts.self) return Promise.resolve(this.#localEvents(violin))
     const signal = answerTimeout(answerTimeoutMs)
-    return protocol.ask(this.#mesh, host, { violin: violin.id }, signal).catch(() => null)
+    return protocol.ask(this.#parts.mesh, host, { violin: violin.id }, signal).catch(() => null)
   }
 
   #localEvents(violin: ViolinView): HostEvents {
-    const latest = this.#eventLog.ofViolin(violin.id).slice(-maxRows)
+    const latest = this.#parts.eventLog.ofViolin(violin.id).slice(-maxRows)
     return latest.map(({ at, kind, text }) => ({ at, kind, text: text.slice(0, maxText) }))
   }
 }

@@ -42,22 +42,10 @@ export interface ViolinsParts {
 }
 
 export class Violins {
-  readonly #host: Host
-  readonly #records: Records
-  readonly #peers: Peers
-  readonly #statuses: Statuses
-  readonly #drops: SliceReports<DropStatus>
-  readonly #trunks: SliceReports<TrunkStatus>
-  readonly #counters: SliceReports<SliceCounters>
+  readonly #parts: ViolinsParts
 
   constructor(parts: ViolinsParts) {
-    this.#host = parts.host
-    this.#records = parts.records
-    this.#peers = parts.peers
-    this.#statuses = parts.statuses
-    this.#drops = parts.drops
-    this.#trunks = parts.trunks
-    this.#counters = parts.counters
+    this.#parts = parts
   }
 
   /**
@@ -65,7 +53,9 @@ export class Violins {
    * cannot read it.
    */
   find(nameOrId: string, alsoEnded = false): ViolinView {
-    const all = [...this.#records.view.violins.values()].filter(({ spec }) => alsoEnded || spec !== null)
+    const all = [...this.#parts.records.view.violins.values()].filter(
+      ({ spec }) => alsoEnded || spec !== null
+    )
     const [name, owner] = nameOrId.split('@', 2) as [string, string | undefined]
     const isOwned = owner === undefined ? () => true : this.#ownedBy(owner)
     const named = all.filter(
@@ -81,7 +71,9 @@ export class Violins {
       candidates.length === 1 ? candidates[0] : ownCandidates.length === 1 ? ownCandidates[0] : undefined
     if (match !== undefined) return match
     if (candidates.length > 1) {
-      const owned = candidates.map(({ name: one, ownerHost }) => `${one}@${this.#peers.nameOf(ownerHost)}`)
+      const owned = candidates.map(
+        ({ name: one, ownerHost }) => `${one}@${this.#parts.peers.nameOf(ownerHost)}`
+      )
       // NAME@OWNER can be ambiguous, too: hosts may share a name, and hosts with the same owner key own the same
       // VIOLINs.
       const byOwner = owner === undefined && new Set(owned).size === owned.length
@@ -92,7 +84,7 @@ export class Violins {
         `use ${byOwner ? 'the name with its owner' : 'its id'}: ${options.join(', ')}`
       )
     }
-    this.#records.unread.assertReadable(name)
+    this.#parts.records.unread.assertReadable(name)
     const existingNames = all.flatMap((violin) => (violin.spec === null ? [] : [violin.name]))
     const knownNames = [...new Set(existingNames)].toSorted()
     throw new ViolinError(
@@ -106,10 +98,10 @@ export class Violins {
    * Returns whether a VIOLIN belongs to an owner, given by key, or by name or id of a host. Throws `ambiguous-name`.
    */
   #ownedBy(owner: string): (violin: ViolinView) => boolean {
-    const host = findOwnerHost(owner, this.#records)
+    const host = findOwnerHost(owner, this.#parts.records)
     // A revoked host is no longer a member, but VIOLINs can still be found by its name.
     const isOwnerHost = (one: HostId): boolean =>
-      host === null ? this.#peers.nameOf(one) === owner : one === host
+      host === null ? this.#parts.peers.nameOf(one) === owner : one === host
     return (violin) => violin.owner === owner || violin.ownerHosts.some(isOwnerHost)
   }
 
@@ -121,8 +113,8 @@ export class Violins {
   /** Returns the VIOLIN if this host's owner may change it. Throws `not-owner`. */
   assertOwned(violin: ViolinView): ViolinView {
     if (this.isMine(violin)) return violin
-    const owner = this.#peers.nameOf(violin.ownerHost)
-    const isGone = violin.ownerHosts.every((host) => this.#peers.stateOf(host) === 'left')
+    const owner = this.#parts.peers.nameOf(violin.ownerHost)
+    const isGone = violin.ownerHosts.every((host) => this.#parts.peers.stateOf(host) === 'left')
     throw new ViolinError(
       'not-owner',
       `${violin.name} belongs to ${owner}${isGone ? ', which left the mesh' : ''}; only its owner can change it`,
@@ -134,15 +126,15 @@ export class Violins {
 
   /** Returns the VIOLINs that only this host's owner key can change, each with the other hosts that have the key. */
   listWithOneOwnerKey(): { readonly name: string; readonly others: readonly HostId[] }[] {
-    const self = this.#host.identity.id
-    return [...this.#records.view.violins.values()]
+    const self = this.#parts.host.identity.id
+    return [...this.#parts.records.view.violins.values()]
       .filter((violin) => violin.spec !== null && this.isMine(violin) && violin.founding.owners.length === 1)
       .map(({ name, ownerHosts }) => ({ name, others: ownerHosts.filter((host) => host !== self) }))
   }
 
   async list(): Promise<ListRow[]> {
     const rows = await Promise.all(
-      [...this.#records.view.violins.values()]
+      [...this.#parts.records.view.violins.values()]
         .filter(({ spec }) => spec !== null)
         .map(async (violin): Promise<ListRow> => {
           const statuses = await this.statusesOf(violin)
@@ -153,7 +145,7 @@ export class Violins {
           return {
             name: violin.name,
             id: violin.id,
-            owner: ownerOf(violin, (host) => this.#peers.nameOf(host)),
+            owner: ownerOf(violin, (host) => this.#parts.peers.nameOf(host)),
             state: stateOf(violin, statuses),
             entities: entities.length,
             running: running.length,
@@ -170,13 +162,13 @@ export class Violins {
     const hosts = this.#isGuest(violin) ? [] : hostsOf(violin)
     const [statuses, drops, trunks] = await Promise.all([
       this.statusesOf(violin),
-      this.#drops.of(hosts, violin.id),
-      this.#trunks.of(hosts, violin.id)
+      this.#parts.drops.of(hosts, violin.id),
+      this.#parts.trunks.of(hosts, violin.id)
     ])
     const shown = this.showWith(violin, statuses)
     if (this.#isGuest(violin)) return shown
     const rows = [...drops].flatMap(([host, counts]) =>
-      counts.map(({ reason, frames }) => ({ host: this.#peers.nameOf(host), reason, frames }))
+      counts.map(({ reason, frames }) => ({ host: this.#parts.peers.nameOf(host), reason, frames }))
     )
     return { ...(await this.#withPaths(violin, shown, trunks)), drops: rows }
   }
@@ -188,7 +180,7 @@ export class Violins {
     trunks: ReadonlyMap<HostId, readonly TrunkStatus[]>
   ): Promise<Show> {
     const pathsOf = (all: typeof trunks): readonly ShowPath[] =>
-      showPaths(all, (host) => this.#peers.nameOf(host))
+      showPaths(all, (host) => this.#parts.peers.nameOf(host))
     let paths = pathsOf(trunks)
     if (shown.state !== 'running' || missingPaths(paths, shown.stale).length === 0) return { ...shown, paths }
     // Hosts that have just started may still be agreeing on trunk keys.
@@ -201,17 +193,23 @@ export class Violins {
   /** Returns the counters of the hosts that answer. For a guest there are none. */
   async stats(name: string): Promise<Stats> {
     const violin = this.find(name)
-    const reports = await this.#counters.of(this.#isGuest(violin) ? [] : hostsOf(violin), violin.id)
-    return mergeCounters(reports, (host) => this.#peers.nameOf(host), new Date().toISOString())
+    const reports = await this.#parts.counters.of(this.#isGuest(violin) ? [] : hostsOf(violin), violin.id)
+    return mergeCounters(reports, (host) => this.#parts.peers.nameOf(host), new Date().toISOString())
   }
 
   /** Returns the state of a VIOLIN from the answers of its hosts, without the counters. */
   showWith(violin: ViolinView, statuses: StatusMap): Show {
     const missingHost = (host: HostId): MissingHost | null =>
-      this.#peers.stateOf(host) === 'left' ? 'left' : this.#peers.isRevoked(host) ? 'revoked' : null
-    const lost = this.#records.superseded.lost(violin)
-    const show = buildShow(violin, statuses, (host) => this.#peers.nameOf(host), missingHost, lost)
-    return this.#isGuest(violin) ? guestView(show, this.#peers.nameOf(this.#host.identity.id)) : show
+      this.#parts.peers.stateOf(host) === 'left'
+        ? 'left'
+        : this.#parts.peers.isRevoked(host)
+          ? 'revoked'
+          : null
+    const lost = this.#parts.records.superseded.lost(violin)
+    const show = buildShow(violin, statuses, (host) => this.#parts.peers.nameOf(host), missingHost, lost)
+    return this.#isGuest(violin)
+      ? guestView(show, this.#parts.peers.nameOf(this.#parts.host.identity.id))
+      : show
   }
 
   /** Returns the host that runs or will run an entity. Throws `not-running-here` if the entity has no host yet. */
@@ -219,8 +217,8 @@ export class Violins {
     const [first, ...others] = entity.hosts
     // With a single host, no request is necessary.
     if (first !== undefined && others.length === 0) return first
-    const connected = entity.hosts.filter((host) => this.#peers.isConnected(host))
-    const latest = await this.#statuses.ofAll(connected, violin.id)
+    const connected = entity.hosts.filter((host) => this.#parts.peers.isConnected(host))
+    const latest = await this.#parts.statuses.ofAll(connected, violin.id)
     const { host } = entityState(
       violin,
       entity,
@@ -236,12 +234,12 @@ export class Violins {
 
   /** Returns the trunks of a VIOLIN, as its hosts report them. */
   trunksOf(violin: ViolinView): Promise<ReadonlyMap<HostId, readonly TrunkStatus[]>> {
-    return this.#trunks.of(hostsOf(violin), violin.id)
+    return this.#parts.trunks.of(hostsOf(violin), violin.id)
   }
 
   /** Returns the current statuses of a VIOLIN on its hosts. */
   statusesOf(violin: ViolinView): Promise<StatusMap> {
-    return this.#statuses.ofAll(hostsOf(violin), violin.id)
+    return this.#parts.statuses.ofAll(hostsOf(violin), violin.id)
   }
 
   /**
@@ -249,8 +247,8 @@ export class Violins {
    * founder of a VIOLIN can list any key.
    */
   isMine(violin: ViolinView): boolean {
-    const { publicKey } = this.#host.identity.owner
-    return this.#records.set.get('violin', publicKey, violin.id) !== null
+    const { publicKey } = this.#parts.host.identity.owner
+    return this.#parts.records.set.get('violin', publicKey, violin.id) !== null
   }
 
   /**
@@ -265,11 +263,11 @@ export class Violins {
 
   /** Returns the topology of a VIOLIN that this host's owner may change. Throws as {@link findOwned}. */
   topology(name: string): Topology {
-    const { members } = this.#records.view
-    const names = [...members.keys()].map((host) => this.#peers.nameOf(host))
+    const { members } = this.#parts.records.view
+    const names = [...members.keys()].map((host) => this.#parts.peers.nameOf(host))
     // Two hosts can have the same name; a file then needs the id.
     const wordOf = (host: HostId): string => {
-      const word = this.#peers.nameOf(host)
+      const word = this.#parts.peers.nameOf(host)
       return names.filter((other) => other === word).length > 1 ? host : word
     }
     return editableTopology(this.findOwned(name).spec as Spec, wordOf)
@@ -277,13 +275,15 @@ export class Violins {
 
   /** Returns the entities that this host's owner may see: a guest sees only its own. */
   #visibleEntities(violin: ViolinView): readonly SpecEntity[] {
-    const { id } = this.#host.identity
+    const { id } = this.#parts.host.identity
     const entities = violin.spec?.entities ?? []
     return this.#isGuest(violin) ? entities.filter(({ by }) => by === id) : entities
   }
 
   #isGuest(violin: ViolinView): boolean {
-    return violin.spec !== null && !this.isMine(violin) && isGuestHost(violin.spec, this.#host.identity.id)
+    return (
+      violin.spec !== null && !this.isMine(violin) && isGuestHost(violin.spec, this.#parts.host.identity.id)
+    )
   }
 }
 

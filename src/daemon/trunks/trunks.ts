@@ -39,37 +39,31 @@ const question = z.strictObject({
 const reply = z.strictObject({ half: keyShare.nullable() })
 const protocol = jsonProtocol('trunk', question, reply)
 
+interface TrunkAgreementOptions {
+  readonly self: HostId
+  /** The host's key. */
+  readonly signer: Signer
+  readonly records: Records
+  readonly slices: Slices
+  readonly mesh: Mesh
+  readonly relay: DatagramRelay
+  /** Returns whether the operator lets this host relay for others. */
+  readonly relays: () => boolean
+  readonly log: Log
+}
+
 export class TrunkAgreement {
-  readonly #self: HostId
-  readonly #records: Records
-  readonly #slices: Slices
-  readonly #mesh: Mesh
+  readonly #options: TrunkAgreementOptions
   readonly #relay: HandshakeRelay
   readonly #paths: TrunkPathFinder
-  readonly #log: Log
   readonly #wanted = new Map<string, { readonly violin: ViolinId; readonly peer: HostId }>()
   readonly #agreeing = new Set<string>()
   readonly #timer: NodeJS.Timeout
   readonly #renewal: NodeJS.Timeout
 
-  constructor(options: {
-    readonly self: HostId
-    /** The host's key. */
-    readonly signer: Signer
-    readonly records: Records
-    readonly slices: Slices
-    readonly mesh: Mesh
-    readonly relay: DatagramRelay
-    /** Returns whether the operator lets this host relay for others. */
-    readonly relays: () => boolean
-    readonly log: Log
-  }) {
+  constructor(options: TrunkAgreementOptions) {
+    this.#options = options
     const { self, signer, mesh, relay, log } = options
-    this.#self = self
-    this.#records = options.records
-    this.#slices = options.slices
-    this.#mesh = mesh
-    this.#log = log
     protocol.serve(mesh, async ({ violin, half }, from) => ({
       half: await this.#answer(violin as ViolinId, half, from)
     }))
@@ -88,7 +82,7 @@ export class TrunkAgreement {
       mesh,
       relay,
       log,
-      slices: this.#slices,
+      slices: this.#options.slices,
       isCoHost: (violin, host) => this.#coHosts(violin).has(host),
       authorityMs: (peer) => this.#authorityMs(peer)
     })
@@ -109,10 +103,10 @@ export class TrunkAgreement {
 
   /** Ends all sessions at once; the slices request new ones. */
   endSessions(): void {
-    for (const slice of this.#slices.all())
+    for (const slice of this.#options.slices.all())
       for (const peer of this.#coHosts(slice.violin))
         slice.call('trunkRenew', { peer, authForMs: 0 }).catch((error: unknown) => {
-          this.#log.debug('ending a trunk session failed', { peer, reason: errorData(error).message })
+          this.#options.log.debug('ending a trunk session failed', { peer, reason: errorData(error).message })
         })
   }
 
@@ -132,14 +126,14 @@ export class TrunkAgreement {
    * are not connected.
    */
   #renewAll(): void {
-    for (const slice of this.#slices.all()) {
+    for (const slice of this.#options.slices.all()) {
       for (const peer of this.#coHosts(slice.violin)) {
-        if (!this.#mesh.isMember(peer)) {
+        if (!this.#options.mesh.isMember(peer)) {
           this.#try(slice.violin, peer, true)
           continue
         }
         slice.call('trunkRenew', { peer, authForMs: this.#authorityMs(peer) }).catch((error: unknown) => {
-          this.#log.debug('renewing a trunk failed', { peer, reason: errorData(error).message })
+          this.#options.log.debug('renewing a trunk failed', { peer, reason: errorData(error).message })
         })
       }
     }
@@ -154,28 +148,32 @@ export class TrunkAgreement {
   /** Agrees on a session with a peer if it is connected. `mayRelay`: uses a relay if it is not connected. */
   #try(violin: ViolinId, peer: HostId, mayRelay: boolean): void {
     const key = `${violin} ${peer}`
-    if (!this.#coHosts(violin).has(peer) || this.#slices.get(violin) === null) {
+    if (!this.#coHosts(violin).has(peer) || this.#options.slices.get(violin) === null) {
       this.#wanted.delete(key)
       return
     }
-    if (this.#agreeing.has(key) || !(mayRelay || this.#mesh.isMember(peer))) return
+    if (this.#agreeing.has(key) || !(mayRelay || this.#options.mesh.isMember(peer))) return
     this.#agreeing.add(key)
     this.#agree(violin, peer)
       .then(
         () => this.#wanted.delete(key),
         (error: unknown) =>
-          this.#log.debug('trunk key agreement failed', { violin, peer, reason: errorData(error).message })
+          this.#options.log.debug('trunk key agreement failed', {
+            violin,
+            peer,
+            reason: errorData(error).message
+          })
       )
       .finally(() => this.#agreeing.delete(key))
   }
 
   async #agree(violin: ViolinId, peer: HostId): Promise<void> {
     const signal = answerTimeout(agreeTimeoutMs)
-    if (peer < this.#self) {
+    if (peer < this.#options.self) {
       await this.#exchange(violin, peer, null, signal)
       return
     }
-    const slice = this.#slices.get(violin)
+    const slice = this.#options.slices.get(violin)
     if (slice === null) return
     const ownHalf = await slice.createKeyShare(peer, null)
     const half = await this.#exchange(violin, peer, ownHalf, signal)
@@ -201,13 +199,13 @@ export class TrunkAgreement {
     half: KeyShare | null,
     signal: AbortSignal
   ): Promise<KeyShare | null> {
-    if (!this.#mesh.isMember(peer)) return this.#relay.exchange(violin, peer, half, signal)
+    if (!this.#options.mesh.isMember(peer)) return this.#relay.exchange(violin, peer, half, signal)
     const sent = half !== null && this.#hasHybridKeys(peer) === false ? withoutKem(half) : half
-    return (await protocol.ask(this.#mesh, peer, { violin, half: sent }, signal)).half
+    return (await protocol.ask(this.#options.mesh, peer, { violin, half: sent }, signal)).half
   }
 
   #hasHybridKeys(host: HostId): boolean | null {
-    const member = this.#records.view.members.get(host)
+    const member = this.#options.records.view.members.get(host)
     return member === undefined ? null : hasCapability(member.body, 'hybridKeys')
   }
 
@@ -216,7 +214,7 @@ export class TrunkAgreement {
    * its key share first.
    */
   async #answer(violin: ViolinId, offered: KeyShare | null, from: HostId): Promise<KeyShare | null> {
-    const slice = this.#slices.get(violin)
+    const slice = this.#options.slices.get(violin)
     if (slice === null || !this.#coHosts(violin).has(from)) {
       throw new ViolinError(
         'not-running-here',
@@ -225,7 +223,7 @@ export class TrunkAgreement {
       )
     }
     if (offered === null) {
-      if (this.#self < from) this.want(violin, from)
+      if (this.#options.self < from) this.want(violin, from)
       return null
     }
     const ownHalf = await slice.createKeyShare(from, offered)
@@ -241,7 +239,7 @@ export class TrunkAgreement {
 
   /** Adds the announced addresses of a peer's record to its key share. */
   #withOutside(peer: HostId, half: KeyShare): KeyShare {
-    return withOutsideCandidates(half, this.#records.view.members.get(peer)?.body.addresses ?? [])
+    return withOutsideCandidates(half, this.#options.records.view.members.get(peer)?.body.addresses ?? [])
   }
 
   /**
@@ -249,21 +247,21 @@ export class TrunkAgreement {
    * the last agreement.
    */
   #authorityMs(peer: HostId): number {
-    const { members } = this.#records.view
-    const ends = [peer, this.#self].flatMap((host) => members.get(host)?.membershipEndsAt ?? [])
-    return trunkLeaseMs(ends, authorityMs, this.#records.now)
+    const { members } = this.#options.records.view
+    const ends = [peer, this.#options.self].flatMap((host) => members.get(host)?.membershipEndsAt ?? [])
+    return trunkLeaseMs(ends, authorityMs, this.#options.records.now)
   }
 
   /** Returns the hosts that may have a trunk with this host, because the record assigns both to the same vLAN. */
   #coHosts(violin: ViolinId): ReadonlySet<HostId> {
-    const spec = this.#records.view.violins.get(violin)?.spec ?? null
+    const spec = this.#options.records.view.violins.get(violin)?.spec ?? null
     const hosts = new Set<HostId>()
     for (const lan of spec?.lans ?? []) {
       const members = lanMembers(spec as NonNullable<typeof spec>, lan.name)
-      if (members.includes(this.#self)) for (const host of members) hosts.add(host)
+      if (members.includes(this.#options.self)) for (const host of members) hosts.add(host)
     }
-    hosts.delete(this.#self)
-    for (const revoked of this.#records.membership.revokedAmong(hosts)) hosts.delete(revoked)
+    hosts.delete(this.#options.self)
+    for (const revoked of this.#options.records.membership.revokedAmong(hosts)) hosts.delete(revoked)
     return hosts
   }
 }

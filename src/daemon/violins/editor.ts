@@ -90,30 +90,14 @@ export interface ViolinEditorParts {
 }
 
 export class ViolinEditor {
-  readonly #host: Host
-  readonly #records: Records
-  readonly #peers: Peers
-  readonly #violins: Violins
-  readonly #waiting: StateWaiter
-  readonly #loads: Loads
-  readonly #eventLog: EventLog
-  readonly #images: Images
-  readonly #doors: ViolinEditorParts['doors']
+  readonly #parts: ViolinEditorParts
   readonly #defined: DefinedMachines
   readonly #draftParts: DraftParts
   /** The change that started last; never rejects. */
   #lastChange: Promise<unknown> = Promise.resolve()
 
   constructor(parts: ViolinEditorParts) {
-    this.#host = parts.host
-    this.#records = parts.records
-    this.#peers = parts.peers
-    this.#violins = parts.violins
-    this.#waiting = parts.waiting
-    this.#loads = parts.loads
-    this.#eventLog = parts.eventLog
-    this.#images = parts.images
-    this.#doors = parts.doors
+    this.#parts = parts
     this.#defined = new DefinedMachines(parts.store)
     this.#draftParts = parts
   }
@@ -122,18 +106,18 @@ export class ViolinEditor {
   async plan(topology: Topology, update: boolean = false): Promise<Plan> {
     const planned = await this.#resolve(topology, update)
     const { existing } = planned
-    const { owner } = this.#host.identity
+    const { owner } = this.#parts.host.identity
     const spec = await this.#nextSpec(topology, planned)
     if (existing === null || !isDeepEqual(existing.spec, spec))
-      this.#records.sign(draftVersion(this.#draftParts, existing, { spec, ended: null }), owner)
-    const refusal = await this.#loads.findRefusal(existing?.id ?? null, spec)
+      this.#parts.records.sign(draftVersion(this.#draftParts, existing, { spec, ended: null }), owner)
+    const refusal = await this.#parts.loads.findRefusal(existing?.id ?? null, spec)
     const plan = this.#formatPlan(topology, {
       ...planned,
       notes: [...planned.notes, ...nameWarnings(topology)]
     })
     if (refusal === null) return plan
     const { entity, host, reason } = refusal
-    const { message, remedy } = refusalError(this.#peers.nameOf(host), entity, reason, owner.publicKey)
+    const { message, remedy } = refusalError(this.#parts.peers.nameOf(host), entity, reason, owner.publicKey)
     return { ...plan, refused: { message, remedy } }
   }
 
@@ -162,7 +146,7 @@ export class ViolinEditor {
       }
     for (const warning of [
       ...nameWarnings(topology),
-      ...(await this.#images.warningsOf(planned.spec.entities))
+      ...(await this.#parts.images.warningsOf(planned.spec.entities))
     ])
       yield { kind: 'warning', text: warning }
     yield* this.distribute(violin, planned.existing)
@@ -171,12 +155,12 @@ export class ViolinEditor {
       const host = planned.spec.entities.find((entity) => entity.name === name)?.hosts[0]
       // The host may be reachable but draining, and may be this host.
       const later =
-        host !== undefined && this.#peers.isConnected(host)
+        host !== undefined && this.#parts.peers.isConnected(host)
           ? 'changes that need a restart wait for `violin drain --off` there'
           : 'it gets this version when it is reachable again'
       yield { kind: 'warning', text: `${name} ${why}: ${later}` }
     }
-    if (wait) yield* this.#waiting.waitUntilRunning(violin, away, deadline, timeoutMs)
+    if (wait) yield* this.#parts.waiting.waitUntilRunning(violin, away, deadline, timeoutMs)
     const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
     yield {
       kind: 'done',
@@ -193,7 +177,7 @@ export class ViolinEditor {
   change(name: string, edit: (spec: Spec, violin: ViolinView) => Spec | Promise<Spec>): Promise<ViolinView> {
     return this.#inTurn(async () => {
       for (;;) {
-        const current = this.#violins.findOwned(name)
+        const current = this.#parts.violins.findOwned(name)
         const spec = await edit(current.spec as Spec, current)
         if (isDeepEqual(current.spec, spec)) return this.#acknowledge(current)
         if (this.#isCurrent(current)) return this.#publish(current, { spec, ended: null })
@@ -206,7 +190,7 @@ export class ViolinEditor {
    * version.
    */
   assertCurrent({ id, record }: ViolinView): void {
-    const now = this.#records.view.violins.get(id)
+    const now = this.#parts.records.view.violins.get(id)
     if (now === undefined || now.record.hash === record.hash) return
     if (now.spec === null || !isBasedOn(now.record, signedVersionOf(record))) throw conflictError(now)
   }
@@ -216,12 +200,12 @@ export class ViolinEditor {
    * version meanwhile.
    */
   #isCurrent({ id, record }: ViolinView): boolean {
-    return this.#records.view.violins.get(id)?.record.hash === record.hash
+    return this.#parts.records.view.violins.get(id)?.record.hash === record.hash
   }
 
   /** Accepts the current version: the loss of a version that was signed here is no longer reported. */
   #acknowledge(violin: ViolinView): ViolinView {
-    this.#records.superseded.acknowledge(violin)
+    this.#parts.records.superseded.acknowledge(violin)
     return violin
   }
 
@@ -265,7 +249,7 @@ export class ViolinEditor {
    * host. Entities with `after:` wait for those that do not run yet.
    */
   async #nextSpec(topology: Topology, { existing, spec, changes, away }: Planned): Promise<Spec> {
-    const statuses = existing === null ? new Map() : await this.#violins.statusesOf(existing)
+    const statuses = existing === null ? new Map() : await this.#parts.violins.statusesOf(existing)
     const states = new Map(
       existing === null
         ? []
@@ -295,7 +279,7 @@ export class ViolinEditor {
     const deadline = AbortSignal.timeout(timeoutMs)
     // Runs in turn with changes, because a simultaneous change would sign another body for the same version.
     const { violin, deletionHolders, end } = await this.#inTurn(async () => {
-      const violin = this.#violins.findOwned(name)
+      const violin = this.#parts.violins.findOwned(name)
       const hosts = namedHosts(violin.spec as Spec)
       const deletionHolders = isLeaving ? this.#deletionHolders(hosts) : []
       const ended = { name: violin.name, hosts: [...new Set([...hosts, ...deletionHolders])] }
@@ -304,14 +288,14 @@ export class ViolinEditor {
       return { violin, deletionHolders, end }
     })
     yield { kind: 'step', text: 'the deletion is signed and stored' }
-    const names = deletionHolders.map((host) => this.#peers.nameOf(host)).join(', ')
+    const names = deletionHolders.map((host) => this.#parts.peers.nameOf(host)).join(', ')
     const noHolders = `no other member can pass on the deletion; stop it there with \`violin refuse ${violin.name}\``
     yield* this.distribute(
       end,
       violin,
       isLeaving ? (names === '' ? noHolders : `${names} will pass on the deletion`) : undefined
     )
-    yield* this.#waiting.waitUntilGone(violin, deadline, timeoutMs)
+    yield* this.#parts.waiting.waitUntilGone(violin, deadline, timeoutMs)
   }
 
   /**
@@ -320,10 +304,10 @@ export class ViolinEditor {
    */
   #deletionHolders(hosts: readonly HostId[]): readonly HostId[] {
     const isAway = (host: HostId): boolean =>
-      !this.#peers.isConnected(host) && !this.#peers.isFormerMember(host)
+      !this.#parts.peers.isConnected(host) && !this.#parts.peers.isFormerMember(host)
     if (!hosts.some(isAway)) return []
-    const others = [...this.#records.view.members.keys()].filter(
-      (host) => host !== this.#host.identity.id && this.#peers.isConnected(host)
+    const others = [...this.#parts.records.view.members.keys()].filter(
+      (host) => host !== this.#parts.host.identity.id && this.#parts.peers.isConnected(host)
     )
     const isOwn = (host: HostId): number => Number(hosts.includes(host))
     return others.toSorted((a, b) => isOwn(b) - isOwn(a)).slice(0, maxDeletionHolders)
@@ -339,16 +323,16 @@ export class ViolinEditor {
     const signal = answerTimeout(distributeTimeoutMs)
     const failures = await Promise.all(
       [...hosts]
-        .filter((host) => host !== this.#host.identity.id && this.#peers.stateOf(host) !== 'left')
+        .filter((host) => host !== this.#parts.host.identity.id && this.#parts.peers.stateOf(host) !== 'left')
         .map(async (host) => {
-          if (this.#peers.isRevoked(host))
-            return `${this.#peers.nameOf(host)} does not get the version: it was revoked`
+          if (this.#parts.peers.isRevoked(host))
+            return `${this.#parts.peers.nameOf(host)} does not get the version: it was revoked`
           try {
-            await this.#peers.connect(host)
-            await this.#records.sync.run(host, [violin.id], signal)
+            await this.#parts.peers.connect(host)
+            await this.#parts.records.sync.run(host, [violin.id], signal)
             return null
           } catch (error: unknown) {
-            return `${this.#peers.nameOf(host)} did not get the version: ${errorData(error).message}; ${later}`
+            return `${this.#parts.peers.nameOf(host)} did not get the version: ${errorData(error).message}; ${later}`
           }
         })
     )
@@ -358,35 +342,35 @@ export class ViolinEditor {
   /** Sends a version to all holders, and logs those that receive it only later. */
   async distributeInBackground(violin: ViolinView): Promise<void> {
     for await (const progress of this.distribute(violin))
-      if (progress.kind === 'warning') this.#eventLog.add('not-told', violin, progress.text)
+      if (progress.kind === 'warning') this.#parts.eventLog.add('not-told', violin, progress.text)
   }
 
   /** Throws ViolinError `revoked` if members reject records that this owner signs. */
   #assertOwnerValid(): void {
-    const ownerError = ownerRevocationError(this.#host, this.#records)
+    const ownerError = ownerRevocationError(this.#parts.host, this.#parts.records)
     if (ownerError !== null) throw ownerError
   }
 
   async #resolve(topology: Topology, update: boolean): Promise<Planned> {
     this.#assertOwnerValid()
     const existing = this.#findExisting(topology.name)
-    await this.#peers.connectNamed([
+    await this.#parts.peers.connectNamed([
       ...topology.entities.flatMap(({ on }) => on ?? []),
       ...topology.lans.flatMap(({ vswitch }) => vswitch)
     ])
-    const hosts = await this.#loads.placementHosts()
+    const hosts = await this.#parts.loads.placementHosts()
     const formerSpec = existing?.spec == null ? null : withoutWaiting(existing.spec)
     const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
-    const images = await this.#images.findByName(topology.entities.map(({ image }) => image))
+    const images = await this.#parts.images.findByName(topology.entities.map(({ image }) => image))
     const former = existing === null || update ? [] : this.#defined.others(existing)
     let inherited = findInherited(completeTopology, former, images)
     const keptImages = inherited.map(
       ({ entity: { imageHash = null } }) => [imageHash ?? '', imageHash] as const
     )
-    const needs = await this.#images.needsOf([...images, ...keptImages])
+    const needs = await this.#parts.images.needsOf([...images, ...keptImages])
     const rank = (name: string, host: HostId): string =>
       hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
-    const runs = (existing && this.#records.view.runs.get(existing.id)) ?? new Map()
+    const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
     const place = (candidates: readonly PlacementHost[]): Placed => {
       const wanted = withInherited(completeTopology, inherited)
       const placement = placeEntities(wanted, candidates, formerSpec, rank, needs)
@@ -400,11 +384,11 @@ export class ViolinEditor {
       return place(candidates)
     }
     const first = place(hosts)
-    const readers = readersOf(first.spec, hosts, this.#records.view.members)
+    const readers = readersOf(first.spec, hosts, this.#parts.records.view.members)
     const { placement, spec, changes } = readers.hosts === null ? first : place(readers.hosts)
     for (const { driver, image, files } of spec.entities)
       for (const file of files) fileChecks[driver]?.(file, image)
-    await this.#doors.assertPortsFree(existing?.id ?? null, spec)
+    await this.#parts.doors.assertPortsFree(existing?.id ?? null, spec)
     const away = new Map<string, string>()
     for (const [name, one] of placement.entities) if (one.away) away.set(name, one.why)
     const notes = planNotes(topology, changes, inherited)
@@ -414,7 +398,7 @@ export class ViolinEditor {
 
   /** Places the jetways that publish ports on this host. */
   #publishHere(topology: Topology): Topology {
-    const on = this.#host.identity.id
+    const on = this.#parts.host.identity.id
     const entities = topology.entities.map((entity) =>
       entity.jetway?.mode === 'ports' ? { ...entity, on } : entity
     )
@@ -423,20 +407,20 @@ export class ViolinEditor {
 
   /** Returns the existing VIOLIN that `apply` would change; null: `apply` creates a new one. Throws `not-owner`. */
   #findExisting(name: string): ViolinView | null {
-    const named = [...this.#records.view.violins.values()].filter(
+    const named = [...this.#parts.records.view.violins.values()].filter(
       (violin) => violin.spec !== null && violin.name === name
     )
-    const mine = named.find((violin) => this.#violins.isMine(violin))
+    const mine = named.find((violin) => this.#parts.violins.isMine(violin))
     const other = named[0]
-    if (mine === undefined && other !== undefined) return this.#violins.assertOwned(other)
-    if (mine === undefined) this.#records.unread.assertReadable(name)
+    if (mine === undefined && other !== undefined) return this.#parts.violins.assertOwned(other)
+    if (mine === undefined) this.#parts.records.unread.assertReadable(name)
     return mine ?? null
   }
 
   #formatPlan(topology: Topology, planned: Planned): Plan {
     const steps = planned.changes.map((change) => ({
       ...change,
-      hosts: change.hosts.map((host) => this.#peers.nameOf(host))
+      hosts: change.hosts.map((host) => this.#parts.peers.nameOf(host))
     }))
     const { quality, skipped, notes } = planned
     return {
@@ -452,10 +436,10 @@ export class ViolinEditor {
   async #publish(before: ViolinView | null, content: Content): Promise<ViolinView> {
     this.#assertOwnerValid()
     const draft = draftVersion(this.#draftParts, before, content)
-    const record = await this.#records.publish(draft, this.#host.identity.owner)
-    const violin = this.#records.view.violins.get(record.key as ViolinId) as ViolinView
+    const record = await this.#parts.records.publish(draft, this.#parts.host.identity.owner)
+    const violin = this.#parts.records.view.violins.get(record.key as ViolinId) as ViolinView
     if (violin.record.hash !== record.hash && content.spec !== null) throw conflictError(violin)
-    this.#eventLog.add(
+    this.#parts.eventLog.add(
       content.spec === null ? 'deleted' : before === null ? 'created' : 'changed',
       violin,
       `version ${violin.version}`

@@ -13,9 +13,9 @@ import {
   applySync,
   maxSyncBytes,
   maxSyncRounds,
-  accessToScopes,
   syncRequest
 } from '#core/records/sync.ts'
+import { accessToScopes } from './access.ts'
 import { type TestHost, after, founder, hourMs, invite, join, start, witnessOf } from '../admission/keys.ts'
 import { LargePool } from './large.ts'
 import {

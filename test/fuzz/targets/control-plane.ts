@@ -47,7 +47,8 @@ import { packSpec, unpackSpec } from '#core/records/format/packed-spec.ts'
 import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
 import { isInvalidRecord, maxRecordBytes, verifyRecord } from '#core/records/record.ts'
 import { RecordSet } from '#core/records/set.ts'
-import { answerSync, applySync, maxSyncBytes, accessToScopes, syncRequest } from '#core/records/sync.ts'
+import { answerSync, applySync, maxSyncBytes, syncRequest } from '#core/records/sync.ts'
+import { accessToScopes } from '../../core/records/access.ts'
 import { viewRecords } from '#core/records/view.ts'
 import {
   isSignedByAuthor,

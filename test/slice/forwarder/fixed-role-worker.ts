@@ -8,7 +8,7 @@ import type { HostKey } from '#core/base/ids.ts'
 import type { Command, ForwarderStart } from '#slice/forwarder/base/contract.ts'
 import type { Elector } from '#slice/forwarder/lans/lans.ts'
 import { ForwarderLoop } from '#slice/forwarder/loop.ts'
-import { openTapSource } from '#slice/forwarder/ports/ports.ts'
+import { openTapSource } from './tap-source.ts'
 
 const port = parentPort
 if (port === null) throw new Error('runs in a worker thread')

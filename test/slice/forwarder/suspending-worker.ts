@@ -7,7 +7,7 @@ import { Election } from '#core/election/election.ts'
 import { decodeMessage, encodeMessage } from '#core/election/message.ts'
 import type { Command, ForwarderStart } from '#slice/forwarder/base/contract.ts'
 import { ForwarderLoop } from '#slice/forwarder/loop.ts'
-import { openTapSource } from '#slice/forwarder/ports/ports.ts'
+import { openTapSource } from './tap-source.ts'
 
 const suspendedMs = 300
 

@@ -20,7 +20,6 @@ import type { PortCaptures } from './captures.ts'
 import type { Command, PortImpairment, PortReport, PortSource } from '../base/contract.ts'
 import { delayedFrames, type Buffers, portBatch } from '../base/buffers.ts'
 import { type Port, type PortEvents, type DescriptorWatcher } from '../base/port.ts'
-import { openTapPort } from './tap-port.ts'
 import { WakeModeration } from './wake-moderation.ts'
 
 /** Maximum number of ports of one worker. */
@@ -401,15 +400,4 @@ function setLink(entry: PortEntry, link: PortImpairment | null): void {
   const settings: LinkImpairment = { ...noImpairment, ...link }
   entry.fromMachine.set(settings)
   entry.toMachine.set({ ...settings, seed: settings.seed === null ? null : seedFor(settings.seed, 'back') })
-}
-
-/** Opens TAPs only; see vhost/open-port.ts for all kinds of ports. */
-export function openTapSource(
-  source: PortSource,
-  _mac: Mac,
-  watcher: DescriptorWatcher,
-  events: PortEvents
-): Port {
-  if (source.kind !== 'tap') throw new Error(`this worker has no ports of kind ${source.kind}`)
-  return openTapPort(source.fd, watcher, events)
 }
