@@ -18,6 +18,7 @@ import type { MeshView, ViolinView } from '#core/records/view.ts'
 import type { LedgerEntry } from '#core/run/claim-ledger.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Fabric } from '#frame/fabric.ts'
+import type { ShortcutMessage } from '#core/shortcuts/message.ts'
 import type { Bug } from './bugs.ts'
 import type { Clock } from './clock.ts'
 import type { Disk } from './disk.ts'
@@ -345,7 +346,12 @@ export interface Lan {
   /** Byzantine: claims the ports of all other hosts, and keeps its own. */
   claimAllPorts(): void
   /** Sends a frame from the machine at this host's port. */
-  sendFromPort(frame: Frame): void
+  sendFromPort(frame: Frame, port?: number): void
+  /** Sends a frame on each shortcut, whatever its source. */
+  forge(frame: Frame): void
+  receiveDirectly(from: Host, frame: Frame): void
+  receiveShortcutMessage(from: Host, message: ShortcutMessage): void
+  trunkChanged(peer: Host): void
   /** Switches a frame that arrived under a tag. `up`: this host gave out the tag. */
   receiveFrame(from: Host, up: boolean, frame: Frame, path: readonly number[]): void
   /** Passes an input to the election, and carries out its effects. */
@@ -358,6 +364,8 @@ export interface Trunk {
   readonly hosts: readonly [Host, Host]
   other(host: Host): Host
   isUp(host: Host): boolean
+  /** As a host has measured it; null: it has no path. */
+  roundTripMs(host: Host): number | null
   /** Whether a host sends without a relay. */
   isDirect(host: Host): boolean
   /** Time since which both ends have a path; Infinity: one of them has none. */

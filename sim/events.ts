@@ -2,7 +2,7 @@
 import type { ElectionEffect, SwitchView } from '#core/election/types.ts'
 import type { ElectionMessage } from '#core/election/message.ts'
 import type { PeerState } from '#core/liveness/liveness.ts'
-import type { ViolinId } from '#core/base/ids.ts'
+import type { Mac, ViolinId } from '#core/base/ids.ts'
 import type { RunState } from '#core/records/format/bodies.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import type { Fault } from './faults.ts'
@@ -19,6 +19,8 @@ export interface Frame {
   readonly bytes: Uint8Array
   /** Hosts that delivered it, once per delivery. */
   readonly reached: number[]
+  /** The MACs of a frame of flows.ts, which has no `target`. */
+  readonly flow?: { readonly from: Mac; readonly to: Mac }
 }
 
 export type WorldEvent =
@@ -60,6 +62,14 @@ export type WorldEvent =
   | { readonly kind: 'frame-sent'; readonly frame: Frame }
   /** A port delivered a frame. */
   | { readonly kind: 'frame-delivered'; readonly host: number; readonly lan: number; readonly frame: Frame }
+  | { readonly kind: 'flow-sent'; readonly frame: Frame }
+  /** The port with the destination MAC delivered it. `isDirect`: it came on a shortcut. */
+  | {
+      readonly kind: 'flow-delivered'
+      readonly host: number
+      readonly frame: Frame
+      readonly isDirect: boolean
+    }
   | { readonly kind: 'trunk'; readonly host: number; readonly peer: number; readonly up: boolean }
   | { readonly kind: 'record'; readonly host: number; readonly record: SignedRecord }
   /** A host changed its view of another host's liveness. */

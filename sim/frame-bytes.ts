@@ -17,3 +17,9 @@ export function frameBytes(source: number, target: number | null): Uint8Array {
   view.setUint32(8, from.low)
   return bytes
 }
+
+export function flowBytes(from: string, to: string): Uint8Array {
+  const bytes = new Uint8Array(60)
+  bytes.set(`${to}:${from}`.split(':').map((digits) => Number.parseInt(digits, 16)))
+  return bytes
+}

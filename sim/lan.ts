@@ -10,6 +10,8 @@ import { type HostKey, type Mac, type ViolinId, unreachable } from '#core/base/i
 import { formatMac, parseMac } from '#frame/ethernet.ts'
 import { DropCounters } from '#frame/drops.ts'
 import { Fabric } from '#frame/fabric.ts'
+import type { ShortcutMessage } from '#core/shortcuts/message.ts'
+import { VirtualShortcuts } from './shortcuts.ts'
 import type { Frame } from './events.ts'
 import { machineMac } from './frame-bytes.ts'
 import type { Host, Lan, Slice, World, OpenPort } from './contract.ts'
@@ -46,6 +48,8 @@ export class VirtualLan implements Lan {
   readonly #incarnation: number
   readonly #fdb = new Map<number, readonly Mac[]>()
   readonly #replication: Replication
+  /** Null: the scenario has no flows. */
+  readonly #shortcuts: VirtualShortcuts | null
   #isSwitch = false
   #tickAt = Infinity
   #nextPort = 1
@@ -69,6 +73,11 @@ export class VirtualLan implements Lan {
       now: slice.now
     })
     this.fabric = new Fabric(new DropCounters(), Math.max(fabricEntries, 2 * this.plan.hosts.length))
+    this.#shortcuts =
+      world.scenario.flows === undefined ? null : new VirtualShortcuts(world, host, slice, this)
+    if (this.#shortcuts !== null)
+      this.fabric.shortcuts.onDetour = (mac) =>
+        this.#shortcuts?.run((one, now) => one.noteDetour(mac as Mac, now))
   }
 
   start(): void {
@@ -120,6 +129,7 @@ export class VirtualLan implements Lan {
     const owners =
       this.owners.size === 0 ? base : new Map([base, ...this.owners.values()].flatMap((one) => [...one]))
     const [candidates, members] = [keysOf(plan.candidates), keysOf(plan.hosts)]
+    this.#shortcuts?.run((one) => one.setMembers(new Set([...candidates, ...members])))
     this.handle({ kind: 'configure', candidates, members, owners })
   }
 
@@ -139,6 +149,7 @@ export class VirtualLan implements Lan {
   }
 
   #reportPorts(): void {
+    this.#shortcuts?.run((one, now) => one.setPorts([...this.ports.keys()], now))
     this.handle({ kind: 'ports', ports: this.#portClaims() })
   }
 
@@ -148,10 +159,36 @@ export class VirtualLan implements Lan {
 
   // Frames.
 
-  sendFromPort(frame: Frame): void {
+  sendFromPort(frame: Frame, port: number = 0): void {
     if (this.#isSwitch) this.fabric.setDistant(this.#replication.check())
-    const count = this.fabric.fromPort(frame.bytes, 0, 0, this.#slice.now)
+    const count = this.fabric.fromPort(frame.bytes, 0, port, this.#slice.now)
     this.#switchFrame(count, frame, [this.#host.index])
+  }
+
+  forge(frame: Frame): void {
+    for (const [peer, tag] of this.#shortcuts?.sendTags ?? [])
+      this.#slice.sendFrame(peer, tag, frame, [this.#host.index])
+  }
+
+  receiveDirectly(from: Host, frame: Frame): void {
+    if (this.#world.hasBug('sources-unchecked'))
+      return this.#deliverFlow(frame, this.ports.get(frame.flow?.to as Mac)?.port ?? -1, true)
+    const count = this.fabric.fromShortcut(frame.bytes, 0, from.index, this.#slice.now)
+    this.#switchFrame(count, frame, [from.index, this.#host.index], true)
+  }
+
+  receiveShortcutMessage(from: Host, message: ShortcutMessage): void {
+    this.#shortcuts?.run((one, now) => one.receive(from.key, message, now))
+  }
+
+  trunkChanged(peer: Host): void {
+    this.#shortcuts?.run((one, now) => one.trunkChanged(peer.key, now))
+  }
+
+  #deliverFlow(frame: Frame, port: number, isDirect: boolean): void {
+    if (frame.flow === undefined || this.ports.get(frame.flow.to)?.port !== port) return
+    frame.reached.push(this.#host.index)
+    this.#world.emit({ kind: 'flow-delivered', host: this.#host.index, frame, isDirect })
   }
 
   receiveFrame(from: Host, up: boolean, frame: Frame, path: readonly number[]): void {
@@ -165,12 +202,13 @@ export class VirtualLan implements Lan {
     }
   }
 
-  #switchFrame(count: number, frame: Frame, path: readonly number[]): void {
+  #switchFrame(count: number, frame: Frame, path: readonly number[], isDirect: boolean = false): void {
     const { targets, targetTags, toSites } = this.fabric
     for (let i = 0; i < count; i++) {
       const hostIndex = targets[i] as number
       if (hostIndex < 0)
         this.#slice.sendFrame(this.#world.host(~hostIndex), targetTags[i] as number, frame, path)
+      else if (frame.flow !== undefined) this.#deliverFlow(frame, hostIndex, isDirect)
       else if (hostIndex === 0) {
         frame.reached.push(this.#host.index)
         this.#world.emit({ kind: 'frame-delivered', host: this.#host.index, lan: this.index, frame })
@@ -253,12 +291,14 @@ export class VirtualLan implements Lan {
         this.role = effect.role
         return this.#applyRole(effect.role)
       case 'fdb':
+        this.#shortcuts?.run((one, now) => one.setOwned(effect.peer, effect.macs, now))
         return this.#preload(world.hostByKey(effect.peer), effect.macs)
       case 'superseded':
         return this.#closeSuperseded(effect)
       case 'view': {
         const before = this.view
         this.view = effect.view
+        this.#shortcuts?.run((one, now) => one.setActive(effect.view.active, now))
         return world.emit({ kind: 'view', host: hostIndex, lan: this.index, before, view: effect.view })
       }
       default:

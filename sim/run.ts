@@ -82,6 +82,8 @@ function traceEvent(world: World, event: WorldEvent): void {
     case 'effect':
     case 'frame-received':
     case 'frame-sent':
+    case 'flow-sent':
+    case 'flow-delivered':
     case 'frame-delivered':
     case 'record':
       return

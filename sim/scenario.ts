@@ -72,6 +72,8 @@ export interface Scenario {
   readonly lans: readonly LanPlan[]
   readonly violins: readonly ViolinPlan[]
   readonly traffic: Traffic | null
+  /** Unicast frames between all ports (flows.ts). Absent: none, and the vLANs have no shortcuts. */
+  readonly flows?: { readonly everyMs: number }
   readonly stalls: Stalls | null
   /** Mesh neighbours of each host; a full mesh if it has no more hosts than that. */
   readonly degree: number

@@ -56,6 +56,7 @@ export class VirtualSlice implements Slice {
   trunkChanged(peer: Host, up: boolean, fresh: boolean): void {
     this.#world.emit({ kind: 'trunk', host: this.#host.index, peer: peer.index, up })
     this.#host.entityRunner?.trunkChanged(peer.id, up)
+    for (const lan of this.lans.values()) lan.trunkChanged(peer)
     const rttMs = this.#world.network.rttMs(this.#host.index, peer.index)
     this.#notifyLans(peer, { kind: 'trunk', peer: peer.key, up, rttMs: up ? rttMs : null, fresh })
   }
@@ -124,6 +125,7 @@ export class VirtualSlice implements Slice {
     const accepted = tags.accepted.get(tag)
     const lan = accepted === undefined ? undefined : this.lans.get(accepted.lan)
     if (accepted === undefined || lan === undefined) return
+    if (lan.fabric.shortcuts.receives(from.index, tag)) return lan.receiveDirectly(from, frame)
     const up = tags.isOwn(tag)
     this.#world.emit({
       kind: 'frame-received',

@@ -46,6 +46,7 @@ export function randomScenario(seed: number, hosts: number): Scenario {
   steps.sort((a, b) => a.atMs - b.atMs)
   return scenario(`swarm`, 'random faults', hosts, {
     ...made,
+    ...(random.chance(0.6) ? { flows: { everyMs: 200 } } : {}),
     ...(running === null ? {} : { violins: [...made.violins, running], liveness: true }),
     steps,
     restMs

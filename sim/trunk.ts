@@ -61,6 +61,10 @@ export class VirtualTrunk implements Trunk, Wire {
     return this.#endOf(host)?.isUp === true
   }
 
+  roundTripMs(host: Host): number | null {
+    return this.#endOf(host)?.paths.current?.rttMs ?? null
+  }
+
   isDirect(host: Host): boolean {
     return this.#endOf(host)?.isDirect === true
   }

@@ -24,6 +24,7 @@ import { SignColumns } from './received-signs.ts'
 import type { EntitiesPlan, Scenario, ViolinPlan } from './scenario.ts'
 import type { WorldEvent } from './events.ts'
 import type { TraceEntry } from './trace.ts'
+import { startFlows } from './flows.ts'
 import { startTraffic } from './traffic.ts'
 import { startWeather } from './weather.ts'
 import { VirtualHost } from './host.ts'
@@ -276,6 +277,7 @@ export class VirtualWorld implements World {
     for (const host of this.hosts) host.start()
     this.topologyChanged(null)
     startTraffic(this)
+    startFlows(this)
     startWeather(this)
     for (const { atMs, fault } of this.scenario.steps)
       this.clock.at(settleMs + atMs, () => injectFault(this, fault))

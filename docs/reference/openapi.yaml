@@ -1858,6 +1858,10 @@ components:
                 type: string
                 enum:
                   - fec
+              switching:
+                type: string
+                enum:
+                  - central
               services:
                 type: object
                 propertyNames:

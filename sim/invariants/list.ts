@@ -12,6 +12,7 @@ import { moved } from './moved.ts'
 import { noCrossing } from './no-crossing.ts'
 import { noFalseDeath } from './no-false-death.ts'
 import { noFalseTakeover } from './no-false-takeover.ts'
+import { granted } from './granted.ts'
 import { noLoop } from './no-loop.ts'
 import { noStranger } from './no-stranger.ts'
 import { oneCopy } from './one-copy.ts'
@@ -26,6 +27,7 @@ export const invariants: readonly Invariant[] = [
   endedTags,
   endedTerms,
   noLoop,
+  granted,
   noCrossing,
   noFalseTakeover,
   noFalseDeath,

@@ -17,7 +17,7 @@ export const noLoop: Invariant = {
           )
         }
       }
-      if (event.kind !== 'frame-delivered') return
+      if (event.kind !== 'frame-delivered' && event.kind !== 'flow-delivered') return
       const { frame, host } = event
       if (frame.reached.indexOf(host) !== frame.reached.length - 1) {
         world.violate('no-loop', `frame ${frame.id} of host ${frame.source} reached host ${host} twice`)

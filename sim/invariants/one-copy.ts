@@ -18,7 +18,13 @@ export const oneCopy: Invariant = {
       onEvent(event) {
         const { now } = world.clock
         if (event.kind === 'view' || event.kind === 'fault' || event.kind === 'trunk') changedAt = now
-        if (event.kind !== 'frame-received' || event.up || event.sender !== event.from) return
+        if (
+          event.kind !== 'frame-received' ||
+          event.frame.target !== null ||
+          event.up ||
+          event.sender !== event.from
+        )
+          return
         const { frame, host, from, lan } = event
         const plan = world.scenario.lans[lan]
         const isSmall =

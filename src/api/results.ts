@@ -54,7 +54,12 @@ export interface HostPing {
   /** Why there is no connection. */
   readonly reason: string | null
   /** Paths of the frames of each VIOLIN that runs on both hosts; absent in output of older daemons. */
-  readonly frames?: readonly (Omit<ShowPath, 'hosts'> & { readonly violin: string })[]
+  readonly frames?: readonly (FrameWay & { readonly violin: string })[]
+}
+
+export interface FrameWay extends Omit<ShowPath, 'hosts'> {
+  /** The third host whose vSwitch the frames pass. The path then leads to that host. Null: they pass none. */
+  readonly vswitch?: string | null
 }
 
 export interface Revoked {
@@ -154,6 +159,8 @@ export interface NetworkMember {
   readonly path: ShowPath['path'] | null
   /** Name of the relaying member. */
   readonly via: string | null
+  /** The third member whose vSwitch the frames pass; `path` then leads to it. Null: they pass none. */
+  readonly vswitch?: string | null
   readonly rttMs: number | null
   /** Networks at its site to which it routes packets of the other members. */
   readonly routes: readonly string[]
@@ -279,6 +286,8 @@ export interface Show {
 /** How the frames of a VIOLIN pass between two of its hosts. */
 export interface ShowPath {
   readonly hosts: readonly [string, string]
+  /** The vLANs whose unicast frames bypass the vSwitch on this path now. */
+  readonly shortcuts?: readonly string[]
   /** `relayed`: by another member; `tunnelled`: over TCP, by the daemons; `none`: no frame passes. */
   readonly path: 'direct' | 'relayed' | 'tunnelled' | 'none'
   /** Name of the relaying member. */

@@ -44,6 +44,7 @@ const families = {
   violin_nic_dropped_frames_total: ['counter', 'Frames of the vNIC that were dropped, by reason'],
   violin_lan_dropped_frames_total: ['counter', 'Frames that this host dropped on the vLAN, by reason'],
   violin_trunk_up: ['gauge', '1 if the trunk to the host is up, else 0'],
+  violin_trunk_shortcuts: ['gauge', 'vLANs whose frames to the host bypass the vSwitch'],
   violin_trunk_round_trip_seconds: ['gauge', 'Round trip on the trunk'],
   violin_trunk_receive_bytes_total: ['counter', 'Bytes received on the trunk'],
   violin_trunk_transmit_bytes_total: ['counter', 'Bytes sent on the trunk'],
@@ -120,6 +121,7 @@ function samplesOf(host: HostMetrics): Readonly<Record<Family, readonly Sample[]
       )
     ),
     violin_trunk_up: trunks(({ up }) => Number(up)),
+    violin_trunk_shortcuts: trunks(({ shortcuts = [] }) => shortcuts.length),
     violin_trunk_round_trip_seconds: trunks(({ rttMs }) => (rttMs === null ? null : rttMs / 1_000)),
     violin_trunk_receive_bytes_total: trunks(({ rxBytes }) => rxBytes),
     violin_trunk_transmit_bytes_total: trunks(({ txBytes }) => txBytes),

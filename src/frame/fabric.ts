@@ -2,13 +2,14 @@
  * Decides to which ports and trunks a frame of one vLAN is sent. Ports and trunks are numbered from 0. In the MAC
  * table, location p is port p, and location ~t is trunk t. Every frame type is forwarded, reserved multicast included.
  *
- * Invariant: a frame from a vSwitch goes to local ports only; a frame from an edge is switched once, by this host. So
- * each frame passes one vSwitch. Therefore no loop is possible, for any graph of trunks and any number of hosts that
+ * Invariant: a frame from a vSwitch or a shortcut goes to local ports only; a frame from an edge is switched once, by
+ * this host. So each frame passes at most one vSwitch. Therefore no loop is possible, for any graph of trunks and any number of hosts that
  * act as the vSwitch.
  */
 import { type DropCounters, type DropIndex, dropReason } from './drops.ts'
 import { isGroup, macHigh, macLow } from './ethernet.ts'
 import { MacTable, unknownLocation } from './mac-table.ts'
+import { ShortcutTable } from './shortcut-table.ts'
 
 /**
  * Maximum number of ports and downlinks of one vLAN on one host, which is also the maximum number of targets of a
@@ -29,6 +30,7 @@ export class Fabric {
   readonly targetTags: Uint16Array = new Uint16Array(maxTargets)
   /** Whether the frame of the last decision also goes to the distant sites ({@link setDistant}). */
   toSites = false
+  readonly shortcuts: ShortcutTable = new ShortcutTable()
 
   readonly #drops: DropCounters
   readonly #macs: MacTable
@@ -133,11 +135,40 @@ export class Fabric {
     return count > 0 || isGroup(high) ? count : this.#drop(dropReason['no-receiver'])
   }
 
+  /** As {@link fromTrunk}, for a frame that has the tag of a shortcut. It goes to one local port, or is dropped. */
+  fromShortcut(memory: Uint8Array, at: number, trunk: number, nowMs: number): number {
+    this.toSites = false
+    if (this.shortcuts.find(macHigh(memory, at + 6), macLow(memory, at + 6))?.trunk !== trunk)
+      return this.#drop(dropReason['forged-source'])
+    const high = macHigh(memory, at)
+    const low = macLow(memory, at)
+    const port = this.#macs.isStatic(high, low) ? this.#macs.find(high, low, nowMs) : -1
+    return port >= 0 ? this.#put(0, port, 0) : this.#drop(dropReason['no-receiver'])
+  }
+
+  /** Makes a shortcut the only target of a frame from a port; returns false if the frame must pass the vSwitch. */
+  #toShortcut(memory: Uint8Array, at: number, nowMs: number): boolean {
+    const high = macHigh(memory, at)
+    const low = macLow(memory, at)
+    const route = this.shortcuts.find(high, low)
+    if (route === undefined) {
+      if (this.#uplink >= 0) this.shortcuts.noteDetour(high, low, nowMs)
+      return false
+    }
+    // Only the vSwitch knows where other sources are, such as those behind a bridge.
+    if (!this.#macs.isStatic(macHigh(memory, at + 6), macLow(memory, at + 6))) return false
+    route.isUsed = true
+    if (route.sendTag === null) return false
+    this.#put(0, ~route.trunk, route.sendTag)
+    return true
+  }
+
   #decide(memory: Uint8Array, at: number, source: number, nowMs: number): number {
     const high = macHigh(memory, at)
     const index = isGroup(high) ? unknownLocation : this.#macs.find(high, macLow(memory, at), nowMs)
     if (index === source) return this.#drop(dropReason['no-receiver'])
     if (index >= 0) return this.#put(0, index, 0)
+    if (this.shortcuts.onDetour !== null && !isGroup(high) && this.#toShortcut(memory, at, nowMs)) return 1
     if (this.#switches && this.#uplink < 0) {
       const count =
         index === unknownLocation ? this.#flood(source, isGroup(high)) : this.#toTrunk(~index, source)

@@ -42,6 +42,10 @@ export class MacTable {
     return this.#value[entry] as number
   }
 
+  isStatic(high: number, low: number): boolean {
+    return this.#seen[this.#entry(high, low)] === Infinity
+  }
+
   /** Learns the location of a frame's source. Returns false if a static entry has another location. */
   learn(high: number, low: number, value: number, nowMs: number): boolean {
     const entry = this.#entry(high, low)

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
 import { readdir } from 'node:fs/promises'
-import { RunningPing } from './gap.ts'
+import { pingByBroadcast, RunningPing } from './gap.ts'
 import { type LabHost, violinCommand } from './host.ts'
 import { joinMesh, Lab } from './lab.ts'
 import { sites } from './plan.ts'
@@ -161,16 +161,18 @@ async function failover(lab: Lab, user: LabHost, findings: Results): Promise<str
   const before = await switchOf()
   if (before.active !== victim)
     throw new Error(`the vSwitch of lan1 is on ${before.active}, not on ${victim}`)
-  const pinging = new RunningPing(user, 'figure2/vhost1', '192.168.1.3')
-  await pinging.waitForReplies(pingsBefore)
+  const broadcast = await pingByBroadcast(user, 'figure2/vhost1', 'figure2/vhost2', '192.168.1.255')
+  const flow = new RunningPing(user, 'figure2/vhost1', '192.168.1.3')
+  await Promise.all([broadcast, flow].map((pinging) => pinging.waitForReplies(pingsBefore)))
   await lab.host(victim).killAll()
-  const { gapMs, lost, sent } = await pinging.finish()
+  const { gapMs } = await broadcast.finish()
+  const { lost, sent } = await flow.finish()
   const after = await switchOf()
   if (after.active === victim || after.active === null) throw new Error(`${victim} is still the vSwitch`)
   findings.failoverMs = gapMs
   return (
     `${victim} (term ${before.term}) was killed, ${after.active} took over (term ${after.term});\n` +
-    `vhost1 to vhost2 was silent for ${gapMs} ms (${lost} of ${sent} pings lost)`
+    `vhost1 to vhost2 lost ${lost} of ${sent} pings; broadcast was silent for ${gapMs} ms`
   )
 }
 

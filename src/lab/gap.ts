@@ -67,6 +67,19 @@ export class RunningPing {
   }
 }
 
+/**
+ * Starts pings from one machine to a broadcast address, which only another machine answers. They always pass the vSwitch.
+ */
+export async function pingByBroadcast(
+  host: LabHost,
+  from: string,
+  to: string,
+  address: string
+): Promise<RunningPing> {
+  await host.violin('exec', to, '--', 'sh', '-c', 'echo 0 >/proc/sys/net/ipv4/icmp_echo_ignore_broadcasts')
+  return new RunningPing(host, from, address)
+}
+
 /** Returns the longest gap between the first reply and the last. */
 export function longestGap(arrivals: readonly Reply[]): PingGap {
   const replies = arrivals.toSorted((a, b) => a.seq - b.seq)

@@ -25,9 +25,11 @@ import {
 } from './contract.ts'
 import type { SliceCounters, SliceStatus, SwitchStatus, TrunkStatus } from './status.ts'
 import { Entities } from './entities.ts'
-import type { LanReport, TrunkReport } from './forwarder/base/contract.ts'
+import type { LanReport } from './forwarder/base/contract.ts'
 import type { StartMachine } from './machines/contract.ts'
 import { type LanSpec, ForwarderClient } from './forwarder-client/client.ts'
+import type { ForwarderStatus } from './forwarder-client/merged-status.ts'
+import { ShortcutPeers } from './shortcut-peers.ts'
 import { TapRequests } from './tap-requests.ts'
 
 const hash = { sha256: (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest() }
@@ -49,6 +51,7 @@ export class Slice {
   readonly #self: HostKey
   readonly #forwarder: ForwarderClient
   readonly #trunks: TrunkSessions
+  readonly #shortcutPeers = new ShortcutPeers(() => this.#updatePeers())
   readonly #trunkPaths = new TrunkPaths()
   readonly #tapRequests: TapRequests
   readonly #entities: Entities
@@ -139,6 +142,10 @@ export class Slice {
           const peer = this.#hosts.get(key)
           if (peer !== undefined) this.#trunks.request(peer)
         },
+        shortcutWanted: (key) => {
+          const peer = this.#hosts.get(key)
+          if (peer !== undefined) this.#shortcutPeers.keep(peer)
+        },
         port: (port, up, reason) => this.#entities.handlePortState(port, up, reason),
         superseded: (port, claim, key) => {
           const by = this.#hosts.get(key)
@@ -205,6 +212,10 @@ export class Slice {
         this.#forwarder.measureRate(this.#keyOf(peer))
         return none
       },
+      tryShortcuts: ({ peers }) => {
+        this.#forwarder.tryShortcuts(peers.map((peer) => this.#keyOf(peer)))
+        return none
+      },
       handoff: ({ lan, to }) => this.#handoff(lan, to),
       tapReady: ({ entity, nic }) => {
         this.#tapRequests.handleReady(entity, nic)
@@ -232,8 +243,16 @@ export class Slice {
     this.#spec = spec
     this.#forwarder.setLans(spec.lans.map((lan) => this.#lanSpec(spec, lan)))
     this.#forwarder.setRelaying(spec.relays !== false)
-    for (const peer of this.#trunks.setPeers(spec.peers)) this.#forwarder.removeTrunk(this.#keyOf(peer))
+    this.#updatePeers()
     this.#entities.configure(spec)
+  }
+
+  #updatePeers(): void {
+    if (this.#spec === null || this.#stopping !== null) return
+    const { lans, peers } = this.#spec
+    const members = new Set(lans.flatMap((lan) => lan.members ?? []))
+    const all = [...peers, ...this.#shortcutPeers.hosts.filter((host) => members.has(host))]
+    for (const peer of this.#trunks.setPeers(all)) this.#forwarder.removeTrunk(this.#keyOf(peer))
   }
 
   #lanSpec(spec: SliceSpec, lan: SliceSpec['lans'][number]): LanSpec {
@@ -244,6 +263,7 @@ export class Slice {
       members: Array.from(members, (host) => this.#keyOf(host)),
       ...(lan.ports === undefined ? {} : { owners: this.#owners(lan.ports) }),
       usesFec: lan.reliability === 'fec',
+      hasShortcuts: lan.switching !== 'central',
       thread: lan.thread ?? 0
     }
   }
@@ -294,7 +314,7 @@ export class Slice {
       memoryBytes: process.memoryUsage.rss(),
       entities: this.#entities.statuses(),
       switches,
-      trunks: this.#trunkStatuses(worker?.trunks ?? []),
+      trunks: this.#trunkStatuses(worker),
       ...(worker === null ? {} : { drops: worker.drops })
     }
   }
@@ -313,15 +333,22 @@ export class Slice {
         return name === undefined ? [] : [{ ...name, lan: this.#lanNames.get(lan) ?? '', ...counters }]
       }),
       lans: (worker?.lanDrops ?? []).map(({ lan, drops }) => ({ lan: this.#lanNames.get(lan) ?? '', drops })),
-      trunks: this.#trunkStatuses(worker?.trunks ?? []),
+      trunks: this.#trunkStatuses(worker),
       threadsCpuMs: worker?.threadsCpuMs ?? []
     }
   }
 
-  #trunkStatuses(reports: readonly TrunkReport[]): TrunkStatus[] {
-    return reports.flatMap((report) => {
+  #trunkStatuses(worker: ForwarderStatus | null): TrunkStatus[] {
+    const lansByPeer = Map.groupBy(worker?.shortcuts ?? [], ({ peer }) => peer)
+    return (worker?.trunks ?? []).flatMap((report) => {
       const peer = this.#hosts.get(report.peer)
-      return peer === undefined ? [] : [this.#trunkPaths.statusOf(peer, report, this.#hosts)]
+      const shortcuts = (lansByPeer.get(report.peer) ?? []).flatMap(
+        ({ lan }) => this.#lanNames.get(lan) ?? []
+      )
+      // Frames do not need a trunk that is only for shortcuts, so its failure is no fault.
+      return peer === undefined || (!report.up && this.#spec?.peers.includes(peer) === false)
+        ? []
+        : [{ ...this.#trunkPaths.statusOf(peer, report, this.#hosts), shortcuts }]
     })
   }
 

@@ -121,6 +121,8 @@ const trunkStatus = z.object({
   path: z.enum(['direct', 'relayed', 'tunnelled']).exactOptional(),
   /** Longest datagram that the path carries. */
   datagramBytes: count.exactOptional(),
+  /** The vLANs whose frames take this trunk as a shortcut now. */
+  shortcuts: z.array(word).max(maxRows).exactOptional(),
   ...traffic,
   /** Rejected datagrams: forged, replayed, or of an expired session. */
   rejected: count

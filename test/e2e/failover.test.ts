@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { RunningPing } from '#lab/gap.ts'
+import { pingByBroadcast, RunningPing } from '#lab/gap.ts'
 import type { LabHost } from '#lab/host.ts'
 import { apply, exec, inside, meshOf, remove, show, succeeded, until } from './world.ts'
 
@@ -23,7 +23,7 @@ hosts:
   b: { lan: lan1, on: p2, ip: 10.0.0.2 }
 `
 
-test('a vLAN with repeatedly killed vSwitches is never interrupted for more than half a second', async (t) => {
+test('with repeatedly killed vSwitches, a flow loses nothing, and broadcast at most half a second', async (t) => {
   const user = lab.host('p1')
   await apply(user, topology)
   const vswitch = async (): Promise<{ active: string | null; standby: string | null; term: number | null }> =>
@@ -37,10 +37,13 @@ test('a vLAN with repeatedly killed vSwitches is never interrupted for more than
     )
     assert.ok((before.term as number) >= term)
     const victim = lab.host(before.active as string)
-    const pinging = new RunningPing(user, 'net/a', '10.0.0.2')
-    await pinging.waitForReplies(30)
+    const broadcast = await pingByBroadcast(user, 'net/a', 'net/b', '10.0.0.255')
+    const flow = new RunningPing(user, 'net/a', '10.0.0.2')
+    await Promise.all([broadcast, flow].map((pinging) => pinging.waitForReplies(30)))
     await victim.killAll()
-    const { gapMs, lost } = await pinging.finish()
+    const { gapMs, lost } = await broadcast.finish()
+    assert.equal((await flow.finish()).lost, 0)
+    assert.ok(lost > 0, 'the broadcast frames did not need the vSwitch')
     const next = await vswitch()
     t.diagnostic(
       `${victim.name} killed: ${gapMs} ms of silence, ${lost} pings lost, ${next.active} in term ${next.term}`

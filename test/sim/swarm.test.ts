@@ -27,6 +27,7 @@ const found: Record<
   'rivals-ignored': ['flowing'],
   'tags-never-retired': ['one-switch', 'ended-tags', 'ended-terms', 'bounded'],
   'edge-forwards': ['no-loop'],
+  'sources-unchecked': ['granted'],
   'copy-for-every-host': ['one-copy'],
   'lower-version-wins': ['converged'],
   'slots-unsettled': ['invites'],

@@ -27,6 +27,7 @@ function startThreads(count: number, program?: URL): { client: ForwarderClient; 
       lan: () => undefined,
       port: () => undefined,
       trunk: add('trunk'),
+      shortcutWanted: () => undefined,
       sessionNeeded: add('session needed'),
       superseded: add('superseded'),
       portLost: add('port lost'),
@@ -96,6 +97,7 @@ test('the status of a trunk combines those of all forwarding threads', () => {
     drops: [],
     ports: [],
     lanDrops: [],
+    shortcuts: [],
     cpuMs: 1
   })
   const merge = (...reports: [WorkerStatus, WorkerStatus]): TrunkReport | undefined =>

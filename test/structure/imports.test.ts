@@ -13,6 +13,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     spec: ['base', 'ip'],
     admission: ['base', 'ip'],
     election: ['base'],
+    shortcuts: ['base', 'election'],
     layout: ['base', 'ip', 'spec'],
     doors: ['base', 'spec', 'layout'],
     liveness: ['base', 'admission'],

@@ -1,5 +1,5 @@
 /** Follows the way from this host to an entity and to its vLANs, step by step. */
-import type { Show, ShowEntity, ShowPath } from '#api/results.ts'
+import type { FrameWay, Show, ShowEntity } from '#api/results.ts'
 import { formatRate } from '#picture/rates.ts'
 import { milliseconds } from '#terminal/table.ts'
 import { describePath, formatLoss } from './path.ts'
@@ -43,7 +43,8 @@ function nicStep(show: Show, { name: entity, host }: ShowEntity, nic: ShowEntity
 }
 
 /** Describes a path with its figures, such as `direct, 1.2 ms, 0 % lost, 94 Mbit/s, 1472 bytes`. */
-export function describeFigures(path: Omit<ShowPath, 'hosts'>): string {
+export function describeFigures(path: FrameWay): string {
+  if (path.vswitch != null) return describePath(path)
   const loss = formatLoss(path.loss)
   return [
     describePath(path),

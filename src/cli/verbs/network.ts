@@ -232,9 +232,9 @@ function textOf({
   )
 }
 
-function connectionOf({ self, path, via }: NetworkMember): string {
+function connectionOf({ self, path, via, vswitch = null }: NetworkMember): string {
   if (self) return 'this host'
-  return describePath({ path: path ?? 'none', via })
+  return describePath({ path: path ?? 'none', via, vswitch })
 }
 
 function nameOf({ name }: OptionFlags): { readonly name?: string } {

@@ -171,7 +171,7 @@ function pathTable({ paths = [] }: Show, wide: boolean): readonly Styled[] {
   if (rows.length === 0) return []
   const cells = rows.map((row) => [
     row.hosts.join(' – '),
-    describePath(row),
+    (row.shortcuts?.length ?? 0) > 0 ? 'shortcut' : describePath(row),
     milliseconds(row.rttMs),
     formatLoss(row.loss),
     formatRate(row.rate ?? 0) || null,

@@ -39,7 +39,8 @@ export const sliceCapabilities = {
   counters: { release: '0.2.0', flag: 'counts' },
   measureRate: { release: '0.2.0', flag: 'measuresRates' },
   /** It runs machines with `keep:`. The daemon that started it must have had this release, too. */
-  keptFiles: { release: '0.3.0', flag: 'keepsFiles' }
+  keptFiles: { release: '0.3.0', flag: 'keepsFiles' },
+  shortcuts: { release: '0.3.0', flag: 'hasShortcuts' }
 } as const
 
 export type SliceCapability = keyof typeof sliceCapabilities

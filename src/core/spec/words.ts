@@ -65,6 +65,7 @@ export interface LanWords {
   readonly ipv6?: string
   readonly mtu?: number
   readonly reliability?: 'fec'
+  readonly switching?: 'central'
 }
 
 export const lanWords: Words<LanWords> = {
@@ -75,6 +76,14 @@ export const lanWords: Words<LanWords> = {
     type: choice(['fec']),
     usual: 'none',
     brief: '`fec`: hosts make up for frames that are lost between them, with up to 30 % more bytes',
+    format: 2
+  },
+  switching: {
+    type: choice(['central']),
+    usual: 'direct',
+    brief:
+      '`central`: all frames between hosts pass the vSwitch, as in the paper (default: unicast takes the direct way)',
+    // Hosts before release 0.3.0 ignore it, and always switch centrally.
     format: 2
   }
 }

@@ -11,12 +11,13 @@ import type { Mesh } from '#mesh/contract.ts'
 import { pingHost } from '../peers/ping.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
-import type { TrunkStatus } from '#slice/status.ts'
+import type { SliceStatus } from '#slice/status.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { NetworkAdmission } from './network-admission.ts'
 import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
 import type { Networks } from './networks.ts'
-import { trunkPathOf } from '../status/paths.ts'
+import { type Detours, findDetours } from '../status/detours.ts'
+import { wayTo } from '../status/paths.ts'
 
 interface Parts {
   readonly mesh: Mesh
@@ -70,9 +71,12 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     )
   const { violin, row } = match
   const attached = (violin.spec?.entities ?? []).filter(isAttached)
-  const status = await slices.get(violin.id)?.call('status', {})
-  const trunks = new Map(status?.trunks.map((trunk) => [trunk.peer, trunk]))
-  const members = await Promise.all(attached.map((entity) => memberOf(parts, entity, trunks)))
+  const slice = slices.get(violin.id)
+  // A large private network has trunks only between the members that exchange frames.
+  const hasTrunk = (host: HostId, { trunks }: SliceStatus): boolean =>
+    trunks.some(({ peer, path }) => peer === host && path === 'direct')
+  const detours = slice === null ? null : await findDetours(slice, parts.mesh.self, records.view, hasTrunk)
+  const members = await Promise.all(attached.map((entity) => memberOf(parts, entity, detours)))
   return { ...rowOf(violin, row, parts), members, acceptsRoutes: row.acceptsRoutes }
 }
 
@@ -91,28 +95,35 @@ function rowOf(violin: ViolinView, row: NetworkMembership, { peers, networks }: 
   }
 }
 
-/**
- * Returns the path to a member. Uses the trunk if there is one. In a large network, not all hosts have trunks with each
- * other; then pings the member's daemon.
- */
+/** Returns the way of frames to a member. Without one, returns the path to the member's daemon. */
 async function memberOf(
   { mesh, records, peers }: Parts,
   entity: SpecEntity,
-  trunks: ReadonlyMap<HostId, TrunkStatus>
+  detours: Detours | null
 ): Promise<NetworkMember> {
   const host = entity.hosts[0] as HostId
   const self = host === mesh.self
   const knownMember = { name: entity.name, host: peers.nameOf(host), self, address: addressOf(entity) }
   const routes = offeredRoutes(entity)
   if (self) return { ...knownMember, path: null, via: null, rttMs: null, routes }
-  const trunk = trunks.get(host)
-  const answer =
-    trunk?.up === true
-      ? trunkPathOf(trunk, (one) => peers.nameOf(one))
-      : // The ping throws if the host left the mesh and so has no record.
-        await pingHost({ mesh, records, peers }, host).catch(() => null)
+  const way =
+    detours === null ? null : wayTo(host, detours, detours.status.trunks, (one) => peers.nameOf(one))
+  const isThere =
+    way?.vswitch == null || detours?.status.trunks.some(({ peer, up }) => peer === host && up) === true
+  if (way !== null && way.path !== 'none' && isThere)
+    return {
+      ...knownMember,
+      path: way.path,
+      via: way.via,
+      vswitch: way.vswitch ?? null,
+      rttMs: way.rttMs,
+      routes
+    }
+  // The ping throws if the host left the mesh and so has no record.
+  const answer = await pingHost({ mesh, records, peers }, host).catch(() => null)
   const { path = 'none', via = null, rttMs = null } = answer ?? {}
-  return { ...knownMember, path, via, rttMs, routes }
+  const vswitch = path === 'none' ? null : (way?.vswitch ?? null)
+  return { ...knownMember, path, via, vswitch, rttMs: vswitch === null ? rttMs : null, routes }
 }
 
 function addressOf({ nics }: SpecEntity): string | null {

@@ -1,11 +1,13 @@
 /** Formats the status of trunks for people: the path of frames between the hosts of a VIOLIN. */
 import type { HostId } from '#core/base/ids.ts'
-import type { HostPing, ShowPath } from '#api/results.ts'
+import type { FrameWay, HostPing, ShowPath } from '#api/results.ts'
 import type { TrunkStatus } from '#slice/status.ts'
+import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { PathRates } from '../trunks/path-rates.ts'
 import type { Slices } from '../slices/slices.ts'
+import { type Detours, findDetours } from './detours.ts'
 
 /** Returns the path of a trunk. Slices of release 0.1.0 report only whether a host of the VIOLIN relays. */
 export function trunkPathOf(
@@ -24,27 +26,41 @@ export function trunkPathOf(
   }
 }
 
-/** Returns the path of each VIOLIN's frames from this host to another one. */
+/** Returns the way of frames to a host. With a detour, the path is the first leg, whose round trip says little. */
+export function wayTo(
+  peer: HostId,
+  { vswitches }: Detours,
+  trunks: readonly TrunkStatus[],
+  nameOf: (host: HostId) => string
+): FrameWay | null {
+  const vswitch = vswitches.get(peer)
+  const trunk = trunks.find((one) => one.peer === (vswitch ?? peer))
+  if (trunk === undefined) return null
+  const path = trunkPathOf(trunk, nameOf)
+  return vswitch === undefined
+    ? { ...path, vswitch: null }
+    : { ...path, rttMs: null, vswitch: nameOf(vswitch) }
+}
+
+interface Parts {
+  readonly host: Host
+  readonly slices: Slices
+  readonly pathRates: PathRates
+  readonly records: Records
+  readonly peers: Peers
+}
+
+/** Returns the way of each VIOLIN's frames from this host to another one. */
 export async function framePaths(
-  {
-    slices,
-    pathRates,
-    records,
-    peers
-  }: {
-    readonly slices: Slices
-    readonly pathRates: PathRates
-    readonly records: Records
-    readonly peers: Peers
-  },
+  { host, slices, pathRates, records, peers }: Parts,
   peer: HostId
 ): Promise<NonNullable<HostPing['frames']>> {
   const all = slices.all().map(async (slice) => {
-    const trunks = pathRates.share((await slice.call('status', {})).trunks)
-    const violin = records.view.violins.get(slice.violin)?.name ?? slice.violin
-    return trunks
-      .filter((trunk) => trunk.peer === peer)
-      .map((trunk) => ({ violin, ...trunkPathOf(trunk, (host) => peers.nameOf(host)) }))
+    const detours = await findDetours(slice, host.identity.id, records.view, (one) => one === peer)
+    const way = wayTo(peer, detours, pathRates.share(detours.status.trunks), (one) => peers.nameOf(one))
+    return way === null
+      ? []
+      : [{ violin: records.view.violins.get(slice.violin)?.name ?? slice.violin, ...way }]
   })
   // A slice that ended during the request has no path.
   return (await Promise.all(all.map((one) => one.catch(() => [])))).flat()
@@ -79,6 +95,7 @@ export function showPaths(
       const rates = [first?.rate, row.rate].filter((rate) => rate != null)
       rows.set(pair, {
         ...(first ?? row),
+        shortcuts: [...new Set([...(first?.shortcuts ?? []), ...(status.shortcuts ?? [])])],
         loss: losses.length === 0 ? null : Math.max(...losses),
         rate: rates.length === 0 ? null : Math.min(...rates)
       })

@@ -29,6 +29,8 @@ import { HandshakeRelay, withoutKem } from './handshake-relay.ts'
 const authorityMs: number = 24 * 3600 * 1000
 const renewalIntervalMs: number = 3600 * 1000
 const retryMs = 1_000
+/** A slice repeats its request within half of this time, as long as it needs the trunk. */
+const requestLifeMs = 60_000
 const agreeTimeoutMs = 8_000
 
 const question = z.strictObject({
@@ -56,7 +58,10 @@ export class TrunkAgreement {
   readonly #options: TrunkAgreementOptions
   readonly #relay: HandshakeRelay
   readonly #paths: TrunkPathFinder
-  readonly #wanted = new Map<string, { readonly violin: ViolinId; readonly peer: HostId }>()
+  readonly #wanted = new Map<
+    string,
+    { readonly violin: ViolinId; readonly peer: HostId; readonly at: number }
+  >()
   readonly #agreeing = new Set<string>()
   readonly #timer: NodeJS.Timeout
   readonly #renewal: NodeJS.Timeout
@@ -97,7 +102,7 @@ export class TrunkAgreement {
 
   /** Agrees on a session that a slice requests. */
   want(violin: ViolinId, peer: HostId): void {
-    this.#wanted.set(`${violin} ${peer}`, { violin, peer })
+    this.#wanted.set(`${violin} ${peer}`, { violin, peer, at: performance.now() })
     this.#try(violin, peer, true)
   }
 
@@ -141,8 +146,9 @@ export class TrunkAgreement {
 
   /** Retries all open requests, or those for one peer. */
   #retry(peer: HostId | null): void {
-    for (const request of this.#wanted.values())
-      if (peer === null || request.peer === peer) this.#try(request.violin, request.peer, false)
+    for (const [key, request] of this.#wanted)
+      if (performance.now() - request.at > requestLifeMs) this.#wanted.delete(key)
+      else if (peer === null || request.peer === peer) this.#try(request.violin, request.peer, false)
   }
 
   /** Agrees on a session with a peer if it is connected. `mayRelay`: uses a relay if it is not connected. */

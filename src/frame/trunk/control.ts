@@ -31,7 +31,9 @@ export const controlType = {
   train: 10,
   trainReport: 11,
   /** The sender's own port for data (u16), if it has one (frame/paths/data-port.ts). */
-  dataPort: 12
+  dataPort: 12,
+  /** A message about the vLAN's shortcuts (core/shortcuts/message.ts). */
+  shortcut: 13
 } as const
 
 export const controlItemHeaderBytes = 7

@@ -38,6 +38,7 @@ export interface ForwarderClientEvents {
   lan(report: LanReport): void
   trunk(peer: HostKey, up: boolean, direct: boolean): void
   sessionNeeded(peer: HostKey): void
+  shortcutWanted(peer: HostKey): void
   port(port: number, up: boolean, reason: string): void
   /** The port was closed: another host runs its machine under a higher claim. */
   superseded(port: number, claim: number, by: HostKey): void
@@ -184,6 +185,10 @@ export class ForwarderClient {
     this.#threads.post(0, { kind: 'trunk-rate', peer })
   }
 
+  tryShortcuts(peers: readonly HostKey[]): void {
+    this.#threads.postAll({ kind: 'shortcuts', peers })
+  }
+
   removeTrunk(peer: HostKey): void {
     this.#trunks.delete(peer)
     this.#threads.postAll({ kind: 'trunk-remove', peer })
@@ -293,6 +298,8 @@ export class ForwarderClient {
         return this.#handleTrunk(thread, report)
       case 'trunk-wanted':
         return events.sessionNeeded(report.peer)
+      case 'shortcut-wanted':
+        return events.shortcutWanted(report.peer)
       case 'port':
         return events.port(report.port, report.up, report.reason)
       case 'superseded':

@@ -21,6 +21,7 @@ export function mergeStatuses(statuses: readonly [WorkerStatus, ...WorkerStatus[
     ...first,
     lans: statuses.flatMap(({ lans }) => lans),
     trunks: Array.from(trunks.values(), (reports) => mergeTrunks(reports, statuses.length)),
+    shortcuts: statuses.flatMap(({ shortcuts }) => shortcuts),
     drops: mergeDrops(statuses.flatMap(({ drops }) => drops)),
     ports: statuses.flatMap(({ ports }) => ports),
     lanDrops: statuses.flatMap(({ lanDrops }) => lanDrops),

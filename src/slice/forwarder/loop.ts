@@ -87,12 +87,13 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#wire = start.udpFd >= 0 ? wire : null
     this.#trunks = new Trunks(start.self, this.#buffers, wire, Math.random, {
       frame: (trunk, tag, at, length) => this.#fromTrunk(trunk, tag, at, length),
-      message: (peer, lan, body) => this.#lans.handleMessage(peer, lan, body),
+      message: (peer, item) => this.#lans.handleMessage(peer, item),
       alive: (peer) => this.#lans.peerAlive(peer),
       refused: (peer) => this.#lans.peerRefused(peer),
       changed: (trunk, up, fresh) => this.#trunkChanged(trunk, up, fresh),
       directnessChanged: (trunk) => this.#reportTrunk(trunk),
       sessionNeeded: (peer) => env.report({ kind: 'trunk-wanted', peer }),
+      shortcutWanted: (peer) => env.report({ kind: 'shortcut-wanted', peer }),
       neighboursChanged: () => this.#lans.neighboursChanged()
     })
     this.#replication = new Replication(start.self, this.#trunks)
@@ -212,14 +213,7 @@ export class ForwarderLoop implements DescriptorWatcher {
   #run(command: Command): void {
     switch (command.kind) {
       case 'lan':
-        this.#lans.configure(
-          command.lan,
-          command.candidates,
-          command.members,
-          command.owners === undefined ? null : new Map(command.owners),
-          command.usesFec === true,
-          command.threads ?? []
-        )
+        this.#lans.configure(command)
         return
       case 'lan-remove':
         this.#removeLan(command)
@@ -261,6 +255,8 @@ export class ForwarderLoop implements DescriptorWatcher {
       case 'trunk-remove':
         this.#trunks.remove(command.peer)
         return
+      case 'shortcuts':
+        return this.#lans.tryShortcuts(command.peers)
       case 'handoff':
         this.#lans.handoff(command.lan, command.to)
         return
@@ -324,6 +320,7 @@ export class ForwarderLoop implements DescriptorWatcher {
       id,
       lans: this.#lans.reports(),
       trunks: this.#trunks.reports(),
+      shortcuts: this.#lans.shortcutReports(),
       drops: this.#buffers.drops.report(),
       ports: this.#ports.reports(),
       lanDrops: this.#lans.dropReports(),
@@ -377,13 +374,11 @@ export class ForwarderLoop implements DescriptorWatcher {
     const key = trunk.tags.lan(tag)
     const lan = key === undefined ? undefined : this.#lans.get(key)
     if (lan === undefined) return this.#buffers.drops.add(dropReason['old-term'])
-    const count = lan.fabric.fromTrunk(
-      this.#buffers.memory.bytes,
-      at,
-      trunk.index,
-      this.#now,
-      trunk.tags.isOwn(tag)
-    )
+    const { fabric } = lan
+    const { bytes } = this.#buffers.memory
+    const count = fabric.shortcuts.receives(trunk.index, tag)
+      ? fabric.fromShortcut(bytes, at, trunk.index, this.#now)
+      : fabric.fromTrunk(bytes, at, trunk.index, this.#now, trunk.tags.isOwn(tag))
     this.#deliver(lan, count, at, length, ~trunk.index)
   }
 

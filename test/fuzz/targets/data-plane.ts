@@ -49,6 +49,11 @@ import { allocate } from '#syscalls/libc.ts'
 import { type Target, bytesOf, same, text } from '../target.ts'
 import { openDatagram } from '../../slice/forwarder/open-datagram.ts'
 import { randomNonce } from '#slice/forwarder/crypto/nonce.ts'
+import {
+  decodeShortcutMessage,
+  encodeShortcutMessage,
+  type ShortcutMessage
+} from '#core/shortcuts/message.ts'
 
 const term = { counter: 7, host: '0011223344556677' as HostKey }
 const header = { instanceId: 1, stamp: 2, echo: 3, highestCounter: 7, followedTerm: term }
@@ -94,6 +99,26 @@ const election: Target = {
     if (message === null) return false
     same(encodeMessage(message), bytes)
     return true
+  }
+}
+
+const shortcuts: Target = {
+  name: 'shortcut message',
+  enters: ['core/shortcuts/message.ts decodeShortcutMessage'],
+  form: 'bytes',
+  samples: (
+    [
+      { kind: 'want', macs: ['02:00:00:00:00:01'] },
+      { kind: 'grant', host: '0123456789abcdef', rttMs: 3, macs: ['02:00:00:00:00:02'] },
+      { kind: 'hello', tag: 7, stamp: 1, echo: 0, digest: 9 }
+    ] as unknown as ShortcutMessage[]
+  ).map(encodeShortcutMessage),
+  maxBytes: maxDatagramBytes,
+  weight: 24,
+  decode(bytes) {
+    const message = decodeShortcutMessage(bytes)
+    if (message !== null) same(encodeShortcutMessage(message), bytes)
+    return message !== null
   }
 }
 
@@ -629,6 +654,7 @@ const addresses: Target = {
 
 export const dataPlane: readonly Target[] = [
   election,
+  shortcuts,
   items,
   rekeys,
   losses,

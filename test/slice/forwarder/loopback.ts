@@ -44,6 +44,7 @@ export class Node {
         refused: () => undefined,
         changed: () => undefined,
         directnessChanged: () => undefined,
+        shortcutWanted: () => undefined,
         sessionNeeded: (peer) => this.wanted.push(peer),
         neighboursChanged: () => undefined
       }

@@ -84,6 +84,7 @@ export class ThreadedHosts implements AsyncDisposable {
       events: {
         lan: ignore,
         trunk: ignore,
+        shortcutWanted: () => undefined,
         sessionNeeded: ignore,
         port: ignore,
         superseded: ignore,

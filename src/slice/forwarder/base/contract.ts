@@ -73,8 +73,10 @@ export type Command =
       readonly members: readonly HostKey[]
       /** MACs and the hosts that may announce them; absent: every member may announce any MAC. */
       readonly owners?: readonly (readonly [Mac, MacOwner])[]
-      /** Whether its trunks make up for lost datagrams (trunk-repairs.ts). */
+      /** Whether its trunks make up for lost datagrams (trunk-fec.ts). */
       readonly usesFec?: boolean
+      /** Whether its edges exchange unicast frames directly (core/shortcuts). */
+      readonly hasShortcuts?: boolean
       /** The forwarding threads that send its frames, its own first; absent: only its own. */
       readonly threads?: readonly number[]
     }
@@ -119,6 +121,8 @@ export type Command =
   | { readonly kind: 'trunk-remove'; readonly peer: HostKey }
   /** Measures the rate of the path to the peer, for its next reports. */
   | { readonly kind: 'trunk-rate'; readonly peer: HostKey }
+  /** Asks for shortcuts to these hosts. */
+  | { readonly kind: 'shortcuts'; readonly peers: readonly HostKey[] }
   | { readonly kind: 'handoff'; readonly lan: LanKey; readonly to: HostKey | null }
   | { readonly kind: 'status'; readonly id: number }
   | { readonly kind: 'stop' }
@@ -172,6 +176,8 @@ export type Report =
   | { readonly kind: 'trunk'; readonly peer: HostKey; readonly up: boolean; readonly direct: boolean }
   /** A new session is needed: the last one expired, was closed or is exhausted, or the peer does not answer. */
   | { readonly kind: 'trunk-wanted'; readonly peer: HostKey }
+  /** A shortcut needs a trunk to this peer. Repeated while it does. */
+  | { readonly kind: 'shortcut-wanted'; readonly peer: HostKey }
   /** The machine of a port connected or disconnected. */
   | { readonly kind: 'port'; readonly port: number; readonly up: boolean; readonly reason: string }
   /** A port was closed: another host runs its machine under a higher claim. */
@@ -187,6 +193,8 @@ export type Report =
       readonly id: number
       readonly lans: readonly LanReport[]
       readonly trunks: readonly TrunkReport[]
+      /** The shortcuts on which frames go now. */
+      readonly shortcuts: readonly { readonly lan: LanKey; readonly peer: HostKey }[]
       readonly drops: readonly DropCount[]
       readonly ports: readonly PortReport[]
       /** Frames dropped by the fabric of each vLAN. */

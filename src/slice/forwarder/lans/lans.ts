@@ -6,12 +6,15 @@ import type { MacOwners, SupersededPort } from '#core/election/ports.ts'
 import type { Deadline, ElectionEffect, ElectionInput, ForwardingRole, Tags } from '#core/election/types.ts'
 import type { HostKey, Instant, LanKey, Mac } from '#core/base/ids.ts'
 import { unreachable } from '#core/base/ids.ts'
-import { controlType } from '#frame/trunk/control.ts'
+import { type ControlItem, controlType } from '#frame/trunk/control.ts'
 import { parseMac } from '#frame/ethernet.ts'
 import { type DropCount, DropCounters } from '#frame/drops.ts'
 import { Fabric, type TrunkTag } from '#frame/fabric.ts'
 import { groupBySite, type Site } from '#core/layout/replication.ts'
-import type { LanReport } from '../base/contract.ts'
+import type { Command, LanReport } from '../base/contract.ts'
+import { decodeShortcutMessage } from '#core/shortcuts/message.ts'
+import type { Shortcuts } from '#core/shortcuts/shortcuts.ts'
+import { createShortcuts } from './shortcuts.ts'
 import type { SiteLink } from './replication.ts'
 import type { Trunk } from '../trunks/trunk.ts'
 import type { Trunks } from '../trunks/trunks.ts'
@@ -44,9 +47,11 @@ export interface Lan {
   readonly fabric: Fabric
   readonly drops: DropCounters
   readonly election: Elector
+  readonly shortcuts: Shortcuts
   /** Candidates and members. */
   hosts: ReadonlySet<HostKey>
   candidates: ReadonlySet<HostKey>
+  owners: MacOwners
   /** The hosts to which this host sends frames as the vSwitch, and its tags for them. */
   downlinks: ReadonlyMap<HostKey, number>
   /** Their distant sites, and the links to each of them. */
@@ -100,28 +105,32 @@ export class Lans {
     return Array.from(this.#byKey.values(), (lan) => lan.report)
   }
 
+  shortcutReports(): { readonly lan: LanKey; readonly peer: HostKey }[] {
+    return [...this.#byKey].flatMap(([lan, { shortcuts }]) =>
+      shortcuts.directPeers.map((peer) => ({ lan, peer }))
+    )
+  }
+
   dropReports(): { readonly lan: LanKey; readonly drops: readonly DropCount[] }[] {
     return Array.from(this.#byKey.values(), ({ key, drops }) => ({ lan: key, drops: drops.report() }))
   }
 
   /** Changes the configuration of a vLAN. Creates the vLAN if it does not exist. */
-  configure(
-    key: LanKey,
-    candidates: readonly HostKey[],
-    members: readonly HostKey[],
-    owners: MacOwners,
-    usesFec: boolean,
-    threads: readonly number[]
-  ): void {
+  configure(command: Extract<Command, { kind: 'lan' }>): void {
+    const { lan: key, candidates, members, usesFec = false, threads = [] } = command
+    const owners = command.owners === undefined ? null : new Map(command.owners)
     let lan = this.#byKey.get(key)
     const known = lan !== undefined
     lan ??= this.#make(key)
     const before = lan.hosts
     lan.hosts = new Set([...candidates, ...members])
     lan.candidates = new Set(candidates)
+    lan.owners = owners
     lan.usesFec = usesFec
     lan.threads = threads
     this.#updateRepairs(new Set([...before, ...lan.hosts]))
+    // Of two hosts, one is the vSwitch.
+    this.#permitShortcuts(lan, command.hasShortcuts === true && lan.hosts.size > 2)
     this.#feed(lan, { kind: 'configure', candidates, members, owners })
     for (const peer of lan.hosts) {
       if (peer === this.#self || (known && before.has(peer))) continue
@@ -133,6 +142,7 @@ export class Lans {
   remove(key: LanKey): void {
     const lan = this.#byKey.get(key)
     if (lan === undefined) return
+    this.#permitShortcuts(lan, false)
     this.#feed(lan, { kind: 'leave' })
     this.#byKey.delete(key)
     for (const peer of lan.hosts) if (peer !== this.#self) this.#trunks.toPeer(peer).tags.forget(key)
@@ -164,9 +174,15 @@ export class Lans {
   }
 
   /** Handles a peer's message; ignores those for unknown vLANs and from hosts that are not members. */
-  handleMessage(peer: HostKey, key: number, body: Uint8Array): void {
+  handleMessage(peer: HostKey, { type, lan: key, body }: ControlItem): void {
     const lan = this.#byKey.get(key as LanKey)
     if (lan === undefined || !lan.hosts.has(peer)) return
+    if (type === controlType.shortcut) {
+      const message = decodeShortcutMessage(body)
+      if (message !== null) lan.shortcuts.receive(peer, message, this.now)
+      this.#deadlineMs = -Infinity
+      return
+    }
     const message = this.#elections.decode(body)
     if (message !== null) this.#feed(lan, { kind: 'message', from: peer, message })
   }
@@ -185,8 +201,17 @@ export class Lans {
 
   trunkChanged(trunk: Trunk, up: boolean, fresh: boolean): void {
     for (const lan of this.#byKey.values()) {
-      if (lan.hosts.has(trunk.peer)) this.#feed(lan, this.#trunkInput(trunk, up, fresh))
+      if (!lan.hosts.has(trunk.peer)) continue
+      lan.shortcuts.trunkChanged(trunk.peer, this.now)
+      this.#feed(lan, this.#trunkInput(trunk, up, fresh))
     }
+  }
+
+  /** Acts as if frames went to the MACs that these hosts may own. */
+  tryShortcuts(peers: readonly HostKey[]): void {
+    for (const { owners, fabric } of this.#byKey.values())
+      for (const [mac, { hosts }] of owners ?? [])
+        if (hosts.some((host) => peers.includes(host))) fabric.shortcuts.onDetour?.(mac)
   }
 
   handoff(key: LanKey, to: HostKey | null): void {
@@ -194,25 +219,35 @@ export class Lans {
     if (lan !== undefined) this.#feed(lan, { kind: 'handoff', to })
   }
 
-  /** Earliest deadline of all elections, on the stall-compensated clock. */
+  /** Earliest deadline of all elections and shortcuts, on the stall-compensated clock. */
   get deadlineMs(): number {
     if (this.#deadlineMs === -Infinity) {
       let deadline = Infinity
       for (const lan of this.#byKey.values())
-        deadline = Math.min(deadline, lan.election.deadline?.at ?? Infinity)
+        deadline = Math.min(deadline, lan.election.deadline?.at ?? Infinity, lan.shortcuts.deadline)
       this.#deadlineMs = deadline
     }
     return this.#deadlineMs
   }
 
-  /** Ticks the elections whose deadline has passed. */
+  /** Ticks the elections and shortcuts whose deadline has passed. */
   tick(): void {
     if (this.now < this.deadlineMs) return
     for (const lan of this.#byKey.values()) {
       const deadline = lan.election.deadline
       if (deadline !== null && deadline.at <= this.now) this.#feed(lan, { kind: 'tick' })
+      if (lan.shortcuts.deadline <= this.now) lan.shortcuts.tick(this.now)
     }
     this.#deadlineMs = -Infinity
+  }
+
+  #permitShortcuts({ fabric, shortcuts, hosts }: Lan, isPermitted: boolean): void {
+    shortcuts.setMembers(isPermitted ? hosts : new Set())
+    const onDetour = (mac: string): void => {
+      shortcuts.noteDetour(mac as Mac, this.now)
+      this.#deadlineMs = -Infinity
+    }
+    fabric.shortcuts.onDetour = isPermitted ? onDetour : null
   }
 
   /** A trunk makes up for lost datagrams if one of its vLANs requires it. */
@@ -231,9 +266,11 @@ export class Lans {
       release: (peer, tag) => this.#trunks.toPeer(peer).tags.release(tag)
     }
     const drops = new DropCounters(this.#trunks.buffers.drops)
+    const fabric = new Fabric(drops)
     const lan: Lan = {
       key,
-      fabric: new Fabric(drops),
+      fabric,
+      shortcuts: createShortcuts(this.#self, key, tags, fabric.shortcuts, this.#trunks),
       drops,
       election: this.#elections.create({
         self: this.#self,
@@ -244,6 +281,7 @@ export class Lans {
       }),
       hosts: new Set(),
       candidates: new Set(),
+      owners: null,
       downlinks: new Map(),
       groups: [],
       sites: [],
@@ -263,6 +301,7 @@ export class Lans {
   }
 
   #announcePorts(lan: Lan): void {
+    lan.shortcuts.setPorts([...lan.ports.keys()], this.now)
     this.#feed(lan, { kind: 'ports', ports: Array.from(lan.ports, ([mac, claim]) => ({ mac, claim })) })
   }
 
@@ -289,12 +328,14 @@ export class Lans {
         return
       case 'fdb':
         this.#preload(lan, effect.peer, effect.macs)
+        lan.shortcuts.setOwned(effect.peer, effect.macs, this.now)
         return
       case 'superseded':
         this.#superseded(lan.key, effect)
         return
       case 'view':
         lan.report = { lan: lan.key, ...effect.view }
+        lan.shortcuts.setActive(effect.view.active, this.now)
         this.#changed(lan.report)
         return
       default:

@@ -16,12 +16,12 @@ export interface DatagramOrigin {
   readonly receivedMs: number
 }
 
-/** Handles items in order, but not those of elections, which it passes to `handleElection`. */
+/** Handles items in order, but not those of vLANs, which it passes to `handleLanItem`. */
 export function handleControl(
   trunk: Trunk,
   items: readonly ControlItem[],
   { session, ip, port, bytes, receivedMs }: DatagramOrigin,
-  handleElection: (item: ControlItem) => void
+  handleLanItem: (item: ControlItem) => void
 ): void {
   let hasReply = false
   for (const item of items) {
@@ -33,7 +33,8 @@ export function handleControl(
     }
     switch (type) {
       case controlType.election:
-        handleElection(item)
+      case controlType.shortcut:
+        handleLanItem(item)
         break
       case controlType.probe:
       case controlType.challenge:

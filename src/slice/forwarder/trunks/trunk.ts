@@ -61,6 +61,7 @@ export class Trunk implements FrameSink, TrunkContext {
   aliveReportedMs: number = -Infinity
   /** Whether a datagram arrived since that report. */
   received = false
+  shortcutReportedMs: number = -Infinity
   /** When the last datagram arrived, on the stall-compensated clock; -Infinity: the peer's kernel refused one since. */
   lastContactMs: number = -Infinity
   /** The hosts at the peer's site; null: the peer has not reported them, or has an older release. */

@@ -38,17 +38,20 @@ const maxBatches = 8
 const maxErrors = 64
 /** Retry interval for frames that wait for the uplink: no event reports free space. */
 const uplinkPollMs = 1
+/** Interval at which the main thread learns that a shortcut still needs its trunk. */
+const shortcutReportMs = 5_000
 
 /** Notifications of the trunks to the loop. */
 export interface TrunkEvents {
   frame(trunk: Trunk, tag: number, at: number, length: number): void
-  /** A message of a vLAN's election. */
-  message(peer: HostKey, lan: number, body: Uint8Array): void
+  /** A message of a vLAN's election or shortcuts. */
+  message(peer: HostKey, item: ControlItem): void
   alive(peer: HostKey): void
   refused(peer: HostKey): void
   changed(trunk: Trunk, up: boolean, fresh: boolean): void
   directnessChanged(trunk: Trunk): void
   sessionNeeded(peer: HostKey): void
+  shortcutWanted(peer: HostKey): void
   /** The neighbours of this host or of a peer changed. */
   neighboursChanged(): void
 }
@@ -160,6 +163,13 @@ export class Trunks implements TrunkEnvironment {
   renew(peer: HostKey, authForMs: number): void {
     this.toPeer(peer).renew(authForMs)
     this.deadlineChanged()
+  }
+
+  noteShortcut(peer: HostKey): void {
+    const trunk = this.toPeer(peer)
+    if (this.nowMs - trunk.shortcutReportedMs < shortcutReportMs) return
+    trunk.shortcutReportedMs = this.nowMs
+    this.#events.shortcutWanted(peer)
   }
 
   measureRate(peer: HostKey): void {
@@ -463,7 +473,7 @@ export class Trunks implements TrunkEnvironment {
     const { bytes, view } = this.buffers.memory
     const items = readControlItems(bytes, view, at, origin.bytes - datagramOverheadBytes) ?? []
     this.deadlineChanged()
-    handleControl(trunk, items, origin, ({ lan, body }) => this.#events.message(trunk.peer, lan, body))
+    handleControl(trunk, items, origin, (item) => this.#events.message(trunk.peer, item))
   }
 
   #reportAllAlive(): void {

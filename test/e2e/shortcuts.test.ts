@@ -1,0 +1,50 @@
+/** Two near hosts exchange frames on a vLAN whose vSwitch is far away. */
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import { Lab } from '#lab/lab.ts'
+import { apply, inside, nearMs, show } from './world.ts'
+
+const farMs = 40
+const lab = await Lab.create([
+  ...['p1', 'p2'].map((name) => ({ name, delayMs: nearMs })),
+  { name: 'far', delayMs: farMs }
+])
+after(() => lab[Symbol.asyncDispose]())
+await lab.foundMesh()
+const user = lab.host('p1')
+
+const topology = (switching: string): string => `
+name: net
+driver: netns
+lans:
+  lan1: { subnet: 10.0.0.0/24, vswitch: [far], switching: ${switching} }
+hosts:
+  a: { lan: lan1, on: p1, ip: 10.0.0.1 }
+  b: { lan: lan1, on: p2, ip: 10.0.0.2 }
+`
+
+/** Returns the shortest round trip of pings from a to b, of which none may get lost or doubled. */
+async function roundTripMs(): Promise<number> {
+  const output = await inside(user, 'net/a', 'ping', '-c', '40', '-i', '0.05', '10.0.0.2')
+  assert.match(output, /40 packets transmitted, 40 packets received, 0% packet loss/)
+  return Number(/min\/avg\/max = ([\d.]+)/.exec(output)?.[1])
+}
+
+test('frames bypass the vSwitch, and `ping` and `show` say so', async () => {
+  await apply(user, topology('direct'))
+  assert.ok((await roundTripMs()) < farMs)
+  assert.match(await user.violin('ping', 'p2'), /^frames of net: direct, /m)
+  const { paths = [] } = await show(user, 'net')
+  assert.deepEqual(
+    paths.flatMap(({ hosts, shortcuts = [] }) => shortcuts.map((lan) => [...hosts.toSorted(), lan])),
+    [['p1', 'p2', 'lan1']]
+  )
+})
+
+test('with `switching: central` they pass it, without a restart of the machines', async () => {
+  await inside(user, 'net/a', 'touch', '/root/file')
+  await apply(user, topology('central'))
+  assert.ok((await roundTripMs()) > 4 * farMs)
+  assert.match(await user.violin('ping', 'p2'), /^frames of net: through the vSwitch on far$/m)
+  await inside(user, 'net/a', 'ls', '/root/file')
+})
