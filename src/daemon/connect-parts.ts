@@ -5,6 +5,7 @@
 import { join } from 'node:path'
 import type { Mesh } from '#mesh/contract.ts'
 import { type ControlPlane, createControlPlane } from './control-plane.ts'
+import { portRanges } from './local/identity.ts'
 import { Doors } from './doors/doors.ts'
 import { HolderConnections } from './peers/holder-connections.ts'
 import { createNetworks } from './networks/create.ts'
@@ -40,7 +41,14 @@ export function connectParts(
   const { dir, host, records, store, settings, programs, eventLog, log } = open
   const { identity } = host
   const self = identity.id
-  const doors = new Doors({ self, folder: dir, records, limits: () => settings.limits, eventLog })
+  const doors = new Doors({
+    self,
+    folder: dir,
+    ownPorts: portRanges(host.identity),
+    records,
+    limits: () => settings.limits,
+    eventLog
+  })
   const slices = openSlices(open, doors, (event) => {
     if (event.kind === 'died') reconciler.handleSliceEnd(event.violin, event.reason)
     else if (event.event.kind === 'trunk-wanted') trunks.want(event.violin, event.event.peer)

@@ -399,7 +399,10 @@ test('the firewall of a jetway admits traffic to the outside, and to own network
   )
   assert.equal(bridgeRules({ table: 't', device: 'd', reach: [] }).length, 5)
   assert.equal(bridgeRules({ table: 't', device: 'd', reach: ['host'] }).length, 3)
-  assert.equal(attachedRules({ table: 't', device: 'd', reach: [], subnet: '10.0.0.0/24' }).length, 4)
+  assert.equal(
+    attachedRules({ table: 't', device: 'd', reach: [], subnet: '10.0.0.0/24', ownPorts: ['4780'] }).length,
+    7
+  )
 })
 
 test('each link to a jetway has its own addresses, none of them used by cloud metadata services', () => {

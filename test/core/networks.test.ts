@@ -87,7 +87,13 @@ test('a record cannot redirect public traffic, or that of the network itself', (
 })
 
 test('an attached host forwards to the networks that it offers, and nowhere else', () => {
-  const rules = attachedRules({ table: 't', device: 'd', reach: ['192.168.7.0/24'], subnet: '10.84.3.0/24' })
+  const rules = attachedRules({
+    table: 't',
+    device: 'd',
+    reach: ['192.168.7.0/24'],
+    subnet: '10.84.3.0/24',
+    ownPorts: ['4780']
+  })
   const forward = rules.filter((rule) => rule.includes(' forward ') && rule.startsWith('add rule'))
   assert.deepEqual(
     forward.map((rule) => rule.slice('add rule inet t forward '.length)),

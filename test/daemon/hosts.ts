@@ -225,6 +225,7 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
   const doors = new Doors({
     self: identity.id,
     folder: dir,
+    ownPorts: ['4780'],
     records,
     limits: () => settings.limits,
     eventLog

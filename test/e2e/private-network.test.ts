@@ -99,7 +99,18 @@ test('the LAN of a site is reached only by members that accept its route', async
     assert.notEqual((await h2.run(['ping', '-c', '1', '-W', '1', '192.168.7.9'])).status, 0)
     succeeded(await h2.runViolin(['network', 'join', 'home', '--accept-routes']))
     await ping(h2, '192.168.7.9')
+    // Without UDP, the address of h1 at its site answers only through the private network itself.
+    const drop = `add table inet t; add chain inet t c { type filter hook output priority 0; }; add rule inet t c ip daddr ${h1.address} meta l4proto udp drop`
+    succeeded(await h2.run(['nft', drop]))
+    // The next session has that address as a candidate.
+    await h2.killAll()
+    await h2.startDaemon()
+    await ping(h2, '192.168.7.9')
+    const { stdout } = await h2.run(['ping', '-c', '80', '-i', '0.05', '192.168.7.9'])
+    assert.match(stdout, / 0% packet loss/)
+    assert.match(await h2.violin('ping', 'h1'), /^frames of home: over TCP/m)
   } finally {
+    await h2.run(['nft', 'delete table inet t'])
     await h1.run(['ip', 'netns', 'delete', site])
   }
 })

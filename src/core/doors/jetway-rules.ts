@@ -114,13 +114,16 @@ export function namespaceRules(): string[] {
 interface AttachedSide extends Pick<HostSide, 'table' | 'device' | 'reach'> {
   /** IPv4 network of its vLAN. */
   readonly subnet: string | null
+  /** The ports of this host's daemon and trunks, such as `4780` and `4790-4889`. */
+  readonly ownPorts: readonly string[]
 }
 
 /**
  * Returns the rules for an attached host's interface: the vLAN can reach the host itself, and the host's other networks
  * that `reach` lists. Packets arrive there with the host's own address, so these networks need no route back.
+ * Trunks and daemons cannot use the interface: a tunnel through itself looks like a direct path, and floods.
  */
-export function attachedRules({ table, device, reach, subnet }: AttachedSide): string[] {
+export function attachedRules({ table, device, reach, subnet, ownPorts }: AttachedSide): string[] {
   const permitted = subnet === null ? [] : reach.map((to) => `ip saddr ${subnet} ip daddr ${to}`)
   const answers = `add rule inet ${table} forward oifname "${device}" ct state established,related accept`
   return [
@@ -130,6 +133,11 @@ export function attachedRules({ table, device, reach, subnet }: AttachedSide): s
     `add rule inet ${table} forward iifname "${device}" drop`,
     ...(permitted.length === 0 ? [] : [answers]),
     `add rule inet ${table} forward oifname "${device}" drop`,
+    `add chain inet ${table} output { type filter hook output priority -10; policy accept; }`,
+    ...['udp sport', 'tcp dport'].map(
+      (port) =>
+        `add rule inet ${table} output oifname "${device}" meta skuid 0 ${port} { ${ownPorts.join(', ')} } drop`
+    ),
     ...(permitted.length === 0
       ? []
       : [`add chain inet ${table} postrouting { type nat hook postrouting priority 100; policy accept; }`]),

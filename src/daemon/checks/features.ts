@@ -56,7 +56,7 @@ async function networks(): Promise<Check> {
   const device = `doctor${process.pid}`
   const table = `violin_${device}`
   try {
-    const rules = attachedRules({ table, device, reach: [], subnet: null })
+    const rules = attachedRules({ table, device, reach: [], subnet: null, ownPorts: ['4780'] })
     await (await OwnedTable.open({ table: `inet ${table}`, rules, device, sources: [] })).close()
     return passed('networks', 'the kernel accepts the firewall rules of an attached host')
   } catch (error: unknown) {

@@ -81,6 +81,7 @@ export async function openAttached({
   offload,
   reach,
   folder,
+  ownPorts,
   onBlocked,
   onAddresses: reportAddresses
 }: DoorPlan): Promise<Door> {
@@ -88,7 +89,7 @@ export async function openAttached({
   const ips = entity.nics.flatMap((nic) => nic.ips)
   const hasDhcp = usesDhcp(entity, [lan])
   const name = `violin_${device}`
-  const rules = attachedRules({ table: name, device, reach, subnet: lan.subnet ?? null })
+  const rules = attachedRules({ table: name, device, reach, subnet: lan.subnet ?? null, ownPorts })
   const table = await OwnedTable.open({ table: `inet ${name}`, rules, device, sources: [] })
   let tap: number | null = null
   try {

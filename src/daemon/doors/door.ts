@@ -19,6 +19,8 @@ export interface DoorPlan {
   readonly reach: readonly string[]
   /** The host's own folder. */
   readonly folder: string
+  /** The ports of this host's daemon and trunks, such as `4780` and `4790-4889`. */
+  readonly ownPorts: readonly string[]
   /** Returns the current address of a machine on the vLAN; null: it has none. */
   readonly addressOf: (entity: string) => string | null
   /** Reports why the open door passes no traffic; an empty reason: traffic passes again. */

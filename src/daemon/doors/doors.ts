@@ -37,6 +37,7 @@ export interface DoorsParts {
   readonly eventLog: EventLog
   /** The host's own folder. */
   readonly folder: string
+  readonly ownPorts: DoorPlan['ownPorts']
 }
 
 interface OpenDoor extends Door {
@@ -200,6 +201,7 @@ export class Doors {
       entity,
       lan,
       folder: this.#parts.folder,
+      ownPorts: this.#parts.ownPorts,
       device: isAttached(entity) ? await freeName() : `${jetwayPrefix}${hex(digest.subarray(0, 5))}`,
       mac: request.mac,
       mtu: request.mtu,

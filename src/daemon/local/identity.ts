@@ -431,3 +431,10 @@ export function listenPort({ listen }: Pick<Identity, 'listen'>): number | null 
   const port = /\/tcp\/([1-9]\d*)/.exec(listen.join(' '))?.[1]
   return port === undefined ? null : Number(port)
 }
+
+/** Returns the ports of a host's trunks and daemon, as nftables writes them. */
+export function portRanges({ listen, ports: { first, last } }: Pick<Identity, 'listen' | 'ports'>): string[] {
+  const port = listenPort({ listen })
+  const trunks = first === last ? `${first}` : `${first}-${last}`
+  return port === null || (port >= first && port <= last) ? [trunks] : [trunks, `${port}`]
+}
