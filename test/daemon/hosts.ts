@@ -94,7 +94,7 @@ export class FakeSlices {
 
   #slice(violin: ViolinId): unknown {
     return {
-      hello: { counts: true },
+      supports: (capability: string) => capability === 'counters',
       movedFolder: '/nonexistent',
       // As a machine of an older release, whose files do not move.
       session: (): Promise<Duplex> => {
