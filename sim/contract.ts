@@ -301,6 +301,10 @@ export interface Slice {
   noteContact(peer: Host): void
   peerRefused(peer: Host): void
   handoff(index: number, to: HostKey | null): void
+  /** Whether all its vLANs rest, as its trunks know it. */
+  readonly isResting: boolean
+  /** Handles that one of them began or ended to rest. */
+  restChanged(): void
   /** Updates the participants of all vLANs, after a revocation. */
   reconfigure(): void
   /**
@@ -376,6 +380,8 @@ export interface Trunk {
   readonly isLinked: boolean
   /** Handles a change of reachability. */
   refresh(): void
+  /** Tells the end of a host that its slice began or ended to rest. */
+  restChanged(host: Host): void
   /** Tells the end of a host that its trunk to another host has come up. */
   offerRelay(host: Host, relay: Host): void
   /** Sends a sealed message on the path that a host has chosen. */

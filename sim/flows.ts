@@ -4,6 +4,7 @@ import { formatMac } from '#frame/ethernet.ts'
 import type { Host, Lan, World } from './contract.ts'
 import type { Frame } from './events.ts'
 import { flowBytes, machineMac } from './frame-bytes.ts'
+import { flowingSince } from './traffic.ts'
 
 /** Mean duration of a flow. */
 const flowMs = 15_000
@@ -43,7 +44,8 @@ export function startFlows(world: World): void {
       const turn = (): void => {
         world.clock.after(flows.everyMs, turn)
         const lan = host.running ? host.slice.lans.get(index) : undefined
-        if (lan !== undefined) host.threads.worker.run('port', () => sendAll(host, lan))
+        if (lan !== undefined && flowingSince(world) < Infinity)
+          host.threads.worker.run('port', () => sendAll(host, lan))
       }
       world.clock.after(random.next() * flows.everyMs, turn)
     }

@@ -5,6 +5,7 @@
 import { Election } from '#core/election/election.ts'
 import { type ElectionMessage, decodeMessage, encodeMessage } from '#core/election/message.ts'
 import type { MacOwner, MacOwners, Port, SupersededPort } from '#core/election/ports.ts'
+import { busyReportMs } from '#core/election/settings.ts'
 import type { ElectionEffect, ElectionInput, ForwardingRole, SwitchView } from '#core/election/types.ts'
 import { type HostKey, type Mac, type ViolinId, unreachable } from '#core/base/ids.ts'
 import { formatMac, parseMac } from '#frame/ethernet.ts'
@@ -53,6 +54,8 @@ export class VirtualLan implements Lan {
   #isSwitch = false
   #tickAt = Infinity
   #nextPort = 1
+  #reportBusyAt = -Infinity
+  #wasResting = false
 
   constructor(world: World, host: Host, slice: Slice, index: number) {
     this.#world = world
@@ -130,7 +133,13 @@ export class VirtualLan implements Lan {
       this.owners.size === 0 ? base : new Map([base, ...this.owners.values()].flatMap((one) => [...one]))
     const [candidates, members] = [keysOf(plan.candidates), keysOf(plan.hosts)]
     this.#shortcuts?.run((one) => one.setMembers(new Set([...candidates, ...members])))
-    this.handle({ kind: 'configure', candidates, members, owners })
+    this.handle({
+      kind: 'configure',
+      candidates,
+      members,
+      owners,
+      mayRest: world.scenario.pauses !== undefined
+    })
   }
 
   claimAllPorts(): void {
@@ -215,6 +224,9 @@ export class VirtualLan implements Lan {
       }
     }
     if (toSites) this.#replication.send(frame, path)
+    if (this.#world.scenario.pauses === undefined || this.#slice.now < this.#reportBusyAt) return
+    this.#reportBusyAt = this.#slice.now + busyReportMs
+    this.handle({ kind: 'busy' })
   }
 
   // Elections.
@@ -223,6 +235,9 @@ export class VirtualLan implements Lan {
     if (this.#incarnation !== this.#host.incarnation || !this.#host.running) return
     for (const effect of this.election.handle(input, this.#slice.now)) this.#apply(effect)
     this.#schedule(input.kind)
+    if (this.#wasResting === this.election.isResting) return
+    this.#wasResting = this.election.isResting
+    this.#slice.restChanged()
   }
 
   receiveMessage(from: Host, message: ElectionMessage, grant: Grant | null): void {

@@ -15,6 +15,7 @@ const lateTickMs = 25
 
 export class VirtualSlice implements Slice {
   readonly lans: Map<number, Lan> = new Map()
+  isResting = false
   readonly #world: World
   readonly #host: Host
   readonly #tags = new Map<number, TagSpace>()
@@ -76,6 +77,16 @@ export class VirtualSlice implements Slice {
 
   handoff(index: number, to: HostKey | null): void {
     this.lans.get(index)?.handle({ kind: 'handoff', to })
+  }
+
+  /** The forwarder looks at the end of its turn, after all messages of a datagram. */
+  restChanged(): void {
+    this.#world.clock.after(1e-6, () => {
+      const isResting = [...this.lans.values()].every(({ election }) => election.isResting)
+      if (isResting === this.isResting || this.#host.slice !== this) return
+      this.isResting = isResting
+      for (const trunk of this.#world.trunksOf(this.#host)) trunk.restChanged(this.#host)
+    })
   }
 
   reconfigure(): void {

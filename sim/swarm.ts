@@ -48,9 +48,15 @@ export function randomScenario(seed: number, hosts: number): Scenario {
     ...made,
     ...(random.chance(0.6) ? { flows: { everyMs: 200 } } : {}),
     ...(running === null ? {} : { violins: [...made.violins, running], liveness: true }),
+    // Only vLANs without entities that can fail over may rest.
+    ...(running === null && random.chance(0.6) ? { pauses: randomPauses(random) } : {}),
     steps,
     restMs
   })
+}
+
+function randomPauses(random: Random): NonNullable<Scenario['pauses']> {
+  return { afterMs: random.pick([200, 2_000, 6_000]), forMs: Math.round(random.between(5_000, 25_000)) }
 }
 
 /** Creates a VIOLIN with entities on a vLAN, and adds faults of its hosts, host lists and claims. */

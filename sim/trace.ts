@@ -35,6 +35,7 @@ export function messageLabel(message: ElectionMessage): string {
     case 'ports':
     case 'handoff':
     case 'close-ports':
+    case 'rest':
       return message.kind
   }
 }

@@ -3,6 +3,13 @@ import type { Frame } from './events.ts'
 import { frameBytes } from './frame-bytes.ts'
 import type { World } from './contract.ts'
 
+/** Returns when the last pause of the frames ended; Infinity: they pause now. */
+export function flowingSince({ scenario: { pauses }, clock: { now } }: World): number {
+  if (pauses === undefined) return -Infinity
+  const phaseMs = now % (pauses.afterMs + pauses.forMs)
+  return phaseMs < pauses.afterMs ? now - phaseMs : Infinity
+}
+
 /** Starts periodic frames at every port, each with a random phase. */
 export function startTraffic(world: World): void {
   const { traffic, lans } = world.scenario
@@ -16,7 +23,7 @@ export function startTraffic(world: World): void {
       const host = world.host(hostIndex)
       const send = (): void => {
         world.clock.after(traffic.everyMs, send)
-        if (!host.running) return
+        if (!host.running || flowingSince(world) === Infinity) return
         const frame: Frame = {
           id: frames++,
           lan: index,

@@ -1,6 +1,12 @@
 /** One host's end of a trunk. The production code probes its paths, and chooses one of them. */
 import { probeBytes } from '#frame/trunk/control.ts'
-import { isIndirect, keepAliveMs, relayIp, UnderlayPaths } from '#frame/paths/underlay-paths.ts'
+import {
+  isIndirect,
+  keepAliveMs,
+  relayIp,
+  restingKeepAliveMs,
+  UnderlayPaths
+} from '#frame/paths/underlay-paths.ts'
 import type { Host, World } from './contract.ts'
 
 /** Where a datagram goes or comes from: the peer's only address, or `relayIp` with the index of a relay as the port. */
@@ -75,6 +81,11 @@ export class TrunkEnd {
     this.#schedule()
   }
 
+  restChanged(): void {
+    this.paths.setResting(this.host.slice.isResting, this.host.slice.now)
+    this.#schedule()
+  }
+
   offerRelay(relay: Host): void {
     this.paths.addRelay(relay.index, this.host.slice.now)
   }
@@ -95,7 +106,8 @@ export class TrunkEnd {
   wake(): void {
     if (this.#timerAt !== Infinity || this.#wire.isSettled(this)) return
     const isLate = this.isUp && this.paths.deadlineMs < this.host.slice.now
-    if (isLate) this.#setTimer(this.#world.clock.now + this.#world.random.trunks.next() * keepAliveMs)
+    const intervalMs = this.host.slice.isResting ? restingKeepAliveMs : keepAliveMs
+    if (isLate) this.#setTimer(this.#world.clock.now + this.#world.random.trunks.next() * intervalMs)
     else this.#schedule()
   }
 

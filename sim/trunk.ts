@@ -93,6 +93,10 @@ export class VirtualTrunk implements Trunk, Wire {
     for (const end of this.#ends) if (end?.isAlive === true) end.wake()
   }
 
+  restChanged(host: Host): void {
+    this.#endOf(host)?.restChanged()
+  }
+
   offerRelay(host: Host, relay: Host): void {
     this.#endOf(host)?.offerRelay(relay)
     if (this.#world.network.hasBrokenPaths) this.refresh()

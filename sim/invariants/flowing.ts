@@ -1,9 +1,12 @@
 import type { Host } from '../contract.ts'
+import { flowingSince } from '../traffic.ts'
 import type { Invariant } from './invariant.ts'
 
 /** Time for a vLAN to recover after the last fault, and longest gap in traffic from then on. */
 const calmMs = 5_000
 const gapMs = 1_500
+/** The same after a pause, in which a fault may have gone unnoticed. */
+const wakeMs = 3_000
 /** Larger vLANs are skipped, because every pair of hosts is checked. */
 const maxHosts = 64
 
@@ -23,6 +26,7 @@ export const flowing: Invariant = {
       onSample() {
         const now = world.clock.now
         if (now < calmMs || now - world.topologyChangedAt < calmMs + gapMs) return
+        if (now - flowingSince(world) < wakeMs + gapMs) return
         for (const [index, plan] of world.scenario.lans.entries()) {
           if (plan.hosts.length > maxHosts) continue
           for (const group of connectedGroups(plan.hosts.map((hostIndex) => world.host(hostIndex)))) {

@@ -62,7 +62,7 @@ export function connectParts(
   })
   cleanup.adopt(slices, (one) => one.close())
   cleanup.defer(() => doors.close())
-  const pathRates = cleanup.adopt(new PathRates(slices), (one) => one.close())
+  const pathRates = cleanup.adopt(new PathRates(slices, () => records.isQuiet), (one) => one.close())
   const plane = createControlPlane({ ...open, mesh, doors, slices, pathRates }, cleanup)
   const { reconciler, peers, images, violins, changes, handoffs } = plane
   const trunks = createTrunks({ identity, records, slices, mesh, settings, programs, log }, cleanup)

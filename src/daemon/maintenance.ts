@@ -3,7 +3,7 @@ import { errorData } from '#core/base/errors.ts'
 import type { DaemonParts } from './connect-parts.ts'
 import { keepMembership } from './membership/create.ts'
 import { listenPort } from './local/identity.ts'
-import { publishHostRecord } from './peers/host.ts'
+import { OwnRecord } from './peers/own-record.ts'
 import { watchOwnRevocation } from './membership/own-revocation.ts'
 import type { Port, PortMappings } from './nat/port-mappings.ts'
 import { MetricsServer } from './metrics-server.ts'
@@ -22,7 +22,8 @@ export async function startMaintenance(
   cleanup: AsyncDisposableStack
 ): Promise<void> {
   const { host, records, peers, loads, violins, images, changes, moves, settings, eventLog, log } = parts
-  const publish = (): Promise<boolean> => announceHost(parts)
+  const ownRecord = cleanup.adopt(new OwnRecord(parts), (one) => one.close())
+  const publish = (): Promise<boolean> => ownRecord.publish()
   await publish()
   const checkMembership = await keepMembership(parts, publish, cleanup)
   cleanup.defer(watchOwnRevocation(parts))
@@ -88,14 +89,4 @@ function forwardedPorts({ host, slices }: DaemonParts): Port[] {
           { protocol: 'udp', port }
         ]
   return [...own, ...slices.all().map(({ hello }): Port => ({ protocol: 'udp', port: hello.port }))]
-}
-
-/** Publishes this host's record if it changed, and stores it in the DHT; returns whether it changed. */
-async function announceHost({ host, records, mesh, peers, departure }: DaemonParts): Promise<boolean> {
-  const { draining, left } = departure
-  const hasChanged = await publishHostRecord(host, records, { addresses: mesh.addresses(), draining, left })
-  const { publicKey } = host.identity.host
-  const record = records.set.get('host', publicKey, '')
-  if (record !== null) void peers.announce(record.bytes, publicKey)
-  return hasChanged
 }

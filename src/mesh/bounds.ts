@@ -22,6 +22,8 @@ export interface Bounds {
    * in each direction.
    */
   readonly pingIntervalMs: number
+  /** Silence after which a connection to a quiet host is pinged, unless it is watched. libp2p closes it after 2 min. */
+  readonly rarePingIntervalMs: number
   /**
    * If no byte arrives within this time after a ping, the connection is closed. Together with the ping interval, this
    * is 3.5 s after the last byte. TCP retransmits a lost packet four times in this time. So with 5 % packet loss, a
@@ -47,6 +49,7 @@ export const defaultBounds: Bounds = {
   strangerLifetimeMs: 60_000,
   membershipExchangeMs: 5_000,
   pingIntervalMs: 1_000,
+  rarePingIntervalMs: 100_000,
   pingTimeoutMs: 2_500,
   redialIntervalMs: 15_000,
   minRedialDelayMs: 250,
@@ -58,7 +61,14 @@ export const defaultBounds: Bounds = {
  * Time after which libp2p closes a ping stream. Its state stays in memory until then; the next ping opens a
  * new stream.
  */
-export const pingStreamMs = 120_000
+export const pingStreamMs = 600_000
+/** Interval of yamux's own pings. They only measure the round trip by which its windows grow. */
+export const muxerPingMs: number = 3600 * 1000
+/**
+ * Interval of kad-dht's own look-ups, which fill its routing table with some 500 kB of traffic. New connections fill it,
+ * too.
+ */
+export const dhtRefreshMs: number = 6 * 3600 * 1000
 
 /** Maximum membership exchanges on one connection: enough for the first, one after joining, and some failed ones. */
 export const maxMembershipExchanges = 16

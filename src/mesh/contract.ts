@@ -95,6 +95,11 @@ export interface Mesh {
   /** Pings these peers twice a second; all others get one ping a second. */
   pingFrequently(peers: readonly HostId[]): void
   /**
+   * While `isRare` holds for a peer, it is pinged only after a silence: of `watchedMs` if it is one of those peers, else
+   * of 100 s. A request that gets no answer causes a ping at once.
+   */
+  pingRarely(isRare: (peer: HostId) => boolean, watchedMs: number): void
+  /**
    * Connects to a peer at the first address that answers. The addresses are dialled in parallel, and earlier ones get a
    * head start. Resolves once connected (and verified, if both are members).
    */

@@ -7,7 +7,7 @@ import { kadDHT, passthroughMapper } from '@libp2p/kad-dht'
 import { fromString } from 'uint8arrays/from-string'
 import { toString } from 'uint8arrays/to-string'
 import { ViolinError } from '#core/base/errors.ts'
-import { maxDhtKeyBytes, maxDhtValueBytes } from './bounds.ts'
+import { dhtRefreshMs, maxDhtKeyBytes, maxDhtValueBytes } from './bounds.ts'
 import { BoundedDatastore } from './limits/datastore.ts'
 import type { PeerStore } from '@libp2p/interface'
 import type { KadDHT, KadDHTComponents } from '@libp2p/kad-dht'
@@ -16,6 +16,11 @@ import type { MembersOnly } from './membership/members-only.ts'
 
 type Validate = Parameters<Mesh['setDhtValidator']>[0]
 type Select = Parameters<Mesh['setDhtValidator']>[1]
+
+/** A setting for which kad-dht has no option. */
+interface Refreshing {
+  readonly routingTableRefresh: { refreshInterval: number }
+}
 
 const prefix = '/violin/'
 
@@ -48,11 +53,12 @@ export class Dht {
   service(protocol: string, membersOnly: MembersOnly): (components: KadDHTComponents) => KadDHT {
     return (components) => {
       const { peerId, privateKey, peerStore, addressManager, events, logger, ping } = components
-      return kadDHT({
+      const dht = kadDHT({
         protocol,
         clientMode: false,
         peerInfoMapper: passthroughMapper,
         allowQueryWithZeroPeers: true,
+        querySelfInterval: dhtRefreshMs,
         validators: { violin: (key, value) => this.#check(keyOf(key), value) },
         selectors: { violin: (key, values) => this.#selectValue(keyOf(key), values) }
       })({
@@ -67,6 +73,8 @@ export class Dht {
         connectionManager: membersOnly.connectionManager(components.connectionManager),
         datastore: new BoundedDatastore()
       })
+      ;(dht as KadDHT & Refreshing).routingTableRefresh.refreshInterval = dhtRefreshMs
+      return dht
     }
   }
 

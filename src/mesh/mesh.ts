@@ -117,7 +117,7 @@ class Libp2pMesh implements Mesh {
     this.#gossip = new Gossip(node.services.gossip, options.log)
     this.#requests = new Requests(this.membership, options.log, this.#closing.signal)
     this.#pingMonitor = new PingMonitor(
-      { connections: () => this.#memberConnections(), lastReceived, bounds, log: options.log },
+      { membership: this.membership, lastReceived, bounds, log: options.log },
       this.#closing.signal
     )
     this.#relayed = new RelayedConnections({
@@ -192,6 +192,10 @@ class Libp2pMesh implements Mesh {
 
   pingFrequently(peers: readonly HostId[]): void {
     this.#pingMonitor.pingFrequently(peers)
+  }
+
+  pingRarely(isRare: (peer: HostId) => boolean, watchedMs: number): void {
+    this.#pingMonitor.pingRarely(isRare, watchedMs)
   }
 
   async dial(addresses: readonly string[], signal: AbortSignal): Promise<HostId> {
@@ -402,7 +406,12 @@ class Libp2pMesh implements Mesh {
   }
 
   #connectionVerified(connection: Connection): void {
-    this.#pingMonitor.ping(connection)
+    // A peer that dials again may have lost its former connections.
+    for (const one of new Set([
+      connection,
+      ...this.membership.connectionsOf(hostIdOfPeer(connection.remotePeer))
+    ]))
+      this.#pingMonitor.ping(one)
     this.#announceMember(connection)
     // If there are too many connections, strangers are disconnected first.
     this.#node.peerStore
@@ -416,10 +425,6 @@ class Libp2pMesh implements Mesh {
     })
   }
 
-  #memberConnections(): readonly Connection[] {
-    return this.membership.members().flatMap((peer) => this.membership.connectionsOf(peer))
-  }
-
   /**
    * Returns the newest connection to a peer, a verified one if possible. An unverified one serves protocols that are
    * open to strangers.
@@ -428,8 +433,10 @@ class Libp2pMesh implements Mesh {
     const connection =
       newestConnection(this.membership.connectionsOf(peer)) ??
       newestConnection(this.#node.getConnections(peerIdOf(peer)))
-    if (connection !== undefined) return connection
-    throw new ViolinError('nobody-reachable', `${peer} is not connected`, 'check that its daemon runs')
+    if (connection === undefined)
+      throw new ViolinError('nobody-reachable', `${peer} is not connected`, 'check that its daemon runs')
+    this.#pingMonitor.expectAnswer(connection)
+    return connection
   }
 
   #handleRelaying(): void {

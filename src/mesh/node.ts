@@ -17,6 +17,7 @@ import {
   maxInboundPerSecond,
   maxMuxedStreams,
   maxStreamWindowBytes,
+  muxerPingMs,
   pingStreamMs
 } from './bounds.ts'
 import { ownAddresses, parseAddress, withPeer } from './addresses.ts'
@@ -24,6 +25,7 @@ import { BoundedDatastore } from './limits/datastore.ts'
 import { gossipService } from './gossip.ts'
 import { localIps } from './interfaces.ts'
 import { asError, hostIdOfPeer } from './peer.ts'
+import { writeWhole } from './connections/whole-writes.ts'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
 import type { Connection, MultiaddrConnection, PeerDiscovery, Upgrader } from '@libp2p/interface'
 import type { TransportManager } from '@libp2p/interface-internal'
@@ -98,6 +100,7 @@ export async function createNode(
       yamux({
         maxInboundStreams: maxMuxedStreams,
         maxOutboundStreams: maxMuxedStreams,
+        keepAliveInterval: muxerPingMs,
         // yamux's default windows can grow larger than the read buffer. If the reader is paused, the buffer overflows
         // and the stream is reset.
         streamOptions: {
@@ -109,8 +112,8 @@ export async function createNode(
     connectionGater: {
       // Private addresses, and several hosts on one machine, are allowed.
       denyDialMultiaddr: () => false,
-      denyInboundUpgradedConnection: (_peer, transport) => trackReceived(lastReceived, transport),
-      denyOutboundUpgradedConnection: (_peer, transport) => trackReceived(lastReceived, transport)
+      denyInboundUpgradedConnection: (_peer, transport) => adoptTransport(lastReceived, transport),
+      denyOutboundUpgradedConnection: (_peer, transport) => adoptTransport(lastReceived, transport)
     },
     // Disabled, because ping-monitor.ts pings connections instead: more often, and only those of members.
     connectionMonitor: { enabled: false },
@@ -139,9 +142,10 @@ function transportsOf({ transportManager }: { transportManager: TransportManager
   }
 }
 
-/** Tracks the transport of a new connection, which libp2p exposes only in this hook. Denies nothing. */
-function trackReceived(lastReceived: LastReceived, transport: MultiaddrConnection): boolean {
+/** Sets up the transport of a new connection, which libp2p exposes only in this hook. Denies nothing. */
+function adoptTransport(lastReceived: LastReceived, transport: MultiaddrConnection): boolean {
   lastReceived.track(transport)
+  writeWhole(transport)
   return false
 }
 

@@ -102,6 +102,8 @@ export interface SliceSpec {
   readonly entities: readonly SliceEntity[]
   /** Names and their addresses inside the VIOLIN, for /etc/hosts. */
   readonly names: readonly { readonly name: string; readonly ip: string }[]
+  /** Its vLANs stop their beats while they are idle; absent: they never do. */
+  readonly mayRest?: true
   /** The host's operator forbids relaying frames between other hosts; absent: it is permitted. */
   readonly relays?: false
   /** Most space for the files of a machine with `keep:` that starts from now on, MiB. */

@@ -264,6 +264,7 @@ export class Slice {
       ...(lan.ports === undefined ? {} : { owners: this.#owners(lan.ports) }),
       usesFec: lan.reliability === 'fec',
       hasShortcuts: lan.switching !== 'central',
+      mayRest: spec.mayRest === true,
       thread: lan.thread ?? 0
     }
   }

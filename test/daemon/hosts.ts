@@ -235,7 +235,7 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
   const plane = createControlPlane(
     {
       ...{ dir, host, store, eventLog, records, mesh, settings, doors, slices, imageStore, log },
-      pathRates: undo.adopt(new PathRates(slices), (one) => one.close())
+      pathRates: undo.adopt(new PathRates(slices, () => records.isQuiet), (one) => one.close())
     },
     undo
   )

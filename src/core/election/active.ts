@@ -32,6 +32,20 @@ export class ActiveRole {
     this.beats = new Beats(context)
   }
 
+  /** Whether only an input can change the term of this host, if it has one. */
+  get isSettled(): boolean {
+    const { activeTerm, candidates } = this.#context
+    if (activeTerm === null) return true
+    const first = activeTerm.peers.get(candidates[0] as HostKey)
+    const returns = activeTerm.returnDelayMs < Infinity && first !== undefined && this.#isFollower(first)
+    return (
+      activeTerm.state === 'active' &&
+      activeTerm.handover === null &&
+      activeTerm.rivals.size === 0 &&
+      !returns
+    )
+  }
+
   /** Makes this host the active at once, in a higher term than all it has seen. Stops following any other active. */
   takeOver(): void {
     const context = this.#context
@@ -247,8 +261,7 @@ export class ActiveRole {
     const [first] = candidates
     const peer = first === undefined ? undefined : activeTerm.peers.get(first)
     if (peer === undefined || activeTerm.handover !== null || activeTerm.rivals.size > 0) return
-    const isFollowing = peer.isFollowing && now - peer.answeredAt < echoMaxAgeMs
-    if (!isFollowing || now < peer.followingSince + activeTerm.returnDelayMs) return
+    if (!this.#isFollower(peer) || now < peer.followingSince + activeTerm.returnDelayMs) return
     // If the handover fails, the full delay passes before the next attempt.
     peer.followingSince = now
     this.#startHandover(activeTerm, {
@@ -260,6 +273,10 @@ export class ActiveRole {
     })
   }
 
+  #isFollower({ isFollowing, answeredAt }: VswitchPeer): boolean {
+    return isFollowing && this.#context.now - answeredAt < echoMaxAgeMs
+  }
+
   #advanceHandover(activeTerm: ActiveTerm): void {
     const { handover } = activeTerm
     const context = this.#context
@@ -268,8 +285,7 @@ export class ActiveRole {
     const offered = handover.term !== null && this.#follower.acceptOffer(handover.term)
     let missing = 0
     for (const peer of activeTerm.peers.values()) {
-      const counts =
-        peer.isFollowing && context.now - peer.answeredAt < echoMaxAgeMs && peer.host !== handover.successor
+      const counts = this.#isFollower(peer) && peer.host !== handover.successor
       if (counts && !peer.acceptsSuccessor) missing++
     }
     const followers = activeTerm.countFollowers(context.now - echoMaxAgeMs)

@@ -3,7 +3,7 @@
  * state machine: inputs and time go in, effects come out, and equal inputs give equal effects.
  *
  * follower.ts follows an active and detects its loss, candidacy.ts decides when to take over, active.ts
- * switches, sends beats and hands over. They share context.ts.
+ * switches, sends beats and hands over. They share context.ts. rest.ts stops their clock.
  */
 import type { HostKey, Instant } from '../base/ids.ts'
 import { unreachable } from '../base/ids.ts'
@@ -20,6 +20,7 @@ import {
 import { Peer } from './peer.ts'
 import { type MacOwners, type Port, PortTable } from './ports.ts'
 import type { ActiveTerm } from './active-term.ts'
+import { Rest } from './rest.ts'
 import { ActiveRole } from './active.ts'
 import type {
   Deadline,
@@ -61,6 +62,7 @@ export class Election {
   readonly #follower: FollowerRole
   readonly #active: ActiveRole
   readonly #candidacy: Candidacy
+  readonly #rest: Rest
   readonly #announcements = new Map<HostKey, Announcement>()
   readonly #ports: PortTable
   #configured = false
@@ -74,12 +76,23 @@ export class Election {
     this.#follower = new FollowerRole(this.#context)
     this.#active = new ActiveRole(this.#context, this.#follower)
     this.#candidacy = new Candidacy(this.#context, this.#follower)
+    this.#rest = new Rest(this.#context, this.#follower)
     this.#ports = new PortTable(options.self)
   }
 
   /** When the next `tick` is due; null: none until another input. */
   get deadline(): Deadline | null {
-    return this.#context.deadline
+    const { isResting, lagMs } = this.#rest
+    const deadline = isResting ? null : this.#context.deadline
+    // Whole milliseconds: the sum must not be rounded to before the deadline.
+    return deadline === null || lagMs === 0
+      ? deadline
+      : { ...deadline, at: (Math.floor(deadline.at + lagMs) + 1) as Instant }
+  }
+
+  /** Whether the vLAN is idle, and the election sends nothing until its next input. */
+  get isResting(): boolean {
+    return this.#rest.isResting
   }
 
   get view(): SwitchView {
@@ -89,11 +102,12 @@ export class Election {
   /** Processes an input and returns the effects in order. `now` must not decrease. */
   handle(input: ElectionInput<ElectionMessage>, now: Instant): readonly ElectionEffect<ElectionMessage>[] {
     const context = this.#context
-    context.now = now
+    this.#rest.advance(now)
     if (input.kind === 'alive') return this.#recordContact(input.from)
     const effects: ElectionEffect<ElectionMessage>[] = []
     context.effects = effects
     this.#apply(input)
+    this.#rest.noteInput(input, now)
     context.clearDeadline()
     if (!this.#configured) return effects
     this.#follower.checkTimeouts()
@@ -101,6 +115,7 @@ export class Election {
     this.#active.checkTimeouts(input.kind === 'tick')
     this.#sendClosePorts(effects)
     this.#emitChanges()
+    this.#rest.finish(now, this.#active.isSettled && !this.#ports.isContested)
     return effects
   }
 
@@ -114,8 +129,11 @@ export class Election {
     const context = this.#context
     switch (input.kind) {
       case 'tick':
+      case 'busy':
+      case 'alive':
         return
       case 'configure':
+        this.#rest.isPermitted = input.mayRest === true
         this.#configure(input.candidates, input.members)
         this.#setOwners(input.owners ?? null)
         return
@@ -124,8 +142,6 @@ export class Election {
         return
       case 'message':
         this.#receive(input.from, input.message)
-        return
-      case 'alive':
         return
       case 'refused':
         context.peers.get(input.from)?.recordRefusal(context.now)
@@ -231,6 +247,8 @@ export class Election {
         return
       case 'close-ports':
         this.#receiveClosePorts(from, message)
+        return
+      case 'rest':
         return
       default:
         unreachable(message)

@@ -98,9 +98,14 @@ export interface Handoff extends Header {
   readonly counter: number
 }
 
-export type ElectionMessage = Probe | Status | Beat | PortAnnouncement | Handoff | ClosePorts
+/** From the active: the vLAN is idle. From a follower: it agrees, and expects no further beat. */
+interface RestMessage extends Header {
+  readonly kind: 'rest'
+}
 
-const kinds = ['probe', 'status', 'beat', 'ports', 'handoff', 'close-ports'] as const
+export type ElectionMessage = Probe | Status | Beat | PortAnnouncement | Handoff | ClosePorts | RestMessage
+
+const kinds = ['probe', 'status', 'beat', 'ports', 'handoff', 'close-ports', 'rest'] as const
 /** Size of the longest message, which carries ports. */
 const maxBytes = 40 + 10 * maxPortsPerMessage + 16
 
@@ -115,6 +120,7 @@ export function encodeMessage(message: ElectionMessage): Uint8Array {
   out.term(message.followedTerm)
   switch (message.kind) {
     case 'probe':
+    case 'rest':
       break
     case 'status':
       out.u8(message.lostActive ? 1 : 0)
@@ -174,6 +180,7 @@ export function decodeMessage(bytes: Uint8Array): ElectionMessage | null {
 function readBody(kind: (typeof kinds)[number], header: Header, input: Reader): ElectionMessage | null {
   switch (kind) {
     case 'probe':
+    case 'rest':
       return { kind, ...header }
     case 'status':
       return {

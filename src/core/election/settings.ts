@@ -88,5 +88,9 @@ export const maxRepeatedBeats = 3
 export const maxWitnesses = 8
 /** Maximum number of hosts probed during a suspicion. */
 export const maxProbed = 16
+/** Time without frames after which a vLAN can rest (rest.ts). Each single frame costs beats for this long. */
+export const restAfterMs = 5_000
+/** The forwarder reports frames at most once in this time. */
+export const busyReportMs = 1_000
 /** Higher counters are rejected. */
 export const maxCounter: number = 2 ** 31

@@ -54,7 +54,11 @@ export type ElectionInput<M> =
       readonly members: readonly HostKey[]
       /** Hosts that may announce a MAC; absent: every member may announce any. */
       readonly owners?: MacOwners
+      /** Whether the election stops its beats while the vLAN is idle (rest.ts). */
+      readonly mayRest?: boolean
     }
+  /** This host has handled a frame of the vLAN. Required only with `mayRest`. */
+  | { readonly kind: 'busy' }
   /** All ports of this host on the vLAN. */
   | { readonly kind: 'ports'; readonly ports: readonly Port[] }
   | { readonly kind: 'message'; readonly from: HostKey; readonly message: M }

@@ -1,15 +1,18 @@
 /**
  * Judges the silence of the watched hosts. Silence does not count against them if this host itself stalled or is
- * partitioned.
+ * partitioned. Between two quiet hosts silence is normal, and counts only from the first sign of trouble.
  */
 import type { HostId, Instant } from '../base/ids.ts'
 import {
+  alertMs,
   firstContactTimeoutMs,
   maxMuteMs,
   maxSuppressionMs,
   maxToleranceMs,
   minStallMs,
   muteMs,
+  quietGraceMs,
+  quietKeepaliveMs,
   recentContactMs,
   silenceTimeoutMs,
   tickMs
@@ -20,6 +23,9 @@ interface Watch {
   readonly since: Instant
   mutedUntil: number
   muteMs: number
+  /** Whether its silence is normal now, and when it last was. */
+  isExcused: boolean
+  excusedAt: number
 }
 
 export class ContactMonitor {
@@ -35,9 +41,16 @@ export class ContactMonitor {
   #suppressesAccusations = false
   /** Silence before this time does not count, because this host itself was isolated or stalled. */
   #reliableSince: Instant
+  readonly #isQuiet: (host: HostId) => boolean
+  #alertUntil = -Infinity
 
-  constructor(lastContactAt: (host: HostId) => Instant | null, now: Instant) {
+  constructor(
+    lastContactAt: (host: HostId) => Instant | null,
+    isQuiet: (host: HostId) => boolean,
+    now: Instant
+  ) {
     this.#lastContactAt = lastContactAt
+    this.#isQuiet = isQuiet
     this.#reliableSince = now
   }
 
@@ -66,9 +79,34 @@ export class ContactMonitor {
     this.#hosts = hosts
     this.#noSilenceUntil = -Infinity
     this.#watches = new Map(
-      hosts.map((host) => [host, former.get(host) ?? { since: now, mutedUntil: 0, muteMs }])
+      hosts.map((host) => [
+        host,
+        former.get(host) ?? { since: now, mutedUntil: 0, muteMs, isExcused: false, excusedAt: -Infinity }
+      ])
     )
     return former.size !== hosts.length || !hosts.every((host) => former.has(host))
+  }
+
+  /** Returns whether rare signs of life are enough from a host. */
+  isExcused(host: HostId, now: Instant): boolean {
+    return now >= this.#alertUntil && (this.#watches.get(host)?.isExcused ?? this.#isQuiet(host))
+  }
+
+  /** Expects frequent signs of life from all hosts for a while. */
+  alert(now: Instant): void {
+    this.#alertUntil = now + alertMs
+  }
+
+  /** Excuses the silence of the quiet hosts. If one is overdue, this host may be cut off itself, and checks all. */
+  excuseQuietHosts(now: Instant): void {
+    for (const [host, watch] of this.#watches) {
+      const isInTime = now - (this.#lastContactAt(host) ?? -Infinity) < quietKeepaliveMs + quietGraceMs
+      if (watch.isExcused && !isInTime) this.alert(now)
+      // The silence counts from the tick in which the excuse ends.
+      const isExcused = isInTime && now >= this.#alertUntil && this.#isQuiet(host)
+      if (watch.isExcused || isExcused) watch.excusedAt = now
+      watch.isExcused = isExcused
+    }
   }
 
   /** Returns how long this host has had no contact with a host; null: it has contact. */
@@ -82,7 +120,7 @@ export class ContactMonitor {
   isSilent(host: HostId, now: Instant): boolean {
     const watch = this.#watches.get(host)
     if (watch === undefined || now < watch.mutedUntil) return false
-    const contactAt = this.#lastContactAt(host)
+    const contactAt = this.#silentSince(host, watch)
     return contactAt === null || precedesWatch(contactAt, watch)
       ? now - watch.since >= firstContactTimeoutMs
       : now - contactAt >= silenceTimeoutMs + this.#toleranceMs
@@ -120,7 +158,7 @@ export class ContactMonitor {
     let lost = 0
     let earliest = Infinity
     for (const [host, watch] of this.#watches) {
-      const contactAt = this.#lastContactAt(host)
+      const contactAt = this.#silentSince(host, watch)
       if (contactAt === null || precedesWatch(contactAt, watch)) continue
       inContact++
       if (now - contactAt > recentContactMs) lost++
@@ -137,6 +175,11 @@ export class ContactMonitor {
     const nothingSilent = lost === 0 && inContact === this.#watches.size
     this.#noSilenceUntil = nothingSilent ? earliest + recentContactMs : -Infinity
     return nothingSilent
+  }
+
+  #silentSince(host: HostId, { excusedAt }: Watch): Instant | null {
+    const contactAt = this.#lastContactAt(host)
+    return contactAt === null ? null : (Math.max(contactAt, excusedAt) as Instant)
   }
 }
 

@@ -73,6 +73,8 @@ export interface LivenessOptions {
   readonly ring: Ring
   /** Returns when the last byte from a host arrived; null: none since this process started. */
   readonly lastContactAt: (host: HostId) => Instant | null
+  /** Returns whether this host and another one are both quiet; absent: no host is. */
+  readonly isQuiet?: (host: HostId) => boolean
   readonly now: Instant
 }
 
@@ -100,7 +102,7 @@ export class Liveness {
 
   constructor(options: LivenessOptions) {
     this.#options = options
-    this.#contact = new ContactMonitor(options.lastContactAt, options.now)
+    this.#contact = new ContactMonitor(options.lastContactAt, options.isQuiet ?? (() => false), options.now)
     this.#tickedAt = options.now
   }
 
@@ -143,6 +145,16 @@ export class Liveness {
     return this.#contact.lostForMs(host, now)
   }
 
+  /** Returns whether a sign of life every {@link quietKeepaliveMs} is enough from a host. */
+  isExcused(host: HostId, now: Instant): boolean {
+    return this.#contact.isExcused(host, now) && !this.#suspicions.has(host) && !this.isDead(host)
+  }
+
+  /** Records that the last connection to a host has ended. */
+  disconnected(host: HostId, now: Instant): void {
+    if (this.#contact.isWatched(host)) this.#contact.alert(now)
+  }
+
   /** Updates the watched hosts after members joined or left. */
   membersChanged(now: Instant): readonly LivenessEffect[] {
     const { ring } = this.#options
@@ -176,6 +188,7 @@ export class Liveness {
     if (this.#suspicions.size + this.#recentlyDead.size > 0) {
       for (const host of [...this.#suspicions.keys(), ...this.#recentlyDead.keys()]) this.#recheck(host, now)
     }
+    this.#contact.excuseQuietHosts(now)
     const nothingSilent = this.#checkIsolation(now)
     // After a stall of this host, waiting data is read first; silence is judged in the next tick.
     if (!nothingSilent && !this.#contact.suppressesAccusations && !stalled) {
@@ -315,6 +328,7 @@ export class Liveness {
     const { accused, refutation } = accusation
     if (accused === this.#options.self) return this.#refute(accusation, source)
     if (!this.#isValidAccuser(accusation)) return false
+    if (this.#contact.isWatched(accused)) this.#contact.alert(now)
     if (refutation !== null) this.#receiveRefutation(refutation, source, now)
     if (this.#dead.has(accused) || (!source.published && this.#isDuplicate(accusation, now))) return false
     const latestRefutation = this.#refutations.get(accused)

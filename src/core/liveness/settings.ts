@@ -16,6 +16,12 @@ export const accusersPerSide = 8
 
 /** Interval between signs of life to watchers when no other data is sent. */
 export const keepaliveMs = 500
+/** The same between two quiet hosts (records/quiet.ts). */
+export const quietKeepaliveMs = 20_000
+/** A quiet host is overdue if its sign of life is this late. */
+export const quietGraceMs = 2_000
+/** After a sign of trouble, a quiet host watches like any other for this long: enough for a single accuser. */
+export const alertMs = 15_000
 /** Interval of ticks; nothing here needs a finer clock. */
 export const tickMs = 250
 /**

@@ -8,6 +8,7 @@ import type { HostId, ViolinId } from '../base/ids.ts'
 import type { MacOf } from '../routing/dnsmasq.ts'
 import { servicesOf } from '../routing/services.ts'
 import { isDeepEqual } from '../spec/equality.ts'
+import { mayRest } from '../records/quiet.ts'
 import { hostsNamedIn } from '../records/view.ts'
 import { fullMeshHosts } from '../layout/limits.ts'
 import { namesOf } from '../layout/addresses.ts'
@@ -47,6 +48,7 @@ export interface LocalPart {
   readonly peers: readonly HostId[]
   /** As in {@link Spec}. */
   readonly threads?: number
+  readonly mayRest?: true
   /** The host's operator forbids relaying frames between other hosts; absent: it is permitted. */
   readonly relays?: false
 }
@@ -117,7 +119,8 @@ export function localPart(
     entities,
     names: namesOf(spec),
     peers: [...peers].toSorted(),
-    ...(spec.threads === undefined ? {} : { threads: spec.threads })
+    ...(spec.threads === undefined ? {} : { threads: spec.threads }),
+    ...(mayRest(spec) ? { mayRest: true } : {})
   }
 }
 

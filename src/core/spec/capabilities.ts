@@ -27,7 +27,9 @@ export const hostCapabilities = {
   /** It sends the programs of a machine that moves. Only hosts with criu announce this. */
   movedMemory: { release: '0.2.0', name: 'machine-memory', version: 1 },
   /** It sends its stored copies of machines with `snapshot:`. */
-  storedCopies: { release: '0.3.0', name: 'snapshots', version: 1 }
+  storedCopies: { release: '0.3.0', name: 'snapshots', version: 1 },
+  /** Rare signs of life are enough for it. A host announces this only while that is so (records/quiet.ts). */
+  quiet: { release: '0.3.0', name: 'quiet', version: 1 }
 } as const
 
 export type HostCapability = keyof typeof hostCapabilities

@@ -7,6 +7,7 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { Log } from '#core/base/log.ts'
 import { holderNeighbours, chooseSyncPartner, ownerHosts } from '#core/records/holders.ts'
+import { QuietRounds, quietSyncMs } from '#core/records/quiet.ts'
 import type { Peers } from './peers.ts'
 import type { Records } from '../records/records.ts'
 
@@ -30,7 +31,10 @@ export class HolderConnections {
 
   constructor(options: HolderConnectionsOptions) {
     this.#options = options
-    this.#timer = setInterval(() => this.#syncSome(), syncEveryMs)
+    const rounds = new QuietRounds(quietSyncMs)
+    this.#timer = setInterval(() => {
+      if (rounds.take(options.records.isQuiet, performance.now())) this.#syncSome()
+    }, syncEveryMs)
     this.#unlisten = options.records.onChange((changed) => {
       const violins = changed.filter(({ kind }) => kind === 'violin').map(({ key }) => key as ViolinId)
       for (const violin of new Set(violins)) this.#connectNeighbours(violin)

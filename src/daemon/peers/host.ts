@@ -82,6 +82,8 @@ export interface HostState {
   readonly addresses: readonly string[]
   readonly draining: boolean
   readonly left: boolean
+  /** See core/records/quiet.ts. */
+  readonly isQuiet?: boolean
 }
 
 /** Returns the body of this host's record. */
@@ -94,7 +96,10 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
     coordinate: [],
     software: softwareVersion,
     protocols: [
-      ...announcements(host.savesMemory ? [] : ['movedMemory']),
+      ...announcements([
+        ...(host.savesMemory ? [] : (['movedMemory'] as const)),
+        ...(state.isQuiet === true ? [] : (['quiet'] as const))
+      ]),
       announceArchitecture(hostArchitecture),
       ...driverProtocols(host.missingDrivers())
     ],

@@ -9,11 +9,12 @@ import type { Log } from '#core/base/log.ts'
 import { type LivenessEffect, type PeerState, Liveness } from '#core/liveness/liveness.ts'
 import { type MessageBatch, decodeBatch, encodeBatch, maxMessageBytes } from '#core/liveness/message.ts'
 import { Ring } from '#core/liveness/ring.ts'
-import { tickMs } from '#core/liveness/settings.ts'
+import { quietKeepaliveMs, tickMs } from '#core/liveness/settings.ts'
 import { AuthorRateLimit } from '#core/records/budget.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
+import { isQuiet } from '#core/records/quiet.ts'
 import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { meshTopic } from '../records/record-gossip.ts'
@@ -71,8 +72,10 @@ export class LivenessMonitor {
       crypto,
       ring: this.#ring,
       lastContactAt: (host) => mesh.lastReceivedAt(host) as Instant | null,
+      isQuiet: (host) => records.isQuiet && isQuiet(records.view, host),
       now: now()
     })
+    mesh.pingRarely((host) => this.#liveness.isExcused(host, now()), quietKeepaliveMs)
     mesh.serve(
       'liveness',
       { maxRequestBytes: maxMessagesPerRequest * (maxMessageBytes + 3) + 16 },
@@ -80,6 +83,7 @@ export class LivenessMonitor {
     )
     mesh.on(({ kind, peer }) => {
       if (kind === 'member-connected') this.#connected(peer)
+      else this.#liveness.disconnected(peer, now())
     })
     this.#unsubscribe = records.onChange((changed) => this.#membersChanged(changed))
     records.onLivenessMessage((bytes, from) => this.#receivePublished(bytes, from))

@@ -26,6 +26,7 @@ import { type MeshView, viewRecords } from '#core/records/view.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
 import { hasCapability, type HostCapability } from '#core/spec/capabilities.ts'
 import type { Store } from '#store/contract.ts'
+import { isQuiet, QuietRounds, quietSyncMs } from '#core/records/quiet.ts'
 import { crypto } from '../local/crypto.ts'
 import { monotonicNow, NeighbourClocks } from './neighbour-clocks.ts'
 import { RecordGossip } from './record-gossip.ts'
@@ -64,6 +65,7 @@ export class Records {
   readonly sync: RecordSync
   readonly unread: UnreadRecords = new UnreadRecords()
   readonly #self: HostId
+  readonly #syncRounds = new QuietRounds(quietSyncMs)
   readonly #wallNow: () => WallTime
   readonly #store: RecordStore
   readonly #log: Log
@@ -237,6 +239,11 @@ export class Records {
     return () => this.#listeners.delete(listener)
   }
 
+  /** Whether the record of this host says that it is quiet. */
+  get isQuiet(): boolean {
+    return isQuiet(this.view, this.#self)
+  }
+
   /** Starts gossip and synchronisation; from here on changes arrive from other hosts. */
   attach(mesh: Mesh): void {
     this.#mesh = mesh
@@ -323,7 +330,7 @@ export class Records {
     // The clock became right or wrong: listeners apply the changes that waited for a right clock.
     if (this.#clocks.report()) this.#notify([])
     if (!this.clockIsWrong) this.#forgetEnded()
-    this.sync.runWithRandomMember()
+    if (this.#syncRounds.take(this.isQuiet, performance.now())) this.sync.runWithRandomMember()
   }
 
   #forgetEnded(): void {

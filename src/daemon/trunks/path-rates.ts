@@ -7,8 +7,9 @@ import type { HostId } from '#core/base/ids.ts'
 import type { TrunkStatus } from '#slice/status.ts'
 import type { Slices } from '../slices/slices.ts'
 
-/** Time after which a path is measured again. */
+/** Time after which a path is measured again, which takes up to 500 kB. */
 const renewalMs = 10 * 60_000
+const quietRenewalMs = 24 * 3600_000
 const checkMs = 60_000
 /** Time from a new path to its measurement, in which its slice finds the best address. */
 const settleMs = 2_000
@@ -17,6 +18,7 @@ const measurementMs = 3_000
 
 export class PathRates {
   readonly #slices: Pick<Slices, 'all'>
+  readonly #isQuiet: () => boolean
   /** Bits per second. */
   readonly #rates = new Map<HostId, number>()
   readonly #measuredAt = new Map<HostId, number>()
@@ -24,7 +26,8 @@ export class PathRates {
   readonly #timer: NodeJS.Timeout
   #isMeasuring = false
 
-  constructor(slices: Pick<Slices, 'all'>) {
+  constructor(slices: Pick<Slices, 'all'>, isQuiet: () => boolean) {
+    this.#isQuiet = isQuiet
     this.#slices = slices
     this.#timer = setInterval(() => this.#measureAll(), checkMs)
     this.#timer.unref()
@@ -65,7 +68,8 @@ export class PathRates {
       const { trunks } = await slice.call('status', {})
       for (const { peer, up } of trunks) {
         const now = performance.now()
-        if (!up || now - (this.#measuredAt.get(peer) ?? -Infinity) < renewalMs) continue
+        const ageMs = now - (this.#measuredAt.get(peer) ?? -Infinity)
+        if (!up || ageMs < (this.#isQuiet() ? quietRenewalMs : renewalMs)) continue
         this.#measuredAt.set(peer, now)
         await slice.call('measureRate', { peer })
         await wait(measurementMs, undefined, { signal, ref: false })

@@ -38,6 +38,8 @@ export class PathMtu {
   #missed = 0
   #nextMs = Infinity
   #answeredMs = -Infinity
+  /** While no frames flow, the size is of no use and is not probed again. */
+  isResting = false
 
   constructor(nonces: Nonces) {
     this.#probes = new PendingProbes(nonces)
@@ -54,6 +56,7 @@ export class PathMtu {
   }
 
   get deadlineMs(): number {
+    if (this.isResting) return Infinity
     return Number.isNaN(this.#sentMs) ? this.#nextMs : this.#sentMs + sizeTimeoutMs
   }
 
@@ -68,6 +71,7 @@ export class PathMtu {
 
   /** Returns the body of a probe to pad to the full size and send now; null if none is due. */
   nextProbe(nowMs: number): Uint8Array | null {
+    if (this.isResting) return null
     if (nowMs >= this.#sentMs + sizeTimeoutMs) this.#miss(nowMs)
     if (!Number.isNaN(this.#sentMs) || nowMs < this.#nextMs) return null
     this.#sentMs = nowMs

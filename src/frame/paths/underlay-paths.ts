@@ -40,6 +40,9 @@ export const relaySearchMs = 2_000
 /** Probe intervals of the path in use and of the other paths. */
 export const keepAliveMs = 1_000
 export const spareMs = 10_000
+/** The same while the vLANs rest. A NAT can forget a mapping after 30 s. */
+export const restingKeepAliveMs = 20_000
+export const restingSpareMs = 300_000
 /** A probe without an answer counts as missed after this time, or after 3 RTT if that is longer. */
 export const probeTimeoutMs = 400
 /** After this many missed probes in a row, a path is lost. */
@@ -83,6 +86,7 @@ export class UnderlayPaths {
   readonly #random: () => number
   /** Cached, because the worker reads it in every turn; null after a change. */
   #deadlineMs: number | null = null
+  #isResting = false
 
   constructor(random: () => number, nonces: Nonces) {
     this.#random = random
@@ -91,6 +95,16 @@ export class UnderlayPaths {
 
   get candidates(): readonly PathCandidate[] {
     return this.#candidates
+  }
+
+  /** Probes rarely while no frames flow. At the end of such a rest, probes that were left out are sent at once. */
+  setResting(isResting: boolean, nowMs: number): void {
+    this.#isResting = isResting
+    if (isResting) return
+    this.#deadlineMs = null
+    for (const candidate of this.#candidates)
+      if (candidate.nextMs < Infinity && candidate.nextMs > nowMs + this.#interval(candidate))
+        candidate.nextMs = nowMs
   }
 
   /** Adds the addresses that the peer announced, and probes all candidates at once. */
@@ -238,6 +252,12 @@ export class UnderlayPaths {
     // Vary the interval by 5 % in both directions, so that trunks do not all probe at the same time.
     const jitter = 0.95 + this.#random() * 0.1
     const laterMs = isIndirect(candidate) ? relaySearchMs : searchMs
+    // A new address gets all its first probes, which can open a NAT.
+    const isKnown = candidate.isReachable || candidate.probesSent > searchFastProbes
+    if (this.#isResting && isKnown && (this.current?.missed ?? 0) === 0)
+      return (
+        (this.current === null || candidate === this.current ? restingKeepAliveMs : restingSpareMs) * jitter
+      )
     if (this.current === null)
       return (candidate.probesSent <= searchFastProbes ? searchFastMs : laterMs) * jitter
     if (candidate === this.current) return (candidate.missed > 0 ? probeTimeoutMs : keepAliveMs) * jitter

@@ -22,7 +22,10 @@ const OVERLOADED = 0.5
 const MAX_LATE_TIMEOUTS = 12
 
 interface PingMonitorOptions {
-  readonly connections: () => readonly Connection[]
+  readonly membership: {
+    members(): readonly HostId[]
+    connectionsOf(peer: HostId): readonly Connection[]
+  }
   readonly lastReceived: LastReceived
   readonly bounds: Bounds
   readonly log: MeshOptions['log']
@@ -34,6 +37,9 @@ export class PingMonitor {
   readonly #timer: NodeJS.Timeout
   readonly #pending = new Set<Connection>()
   #frequent: ReadonlySet<HostId> = new Set()
+  #rare = { isRare: (_peer: HostId): boolean => false, watchedMs: 0 }
+  /** When the oldest request was sent that no data has followed. */
+  readonly #askedAt = new WeakMap<Connection, number>()
   #round = 0
   readonly #rttMs = new Map<HostId, number>()
   /** One ping stream per connection, reused: a new stream for each ping would cost ten times as much. */
@@ -44,14 +50,26 @@ export class PingMonitor {
     this.#closing = closing
     this.#timer = setInterval(() => {
       const all = this.#round++ % 2 === 0
-      for (const connection of options.connections())
-        if (all || this.#frequent.has(hostIdOfPeer(connection.remotePeer))) this.ping(connection)
+      for (const peer of options.membership.members()) {
+        const connections = options.membership.connectionsOf(peer)
+        if (this.#rare.isRare(peer)) this.#pingIfSilent(peer, connections)
+        else if (all || this.#frequent.has(peer)) for (const connection of connections) this.ping(connection)
+      }
     }, options.bounds.pingIntervalMs / 2)
   }
 
   /** Doubles the ping rate of these peers. */
   pingFrequently(peers: readonly HostId[]): void {
     this.#frequent = new Set(peers)
+  }
+
+  pingRarely(isRare: (peer: HostId) => boolean, watchedMs: number): void {
+    this.#rare = { isRare, watchedMs }
+  }
+
+  /** Notes that a request is sent. */
+  expectAnswer(connection: Connection): void {
+    if (this.#unansweredMs(connection) === 0) this.#askedAt.set(connection, performance.now())
   }
 
   rttMs(peer: HostId): number | null {
@@ -71,6 +89,23 @@ export class PingMonitor {
 
   stop(): void {
     clearInterval(this.#timer)
+  }
+
+  /** A ping of the peer ends the silence, too. So only one of the two hosts pings. */
+  #pingIfSilent(peer: HostId, connections: readonly Connection[]): void {
+    const { lastReceived, bounds } = this.#options
+    const limitMs = this.#frequent.has(peer) ? this.#rare.watchedMs : Infinity
+    const leastMs = Math.min(...connections.map((connection) => lastReceived.silenceMs(connection)))
+    if (leastMs >= limitMs && connections[0] !== undefined) this.ping(connections[0])
+    for (const connection of connections) {
+      const isSilent = lastReceived.silenceMs(connection) >= bounds.rarePingIntervalMs
+      if (isSilent || this.#unansweredMs(connection) >= bounds.pingIntervalMs / 2) this.ping(connection)
+    }
+  }
+
+  #unansweredMs(connection: Connection): number {
+    const askedAt = this.#askedAt.get(connection) ?? -Infinity
+    return askedAt > this.#options.lastReceived.at(connection) ? performance.now() - askedAt : 0
   }
 
   async #monitor(connection: Connection): Promise<void> {

@@ -394,6 +394,7 @@ export class ForwarderLoop implements DescriptorWatcher {
       }
     }
     if (lan.fabric.toSites) this.#replication.send(lan, at, length, source)
+    if (this.#lans.now >= lan.reportBusyAt) this.#lans.reportBusy(lan)
   }
 }
 

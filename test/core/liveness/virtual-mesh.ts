@@ -7,7 +7,7 @@ import type { HostId, Instant } from '#core/base/ids.ts'
 import { type LivenessEffect, Liveness, type PeerState, type MessageSource } from '#core/liveness/liveness.ts'
 import { decodeBatch, encodeBatch } from '#core/liveness/message.ts'
 import { Ring } from '#core/liveness/ring.ts'
-import { keepaliveMs, tickMs } from '#core/liveness/settings.ts'
+import { keepaliveMs, quietKeepaliveMs, tickMs } from '#core/liveness/settings.ts'
 import { crypto, root, signerFor, type TestSigner } from '../admission/keys.ts'
 
 export interface VirtualHost {
@@ -32,6 +32,9 @@ export class VirtualMesh {
   reaches: (from: HostId, to: HostId) => boolean = () => true
   /** Whether other hosts relay what a host publishes. */
   relaysFrom: (from: HostId) => boolean = () => true
+
+  isQuiet: (host: HostId) => boolean = () => false
+  signsOfLife = 0
 
   constructor(count: number) {
     const signers = Array.from({ length: count }, (_, index) => signerFor(`life ${index}`))
@@ -143,7 +146,14 @@ export class VirtualMesh {
   #sendKeepalives(host: VirtualHost): void {
     for (const id of host.liveness.watched) {
       const other = this.byId(id)
+      const silenceMs = this.now - (host.lastContact.get(id) ?? -Infinity)
+      const isExcused = host.liveness.isExcused(id, this.instant)
+      if (isExcused && silenceMs < quietKeepaliveMs) continue
+      this.signsOfLife++
       if (other.running && this.reaches(host.id, id)) other.lastContact.set(host.id, this.instant)
+      // A quiet host sends little by itself, but answers each ping.
+      if (this.isQuiet(id) && other.running && this.#areConnected(host, other))
+        host.lastContact.set(id, this.instant)
     }
   }
 
@@ -155,6 +165,7 @@ export class VirtualMesh {
       crypto,
       ring: this.ring,
       lastContactAt: (host) => lastContact.get(host) ?? null,
+      isQuiet: (host) => this.isQuiet(self) && this.isQuiet(host),
       now: this.instant
     })
   }

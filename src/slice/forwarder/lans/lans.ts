@@ -4,6 +4,7 @@
 import type { ElectionMessage } from '#core/election/message.ts'
 import type { MacOwners, SupersededPort } from '#core/election/ports.ts'
 import type { Deadline, ElectionEffect, ElectionInput, ForwardingRole, Tags } from '#core/election/types.ts'
+import { busyReportMs } from '#core/election/settings.ts'
 import type { HostKey, Instant, LanKey, Mac } from '#core/base/ids.ts'
 import { unreachable } from '#core/base/ids.ts'
 import { type ControlItem, controlType } from '#frame/trunk/control.ts'
@@ -26,6 +27,7 @@ export const maxLans = 1024
 export interface Elector {
   handle(input: ElectionInput<ElectionMessage>, now: Instant): readonly ElectionEffect<ElectionMessage>[]
   readonly deadline: Deadline | null
+  readonly isResting?: boolean
 }
 
 /** Creates elections, and encodes their messages. */
@@ -67,6 +69,8 @@ export interface Lan {
   threads: readonly number[]
   /** Whether this host is the vSwitch, not an edge. */
   switches: boolean
+  /** From this time on, the election must learn of the next frame; Infinity: the vLAN never rests. */
+  reportBusyAt: number
 }
 
 export class Lans {
@@ -80,6 +84,8 @@ export class Lans {
   /** Time of this turn on the stall-compensated clock. */
   now: Instant = 0 as Instant
   #deadlineMs = -Infinity
+  /** Computed with the deadline. */
+  #allRest = false
 
   constructor(
     self: HostKey,
@@ -117,7 +123,7 @@ export class Lans {
 
   /** Changes the configuration of a vLAN. Creates the vLAN if it does not exist. */
   configure(command: Extract<Command, { kind: 'lan' }>): void {
-    const { lan: key, candidates, members, usesFec = false, threads = [] } = command
+    const { lan: key, candidates, members, usesFec = false, mayRest = false, threads = [] } = command
     const owners = command.owners === undefined ? null : new Map(command.owners)
     let lan = this.#byKey.get(key)
     const known = lan !== undefined
@@ -128,10 +134,11 @@ export class Lans {
     lan.owners = owners
     lan.usesFec = usesFec
     lan.threads = threads
+    lan.reportBusyAt = mayRest ? this.now : Infinity
     this.#updateRepairs(new Set([...before, ...lan.hosts]))
     // Of two hosts, one is the vSwitch.
     this.#permitShortcuts(lan, command.hasShortcuts === true && lan.hosts.size > 2)
-    this.#feed(lan, { kind: 'configure', candidates, members, owners })
+    this.#feed(lan, { kind: 'configure', candidates, members, owners, mayRest })
     for (const peer of lan.hosts) {
       if (peer === this.#self || (known && before.has(peer))) continue
       const trunk = this.#trunks.toPeer(peer)
@@ -187,6 +194,12 @@ export class Lans {
     if (message !== null) this.#feed(lan, { kind: 'message', from: peer, message })
   }
 
+  /** Handles a frame that came at or after `reportBusyAt`. */
+  reportBusy(lan: Lan): void {
+    lan.reportBusyAt = this.now + busyReportMs
+    this.#feed(lan, { kind: 'busy' })
+  }
+
   peerAlive(peer: HostKey): void {
     for (const lan of this.#byKey.values()) {
       if (lan.hosts.has(peer)) this.#feed(lan, { kind: 'alive', from: peer })
@@ -223,8 +236,11 @@ export class Lans {
   get deadlineMs(): number {
     if (this.#deadlineMs === -Infinity) {
       let deadline = Infinity
-      for (const lan of this.#byKey.values())
+      this.#allRest = this.#byKey.size > 0
+      for (const lan of this.#byKey.values()) {
         deadline = Math.min(deadline, lan.election.deadline?.at ?? Infinity, lan.shortcuts.deadline)
+        this.#allRest &&= lan.election.isResting === true
+      }
       this.#deadlineMs = deadline
     }
     return this.#deadlineMs
@@ -232,7 +248,9 @@ export class Lans {
 
   /** Ticks the elections and shortcuts whose deadline has passed. */
   tick(): void {
-    if (this.now < this.deadlineMs) return
+    const isDue = this.now >= this.deadlineMs
+    this.#trunks.setResting(this.#allRest)
+    if (!isDue) return
     for (const lan of this.#byKey.values()) {
       const deadline = lan.election.deadline
       if (deadline !== null && deadline.at <= this.now) this.#feed(lan, { kind: 'tick' })
@@ -290,7 +308,8 @@ export class Lans {
       report: { lan: key, active: null, standby: null, term: 0, role: 'edge' },
       fdb: new Map(),
       ports: new Map(),
-      switches: false
+      switches: false,
+      reportBusyAt: Infinity
     }
     this.#byKey.set(key, lan)
     return lan

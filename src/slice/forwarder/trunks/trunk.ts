@@ -122,6 +122,11 @@ export class Trunk implements FrameSink, TrunkContext {
     this.sessions.renew(this.env.nowMs + authForMs)
   }
 
+  setResting(isResting: boolean): void {
+    this.paths.setResting(isResting, this.env.unstalledMs)
+    this.measurements.mtu.isResting = isResting
+  }
+
   /** Adds paths that the daemon found. */
   addPaths(paths: readonly { readonly kind: PathKind; readonly ip: string; readonly port: number }[]): void {
     for (const { kind, ip, port } of paths) {

@@ -87,6 +87,7 @@ export class Trunks implements TrunkEnvironment {
     frame: (frame, at, length) => this.#handlePassedFrame(frame, at, length)
   }
   #deadlineMs = -Infinity
+  #isResting = false
   /** When the batch that is being handled was received, for the rates of paths. */
   #receivedMs = 0
 
@@ -117,6 +118,7 @@ export class Trunks implements TrunkEnvironment {
     let trunk = this.#byPeer.get(peer)
     if (trunk === undefined) {
       trunk = new Trunk(this.#all.length, this.#self, peer, this)
+      if (this.#isResting) trunk.setResting(true)
       this.#all.push(trunk)
       this.#byPeer.set(peer, trunk)
     }
@@ -170,6 +172,14 @@ export class Trunks implements TrunkEnvironment {
     if (this.nowMs - trunk.shortcutReportedMs < shortcutReportMs) return
     trunk.shortcutReportedMs = this.nowMs
     this.#events.shortcutWanted(peer)
+  }
+
+  /** Lets all trunks probe rarely while all vLANs rest. */
+  setResting(isResting: boolean): void {
+    if (isResting === this.#isResting) return
+    this.#isResting = isResting
+    for (const trunk of this.#all) trunk.setResting(isResting)
+    this.deadlineChanged()
   }
 
   measureRate(peer: HostKey): void {
