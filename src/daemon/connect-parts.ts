@@ -65,7 +65,7 @@ export function connectParts(
   const pathRates = cleanup.adopt(new PathRates(slices, () => records.isQuiet), (one) => one.close())
   const plane = createControlPlane({ ...open, mesh, doors, slices, pathRates }, cleanup)
   const { reconciler, peers, images, violins, changes, handoffs } = plane
-  const trunks = createTrunks({ identity, records, slices, mesh, settings, programs, log }, cleanup)
+  const trunks = createTrunks({ identity, records, slices, mesh, peers, settings, programs, log }, cleanup)
   cleanup.adopt(new HolderConnections({ self, records, peers, log }), (one) => one.close())
   const networks = createNetworks(
     { dir, host, records, store, settings, mesh, doors, peers, images, reconciler, changes, eventLog },

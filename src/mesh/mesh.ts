@@ -11,6 +11,7 @@ import { dialInParallel } from './connections/dial.ts'
 import { streamDuplex } from './streams/duplex.ts'
 import { MembersOnly } from './membership/members-only.ts'
 import { Gossip } from './gossip.ts'
+import { queryOften } from './connections/lan-discovery.ts'
 import { LastReceived } from './connections/last-received.ts'
 import { Membership } from './membership/membership.ts'
 import { createNode, protocolPrefix, startNode } from './node.ts'
@@ -160,9 +161,12 @@ class Libp2pMesh implements Mesh {
       this.#closing.signal
     )
     this.#redial = redial
-    node.services.mdns?.addEventListener('peer', ({ detail: { id, multiaddrs } }) => {
+    const { mdns } = node.services
+    if (mdns === undefined) return
+    mdns.addEventListener('peer', ({ detail: { id, multiaddrs } }) => {
       redial.discovered({ id: hostIdOfPeer(id), addresses: multiaddrs.map(String) })
     })
+    queryOften(mdns, this.#options.meshId, () => this.#pingMonitor.isQuiet, this.#closing.signal)
   }
 
   addresses(): readonly string[] {

@@ -3,7 +3,6 @@
  */
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
-import { mdns } from '@libp2p/mdns'
 import { noise } from '@libp2p/noise'
 import { type Ping, ping } from '@libp2p/ping'
 import { tcp } from '@libp2p/tcp'
@@ -25,6 +24,7 @@ import { BoundedDatastore } from './limits/datastore.ts'
 import { gossipService } from './gossip.ts'
 import { localIps } from './interfaces.ts'
 import { asError, hostIdOfPeer } from './peer.ts'
+import { lanDiscovery } from './connections/lan-discovery.ts'
 import { writeWhole } from './connections/whole-writes.ts'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
 import type { Connection, MultiaddrConnection, PeerDiscovery, Upgrader } from '@libp2p/interface'
@@ -73,7 +73,6 @@ export async function createNode(
   privateNetwork: PrivateNetwork,
   traffic: Traffic
 ): Promise<Libp2p<Services>> {
-  const name = options.meshId.slice(0, 16)
   const node: Libp2p<Services> = await createLibp2p<Services>({
     start: false,
     privateKey: await generateKeyPairFromSeed('Ed25519', options.hostSeed),
@@ -129,7 +128,7 @@ export async function createNode(
       dht: dht.service(`${protocolPrefix(options.meshId)}/kad/1`, membersOnly),
       upgrader: ({ upgrader }: { upgrader: Upgrader }) => upgrader,
       transports: transportsOf,
-      ...(options.mdns ? { mdns: mdns({ serviceTag: `_violin-${name}._udp.local` }) } : {})
+      ...(options.mdns ? { mdns: lanDiscovery(options.meshId) } : {})
     }
   })
   return node

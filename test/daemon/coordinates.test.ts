@@ -14,7 +14,7 @@ test('hosts learn their distance from the shortest of recent round trips', async
   const all = [purdue, athens].map((self) => {
     let pings = 0
     const ping = (): Promise<number> => Promise.resolve(++pings % 3 === 0 ? 900 : 60)
-    return new Coordinates(Object.assign(network.join(self), { ping }).asMesh)
+    return new Coordinates(Object.assign(network.join(self), { ping }).asMesh, () => false)
   })
   for (let second = 0; second < 30; second++) {
     t.mock.timers.tick(1_000)

@@ -93,6 +93,7 @@ class Host implements Disposable {
     }
     const view = { violins: new Map([[violin, { spec }]]), members: { get: recordOf } }
     this.#agreement = new TrunkAgreement({
+      isAwaited: () => false,
       self: this.id,
       signer: this.signer,
       records: {

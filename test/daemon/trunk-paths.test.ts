@@ -48,6 +48,7 @@ class Host {
       this.paths.push(...paths)
     }
     this.finder = new TrunkPathFinder({
+      isAwaited: () => false,
       self,
       mesh,
       relay,

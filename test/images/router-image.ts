@@ -4,16 +4,14 @@
  */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { mkdirSync, readFileSync } from 'node:fs'
+import { globSync, mkdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { ImageHash } from '#core/spec/image.ts'
 import { ImageStore } from '#images/store.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 /** Sources of the image, whose change requires a new build. */
-const recipe = ['router', 'debian', 'services', 'tree', 'busybox', 'iptables', 'layout'].map(
-  (name) => `src/images/${name}.ts`
-)
+const recipe = globSync('src/images/{debian/*,tree,busybox,layout}.ts', { cwd: root }).toSorted()
 
 /** Returns the folder of a host with the image, and its hash. Concurrent callers share one build. */
 export async function routerImage(): Promise<{ readonly folder: string; readonly hash: ImageHash }> {

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
 import { bytes, join, node, timeoutSignal, text } from './nodes.ts'
 import { relayTo } from './relay.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -140,4 +141,20 @@ test('a process exits after closing its mesh', async () => {
   await using b = await child('b', 0)
   b.kill('SIGTERM')
   assert.deepEqual(await b.ended, [0, null])
+})
+
+test('a peer that is pinged rarely is lost as soon as a request gets no answer', async () => {
+  await using a = await node('a', { bounds: quick })
+  await using b = await child('b', 0)
+  a.mesh.pingRarely(() => true, Infinity)
+  await a.mesh.dial(b.addresses, timeoutSignal())
+  await a.event('member-connected', b.id)
+  await a.mesh.ping(b.id, timeoutSignal())
+  // The first ping of the connection has its answer.
+  while (a.mesh.rttMs(b.id) === null) await setTimeout(10)
+  b.kill('SIGSTOP')
+  await setTimeout(4 * quick.pingTimeoutMs)
+  assert.deepEqual(a.mesh.members(), [b.id])
+  await assert.rejects(a.mesh.request(b.id, 'load', bytes('?'), timeoutSignal()))
+  await a.event('member-disconnected', b.id)
 })

@@ -10,11 +10,13 @@ import {
   placedAfter
 } from '#core/layout/coordinate.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import { QuietRounds } from '#core/records/quiet.ts'
 import { jsonProtocol } from '../local/wire.ts'
 
 /** Intervals between measurements: short ones until the position is known. */
 const firstEveryMs = 1_000
 const everyMs = 15_000
+const quietEveryMs = 30 * 60_000
 const firstAttempts = 30
 /** Number of round trips to a host of which the shortest counts, because a busy host answers late. */
 const recentRoundTrips = 8
@@ -36,11 +38,14 @@ export class Coordinates {
   readonly #mesh: Mesh
   /** The last round trips to each member in ms, the newest last. */
   readonly #roundTrips = new Map<HostId, readonly number[]>()
+  readonly #isQuiet: () => boolean
+  readonly #rounds = new QuietRounds(quietEveryMs)
   #own = origin
   #attempts = 0
   #timer: NodeJS.Timeout
 
-  constructor(mesh: Mesh) {
+  constructor(mesh: Mesh, isQuiet: () => boolean) {
+    this.#isQuiet = isQuiet
     this.#mesh = mesh
     protocol.serve(mesh, () => Promise.resolve(this.#own))
     this.#timer = this.#schedule()
@@ -65,7 +70,8 @@ export class Coordinates {
     const members = this.#mesh.members()
     for (const peer of this.#roundTrips.keys()) if (!members.includes(peer)) this.#roundTrips.delete(peer)
     const peer = members[Math.floor(Math.random() * members.length)]
-    if (peer !== undefined)
+    const isPlaced = this.#attempts > firstAttempts
+    if (peer !== undefined && this.#rounds.take(isPlaced && this.#isQuiet(), performance.now()))
       // A host that was lost, or has a release without coordinates, does not answer.
       await this.#measure(peer).catch(() => undefined)
     this.#timer = this.#schedule()

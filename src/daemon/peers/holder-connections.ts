@@ -60,7 +60,8 @@ export class HolderConnections {
       if (holders === undefined) continue
       const owners = ownerHosts(this.#options.records.set, violin)
       const host = chooseSyncPartner(holders, owners, this.#options.self, Math.random())
-      if (host !== null) this.#connect(host, () => this.#options.records.sync.runInBackground(host))
+      if (host !== null && !this.#options.peers.isAwaited(host))
+        this.#connect(host, () => this.#options.records.sync.runInBackground(host))
     }
   }
 

@@ -14,7 +14,7 @@ import { AuthorRateLimit } from '#core/records/budget.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
-import { isQuiet } from '#core/records/quiet.ts'
+import { isQuiet, QuietRounds } from '#core/records/quiet.ts'
 import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { meshTopic } from '../records/record-gossip.ts'
@@ -32,6 +32,7 @@ const dialEveryMs = 3_000
  * again.
  */
 const dialDeadEveryMs = 15_000
+const quietDialDeadEveryMs = 15 * 60_000
 const requestTimeoutMs = 5_000
 /** Maximum messages in one request. */
 const maxMessagesPerRequest = 16
@@ -57,6 +58,7 @@ export class LivenessMonitor {
   readonly #budget = new AuthorRateLimit()
   readonly #timers: readonly NodeJS.Timeout[]
   readonly #unsubscribe: () => void
+  readonly #deadRounds = new QuietRounds(quietDialDeadEveryMs)
   #neighboursAsked = 0
 
   constructor(options: Options) {
@@ -102,6 +104,15 @@ export class LivenessMonitor {
 
   stateOf(host: HostId): PeerState {
     return this.#liveness.stateOf(host)
+  }
+
+  /**
+   * Returns whether this quiet host waits for a dead one to come back by itself. A search through relays and the DHT
+   * would cost more traffic than all else. Its own addresses are still dialled (mesh/connections/redial.ts).
+   */
+  isAwaited(host: HostId): boolean {
+    const { records, mesh } = this.#options
+    return records.isQuiet && this.#liveness.isDead(host) && !this.isolated && mesh.members().length > 0
   }
 
   /** Returns for how long this host has had no contact with another host; null: the two are in contact. */
@@ -235,7 +246,7 @@ export class LivenessMonitor {
   #dialDeadHost(): void {
     const { dead } = this.#liveness
     const host = dead[Math.floor(Math.random() * dead.length)]
-    if (host !== undefined) this.#connect(host)
+    if (host !== undefined && this.#deadRounds.take(this.isAwaited(host), now())) this.#connect(host)
   }
 
   #connect(host: HostId): void {

@@ -58,7 +58,7 @@ export class Peers {
     this.#options = options
     const { identity } = options.host
     this.#self = identity.id
-    this.coordinates = new Coordinates(options.mesh)
+    this.coordinates = new Coordinates(options.mesh, () => options.records.isQuiet)
     this.#checkTimer = setInterval(() => this.#disconnectNonMembers(), checkEveryMs)
     this.#liveness = new LivenessMonitor({
       ...{ records: options.records, mesh: options.mesh, eventLog: options.eventLog, log: options.log },
@@ -144,6 +144,11 @@ export class Peers {
   /** Returns whether a host left the mesh or was revoked. */
   isFormerMember(host: HostId): boolean {
     return this.stateOf(host) === 'left' || this.isRevoked(host)
+  }
+
+  /** Returns whether no regular job should search for a host (see {@link LivenessMonitor.isAwaited}). */
+  isAwaited(host: HostId): boolean {
+    return this.#liveness.isAwaited(host)
   }
 
   stateOf(host: HostId): HostRow['state'] {

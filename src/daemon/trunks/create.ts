@@ -3,6 +3,7 @@ import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { type Identity, listenPort } from '../local/identity.ts'
 import type { Settings } from '../local/settings.ts'
+import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import { DatagramRelay } from '../relay/datagram-relay.ts'
 import type { Programs } from '../slices/program-copy.ts'
@@ -15,6 +16,7 @@ interface Needs {
   readonly records: Records
   readonly slices: Slices
   readonly mesh: Mesh
+  readonly peers: Peers
   readonly settings: Settings
   readonly programs: Programs
   readonly log: Log
@@ -22,7 +24,7 @@ interface Needs {
 
 /** Creates the parts; `cleanup` closes them. */
 export function createTrunks(needs: Needs, cleanup: AsyncDisposableStack): TrunkAgreement {
-  const { identity, records, slices, mesh, settings, programs, log } = needs
+  const { identity, records, slices, mesh, peers, settings, programs, log } = needs
   const relays = (): boolean => settings.relay
   const relay = cleanup.adopt(
     new DatagramRelay({
@@ -41,6 +43,7 @@ export function createTrunks(needs: Needs, cleanup: AsyncDisposableStack): Trunk
       mesh,
       relay,
       relays,
+      isAwaited: (host) => peers.isAwaited(host),
       log
     }),
     (one) => one.close()

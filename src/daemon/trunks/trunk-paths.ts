@@ -70,6 +70,7 @@ export interface TrunkPathsOptions {
   readonly mesh: Mesh
   readonly slices: Slices
   readonly relay: DatagramRelay
+  readonly isAwaited: (host: HostId) => boolean
   /** Returns whether another host runs the same VIOLIN, so that the two may have a trunk. */
   readonly isCoHost: (violin: ViolinId, host: HostId) => boolean
   readonly authorityMs: (peer: HostId) => number
@@ -163,7 +164,7 @@ export class TrunkPathFinder {
     const { violin, peer, own, other } = trunk
     if (slices.get(violin) === null || !isCoHost(violin, peer)) return this.#remove(`${violin} ${peer}`)
     if (!mesh.isMember(peer)) {
-      if (trunk.relays !== null) this.#use(trunk, trunk.relays)
+      if (trunk.relays !== null && !this.#options.isAwaited(peer)) this.#use(trunk, trunk.relays)
       return
     }
     const members = this.#relaysFor(peer).slice(0, maxNamed)

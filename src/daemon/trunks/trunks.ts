@@ -51,6 +51,8 @@ interface TrunkAgreementOptions {
   readonly relay: DatagramRelay
   /** Returns whether the operator lets this host relay for others. */
   readonly relays: () => boolean
+  /** Returns whether a host is dead, and not worth a search through other hosts. */
+  readonly isAwaited: (host: HostId) => boolean
   readonly log: Log
 }
 
@@ -88,6 +90,7 @@ export class TrunkAgreement {
       relay,
       log,
       slices: this.#options.slices,
+      isAwaited: options.isAwaited,
       isCoHost: (violin, host) => this.#coHosts(violin).has(host),
       authorityMs: (peer) => this.#authorityMs(peer)
     })
@@ -103,7 +106,7 @@ export class TrunkAgreement {
   /** Agrees on a session that a slice requests. */
   want(violin: ViolinId, peer: HostId): void {
     this.#wanted.set(`${violin} ${peer}`, { violin, peer, at: performance.now() })
-    this.#try(violin, peer, true)
+    this.#try(violin, peer, !this.#options.isAwaited(peer))
   }
 
   /** Ends all sessions at once; the slices request new ones. */

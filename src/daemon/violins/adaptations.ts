@@ -49,7 +49,9 @@ export class Adaptations {
 
   /** Checks all VIOLINs of this host if it is time, and makes the moves that are due. Call it every second. */
   async check(nowMs: number): Promise<void> {
-    const intervalMs = checkIntervalMs(this.#parts.settings.adaptAfterMs)
+    const { adaptAfterMs } = this.#parts.settings
+    // A check asks every host. A quiet host has only private networks, whose vSwitch carries few frames.
+    const intervalMs = this.#parts.records.isQuiet ? adaptAfterMs : checkIntervalMs(adaptAfterMs)
     if (this.#isChecking || nowMs - this.#checkedAtMs < intervalMs) return
     this.#isChecking = true
     this.#checkedAtMs = nowMs

@@ -67,6 +67,11 @@ export class PingMonitor {
     this.#rare = { isRare, watchedMs }
   }
 
+  /** Whether this host is connected, and pings some member rarely. */
+  get isQuiet(): boolean {
+    return this.#options.membership.members().some(this.#rare.isRare)
+  }
+
   /** Notes that a request is sent. */
   expectAnswer(connection: Connection): void {
     if (this.#unansweredMs(connection) === 0) this.#askedAt.set(connection, performance.now())

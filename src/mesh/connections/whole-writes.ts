@@ -1,21 +1,28 @@
 /**
- * Writes each small message to its socket at once. libp2p writes the length, the headers and the data one by one, which
- * without Nagle's algorithm makes a TCP segment of each.
+ * Joins the writes to a connection that one event causes. libp2p writes lengths, headers, data and window updates one by
+ * one, which without Nagle's algorithm makes a TCP segment of each.
  */
+import type { Socket } from 'node:net'
 import type { MultiaddrConnection } from '@libp2p/interface'
-import { Uint8ArrayList } from 'uint8arraylist'
 
-/** Longer messages fill their segments anyway, and are not copied. */
-const maxCopiedBytes = 4_096
-
-/** A method of every transport's connection, which the exported type lacks. */
+/** Members that the exported type lacks. A relayed connection has no socket. */
 interface Sender {
-  sendData(data: Uint8ArrayList): unknown
+  readonly socket?: Socket
+  sendData(data: unknown): unknown
 }
 
 export function writeWhole(transport: MultiaddrConnection): void {
   const sender = transport as unknown as Sender
+  const { socket } = sender
+  if (socket === undefined) return
   const send = sender.sendData.bind(sender)
-  sender.sendData = (data) =>
-    send(data.byteLength > maxCopiedBytes ? data : new Uint8ArrayList(data.subarray()))
+  // A tick that a microtask requests runs after all microtasks.
+  const uncorkSoon = (): void => process.nextTick(() => socket.uncork())
+  sender.sendData = (data) => {
+    if (socket.writableCorked === 0) {
+      socket.cork()
+      queueMicrotask(uncorkSoon)
+    }
+    return send(data)
+  }
 }
