@@ -49,7 +49,7 @@ test('idle members send nothing for seconds, and their first packet arrives', as
 })
 
 test('frames find a new vSwitch if the former one lost power during the silence', async () => {
-  assert.equal((await show(h2, 'home')).lans[0]?.vswitch, 'h1')
+  assert.equal((await show(h2, 'home')).lans[0]?.vswitch.active, 'h1')
   const { members } = (await h2.json('network', 'show', 'home')) as NetworkShow
   await becomesSilent(h2)
   h1.disconnect()
