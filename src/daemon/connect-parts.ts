@@ -20,6 +20,7 @@ import { Departure } from './violins/departure.ts'
 import { Sessions } from './violins/sessions.ts'
 
 export interface DaemonParts extends OpenHost, ControlPlane, ServiceParts {
+  readonly doors: Doors
   readonly slices: Slices
   readonly pathRates: PathRates
 }
@@ -47,6 +48,7 @@ export function connectParts(
     ownPorts: portRanges(host.identity),
     records,
     limits: () => settings.limits,
+    isRevoked: () => records.set.isRevoked(host.chain),
     eventLog
   })
   const slices = openSlices(open, doors, (event) => {
@@ -76,7 +78,7 @@ export function connectParts(
     ...open,
     ...plane,
     ...networks,
-    ...{ mesh, slices, pathRates },
+    ...{ mesh, doors, slices, pathRates },
     reachability: new Reachability({ mesh, peers }),
     departure: new Departure({
       eventLog,

@@ -84,9 +84,11 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
 }
 
 /**
- * Adopts the running slices. Must run before the daemon handles records and requests, or entities would start twice.
+ * Adopts the running slices and their doors. Must run before the daemon handles records and requests, or entities would
+ * start twice.
  */
-async function adoptSlices({ slices, reconciler }: DaemonParts): Promise<void> {
+async function adoptSlices({ doors, slices, reconciler }: DaemonParts): Promise<void> {
+  await doors.adopt()
   for (const { violin, hello } of await slices.adopt()) reconciler.adopt(violin, hello)
   await reconciler.start()
 }

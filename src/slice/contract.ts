@@ -174,7 +174,8 @@ export interface SliceMethods {
   ]
   /**
    * Answers the event `tap-wanted`: the daemon has sent the TAP's descriptor to `fd.sock`, in a datagram with the text
-   * `tap VIOLIN ENTITY NIC`.
+   * `tap VIOLIN ENTITY NIC`. For a door with a lease, `lease VIOLIN ENTITY NIC` with a pipe comes first (tap-leases.ts).
+   * Slices before release 0.3.0 close the pipe.
    */
   tapReady: [{ readonly entity: string; readonly nic: string }, Record<string, never>]
   /** Answers `tap-wanted` with an error. The entity then fails with this error. */

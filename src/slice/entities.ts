@@ -53,8 +53,10 @@ export interface EntitiesOptions {
   readonly claimPort: (port: number, claim: number) => void
   readonly removePort: (port: number) => void
   readonly tap: (request: TapRequest) => Promise<number>
-  /** Rejects the open requests for TAPs of an entity. */
+  /** Rejects the open requests for TAPs of an entity, and forgets its lease. */
   readonly cancelTaps: (entity: string) => void
+  /** Returns whether the door of an entity can stay open without a daemon. */
+  readonly hasLease: (entity: string) => boolean
   readonly onChange: (status: EntityStatus) => void
   readonly log: Log
 }
@@ -67,8 +69,8 @@ export class Entities {
   #version = 0
   #keptMiB = defaultKeptMiB
   /**
-   * Without a daemon, entities of the driver `tap` stop: only the daemon can close these connections to the real
-   * network.
+   * Without a daemon, entities of the driver `tap` stop unless they have a lease: nothing else could close these
+   * connections to the real network.
    */
   #isDaemonConnected = true
   #onEmpty: (() => void) | null = null
@@ -154,6 +156,13 @@ export class Entities {
     this.#handleFailure(entry, entry.run, reason)
   }
 
+  /** Closes a door whose lease has ended. A daemon may open it again. */
+  handleLeaseEnd(name: string): void {
+    const entry = this.#entries.get(name)
+    if (entry === undefined || entry.run === null || entry.hasFailed) return
+    this.#handleFailure(entry, entry.run, 'the firewall rules of its interface were removed')
+  }
+
   /** Handles that the forwarder closed a port because another host has a higher claim. */
   handleHigherClaim(port: number, higherClaim: NonNullable<EntityStatus['superseded']>): void {
     const entry = this.#entryOf(port)
@@ -223,7 +232,8 @@ export class Entities {
   async #step(entry: EntityEntry): Promise<boolean> {
     const { run } = entry
     const isDoor = (entry.desired ?? run?.spec)?.driver === 'tap'
-    const desired = isDoor && !this.#isDaemonConnected ? null : entry.desired
+    const isUnguarded = isDoor && !this.#isDaemonConnected && !this.#options.hasLease(entry.name)
+    const desired = isUnguarded ? null : entry.desired
     const isRunning = run !== null && !entry.hasFailed && run.runningSince !== null
     if (isRunning && desired !== null && isLiveChange(run.spec, desired)) {
       await this.#changeLive(entry, run, desired)
@@ -419,6 +429,11 @@ export class Entities {
     restart: RestartPolicy = entry.desired?.restart ?? 'never'
   ): void {
     entry.hasFailed = true
+    // Doors are meant to close without a daemon. The next daemon would not restart one that it finds failed.
+    if (run.spec.driver === 'tap' && !this.#isDaemonConnected) {
+      this.#setState(entry, 'stopped', '')
+      return void this.#reconcile(entry)
+    }
     const ranMs = run.runningSince === null ? null : performance.now() - run.runningSince
     if (ranMs !== null && ranMs > failureResetMs) entry.failures = 0
     entry.failures++

@@ -30,6 +30,7 @@ import type { StartMachine } from './machines/contract.ts'
 import { type LanSpec, ForwarderClient } from './forwarder-client/client.ts'
 import type { ForwarderStatus } from './forwarder-client/merged-status.ts'
 import { ShortcutPeers } from './shortcut-peers.ts'
+import { TapLeases } from './tap-leases.ts'
 import { TapRequests } from './tap-requests.ts'
 
 const hash = { sha256: (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest() }
@@ -54,6 +55,7 @@ export class Slice {
   readonly #shortcutPeers = new ShortcutPeers(() => this.#updatePeers())
   readonly #trunkPaths = new TrunkPaths()
   readonly #tapRequests: TapRequests
+  readonly #tapLeases = new TapLeases((entity) => this.#entities.handleLeaseEnd(entity))
   readonly #entities: Entities
   readonly #captures: Captures
   readonly #control: Control
@@ -79,6 +81,7 @@ export class Slice {
       violin: start.violin,
       folder: start.folder,
       daemon: start.daemon ?? null,
+      onLease: (entity, fd) => this.#tapLeases.add(entity, fd),
       emit: (event) => this.#control.emit(event)
     })
     this.#forwarder = this.#startForwarder()
@@ -178,7 +181,11 @@ export class Slice {
       claimPort: (port, claim) => this.#forwarder.claimPort(port, claim),
       removePort: (port) => this.#forwarder.removePort(port),
       tap: (request) => this.#tapRequests.request(request),
-      cancelTaps: (entity) => this.#tapRequests.cancel(entity),
+      cancelTaps: (entity) => {
+        this.#tapRequests.cancel(entity)
+        this.#tapLeases.delete(entity)
+      },
+      hasLease: (entity) => this.#tapLeases.has(entity),
       onChange: (entity) => this.#control.emit({ kind: 'entity', entity })
     })
   }

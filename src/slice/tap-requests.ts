@@ -21,6 +21,8 @@ export interface TapRequestsOptions {
   /** The daemon's folder; null: no daemon provides TAPs. */
   readonly daemon: string | null
   readonly emit: (event: SliceEvent) => void
+  /** Receives the pipe of a door's lease, and owns its descriptor. */
+  readonly onLease: (entity: string, fd: number) => void
 }
 
 export interface TapRequest {
@@ -84,7 +86,9 @@ export class TapRequests {
     ) {
       const [kind, violin, ...nicKey] = received.text.split(' ')
       const pending = this.#pending.get(nicKey.join(' '))
-      if (kind === 'tap' && violin === this.#options.violin && pending !== undefined) {
+      const isRequested = violin === this.#options.violin && pending !== undefined
+      if (isRequested && kind === 'lease') this.#options.onLease(pending.entity, received.fd)
+      else if (isRequested && kind === 'tap') {
         this.#pending.delete(nicKey.join(' '))
         pending.resolve(received.fd)
       } else close(received.fd)

@@ -228,6 +228,7 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
     ownPorts: ['4780'],
     records,
     limits: () => settings.limits,
+    isRevoked: () => records.set.isRevoked(host.chain),
     eventLog
   })
   const slices = fakeSlices as unknown as Slices

@@ -149,9 +149,13 @@ export const upgradeUnderMachines: Step = {
 }
 
 export const privateNetwork: Step = {
-  title: 'a private network is back after a reboot',
+  title: 'a private network keeps its interface across a restart of the service, and is back after a reboot',
   async run(machine) {
     await machine.run('violin network create home; ip link show violin0')
+    const index = '"$(cat /sys/class/net/violin0/ifindex)"'
+    await machine.run(
+      `index=${index}; systemctl restart violin; violin daemon --detach; [ ${index} = "$index" ]`
+    )
     await machine.powerOff()
     await machine.boot()
     await machine.run(`violin daemon --detach; violin wait n --for running ${patience}`)

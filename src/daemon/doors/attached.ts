@@ -8,13 +8,18 @@ import { attachedRules } from '#core/doors/jetway-rules.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { overlaps, parseNetwork } from '#core/ip/networks.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecEntity, SpecLan, SpecRoute } from '#core/spec/spec.ts'
+import { openPipe } from '#syscalls/files/pipe.ts'
 import { close } from '#syscalls/libc.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
-import { type Door, type DoorPlan, txQueueLength } from './door.ts'
+import { type AdoptedDoor, type Door, type DoorPlan, txQueueLength } from './door.ts'
 import { DhcpClient } from './dhcp-client.ts'
-import { watchAddresses } from './own-addresses.ts'
+import { Lease } from './lease.ts'
+import { isUpWith, watchAddresses } from './own-addresses.ts'
 import { ip, ipJson, OwnedTable, setSysctl } from './tools.ts'
+
+type AttachedPlan = Pick<DoorPlan, 'entity' | 'lan' | 'device' | 'reach' | 'ownPorts' | 'onBlocked'>
 
 /** Networks that every interface has. */
 const commonNetworks: ReadonlySet<string> = new Set(['fe80::/64', 'ff00::/8', '224.0.0.0/4'])
@@ -71,26 +76,22 @@ export async function usableRoutes(entity: SpecEntity, lan: SpecLan): Promise<Sp
   )
 }
 
-/** Opens the attachment. Throws ViolinError, SyscallError. */
-export async function openAttached({
-  entity,
-  lan,
-  device,
-  mac,
-  mtu,
-  offload,
-  reach,
-  folder,
-  ownPorts,
-  onBlocked,
-  onAddresses: reportAddresses
-}: DoorPlan): Promise<Door> {
-  const routes = await usableRoutes(entity, lan)
-  const ips = entity.nics.flatMap((nic) => nic.ips)
-  const hasDhcp = usesDhcp(entity, [lan])
-  const name = `violin_${device}`
-  const rules = attachedRules({ table: name, device, reach, subnet: lan.subnet ?? null, ownPorts })
-  const table = await OwnedTable.open({ table: `inet ${name}`, rules, device, sources: [] })
+/** Creates the interface and its rules; the keeper inherits the given descriptors. Throws ViolinError, SyscallError. */
+async function createInterface(
+  plan: DoorPlan,
+  routes: readonly SpecRoute[],
+  inherited: readonly number[] = []
+): Promise<{ readonly tap: number; readonly table: OwnedTable }> {
+  const { entity, device, mac, mtu, offload } = plan
+  const ips = addressesOf(entity)
+  const rules = rulesOf(plan)
+  const table = await OwnedTable.open({
+    table: `inet ${tableOf(device)}`,
+    rules,
+    device,
+    sources: [],
+    inherited
+  })
   let tap: number | null = null
   try {
     tap = openTap(device, { offload })
@@ -101,18 +102,32 @@ export async function openAttached({
       // host.
       ...ips.map((address) => `address add ${address} dev ${device}${isIpv6(address) ? ' nodad' : ''}`),
       `link set ${device} up`,
-      ...routes.filter(({ via }) => isIpv6(via) || !hasDhcp).map(routeCommand(device))
+      ...routes.map(routeCommand(device))
     ])
+    return { tap, table }
   } catch (error: unknown) {
     if (tap !== null) close(tap)
     await table.close()
     throw error
   }
-  const watch = watchAddresses(device, ips, onBlocked)
+}
+
+/** Opens the attachment. Throws ViolinError, SyscallError. */
+export async function openAttached(plan: DoorPlan): Promise<Door> {
+  const { entity, lan, device, folder, leaseKey, onAddresses: reportAddresses } = plan
+  const routes = await usableRoutes(entity, lan)
+  const ips = addressesOf(entity)
+  const hasDhcp = usesDhcp(entity, [lan])
+  // Without a daemon, nothing would remove an address of DHCP when it expires.
+  if (leaseKey !== null && !hasDhcp) return openLeased(plan, routes, leaseKey)
+  const { tap, table } = await createInterface(
+    plan,
+    routes.filter(({ via }) => isIpv6(via) || !hasDhcp)
+  )
+  const watch = watchAddresses(device, ips, plan.onBlocked)
   const { broken } = table.asDoor()
   const door = { tap, device, broken, close: () => watch.close().then(() => table.close()) }
-  if (!hasDhcp)
-    return { ...door, text: `attached as ${ips.join(', ')} (${device})`, addresses: Promise.resolve(ips) }
+  if (!hasDhcp) return { ...door, ...describe(plan) }
   const { promise: addresses, resolve: resolveAddresses } = Promise.withResolvers<readonly string[]>()
   const gateways = routes.filter(({ via }) => !isIpv6(via)).map(routeCommand(device))
   const onAddress = async (address: string | null, formerAddress: string | null): Promise<void> => {
@@ -124,16 +139,64 @@ export async function openAttached({
     resolveAddresses([address, ...ips])
   }
   const { subnet = '' } = lan
-  const lease = new DhcpClient({ device, name: entity.name, subnet, folder, onAddress })
-  const clientEnded = lease.ended.then(() => 'the DHCP client exited')
+  const client = new DhcpClient({ device, name: entity.name, subnet, folder, onAddress })
+  const clientEnded = client.ended.then(() => 'the DHCP client exited')
   const text = `waiting for a DHCP address on ${lan.name} (${device})`
   return {
     ...door,
     text,
     addresses,
     broken: Promise.race([door.broken, clientEnded]),
-    close: () => lease.close().then(door.close)
+    close: () => client.close().then(door.close)
   }
+}
+
+async function openLeased(plan: DoorPlan, routes: readonly SpecRoute[], key: string): Promise<Door> {
+  const { folder, device } = plan
+  await using undo = new AsyncDisposableStack()
+  const pipe = openPipe()
+  undo.adopt(pipe.read, close)
+  const { tap, table } = await createInterface(plan, routes, [pipe.write]).finally(() => close(pipe.write))
+  undo.defer(() => table.close())
+  undo.adopt(tap, close)
+  const lease = await Lease.start({ key, rules: rulesOf(plan), folder, device, table })
+  undo.move()
+  return { ...leasedDoor(plan, lease), tap, leasePipe: pipe.read }
+}
+
+/** Returns the attachment that an earlier daemon opened; null: it differs from the plan, and must be closed. */
+export async function adoptAttached(plan: AttachedPlan, lease: Lease): Promise<AdoptedDoor | null> {
+  const isIntact = await isUpWith(plan.device, addressesOf(plan.entity))
+  return isIntact && isDeepEqual(lease.rules, rulesOf(plan)) ? leasedDoor(plan, lease) : null
+}
+
+function leasedDoor(plan: AttachedPlan, lease: Lease): AdoptedDoor {
+  const watch = watchAddresses(plan.device, addressesOf(plan.entity), plan.onBlocked)
+  return {
+    ...describe(plan),
+    device: plan.device,
+    // The slice notices the loss of the TAP or the lease, and requests the door again.
+    broken: new Promise(() => undefined),
+    close: () => watch.close().then(() => lease.end()),
+    release: () => watch.close().then(() => lease.release())
+  }
+}
+
+function describe({ entity, device }: AttachedPlan): Pick<Door, 'text' | 'addresses'> {
+  const ips = addressesOf(entity)
+  return { text: `attached as ${ips.join(', ')} (${device})`, addresses: Promise.resolve(ips) }
+}
+
+function addressesOf({ nics }: SpecEntity): readonly string[] {
+  return nics.flatMap(({ ips }) => ips)
+}
+
+function tableOf(device: string): string {
+  return `violin_${device}`
+}
+
+function rulesOf({ device, reach, lan, ownPorts }: AttachedPlan): string[] {
+  return attachedRules({ table: tableOf(device), device, reach, subnet: lan.subnet ?? null, ownPorts })
 }
 
 /** Makes the host answer ARP requests only for its address on the vLAN, and accept no routes from the vLAN. */

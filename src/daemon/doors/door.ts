@@ -21,6 +21,8 @@ export interface DoorPlan {
   readonly folder: string
   /** The ports of this host's daemon and trunks, such as `4780` and `4790-4889`. */
   readonly ownPorts: readonly string[]
+  /** Identifies the door to the next daemon; null: the door ends with this daemon. */
+  readonly leaseKey: string | null
   /** Returns the current address of a machine on the vLAN; null: it has none. */
   readonly addressOf: (entity: string) => string | null
   /** Reports why the open door passes no traffic; an empty reason: traffic passes again. */
@@ -33,6 +35,8 @@ export interface DoorPlan {
 export interface Door {
   /** Descriptor of the TAP. The slice owns it; the door does not close it. */
   readonly tap: number
+  /** Descriptor of a pipe that closes when the door's lease ends; the slice owns it. Absent: the door has no lease. */
+  readonly leasePipe?: number
   /** Network interface on this host. */
   readonly device: string
   /** Describes the network to which the door connects. */
@@ -43,7 +47,12 @@ export interface Door {
   readonly broken: Promise<string>
   /** Removes the TAP even if another process has its descriptor open; resolves when the door is fully removed. */
   close(): Promise<void>
+  /** Leaves the door open for the next daemon, until its lease ends. Absent: the door has no lease. */
+  readonly release?: () => Promise<void>
 }
+
+/** A door whose descriptors the slice already has. */
+export type AdoptedDoor = Omit<Door, 'tap' | 'leasePipe'>
 
 /**
  * Maximum number of frames that wait in the kernel for the forwarder. It is low, so that further frames wait in managed

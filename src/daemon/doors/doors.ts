@@ -1,7 +1,8 @@
 /**
  * Opens and closes the doors of this host. A slice requests the TAP of a door. The door opens only if the VIOLIN's
  * record and this host's operator permit it. For an attached host, a command or a network must also have reserved the
- * entity. A door that is no longer permitted closes at once, even if the slice does not cooperate.
+ * entity. A door that is no longer permitted closes at once, even if the slice does not cooperate. The door
+ * of a private network has a lease (lease.ts), within which the next daemon adopts it.
  */
 import { isMachine } from '#core/spec/drivers.ts'
 import { ascii, hex } from '#core/base/derive.ts'
@@ -21,9 +22,10 @@ import { crypto } from '../local/crypto.ts'
 import type { EventKind } from '../events/event-kinds.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Records } from '../records/records.ts'
-import { openAttached } from './attached.ts'
+import { adoptAttached, openAttached } from './attached.ts'
 import { openBridge } from './bridge.ts'
-import type { Door, DoorPlan } from './door.ts'
+import type { AdoptedDoor, Door, DoorPlan } from './door.ts'
+import { Lease } from './lease.ts'
 import { openNat } from './nat.ts'
 import { assertPortsFree, openPorts, publishedPorts } from './ports.ts'
 import { ipJson } from './tools.ts'
@@ -34,13 +36,25 @@ export interface DoorsParts {
   readonly self: HostId
   readonly records: Records
   readonly limits: () => Limits
+  /** Returns whether this host was revoked. */
+  readonly isRevoked: () => boolean
   readonly eventLog: EventLog
   /** The host's own folder. */
   readonly folder: string
   readonly ownPorts: DoorPlan['ownPorts']
 }
 
-interface OpenDoor extends Door {
+/** The descriptors of a door that its slice receives. */
+type Descriptors = Pick<Door, 'tap' | 'leasePipe'>
+
+interface Reservation {
+  /** Networks of this host that the vLAN can reach through the door. */
+  readonly reach: readonly string[]
+  /** Whether the door outlives this daemon, within a lease. */
+  readonly isLeased: boolean
+}
+
+interface OpenDoor extends AdoptedDoor {
   /** Settings whose change closes the door, so that the slice opens it again. */
   readonly settings: DoorSettings
 }
@@ -57,6 +71,8 @@ const linkNames = z.array(z.object({ ifname: z.string() }))
 export class Doors {
   readonly #parts: DoorsParts
   readonly #open = new Map<string, OpenDoor>()
+  /** The interface of each attached entity, from its choice until its door is removed. */
+  readonly #devices = new Map<string, string>()
   /** The reason for each open door that passes no traffic. */
   readonly #blocked = new Map<string, string>()
   /** Addresses that this host got through open doors. */
@@ -64,22 +80,26 @@ export class Doors {
   #notifyChange: (violin: ViolinId) => void = () => undefined
   /** The last operation on each door; never rejects. Operations on one door run one after the other. */
   readonly #turns = new Map<string, Promise<unknown>>()
-  /**
-   * Attached entities that a command or a network of this host reserved, with the networks of this host that they can
-   * reach.
-   */
-  readonly #reserved = new Map<string, readonly string[]>()
+  /** Attached entities that a command or a network of this host reserved. */
+  readonly #reserved = new Map<string, Reservation>()
 
   constructor(parts: DoorsParts) {
     this.#parts = parts
   }
 
   /**
-   * Lets this host attach to a vLAN as an entity, until {@link release}. `reach`: networks of this host that the vLAN
-   * can reach through it.
+   * Adopts the doors that an earlier daemon left open, and closes those that it would not open in the same way now.
+   * Must run after the networks reserved their entities, and before a slice can request a door.
    */
-  reserve(violin: ViolinId, entity: string, reach: readonly string[] = []): void {
-    this.#reserved.set(keyOf(violin, entity), reach)
+  async adopt(): Promise<void> {
+    for (const lease of await Lease.renewAll(this.#parts.folder))
+      // A failure is logged, and must not keep the daemon from starting.
+      await this.#inTurn(lease.key, () => this.#adoptOrEnd(lease)).catch(() => undefined)
+  }
+
+  /** Lets this host attach to a vLAN as an entity, until {@link release}. */
+  reserve(violin: ViolinId, entity: string, reservation: Reservation): void {
+    this.#reserved.set(keyOf(violin, entity), reservation)
   }
 
   isReserved(violin: ViolinId, entity: string): boolean {
@@ -91,13 +111,13 @@ export class Doors {
   }
 
   /**
-   * Returns whether this host may run an entity. An attached entity must be reserved, and a jetway must be open. Only
-   * this host's owner can publish ports here. Other entities may always run.
+   * Returns whether this host may run an entity. An attached entity must be reserved on a host that is not revoked, and a
+   * jetway must be open. Only this host's owner can publish ports here. Other entities may always run.
    */
   mayRun(violin: ViolinView, entity: SpecEntity): boolean {
     if (isMachine(entity)) return true
     if (entity.jetway?.mode === 'ports' && !violin.ownerHosts.includes(this.#parts.self)) return false
-    if (isAttached(entity)) return this.#reserved.has(keyOf(violin.id, entity.name))
+    if (isAttached(entity)) return this.isReserved(violin.id, entity.name) && !this.#parts.isRevoked()
     return violin.spec !== null && openJetways(violin.spec).has(entity.name)
   }
 
@@ -127,10 +147,10 @@ export class Doors {
   }
 
   /**
-   * Opens the door that a slice requests, after closing it if it was open. The caller owns the TAP's descriptor.
+   * Opens the door that a slice requests, after closing it if it was open. The caller owns the descriptors.
    * Returns null if the entity is not a door.
    */
-  open(violin: ViolinId, request: Wanted): Promise<number> | null {
+  open(violin: ViolinId, request: Wanted): Promise<Descriptors> | null {
     const entity = this.#parts.records.view.violins
       .get(violin)
       ?.spec?.entities.find(({ name }) => name === request.entity)
@@ -156,7 +176,7 @@ export class Doors {
     for (const port of wanted) {
       const other = open.find((one) => !isOwn(one.key) && isSamePort(one.port, port))
       if (other === undefined) continue
-      const [id, jetway] = other.key.split(' ') as [ViolinId, string]
+      const [id, jetway] = partsOf(other.key)
       const name = `${this.#parts.records.view.violins.get(id)?.name}/${jetway}`
       throw new ViolinError(
         'port-taken',
@@ -172,7 +192,7 @@ export class Doors {
   /** Closes all doors of a VIOLIN except the given ones, and those whose settings changed. */
   closeExcept(violin: ViolinId, entities: ReadonlySet<string>): void {
     for (const key of this.#turns.keys()) {
-      const [owner, name = ''] = key.split(' ')
+      const [owner, name] = partsOf(key)
       const door = this.#open.get(key)
       const isKept =
         entities.has(name) &&
@@ -186,14 +206,43 @@ export class Doors {
     await Promise.all([...this.#turns].flatMap(([key, turn]) => (key.startsWith(`${violin} `) ? [turn] : [])))
   }
 
-  /** Closes all doors. */
+  /** Closes all doors, except those with a lease: these stay open for the next daemon. */
   async close(): Promise<void> {
-    for (const key of this.#turns.keys()) this.closeExcept(key.split(' ')[0] as ViolinId, new Set())
+    for (const key of this.#turns.keys())
+      void this.#inTurn(key, () => {
+        const release = this.#open.get(key)?.release
+        if (release === undefined) return this.#shut(...partsOf(key))
+        this.#open.delete(key)
+        return release()
+      })
     await Promise.all(this.#turns.values())
   }
 
-  async #openNow(violin: ViolinId, request: Wanted): Promise<number> {
-    const { entity, lan } = this.#authorise(violin, request.entity)
+  async #adoptOrEnd(lease: Lease): Promise<void> {
+    const [violin, name] = partsOf(lease.key)
+    const permitted = this.#permitted(violin, name)
+    const settings = this.#settingsOf(violin, name)
+    const plan = {
+      device: lease.device,
+      reach: settings.reach,
+      ownPorts: this.#parts.ownPorts,
+      onBlocked: (why: string) => this.#setBlocked(violin, name, why)
+    }
+    const door = permitted === null ? null : await adoptAttached({ ...permitted, ...plan }, lease)
+    if (door === null) {
+      await lease.end()
+      return this.#log(violin, 'door-shut', `${name} is closed: ${lease.device} could not be adopted`)
+    }
+    this.#devices.set(lease.key, lease.device)
+    this.#open.set(lease.key, { ...door, settings })
+    this.#log(violin, 'door-open', `${name} stayed open without a daemon: ${door.text}`)
+  }
+
+  async #openNow(violin: ViolinId, request: Wanted): Promise<Descriptors> {
+    const permitted = this.#permitted(violin, request.entity)
+    if (permitted === null)
+      throw new ViolinError('refused', `${request.entity} is closed on this host`, 'see `violin show`')
+    const { entity, lan } = permitted
     const key = keyOf(violin, entity.name)
     const digest = crypto.sha256(ascii(`violin door ${this.#parts.self} ${key}`))
     const settings = this.#settingsOf(violin, entity.name)
@@ -202,7 +251,10 @@ export class Doors {
       lan,
       folder: this.#parts.folder,
       ownPorts: this.#parts.ownPorts,
-      device: isAttached(entity) ? await freeName() : `${jetwayPrefix}${hex(digest.subarray(0, 5))}`,
+      leaseKey: this.#reserved.get(key)?.isLeased === true ? key : null,
+      device: isAttached(entity)
+        ? await this.#chooseDevice(key)
+        : `${jetwayPrefix}${hex(digest.subarray(0, 5))}`,
       mac: request.mac,
       mtu: request.mtu,
       offload: request.offload === true,
@@ -218,11 +270,25 @@ export class Doors {
     this.#open.set(key, Object.assign(door, { settings }))
     void door.broken.then((why) => this.#onBroken(violin, entity.name, door, why))
     this.#log(violin, 'door-open', `${entity.name} is open: ${door.text}`)
-    return door.tap
+    return door
   }
 
-  /** Returns the entity if its door may be open. Throws ViolinError `refused`. */
-  #authorise(violin: ViolinId, name: string): Pick<DoorPlan, 'entity' | 'lan'> {
+  /**
+   * Returns the first free name of `violin0`, `violin1` and so on. A door that lost its interface keeps the name until it
+   * is closed, because closing it removes any interface of that name.
+   */
+  async #chooseDevice(key: string): Promise<string> {
+    const links = linkNames.parse(await ipJson('link')).map(({ ifname }) => ifname)
+    this.#devices.delete(key)
+    const usedNames = new Set([...links, ...this.#devices.values()])
+    let number = 0
+    while (usedNames.has(`${attachedPrefix}${number}`)) number++
+    this.#devices.set(key, `${attachedPrefix}${number}`)
+    return `${attachedPrefix}${number}`
+  }
+
+  /** Returns the entity if its door may be open; null: it may not. */
+  #permitted(violin: ViolinId, name: string): Pick<DoorPlan, 'entity' | 'lan'> | null {
     const view = this.#parts.records.view.violins.get(violin)
     const entity = view?.spec?.entities.find((one) => one.name === name)
     const isPlacedHere = entity !== undefined && view !== undefined && entity.hosts[0] === this.#parts.self
@@ -231,8 +297,7 @@ export class Doors {
       isPlacedHere &&
       this.mayRun(view, entity) &&
       (isAttached(entity) || entity.jetway?.mode === 'ports' || this.#permissionOf(view) !== null)
-    if (isPermitted && lan !== undefined) return { entity, lan }
-    throw new ViolinError('refused', `${name} is closed on this host`, 'see `violin show`')
+    return isPermitted && lan !== undefined ? { entity, lan } : null
   }
 
   #permissionOf({ founding, ownerHost }: ViolinView): ReturnType<typeof jetwayPermissionOf> {
@@ -244,7 +309,7 @@ export class Doors {
     const permission = view === undefined ? null : this.#permissionOf(view)
     const jetway = view?.spec?.entities.find(({ name }) => name === entity)?.jetway
     return {
-      reach: this.#reserved.get(keyOf(violin, entity)) ?? permission?.reach ?? [],
+      reach: this.#reserved.get(keyOf(violin, entity))?.reach ?? permission?.reach ?? [],
       ports: jetway?.ports ?? []
     }
   }
@@ -279,7 +344,7 @@ export class Doors {
   }
 
   /** Closes a failed door. Its TAP is then gone, and so the slice restarts the entity. */
-  #onBroken(violin: ViolinId, name: string, door: Door, why: string): void {
+  #onBroken(violin: ViolinId, name: string, door: AdoptedDoor, why: string): void {
     if (this.#open.get(keyOf(violin, name)) !== door) return
     this.#log(violin, 'door-broke', `${name} failed: ${why}`)
     void this.#inTurn(keyOf(violin, name), () => this.#shut(violin, name))
@@ -299,7 +364,9 @@ export class Doors {
   }
 
   #endTurn(key: string, turn: Promise<void>): void {
-    if (this.#turns.get(key) === turn && !this.#open.has(key)) this.#turns.delete(key)
+    if (this.#turns.get(key) !== turn || this.#open.has(key)) return
+    this.#turns.delete(key)
+    this.#devices.delete(key)
   }
 
   #log(violin: ViolinId, kind: EventKind, text: string): void {
@@ -312,17 +379,14 @@ function keyOf(violin: ViolinId, entity: string): string {
   return `${violin} ${entity}`
 }
 
+function partsOf(key: string): [violin: ViolinId, entity: string] {
+  const [violin, entity = ''] = key.split(' ')
+  return [violin as ViolinId, entity]
+}
+
 function openDoor(plan: DoorPlan, randomNumber: number): Promise<Door> {
   const mode = plan.entity.jetway?.mode
   if (mode === undefined) return openAttached(plan)
   if (mode === 'ports') return openPorts(plan)
   return mode === 'nat' ? openNat(plan, randomNumber) : openBridge(plan)
-}
-
-/** Returns the first free name of `violin0`, `violin1` and so on. */
-async function freeName(): Promise<string> {
-  const usedNames = new Set(linkNames.parse(await ipJson('link')).map(({ ifname }) => ifname))
-  let number = 0
-  while (usedNames.has(`${attachedPrefix}${number}`)) number++
-  return `${attachedPrefix}${number}`
 }

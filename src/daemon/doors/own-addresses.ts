@@ -16,6 +16,13 @@ export async function ownAddresses(device?: string): Promise<ReadonlySet<string>
   return new Set(rows.flatMap(({ addr_info: info }) => info.flatMap(({ local }) => local ?? [])))
 }
 
+/** Returns whether an interface exists, is up, and has all `addresses`. */
+export async function isUpWith(device: string, addresses: readonly string[]): Promise<boolean> {
+  const rows = addressRows.safeParse(await ipJson('address', 'show', 'dev', device, 'up').catch(() => null))
+  const present = rows.data?.[0]?.addr_info.map(({ local }) => local)
+  return present !== undefined && addresses.every((one) => present.includes(withoutPrefixLength(one)))
+}
+
 /** Returns why an interface passes no traffic; empty: it has all `addresses`, or it is gone and its door closes. */
 export async function lostAddressReason(device: string, addresses: readonly string[]): Promise<string> {
   const present = await ownAddresses(device).catch(() => null)

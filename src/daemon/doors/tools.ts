@@ -117,9 +117,10 @@ function toolError(argv: readonly string[], error: ToolError): ViolinError {
 /**
  * Script that runs nft, which owns a table. When nft exits, the script removes the interface and the tracked flows,
  * even if the daemon was killed. Its arguments are the interface and the addresses of the flows. conntrack can stop at a flow
- * that has just expired, so the script repeats it until none is left.
+ * that has just expired, so the script repeats it until none is left. The shell reports a killed nft on its output, which has no
+ * reader after the daemon's end; so it ignores SIGPIPE.
  */
-const keeperScript = (): string => `trap '' HUP INT TERM
+const keeperScript = (): string => `trap '' HUP INT PIPE TERM
 ${programPath('nft')} -i 2>&1
 exec >/dev/null 2>&1
 ${programPath('ip')} link del "$1"
@@ -141,12 +142,14 @@ export interface TableOptions {
   readonly device: string
   /** Source addresses whose tracked flows are deleted with the table. */
   readonly sources: readonly string[]
+  /** Descriptors that the keeper has open until it exits. */
+  readonly inherited?: readonly number[]
 }
 
 /**
  * A firewall table of this host that belongs to a separate process, the keeper (nftables: `flags owner`). The keeper
  * exits when this process exits, because it reads its input from this process. Then the kernel removes the table, and
- * the keeper's shell removes the interface and the flows.
+ * the keeper's shell removes the interface and the flows. A lease (lease.ts) delays this.
  */
 export class OwnedTable {
   /** Includes the family. */
@@ -159,14 +162,14 @@ export class OwnedTable {
   #hasEnded = false
   #isClosed = false
 
-  private constructor({ table, device, sources }: TableOptions) {
+  private constructor({ table, device, sources, inherited = [] }: TableOptions) {
     this.name = table
     // Detached, so that signals of the terminal or the process group do not end it.
     this.#keeper = spawn(programPath('sh'), ['-c', `${keeperScript()}\n`, 'sh', device, ...sources], {
-      stdio: ['pipe', 'pipe', 'ignore'],
+      stdio: ['pipe', 'pipe', 'ignore', ...inherited],
       detached: true,
       cwd: '/'
-    })
+    }) as Keeper
     this.#keeper.stdin.on('error', () => undefined)
     this.ended = new Promise((resolve) => {
       const end = (): void => {
@@ -201,6 +204,16 @@ export class OwnedTable {
         { cause: error }
       )
     }
+  }
+
+  /** The keeper's input. The keeper runs as long as any process has it open. */
+  get input(): Writable {
+    return this.#keeper.stdin
+  }
+
+  /** The keeper's process id. */
+  get pid(): number | undefined {
+    return this.#keeper.pid
   }
 
   /** Runs commands. Throws ViolinError `internal` with the message of nft. */

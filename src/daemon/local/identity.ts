@@ -382,6 +382,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     basename(left),
     'store',
     'slices',
+    'doors',
     'kept',
     'moved',
     'runs',

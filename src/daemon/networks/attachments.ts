@@ -138,7 +138,7 @@ export class Attachments {
     const ended = Promise.withResolvers<void>()
     const attachment: Attachment = { violin: id, lan, entity, closing, ended: ended.promise }
     this.#active.add(attachment)
-    doors.reserve(id, entity)
+    doors.reserve(id, entity, { reach: [], isLeased: false })
     let isAdded = false
     const removed = new AbortController()
     let unlisten = (): void => undefined

@@ -73,7 +73,7 @@ export class Networks {
     this.#parts = parts
     const { memberships, doors, records, reconciler } = parts
     for (const [id, { entity, routes }] of memberships.all())
-      if (entity !== null) doors.reserve(id, entity, routes)
+      if (entity !== null) doors.reserve(id, entity, { reach: routes, isLeased: true })
     this.#unlisten = [records.onChange(() => this.update()), reconciler.violins.watch(() => this.update())]
     this.#timer = setInterval(() => {
       if (this.#failure !== null) void this.#updateNow()
@@ -273,6 +273,7 @@ export class Networks {
 
   #hostsRows(): readonly HostsRow[] {
     // Without the interface, packets to these addresses would take the default route.
+    if (this.#parts.records.set.isRevoked(this.#parts.host.chain)) return []
     const reachable = this.#joined().filter(({ violin }) => !this.#attachFailures.has(violin.id))
     return reachable.flatMap(({ violin, entity }) =>
       namesOf(violin.spec as NonNullable<ViolinView['spec']>).map(({ name, ip }) => ({
@@ -372,7 +373,7 @@ export class Networks {
         : await admission.request(from, options.routes)
     const admits = formerMembership?.admits ?? null
     await memberships.set(id, { entity, version, admits, ...options })
-    doors.reserve(id, entity, options.routes)
+    doors.reserve(id, entity, { reach: options.routes, isLeased: true })
     reconciler.reconcile()
     yield { kind: 'waiting', text: `attaching this host to ${name}` }
     const never = new AbortController().signal

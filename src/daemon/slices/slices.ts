@@ -21,6 +21,7 @@ import { defaultProgram, type SliceProgram } from './jail.ts'
 import { closeKeptFolder, openKeptFolder } from './kept-folder.ts'
 import { Slice } from './slice.ts'
 import { readJail, type SliceOptions } from './start.ts'
+import type { TapDescriptors } from './taps.ts'
 
 export interface SlicesOptions {
   /** Folder of the slices, `DIR/slices`; created if missing. */
@@ -40,7 +41,7 @@ export interface SlicesOptions {
   readonly door?: (
     violin: ViolinId,
     wanted: Extract<SliceMessage, { kind: 'tap-wanted' }>
-  ) => Promise<number> | null
+  ) => Promise<TapDescriptors> | null
   readonly onEvent: (event: SlicesEvent) => void
   readonly log: Log
   /** Replaces the slice's program. */

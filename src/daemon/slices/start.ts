@@ -26,6 +26,7 @@ import { findProcess, killProcess, type ProcessId } from '#process/process-id.ts
 import { linkProgram } from './program-copy.ts'
 import { systemCallFilter } from './seccomp.ts'
 import { descriptorsOf, localCandidates, openTrunkSockets } from './trunk-socket.ts'
+import type { TapDescriptors } from './taps.ts'
 
 /** A slice usually accepts requests within a second. */
 const startTimeoutMs = 30_000
@@ -65,7 +66,7 @@ export interface SliceOptions {
   /** Limits the resources of slices; null: no limits. */
   readonly groups: ControlGroups | null
   /** Returns the TAP of a door of this host; null: the entity is no door. */
-  readonly door: (wanted: Extract<SliceEvent, { kind: 'tap-wanted' }>) => Promise<number> | null
+  readonly door: (wanted: Extract<SliceEvent, { kind: 'tap-wanted' }>) => Promise<TapDescriptors> | null
   readonly program: SliceProgram
   readonly log: Log
 }

@@ -31,6 +31,12 @@ export interface TapMakerOptions {
   readonly sliceFolder: string
 }
 
+export interface TapDescriptors {
+  readonly tap: number
+  /** A pipe that closes when the lease of a door ends; absent: there is no lease. */
+  readonly leasePipe?: number
+}
+
 /** Creates TAPs for one slice. */
 export class TapMaker {
   readonly #options: TapMakerOptions
@@ -64,24 +70,24 @@ export class TapMaker {
       )
     try {
       this.#assertOwned(namespace, wanted.entity)
-      this.send(
-        wanted.entity,
-        wanted.nic,
-        inNetworkNamespaceFd(namespace, () => openConfigured(wanted))
-      )
+      const tap = inNetworkNamespaceFd(namespace, () => openConfigured(wanted))
+      this.send(wanted.entity, wanted.nic, { tap })
     } finally {
       close(namespace)
     }
   }
 
-  /** Sends a TAP to the slice and closes it here. Throws SyscallError. */
-  send(entity: string, nic: string, tap: number): void {
+  /** Sends descriptors to the slice and closes them here. Throws SyscallError. */
+  send(entity: string, nic: string, { tap, leasePipe }: TapDescriptors): void {
     const { violin, sliceFolder } = this.#options
     try {
       const path = join(sliceFolder, sliceFiles.descriptors)
+      if (leasePipe !== undefined)
+        sendDescriptor(this.#socket, path, `lease ${violin} ${entity} ${nic}`, leasePipe)
       sendDescriptor(this.#socket, path, `tap ${violin} ${entity} ${nic}`, tap)
     } finally {
       close(tap)
+      if (leasePipe !== undefined) close(leasePipe)
     }
   }
 

@@ -1,0 +1,56 @@
+/** The interface of a private network comes back when daemon and slice are of different releases. */
+import assert from 'node:assert/strict'
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { doorLeaseMs } from '#daemon/doors/lease.ts'
+import { type LabHost, violinProgram } from '#lab/host.ts'
+import { Lab } from '#lab/lab.ts'
+import { killSlices, nearMs, until } from '../e2e/world.ts'
+import { buildRelease } from './release.ts'
+
+const reachesOwner = (host: LabHost): Promise<unknown> =>
+  until(
+    'an answer',
+    () => host.run(['ping', '-c', '1', '-W', '2', '10.84.3.1']),
+    ({ status }) => status === 0
+  )
+
+test('a private network works after an upgrade from 0.2.0, and after the way back', async () => {
+  using release = buildRelease('0.2.0')
+  await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
+  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  for (const host of lab.hosts) {
+    host.program = release.program
+    mkdirSync(host.folder, { recursive: true, mode: 0o700 })
+    writeFileSync(join(host.folder, 'settings.json'), JSON.stringify({ hostsFile: null }))
+  }
+  const created = await h1.violin('network', 'create', 'home', '--name', 'h1', '--subnet', '10.84.3.0/24')
+  const [, token = ''] = /^violin network join (\S+)$/m.exec(created) ?? []
+  await h2.violin('network', 'join', token, '--name', 'h2', '--via', h1.address)
+  const restart = async (program: string): Promise<void> => {
+    await h2.stopDaemon()
+    h2.program = program
+    await h2.startDaemon()
+    await reachesOwner(h2)
+  }
+  await restart(violinProgram())
+  // The old slice closes its TAP with the daemon, which leaves a lease without an interface.
+  await restart(violinProgram())
+  const leases = (): string[] => readdirSync(join(h2.folder, 'doors'))
+  assert.deepEqual(leases(), ['violin0'])
+  const link = async (): Promise<string> => (await h2.run(['ip', 'link', 'show', 'violin0'])).stdout
+  const former = await link()
+  killSlices(h2)
+  await until('a new slice', link, (now) => now.includes('LOWER_UP') && now !== former)
+  await reachesOwner(h2)
+  // The old daemon does not renew the lease of the new slice's door.
+  await restart(release.program)
+  await until(
+    'the end of the lease',
+    () => Promise.resolve(leases()),
+    (all) => all.length === 0,
+    2 * doorLeaseMs
+  )
+  await reachesOwner(h2)
+})
