@@ -17,6 +17,7 @@ import { createMembership, type Membership } from './membership/create.ts'
 import { type Host, localMembership } from './peers/host.ts'
 import { knownPeers } from './peers/known-peers.ts'
 import { Loads } from './peers/loads.ts'
+import { RoundTrips } from './peers/round-trips.ts'
 import { Peers } from './peers/peers.ts'
 import type { Records } from './records/records.ts'
 import { createRuntime, type Runtime } from './runtime/create.ts'
@@ -67,7 +68,12 @@ export function createControlPlane(parts: ControlPlaneParts, cleanup: AsyncDispo
   const loads = new Loads(host, records, mesh, limits, peers.coordinates)
   const { reconciler, handoffs } = createRuntime({ ...common, dir, slices, doors, images, settings }, cleanup)
   const status = createStatus({ ...common, slices, reconciler, pathRates }, cleanup)
-  const editing = createEditing({ ...common, store, doors, loads, images, handoffs }, status, cleanup)
+  const roundTrips = new RoundTrips(mesh)
+  const editing = createEditing(
+    { ...common, store, doors, loads, roundTrips, images, handoffs },
+    status,
+    cleanup
+  )
   const membership = createMembership({ ...common, dir, store })
   return { peers, images, loads, reconciler, handoffs, ...status, ...editing, ...membership }
 }

@@ -15,6 +15,7 @@ export interface Protocols {
   sync: 'anti-entropy of records'
   // Placement
   load: 'the load of a host, and its free memory for an owner'
+  'round-trips': 'the round trips from a host to others, measured now'
   refusals: 'which entities a host would refuse'
   handoff: 'moves a vSwitch'
   // Trunks

@@ -1,16 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import type { HostId } from '#core/base/ids.ts'
-import {
-  type Coordinate,
-  distanceMs,
-  maxError,
-  moveTowards,
-  origin,
-  placedAfter,
-  roundTripsBetween
-} from '#core/layout/coordinate.ts'
+import { type Coordinate, distanceMs, maxError, moveTowards, origin } from '#core/layout/coordinate.ts'
 
 /** Returns numbers from 0 to 1 that are the same for the same seed. */
 function randomNumbers(seed: number) {
@@ -62,20 +53,4 @@ test('a coordinate stays finite for any measurement', () => {
       assert.ok(own.heightMs > 0 && own.error >= 0 && own.error <= maxError)
     })
   )
-})
-
-test('a measured round trip counts more than positions, and places a host without a position', () => {
-  const [a, b, c] = ['a', 'b', 'c'] as HostId[] as [HostId, HostId, HostId]
-  const at = (x: number): Coordinate => ({ ...origin, position: [x, 0, 0, 0], measurements: placedAfter })
-  const hosts = [
-    { id: a, available: true, coordinate: at(0) },
-    { id: b, available: true, coordinate: at(20) },
-    { id: c, available: true }
-  ]
-  const measured = (ms: number) => (from: HostId, to: HostId) => ([from, to].includes(c) ? null : ms)
-  assert.equal(Math.round(roundTripsBetween(hosts)?.(a, b) ?? 0), 20)
-  assert.equal(roundTripsBetween(hosts, measured(70))?.(a, b), 70)
-  assert.equal(roundTripsBetween(hosts, measured(1)), null)
-  const onlyToC = roundTripsBetween(hosts, (from, to) => (from === c || to === c ? 50 : null))
-  assert.equal(onlyToC?.(a, c), 50)
 })

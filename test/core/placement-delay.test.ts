@@ -1,7 +1,7 @@
 /** New machines run near the others of their vLANs, in a simulated network over 16 cities. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { moveTowards, origin } from '#core/layout/coordinate.ts'
+import { type Coordinate, moveTowards, origin, placedAfter } from '#core/layout/coordinate.ts'
 import { placeEntities, type PlacementHost } from '#core/layout/placement.ts'
 import { bySwitchDelay, type RoundTrip } from '#core/layout/shorten-paths.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -12,13 +12,13 @@ const networks = 40
 
 /**
  * Places networks of four users in two cities and three servers. Returns their delay, relative to networks without
- * servers. `measures`: the hosts measure their distances.
+ * servers. `start`: the coordinate of all hosts before `rounds` measurements.
  */
-function relativeDelay(measures: boolean): number {
+function relativeDelay(start: Coordinate, rounds: number): number {
   const random = randomNumbers(11)
   const rows = roundTripsOf(world, random)
-  const coordinates = world.map(() => origin)
-  for (let round = 0; measures && round < 100; round++)
+  const coordinates = world.map(() => start)
+  for (let round = 0; round < rounds; round++)
     for (const [i, own] of coordinates.entries()) {
       const j = (i + 1 + Math.floor(random() * (world.length - 1))) % world.length
       coordinates[i] = moveTowards(own, coordinates[j] ?? origin, rows[i]?.[j] ?? 0, random)
@@ -52,11 +52,16 @@ function relativeDelay(measures: boolean): number {
 }
 
 test('new machines add little delay to their vLANs', () => {
-  const ratio = relativeDelay(true)
+  const ratio = relativeDelay(origin, 100)
   assert.ok(ratio < 1.15, `${ratio}`)
 })
 
-test('they add much if the hosts do not measure their distances', () => {
-  const ratio = relativeDelay(false)
+test('they also add little while no distance is known', () => {
+  const ratio = relativeDelay(origin, 0)
+  assert.ok(ratio < 1.15, `${ratio}`)
+})
+
+test('they would add much if all hosts counted as one site', () => {
+  const ratio = relativeDelay({ ...origin, measurements: placedAfter }, 0)
   assert.ok(ratio > 2, `${ratio}`)
 })

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto'
 import * as fc from 'fast-check'
 import { tinyImage } from '#core/spec/image.ts'
+import { origin, placedAfter } from '#core/layout/coordinate.ts'
 import { placeEntities } from '#core/layout/placement.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -82,6 +83,8 @@ export function host(name: string, more: Partial<PlacementHost> = {}): Placement
     drivers: ['uml', 'netns'],
     freeMemoryMiB: 4096,
     load: 0,
+    // All hosts are at one site.
+    coordinate: { ...origin, measurements: placedAfter },
     ...more
   }
 }

@@ -2,7 +2,6 @@
  * Network coordinates: each host has a position in a space in which distances are round trips, so the round trip between
  * two hosts is known although they never exchanged a packet. The method is Vivaldi with heights (Dabek et al., 2004).
  */
-import type { HostId } from '../base/ids.ts'
 
 export interface Coordinate {
   /** Position in the network's core, ms in each dimension. */
@@ -73,43 +72,6 @@ export function moveTowards(
 
 /** Hosts that reach each other faster than this count as one site, within which the choice of a host costs no delay. */
 export const sameSiteMs = 5
-
-interface Located {
-  readonly id: HostId
-  readonly available: boolean
-  readonly coordinate?: Coordinate | null
-}
-
-/**
- * Returns a function for the round trip between two hosts in ms, which is 0 within a site. `measured` returns the round trip
- * that two hosts have measured, or null; without it, their positions count. A host about which nothing is known counts as
- * far away as hosts are on average. Null: all known hosts are at one site.
- */
-export function roundTripsBetween(
-  hosts: readonly Located[],
-  measured: (a: HostId, b: HostId) => number | null = () => null
-): ((a: HostId, b: HostId) => number) | null {
-  const available = hosts.filter((host) => host.available)
-  const known = new Map(available.map(({ id }) => [id, new Map<HostId, number>()]))
-  let sumMs = 0
-  let pairs = 0
-  for (const host of available)
-    for (const other of available) {
-      const ms = host === other ? null : (measured(host.id, other.id) ?? estimateMs(host, other))
-      if (ms === null) continue
-      known.get(host.id)?.set(other.id, ms < sameSiteMs ? 0 : ms)
-      if (ms >= sameSiteMs) sumMs += ms
-      pairs++
-    }
-  const meanMs = sumMs / pairs
-  return sumMs === 0 ? null : (a, b) => (a === b ? 0 : (known.get(a)?.get(b) ?? meanMs))
-}
-
-/** Returns the round trip according to the positions of two hosts; null: one is not known well enough. */
-function estimateMs({ coordinate: a }: Located, { coordinate: b }: Located): number | null {
-  const isKnown = a != null && b != null && Math.min(a.measurements, b.measurements) >= placedAfter
-  return isKnown ? distanceMs(a, b) : null
-}
 
 function differences(a: Coordinate, b: Coordinate): number[] {
   return a.position.map((value, i) => value - (b.position[i] ?? 0))

@@ -15,11 +15,10 @@ import type { DriverName } from '../spec/drivers.ts'
 import { hostsPerEntity, type Spec, type Topology } from '../spec/spec.ts'
 import type { TopologyEntity, TopologyLan } from '../spec/spec.ts'
 import { bySwitchDelay, type RoundTrip, shortenPaths } from './shorten-paths.ts'
-import { type Coordinate, roundTripsBetween } from './coordinate.ts'
+import { type Located, roundTripsBetween } from './distances.ts'
 
 /** A member as input of the placement. */
-export interface PlacementHost {
-  readonly id: HostId
+export interface PlacementHost extends Located {
   readonly name: string
   /** Reachable, not draining, and a member. */
   readonly available: boolean
@@ -36,8 +35,6 @@ export interface PlacementHost {
   readonly freeMemoryMiB: number
   /** Entities that run there already. */
   readonly load: number
-  /** Position in the network; absent: the host has not measured it, or has an older release. */
-  readonly coordinate?: Coordinate | null
 }
 
 /** An entity, with the needs of its image if they are known. */

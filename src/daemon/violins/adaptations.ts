@@ -3,7 +3,7 @@
  * core/layout/adapt.ts decides.
  */
 import { Adaptation, checkIntervalMs, type Move } from '#core/layout/adapt.ts'
-import { roundTripsBetween } from '#core/layout/coordinate.ts'
+import { roundTripsBetween } from '#core/layout/distances.ts'
 import { hasUsualCandidates } from '#core/layout/editable-topology.ts'
 import { withFirstCandidate, withMove } from '#core/layout/edits.ts'
 import { hostUnsuitableReason } from '#core/layout/placement.ts'

@@ -5,6 +5,7 @@ import type { Images } from '../images/images.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Host } from '../peers/host.ts'
 import type { Loads } from '../peers/loads.ts'
+import type { RoundTrips } from '../peers/round-trips.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Handoffs } from '../runtime/handoff.ts'
@@ -22,6 +23,7 @@ interface Needs {
   readonly doors: Doors
   readonly peers: Peers
   readonly loads: Loads
+  readonly roundTrips: RoundTrips
   readonly images: Images
   readonly handoffs: Handoffs
   readonly eventLog: EventLog
@@ -50,6 +52,7 @@ export function createEditing(
     violins,
     waiting,
     loads,
+    roundTrips: needs.roundTrips,
     images,
     eventLog
   })

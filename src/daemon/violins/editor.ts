@@ -28,6 +28,7 @@ import type { EventLog } from '../events/event-log.ts'
 import type { Host } from '../peers/host.ts'
 import type { Images } from '../images/images.ts'
 import type { Loads } from '../peers/loads.ts'
+import type { RoundTrips } from '../peers/round-trips.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import { conflictError, refusalError, type StateWaiter } from '../status/state-waiter.ts'
@@ -83,6 +84,7 @@ export interface ViolinEditorParts {
   readonly violins: Violins
   readonly waiting: StateWaiter
   readonly loads: Loads
+  readonly roundTrips: RoundTrips
   readonly eventLog: EventLog
   readonly images: Images
   readonly store: Store
@@ -358,7 +360,7 @@ export class ViolinEditor {
       ...topology.entities.flatMap(({ on }) => on ?? []),
       ...topology.lans.flatMap(({ vswitch }) => vswitch)
     ])
-    const hosts = await this.#parts.loads.placementHosts()
+    const hosts = await this.#parts.roundTrips.addTo(await this.#parts.loads.placementHosts())
     const formerSpec = existing?.spec == null ? null : withoutWaiting(existing.spec)
     const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
     const images = await this.#parts.images.findByName(topology.entities.map(({ image }) => image))
