@@ -191,6 +191,8 @@ export interface ShowLan {
   /** IPv4 and IPv6 network. */
   readonly subnet: string | null
   readonly ipv6: string | null
+  /** All frames between hosts pass the vSwitch; absent: unicast frames can take shortcuts. */
+  readonly switching?: 'central'
   readonly vswitch: {
     readonly active: string | null
     readonly standby: string | null
@@ -379,6 +381,8 @@ export interface Stats {
     readonly peer: string
     readonly up: boolean
     readonly rttMs: number | null
+    /** The vLANs whose unicast frames bypass the vSwitch on this trunk now; absent: none. */
+    readonly shortcuts?: readonly string[]
     /** Rejected datagrams. */
     readonly rejected: number
   })[]

@@ -70,6 +70,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
           show={show}
           hosts={live.hosts}
           rates={live.rates}
+          shortcuts={past === null ? live.shortcuts : null}
           {...chosen}
           actions={actions}
           captures={captures.running}

@@ -2,6 +2,7 @@
 import type { Show } from '#api/results.ts'
 import { light as colour } from './colours.ts'
 import { arrange, type Board, columnHosts, shortAddress } from './layout.ts'
+import { arcsOf, shortcutsOf } from './shortcuts.ts'
 import { healthOf, summarize } from './summary.ts'
 
 /** Width of a column with room for names. */
@@ -14,6 +15,7 @@ const style = `text{font:13px system-ui,sans-serif;fill:${colour.text}}.dim{font
 .card{fill:${colour.surface};stroke:#c9d1d8}.joint{stroke:${colour.line};stroke-width:1.5}
 .broken{fill:${colour.brokenBack};stroke:${colour.broken};stroke-dasharray:4 3}text.broken{fill:${colour.broken};stroke:none}
 .starting{fill:${colour.startingBack};stroke:${colour.starting}}.tap{fill:${colour.surface};stroke:${colour.line};stroke-width:2}
+.shortcut{stroke:${colour.accent};stroke-width:1.5;fill:none}
 .active{fill:${colour.accent}}.standby{fill:${colour.column};stroke:${colour.accent};stroke-width:1.5}`
 
 export function networkSvg(show: Show): string {
@@ -29,6 +31,7 @@ export function networkSvg(show: Show): string {
     `<text x="16" y="49" class="dim">${escape([text, details].filter(Boolean).join('; '))}</text>`,
     `<g transform="translate(0 ${headHeight})">`,
     ...columnsOf(show, board),
+    ...arcsOf(board, shortcutsOf(show.paths ?? [])).map(({ path }) => `<path class="shortcut" d="${path}"/>`),
     ...linesOf(board),
     ...cardsOf(show, board),
     ...pillsOf(board),

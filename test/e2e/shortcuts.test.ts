@@ -1,6 +1,7 @@
 /** Two near hosts exchange frames on a vLAN whose vSwitch is far away. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
+import type { Stats } from '#api/results.ts'
 import { Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, show } from './world.ts'
 
@@ -41,10 +42,20 @@ test('frames bypass the vSwitch, and `ping` and `show` say so', async () => {
   )
 })
 
+test('the counters, from which the dashboard draws, name the shortcut', async () => {
+  await roundTripMs()
+  const { trunks } = (await user.json('show', 'net', '--stats')) as Stats
+  const named = trunks.flatMap(({ host, peer, shortcuts = [] }) =>
+    shortcuts.map((lan) => [...[host, peer].toSorted(), lan].join(' '))
+  )
+  assert.deepEqual(new Set(named), new Set(['p1 p2 lan1']))
+})
+
 test('with `switching: central` they pass it, without a restart of the machines', async () => {
   await inside(user, 'net/a', 'touch', '/root/file')
   await apply(user, topology('central'))
   assert.ok((await roundTripMs()) > 4 * farMs)
   assert.match(await user.violin('ping', 'p2'), /^frames of net: through the vSwitch on far$/m)
+  assert.equal((await show(user, 'net')).lans[0]?.switching, 'central')
   await inside(user, 'net/a', 'ls', '/root/file')
 })

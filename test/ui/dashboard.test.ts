@@ -4,7 +4,14 @@ import { after, before, describe, it } from 'node:test'
 import type { Browser, Page } from 'playwright-core'
 import type { Dashboard } from '#cli/dashboard/server.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
-import { campus, campusFailover, largeNetwork, type ScriptedDaemon, scriptedDaemon } from './network.ts'
+import {
+  campus,
+  campusFailover,
+  campusShortcuts,
+  largeNetwork,
+  type ScriptedDaemon,
+  scriptedDaemon
+} from './network.ts'
 
 const desktop = { width: 1280, height: 800 }
 /** Longest time until the page shows a change. */
@@ -91,6 +98,37 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     await page.waitForSelector('.map .link.dark', { state: 'attached' })
     assert.equal(await page.locator('.map .link.dark').count(), 1)
     assert.deepEqual(errors, [])
+    daemon.change(campus)
+  })
+
+  it('draws and names the shortcuts while frames take them', async () => {
+    const { page, errors } = await open()
+    await page.click('.lan >> text=office')
+    await page.waitForSelector('.ways >> text=All pass the vSwitch on purdue now')
+    assert.equal(await page.locator('.shortcut').count(), 0)
+    daemon.paths = campusShortcuts
+    await page.waitForSelector('.ways >> text=Broadcast frames and all others pass the vSwitch on purdue')
+    assert.deepEqual(await page.locator('.ways li').allTextContents(), [
+      'Unicast chicago ↔ princeton: shortcut'
+    ])
+    assert.equal(await page.locator('.shortcut').count(), 3)
+    assert.deepEqual(await page.locator('.shortcut.near').allTextContents(), [
+      'shortcut of office between chicago and princeton'
+    ])
+    daemon.change(campusFailover()[0] as typeof campus)
+    await page.waitForSelector('.column.silent', { state: 'attached' })
+    daemon.change(campus)
+    await page.waitForSelector('.event >> text=chicago answers again')
+    await page.click('.event >> text=chicago does not answer')
+    await page.waitForSelector('.ways >> text=The shortcuts at this time are not known')
+    assert.equal(await page.locator('.shortcut').count(), 0)
+    await page.click('text=Back to live')
+    daemon.paths = []
+    daemon.change({ ...campus, lans: campus.lans.map((lan) => ({ ...lan, switching: 'central' })) })
+    await page.waitForSelector('.ways >> text=because the vLAN has "switching: central"')
+    await page.waitForSelector('.shortcut', { state: 'detached' })
+    assert.deepEqual(errors, [])
+    await page.close()
     daemon.change(campus)
   })
 

@@ -1,6 +1,6 @@
 /** Networks for tests and pictures of the dashboard, and a daemon in memory that reports them. */
 import { watchRow } from '#api/changes.ts'
-import type { EventRow, HostRow, Show, ShowEntity, ShowLan, Stats, WatchRow } from '#api/results.ts'
+import type { EventRow, HostRow, Show, ShowEntity, ShowLan, ShowPath, Stats, WatchRow } from '#api/results.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { createMemoryService, type MemoryService } from '../api/memory-service.ts'
 
@@ -110,6 +110,18 @@ export const campus: Show = showOf(
   ]
 )
 
+/** Returns the path of a shortcut, as `show` reports it. */
+function shortcut(lan: string, ...hosts: [string, string]): ShowPath {
+  return { hosts, shortcuts: [lan], path: 'direct', via: null, rttMs: 10, datagramBytes: 1_472 }
+}
+
+/** Shortcuts of {@link campus}, each between two hosts that have ports on a vLAN but not its vSwitch. */
+export const campusShortcuts: readonly ShowPath[] = [
+  shortcut('core', 'princeton', 'purdue'),
+  shortcut('office', 'princeton', 'chicago'),
+  shortcut('servers', 'princeton', 'washington')
+]
+
 /** The host of two vSwitches fails; its standby takes over; its entities start elsewhere. */
 export function campusFailover(): readonly Show[] {
   const wasThere = (entity: ShowEntity): boolean => entity.host === 'chicago'
@@ -189,6 +201,15 @@ function topologyOf({ name, lans, entities }: Show): Topology {
   }
 }
 
+/** Returns the trunk of a path as each of its hosts counts it. */
+function trunksOf({ hosts: [a, b], rttMs, shortcuts = [] }: ShowPath): Stats['trunks'] {
+  const counts = { up: true, rttMs, shortcuts, rejected: 0, rxFrames: 1, txFrames: 1, rxBytes: 1, txBytes: 1 }
+  return [
+    { host: a, peer: b, ...counts },
+    { host: b, peer: a, ...counts }
+  ]
+}
+
 async function finished(rows: AsyncIterable<unknown>): Promise<void> {
   for await (const _ of rows);
 }
@@ -196,6 +217,8 @@ async function finished(rows: AsyncIterable<unknown>): Promise<void> {
 export interface ScriptedDaemon extends MemoryService {
   /** Reports the next state to every page. */
   change(show: Show): void
+  /** The paths whose shortcuts `stats` reports. */
+  paths: readonly ShowPath[]
 }
 
 /** Returns a daemon that has these VIOLINs; `change` replaces the one with the same id. */
@@ -214,7 +237,8 @@ export function scriptedDaemon(first: readonly Show[]): ScriptedDaemon {
   const applied = Promise.all(
     first.map((show) => finished(memory.apply({ topology: topologyOf(show), wait: true, timeoutMs: 1 })))
   )
-  return Object.assign(memory, {
+  const daemon: ScriptedDaemon = Object.assign(memory, {
+    paths: [],
     /** A console is a shell of this machine. */
     session: async (request: Parameters<MemoryService['session']>[0]) => {
       await finished(memory.apply({ topology: shellTopology, wait: true, timeoutMs: 1 }))
@@ -313,8 +337,9 @@ export function scriptedDaemon(first: readonly Show[]): ScriptedDaemon {
           }))
         ),
         lans: lans.map(({ name: lan }, place) => ({ lan, frames: 1, bytes: bytes(place + 2), drops: [] })),
-        trunks: []
+        trunks: daemon.paths.flatMap(trunksOf)
       }
     }
   })
+  return daemon
 }

@@ -1,7 +1,7 @@
 /** Makes the pictures of docs/guides/dashboard.md. Run by `npm run pictures`. */
 import { join } from 'node:path'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
-import { campus, campusFailover, scriptedDaemon } from './network.ts'
+import { campus, campusFailover, campusShortcuts, scriptedDaemon } from './network.ts'
 
 const folder = join(import.meta.dirname, '../../docs/pictures')
 const size = { width: 1280, height: 740 }
@@ -11,6 +11,10 @@ const settleMs = 700
 await using stack = new AsyncDisposableStack()
 const browser = await openBrowser(stack)
 const daemon = scriptedDaemon([campus])
+// The host that fails and the new host of its vSwitches have no shortcuts.
+daemon.paths = campusShortcuts.filter(
+  ({ hosts }) => !hosts.includes('chicago') && !hosts.includes('washington')
+)
 const dashboard = await openDashboard(daemon, stack)
 
 const { page } = await openPage(browser, dashboard.address, size, stack)
@@ -24,6 +28,7 @@ await page.waitForTimeout(settleMs)
 await page.screenshot({ path: join(folder, 'dashboard-failover.png') })
 
 daemon.change(campus)
+daemon.paths = campusShortcuts
 await page.waitForSelector('.summary >> text=All 12 entities run')
 await page.keyboard.press('e')
 await page.click('.cm-line >> text=alice')

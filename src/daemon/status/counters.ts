@@ -16,17 +16,20 @@ export function mergeCounters(
     counters.nics.map((nic) => ({ ...nic, host: nameOf(host) }))
   )
   const trunks = answers.flatMap(([host, counters]) =>
-    counters.trunks.map(({ peer, up, rttMs, rejected, rxFrames, txFrames, rxBytes, txBytes }) => ({
-      host: nameOf(host),
-      peer: nameOf(peer),
-      up,
-      rttMs,
-      rejected,
-      rxFrames,
-      txFrames,
-      rxBytes,
-      txBytes
-    }))
+    counters.trunks.map(
+      ({ peer, up, rttMs, shortcuts = [], rejected, rxFrames, txFrames, rxBytes, txBytes }) => ({
+        host: nameOf(host),
+        peer: nameOf(peer),
+        up,
+        rttMs,
+        ...(shortcuts.length === 0 ? {} : { shortcuts }),
+        rejected,
+        rxFrames,
+        txFrames,
+        rxBytes,
+        txBytes
+      })
+    )
   )
   const lanDrops = answers.flatMap(([, counters]) => counters.lans)
   const lans = [...new Set([...lanDrops, ...nics].map(({ lan }) => lan))].map((lan) => {

@@ -335,7 +335,7 @@ function openState(state: ShowEntity['state']): ShowJetway['state'] {
 function showLan(
   violin: ViolinView,
   spec: Spec,
-  { name, subnet, ipv6 }: SpecLan,
+  { name, subnet, ipv6, switching }: SpecLan,
   statuses: StatusMap,
   nameOf: (host: HostId) => string
 ): ShowLan {
@@ -345,6 +345,7 @@ function showLan(
     name,
     subnet: subnet ?? null,
     ipv6: ipv6 ?? null,
+    ...(switching === undefined ? {} : { switching }),
     vswitch: { active: named(active), standby: named(standby), term },
     ports: spec.entities.flatMap((entity) =>
       entity.nics

@@ -5,6 +5,7 @@
 import type { VNode } from 'preact'
 import type { HostRow, Show } from '#api/results.ts'
 import { type Board, type Card, type Density, shortAddress } from '#picture/layout.ts'
+import { arcsOf, type Shortcut, shortcutKey } from '#picture/shortcuts.ts'
 import { healthOf } from '#picture/summary.ts'
 import type { Trail } from '../state/history.ts'
 import { Icon, stateIcon } from './icons.tsx'
@@ -21,6 +22,7 @@ export interface PictureProps {
 interface BoardProps extends PictureProps {
   readonly board: Board
   readonly trails: readonly Trail[]
+  readonly shortcuts: readonly Shortcut[]
 }
 
 /** Column width above which the round trip time is shown. */
@@ -29,7 +31,7 @@ const factsWidth = 200
 const px = (value: number): string => `${value}px`
 const at = (x: number, y: number): string => `translate(${x}px, ${y}px)`
 
-export function BoardView({ board, show, selection, select, trails }: BoardProps): VNode {
+export function BoardView({ board, show, selection, select, trails, shortcuts }: BoardProps): VNode {
   const related = relatedTo(show, selection)
   const near = (key: string): string => (related?.has(key) === true ? ' near' : '')
   const lost = new Set(show.entities.flatMap(({ name, state }) => (state === 'unreachable' ? [name] : [])))
@@ -48,13 +50,7 @@ export function BoardView({ board, show, selection, select, trails }: BoardProps
         />
       ))}
       <svg width={width} height={height} aria-hidden="true">
-        {board.lines.map(({ lan, y }) => (
-          <path
-            key={lan.name}
-            class={`line${lan.vswitch.active === null ? ' dark' : ''}${near(`lan ${lan.name}`)}`}
-            d={`M${board.labelWidth} ${y}H${width - 6}`}
-          />
-        ))}
+        <Lines board={board} shortcuts={shortcuts} near={near} />
         <Trails board={board} trails={trails} />
         {board.hops.map(({ x, y }) => (
           <path key={`${x} ${y}`} class="hop" d={`M${x} ${y - 5}V${y + 5}`} />
@@ -96,6 +92,31 @@ export function BoardView({ board, show, selection, select, trails }: BoardProps
         />
       ))}
     </div>
+  )
+}
+
+interface LinesProps extends Pick<BoardProps, 'board' | 'shortcuts'> {
+  /** Returns the class of a part that is related to the selection. */
+  readonly near: (key: string) => string
+}
+
+/** Draws each vLAN as a line, and its shortcuts as arcs above it. */
+function Lines({ board, shortcuts, near }: LinesProps): VNode {
+  return (
+    <>
+      {arcsOf(board, shortcuts).map((arc) => (
+        <path key={shortcutKey(arc)} class={`shortcut${near(`lan ${arc.lan}`)}`} d={arc.path}>
+          <title>{`shortcut of ${arc.lan} between ${arc.hosts.join(' and ')}`}</title>
+        </path>
+      ))}
+      {board.lines.map(({ lan, y }) => (
+        <path
+          key={lan.name}
+          class={`line${lan.vswitch.active === null ? ' dark' : ''}${near(`lan ${lan.name}`)}`}
+          d={`M${board.labelWidth} ${y}H${board.width - 6}`}
+        />
+      ))}
+    </>
   )
 }
 

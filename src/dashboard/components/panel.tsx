@@ -3,8 +3,10 @@ import type { ComponentChildren, VNode } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import type { HostRow, Show, ShowEntity, ShowLan } from '#api/results.ts'
 import { parseLinkParameter } from '#core/spec/link.ts'
+import type { Shortcut } from '#picture/shortcuts.ts'
 import { healthOf } from '#picture/summary.ts'
 import type { Actions } from '../state/actions.ts'
+import { FrameWays } from './frame-ways.tsx'
 import { Icon, stateIcon } from './icons.tsx'
 import { formatRate, type Rates } from '#picture/rates.ts'
 import type { Select, Selection } from '../state/selection.ts'
@@ -13,6 +15,8 @@ interface PanelProps {
   readonly show: Show
   readonly hosts: readonly HostRow[]
   readonly rates: Rates
+  /** Null: they are not known, as for a past state. */
+  readonly shortcuts: readonly Shortcut[] | null
   readonly selection: Selection | null
   readonly select: Select
   readonly actions: Actions
@@ -297,6 +301,7 @@ function LanPanel(props: PanelProps & { readonly lan: ShowLan }): VNode {
           move={(to) => actions.moveVswitch(lan.name, to)}
         />
       </div>
+      <FrameWays lan={lan} shortcuts={props.shortcuts} />
       <h3>{`${lan.ports.length} ports`}</h3>
       <ul>
         {lan.ports.map(({ entity, nic }) => (

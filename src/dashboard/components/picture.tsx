@@ -35,6 +35,7 @@ export function Picture({
   const [width, height] = useSize(area)
   const { moments, reserved } = live.history
   const { show } = current
+  const shortcuts = isPast ? null : live.shortcuts
   const nowMs = useExpiry(current, isPast)
   const board = useMemo(
     () =>
@@ -52,10 +53,11 @@ export function Picture({
         show={show}
         selection={selection}
         select={select}
+        shortcuts={shortcuts ?? []}
         trails={trailsAt(moments, moments.indexOf(current), nowMs)}
       />
     ),
-    [board, selection, nowMs, current]
+    [board, selection, nowMs, current, shortcuts]
   )
   const map = useMemo(
     () =>

@@ -5,6 +5,7 @@ import { ask, follow, NoAccessError } from './api.ts'
 import { type EarlierEvent, earlierEvents } from './earlier.ts'
 import { addRow, emptyHistory, type History } from './history.ts'
 import { addRates, type Rates } from '#picture/rates.ts'
+import { type Shortcut, shortcutsOf } from '#picture/shortcuts.ts'
 
 const retryMs = 1_000
 const statsEveryMs = 1_000
@@ -16,6 +17,8 @@ export interface Live {
   /** Events before the page was opened. */
   readonly earlier: readonly EarlierEvent[]
   readonly rates: Rates
+  /** The present shortcuts; null: they are not known. */
+  readonly shortcuts: readonly Shortcut[] | null
   readonly hosts: readonly HostRow[]
   /** Null: not known yet. */
   readonly violins: readonly ListRow[] | null
@@ -27,20 +30,17 @@ export interface Live {
 export function useLive(violin: string | null): Live {
   const [history, setHistory] = useState(emptyHistory)
   const earlier = useEarlier(violin, history.moments[0]?.at ?? null)
-  const [rates, setRates] = useState<Rates>(new Map())
+  const { rates, shortcuts } = useCounters(violin)
   const [hosts, setHosts] = useState<readonly HostRow[]>([])
   const [violins, setViolins] = useState<readonly ListRow[] | null>(null)
   const [problem, setProblem] = useState('')
   const [hasAccess, setAccess] = useState(true)
-  const stats = useRef<Stats | null>(null)
   const failed = (error: unknown): void => {
     if (error instanceof NoAccessError) setAccess(false)
     else setProblem(error instanceof Error ? error.message : String(error))
   }
   useEffect(() => {
     setHistory(emptyHistory)
-    setRates(new Map())
-    stats.current = null
     if (violin === null) return
     const cancellation = new AbortController()
     void watch(violin, cancellation.signal, {
@@ -52,13 +52,6 @@ export function useLive(violin: string | null): Live {
     })
     return () => cancellation.abort()
   }, [violin])
-  useRepeated(statsEveryMs, violin, async () => {
-    if (violin === null) return
-    const next = await ask('stats', { name: violin })
-    const before = stats.current
-    stats.current = next
-    setRates((known) => addRates(known, before, next))
-  })
   useRepeated(hostsEveryMs, null, async () => setHosts(await ask('hosts', {})))
   useRepeated(
     listEveryMs,
@@ -69,7 +62,31 @@ export function useLive(violin: string | null): Live {
     },
     failed
   )
-  return { history, earlier, rates, hosts, violins, problem, hasAccess }
+  return { history, earlier, rates, shortcuts, hosts, violins, problem, hasAccess }
+}
+
+/** Returns the rates and shortcuts of a VIOLIN. They change with its traffic, so `watch` does not report them. */
+function useCounters(violin: string | null): Pick<Live, 'rates' | 'shortcuts'> {
+  const [rates, setRates] = useState<Rates>(new Map())
+  const [shortcuts, setShortcuts] = useState<Live['shortcuts']>(null)
+  const stats = useRef<Stats | null>(null)
+  useEffect(() => {
+    setRates(new Map())
+    setShortcuts(null)
+    stats.current = null
+  }, [violin])
+  const update = async (): Promise<void> => {
+    if (violin === null) return
+    const next = await ask('stats', { name: violin })
+    const before = stats.current
+    stats.current = next
+    setRates((known) => addRates(known, before, next))
+    const found = shortcutsOf(next.trunks.map((trunk) => ({ ...trunk, hosts: [trunk.host, trunk.peer] })))
+    // An equal list keeps its identity, so that the picture is not drawn again.
+    setShortcuts((known) => (JSON.stringify(known) === JSON.stringify(found) ? known : found))
+  }
+  useRepeated(statsEveryMs, violin, update, () => setShortcuts(null))
+  return { rates, shortcuts }
 }
 
 /** Returns the events of a VIOLIN before its first state arrived at `openedAt`. */
