@@ -3,22 +3,21 @@
  * between the same hosts in the same run.
  *
  *     npm run bench:dataplane -- --help
+ *     npm run bench:dataplane -- --only pinned,ping    TCP with and without pinning, and cold and warm pings
  *
- * Needs root, iperf3, wireguard-go and nebula.
+ * Needs root and the programs of `bin/setup bench`.
  */
 import { readFileSync } from 'node:fs'
+import { needsPeers, peerNames, peerVersion } from '../../tools/bench-peers/cache.ts'
 import { inNamespace } from '../slice/forwarder/underlay.ts'
-import { type TestHost, World } from '../slice/forwarder/world.ts'
 import { iperf, type IperfEnds, type IperfSum, later } from './iperf.ts'
-import { Nebula } from './nebula.ts'
 import { OneHost } from './one-host.ts'
 import { packetStream } from './packet-stream.ts'
 import { compared, type Goal, printReport, type Row, row } from './report.ts'
+import { ownName, type Tunnel, Tunnels, twoCores } from './tunnels.ts'
 import { readOptions, json, needs, numberOption, words } from './usage.ts'
-import { WireGuard } from './wireguard.ts'
 
-const peerNames = ['wireguard-go', 'nebula'] as const
-const parts = ['tcp', 'packets', 'ping', 'uplink', 'host'] as const
+const parts = ['tcp', 'pinned', 'packets', 'ping', 'uplink', 'host'] as const
 const {
   json: asJson,
   runs,
@@ -36,24 +35,25 @@ const {
     only: words('what to measure', parts),
     peers: words('what to compare with', peerNames)
   },
-  check: ({ peers: names }) => needs('iperf3', ...names)
+  check: ({ peers, only: wanted }) => {
+    needs('iperf3', 'taskset')
+    needsPeers(...peers)
+    if (wanted.includes('pinned')) twoCores()
+  }
 })
-
-/** A tunnel between two namespaces, and its results by name. */
-interface Tunnel {
-  readonly name: string
-  readonly from: string
-  readonly to: string
-  readonly ip: string
-  readonly values: Map<string, number[]>
-}
 
 interface Measure {
   readonly name: string
   readonly unit: string
   readonly part: (typeof parts)[number]
-  /** Of the median's ratio to wireguard-go. */
-  readonly goal: Goal
+  /** Another part that shows it for comparison. */
+  readonly alsoIn?: (typeof parts)[number]
+  /** `pinned`: each end has one core. `new`: each run starts them again. Absent: those that all other measures share. */
+  readonly tunnels?: 'pinned' | 'new'
+  /** Of the median's ratio to wireguard-go; absent: it has none. */
+  readonly goal?: Goal
+  /** Runs once for each tunnel before the first run. */
+  readonly prepare?: (tunnel: Tunnel) => Promise<void>
   readonly values: (tunnel: Tunnel) => Promise<readonly number[]>
 }
 
@@ -78,7 +78,23 @@ const uplinks = [100, 5].flatMap((mbps): Measure[] => {
   ]
 })
 const measures: readonly Measure[] = [
-  { name: 'TCP', unit: 'Mb/s', part: 'tcp', goal: { atLeast: 1.5 }, values: streams() },
+  {
+    name: 'TCP',
+    unit: 'Mb/s',
+    part: 'tcp',
+    alsoIn: 'pinned',
+    goal: { atLeast: 1.5 },
+    prepare: warmUp,
+    values: streams()
+  },
+  {
+    name: 'TCP, each end on one core',
+    unit: 'Mb/s',
+    part: 'pinned',
+    tunnels: 'pinned',
+    prepare: warmUp,
+    values: streams()
+  },
   { name: 'TCP, 8 streams', unit: 'Mb/s', part: 'tcp', goal: { atLeast: 1.5 }, values: streams('-P', '8') },
   {
     name: 'TCP, both directions',
@@ -102,10 +118,18 @@ const measures: readonly Measure[] = [
     values: async (tunnel) => [await smallPackets(tunnel)]
   },
   {
+    name: 'ping, idle, after the start',
+    unit: 'ms',
+    part: 'ping',
+    tunnels: 'new',
+    values: (tunnel) => ping(tunnel, 200)
+  },
+  {
     name: 'ping, idle',
     unit: 'ms',
     part: 'ping',
     goal: { atMost: 1 },
+    prepare: warmUp,
     values: (tunnel) => ping(tunnel, 200)
   },
   {
@@ -117,6 +141,12 @@ const measures: readonly Measure[] = [
   },
   ...uplinks
 ]
+
+/** Sends large and small packets, so that the forwarder's code is compiled whichever parts ran before. */
+async function warmUp(tunnel: Tunnel): Promise<void> {
+  await iperf(tunnel, '-t', '1')
+  await packetStream(tunnel, 18, 20_000, 1)
+}
 
 /** Sends TCP: what arrived, and the processor time of the whole machine for each GB. */
 async function tcp(tunnel: IperfEnds, ...options: string[]): Promise<{ mbps: number; secondsPerGB: number }> {
@@ -184,40 +214,47 @@ function fragments(namespace: string): number {
   return Number(number[column.indexOf('FragCreates')]) + Number(number[column.indexOf('ReasmReqds')])
 }
 
-await using world = new World('vb-')
-await using wireGuard = new WireGuard()
-await using nebula = new Nebula()
-const hosts: readonly [TestHost, TestHost] = [world.add(), world.add()]
-const [left, right] = hosts
-world.connect(left, right)
-world.configure()
-await world.until('the switch', () =>
-  hosts.every((host) => host.reports.some((report) => report.kind === 'lan' && report.report.active !== null))
-)
-const fragmentsBefore = fragments(left.host) + fragments(right.host)
-const own: Tunnel = {
-  name: 'VIOLIN',
-  from: left.machine,
-  to: right.machine,
-  ip: right.ip,
-  values: new Map()
+const names = [ownName, ...chosen] as const
+const wanted = measures.filter(({ part, alsoIn = part }) => only.includes(part) || only.includes(alsoIn))
+/** The values of all runs, by the name of their row. */
+const results = new Map<string, readonly number[]>()
+const rowName = (tunnel: string, { name }: Measure): string => `${tunnel}, ${name}`
+
+async function runOnce(measure: Measure, tunnel: Tunnel): Promise<void> {
+  const name = rowName(tunnel.name, measure)
+  results.set(name, [...(results.get(name) ?? []), ...(await measure.values(tunnel))])
 }
-const peers: Tunnel[] = []
-for (const name of chosen) {
-  const peer = name === 'nebula' ? nebula : wireGuard
-  await peer.start(hosts)
-  peers.push({ name, from: left.host, to: right.host, ip: peer.ip(right), values: new Map() })
-}
-const tunnels = [own, ...peers]
-for (const tunnel of tunnels) await ping(tunnel, 100)
-for (const { name, part, values } of measures) {
-  if (!only.includes(part)) continue
-  // In the order A B B A, so that slow changes of this machine affect all alike.
-  for (let run = 0; run < runs; run++) {
-    for (const tunnel of run % 2 === 0 ? tunnels : tunnels.toReversed())
-      tunnel.values.set(name, [...(tunnel.values.get(name) ?? []), ...(await values(tunnel))])
+
+/** Starts all tunnels, and runs the measures on them. */
+async function runOn(tunnels: Tunnels, some: readonly Measure[]): Promise<void> {
+  const all: Tunnel[] = []
+  for (const name of names) all.push(await tunnels.start(name))
+  for (const tunnel of all) await ping(tunnel, 100)
+  for (const measure of some) {
+    for (const tunnel of all) await measure.prepare?.(tunnel)
+    // In the order A B B A, so that slow changes of this machine affect all alike.
+    for (let run = 0; run < runs; run++)
+      for (const tunnel of run % 2 === 0 ? all : all.toReversed()) await runOnce(measure, tunnel)
   }
 }
+
+for (const measure of wanted.filter(({ tunnels }) => tunnels === 'new'))
+  for (let run = 0; run < runs; run++) {
+    await using tunnels = new Tunnels()
+    for (const name of names) await runOnce(measure, await tunnels.start(name))
+  }
+const pinned = wanted.filter(({ tunnels }) => tunnels === 'pinned')
+if (pinned.length > 0) {
+  await using tunnels = new Tunnels(twoCores())
+  await runOn(tunnels, pinned)
+}
+await using shared = new Tunnels()
+const [left, right] = shared.hosts
+const fragmentsBefore = fragments(left.host) + fragments(right.host)
+await runOn(
+  shared,
+  wanted.filter(({ tunnels }) => tunnels === undefined)
+)
 const local = { vlan: [] as number[], bridge: [] as number[] }
 if (only.includes('host')) {
   using host = new OneHost(left)
@@ -229,16 +266,20 @@ if (only.includes('host')) {
 const fragmented = fragments(left.host) + fragments(right.host) - fragmentsBefore
 
 const rows: Row[] = [row('VIOLIN, IP fragments', 'packets', [fragmented], { atMost: 0 })]
-for (const { name, unit, part, goal } of measures) {
-  if (!only.includes(part)) continue
-  const all = tunnels.map((tunnel) => row(`${tunnel.name}, ${name}`, unit, tunnel.values.get(name) ?? []))
+for (const measure of wanted) {
+  const { unit, goal } = measure
+  const all = names.map((name) =>
+    row(rowName(name, measure), unit, results.get(rowName(name, measure)) ?? [])
+  )
   const [first, ...others] = all as [Row, ...Row[]]
-  const fastest = others[0]
-  const factor = fastest?.median ?? 0
-  const limits = Object.entries(goal).map(([word, ratio]) => [word, Number((ratio * factor).toPrecision(3))])
-  const isCompared = fastest !== undefined && chosen[0] === 'wireguard-go'
+  const factor = others[0]?.median ?? 0
+  const limits = Object.entries(goal ?? {}).map(([word, ratio]) => [
+    word,
+    Number((ratio * factor).toPrecision(3))
+  ])
+  const isCompared = goal !== undefined && chosen[0] === 'wireguard-go'
   const judged = isCompared
-    ? row(first.name, unit, own.values.get(name) ?? [], Object.fromEntries(limits) as Goal)
+    ? row(first.name, unit, results.get(first.name) ?? [], Object.fromEntries(limits) as Goal)
     : first
   rows.push(compared(judged, others), ...others)
 }
@@ -246,4 +287,4 @@ if (only.includes('host')) {
   const bridge = row('Linux bridge, TCP on one host', 'Mb/s', local.bridge)
   rows.push(compared(row('VIOLIN, TCP on one host', 'Mb/s', local.vlan), [bridge]), bridge)
 }
-printReport(rows, asJson)
+printReport(rows, asJson, Object.fromEntries(chosen.map((name) => [name, peerVersion(name)])))

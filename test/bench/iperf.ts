@@ -3,6 +3,9 @@ import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { promisify } from 'node:util'
 
+/** The cores of two ends, in the order of client and server. */
+export type Cores = readonly [number, number]
+
 /** The namespaces of client and server, and the server's address. */
 export interface IperfEnds {
   readonly from: string
@@ -10,6 +13,8 @@ export interface IperfEnds {
   readonly ip: string
   /** Port of the server; absent: the usual one. */
   readonly port?: string
+  /** Absent: both run on any core. */
+  readonly cores?: Cores | undefined
 }
 
 export interface IperfReport {
@@ -28,20 +33,25 @@ export function later(namespace: string, ...command: string[]): Promise<{ stdout
   return promisify(execFile)('ip', ['netns', 'exec', namespace, ...command], { maxBuffer: 16e6 })
 }
 
+/** Returns a command that runs on one core; without `core`, on any. */
+export function onCore(core: number | undefined, ...command: string[]): string[] {
+  return core === undefined ? command : ['taskset', '--cpu-list', String(core), ...command]
+}
+
 export async function iperf(
-  { from, to, ip, port = '5201' }: IperfEnds,
+  { from, to, ip, port = '5201', cores }: IperfEnds,
   ...options: string[]
 ): Promise<IperfReport> {
-  const server = spawn('ip', ['netns', 'exec', to, 'iperf3', '-s', '-1', '--forceflush', '-p', port], {
+  const serve = onCore(cores?.[1], 'iperf3', '-s', '-1', '--forceflush', '-p', port)
+  const send = onCore(cores?.[0], 'iperf3', '-J', '-c', ip, '-p', port, ...options)
+  const server = spawn('ip', ['netns', 'exec', to, ...serve], {
     stdio: ['ignore', 'pipe', 'ignore']
   })
   const ended = once(server, 'close')
   await once(server.stdout, 'data')
   server.stdout.resume()
   try {
-    return JSON.parse(
-      (await later(from, 'iperf3', '-J', '-c', ip, '-p', port, ...options)).stdout
-    ) as IperfReport
+    return JSON.parse((await later(from, ...send)).stdout) as IperfReport
   } finally {
     server.kill()
     await ended

@@ -1,5 +1,5 @@
 /**
- * Debian's nebula between two namespaces of a world: a peer that is measured in the same run.
+ * The nebula of Debian unstable between two namespaces of a world: a peer that is measured in the same run.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -7,8 +7,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { peerProgram } from '../../tools/bench-peers/cache.ts'
 import { run } from '../slice/forwarder/underlay.ts'
 import type { TestHost } from '../slice/forwarder/world.ts'
+import { type Cores, onCore } from './iperf.ts'
+
+const certify = peerProgram('nebula', 'nebula-cert')
 
 export class Nebula implements AsyncDisposable {
   readonly #folder = mkdtempSync(join(tmpdir(), 'vb-nebula-'))
@@ -20,25 +24,17 @@ export class Nebula implements AsyncDisposable {
   }
 
   /** Starts it on both hosts; resolves when both have their interface. */
-  async start(hosts: readonly TestHost[]): Promise<void> {
+  async start(hosts: readonly TestHost[], cores?: Cores): Promise<void> {
     const path = (name: string): string => join(this.#folder, name)
-    run('nebula-cert', 'ca', '-name', 'bench', '-out-crt', path('ca.crt'), '-out-key', path('ca.key'))
+    run(certify, 'ca', '-name', 'bench', '-out-crt', path('ca.crt'), '-out-key', path('ca.key'))
     const lighthouse = hosts[0] as TestHost
-    for (const host of hosts) {
+    for (const [index, host] of hosts.entries()) {
       const name = `h${host.number}`
       const own = ['-name', name, '-ip', `${this.ip(host)}/24`, '-out-crt', path(`${name}.crt`), '-out-key']
-      run(
-        'nebula-cert',
-        'sign',
-        '-ca-crt',
-        path('ca.crt'),
-        '-ca-key',
-        path('ca.key'),
-        ...own,
-        path(`${name}.key`)
-      )
+      run(certify, 'sign', '-ca-crt', path('ca.crt'), '-ca-key', path('ca.key'), ...own, path(`${name}.key`))
       writeFileSync(path(`${name}.yml`), JSON.stringify(this.#settings(host, lighthouse)))
-      const child = spawn('ip', ['netns', 'exec', host.host, 'nebula', '-config', path(`${name}.yml`)], {
+      const command = onCore(cores?.[index], peerProgram('nebula'), '-config', path(`${name}.yml`))
+      const child = spawn('ip', ['netns', 'exec', host.host, ...command], {
         stdio: ['ignore', 'pipe', 'pipe']
       })
       this.#processes.push(child)

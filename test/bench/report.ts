@@ -55,8 +55,12 @@ export function compared(own: Row, others: readonly Row[]): Row {
   return { ...own, ratioTo }
 }
 
-/** Prints the rows; the exit status is 1 when a goal is missed. */
-export function printReport(rows: readonly Row[], json: boolean): void {
+/** Prints the rows, and the versions of the programs that they compare with. The exit status is 1 when a goal is missed. */
+export function printReport(
+  rows: readonly Row[],
+  json: boolean,
+  versions?: Readonly<Record<string, string>>
+): void {
   const machine = {
     cpus: cpus().length,
     cpu: cpus()[0]?.model ?? 'unknown',
@@ -66,8 +70,9 @@ export function printReport(rows: readonly Row[], json: boolean): void {
     /** Processes that wanted a core in the last minute: figures of a busy machine are worse. */
     load: round(loadavg()[0] ?? 0)
   }
-  if (json) process.stdout.write(`${JSON.stringify({ rows, machine })}\n`)
-  else for (const line of rows) process.stdout.write(`${textOf(line)}\n`)
+  const lines = [...Object.entries(versions ?? {}).map((entry) => entry.join(' ')), ...rows.map(textOf)]
+  if (json) process.stdout.write(`${JSON.stringify({ rows, machine, versions })}\n`)
+  else for (const line of lines) process.stdout.write(`${line}\n`)
   if (rows.some((line) => !line.ok)) process.exitCode = 1
 }
 

@@ -13,6 +13,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Consoles } from '#slice/vhost/consoles.ts'
 import { listenUnix } from '#syscalls/sockets/unix-socket.ts'
+import { needsPeers } from '../../tools/bench-peers/cache.ts'
 import { type MachineOptions, Machines, programFiles } from '../slice/vhost/machines.ts'
 import { Network } from '../slice/vhost/network.ts'
 import { compared, type Goal, printReport, type Row, row } from './report.ts'
@@ -34,7 +35,10 @@ const {
     seconds: numberOption('of each stream', 4),
     only: words('machines on one host, on two hosts, and consoles', parts)
   },
-  check: () => needs('iperf3', 'linux.uml', 'wireguard-go')
+  check: () => {
+    needs('iperf3', 'linux.uml')
+    needsPeers('wireguard-go')
+  }
 })
 const consoleBytes = 128 * 1024 * 1024
 const agent = readFileSync(new URL('../../src/guest/agent', import.meta.url), 'utf8')

@@ -8,8 +8,10 @@ import { once } from 'node:events'
 import { existsSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { peerProgram } from '../../tools/bench-peers/cache.ts'
 import { inNamespace } from '../slice/forwarder/underlay.ts'
 import type { TestHost } from '../slice/forwarder/world.ts'
+import { type Cores, onCore } from './iperf.ts'
 
 const port = 51_820
 /** Longest wait for its socket. */
@@ -25,14 +27,15 @@ export class WireGuard implements AsyncDisposable {
   }
 
   /** Starts it on two hosts. Resolves when both have their interface, with its name by the host's number. */
-  async start(hosts: readonly [TestHost, TestHost]): Promise<(number: number) => string> {
+  async start(hosts: readonly [TestHost, TestHost], cores?: Cores): Promise<(number: number) => string> {
     const deviceOf = (number: number): string => `wgb${process.pid}n${number}`.slice(-15)
     const keys = hosts.map(() => generateKeyPairSync('x25519'))
     for (const [index, host] of hosts.entries()) {
       const device = deviceOf(host.number)
       const socket = `/var/run/wireguard/${device}.sock`
       this.#sockets.push(socket)
-      const child = spawn('ip', ['netns', 'exec', host.host, 'wireguard-go', '-f', device], {
+      const command = onCore(cores?.[index], peerProgram('wireguard-go'), '-f', device)
+      const child = spawn('ip', ['netns', 'exec', host.host, ...command], {
         stdio: 'ignore'
       })
       this.#processes.push(child)

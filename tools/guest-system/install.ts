@@ -12,6 +12,7 @@ import {
 } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
+import type { Suite } from './archive.ts'
 import { assembleSystem, debian, type Processor } from './assemble.ts'
 
 /** File with the hash of the code that made a guest system. */
@@ -28,14 +29,9 @@ const recipe = createHash('sha256')
 export async function installSystem(processor: Processor, isUpdate = false): Promise<void> {
   const target = join(import.meta.dirname, '../../guest-system', processor)
   if (!isUpdate && isCurrent(target)) return
-  const cached = join(
-    process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'),
-    'violin',
-    `guest-system-${processor}-${recipe}`
-  )
+  const cached = join(cacheFolder(), `guest-system-${processor}-${recipe}`)
   if (isUpdate || !isCurrent(cached)) {
-    const mirror = process.env['VIOLIN_DEBIAN_MIRROR']?.replace(/\/+$/, '')
-    const suite = mirror ? { ...debian, mirrors: [mirror] } : debian
+    const suite = withChosenMirror(debian)
     process.stderr.write(
       `setup: fetching the guest system for ${processor} from Debian ${suite.codename} (what machines are made of)\n`
     )
@@ -51,12 +47,22 @@ export async function installSystem(processor: Processor, isUpdate = false): Pro
   })
 }
 
+export function cacheFolder(): string {
+  return join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'violin')
+}
+
+/** Returns the suite at the mirror that the user has named, if any. */
+export function withChosenMirror(suite: Suite): Suite {
+  const mirror = process.env['VIOLIN_DEBIAN_MIRROR']?.replace(/\/+$/, '')
+  return mirror ? { ...suite, mirrors: [mirror] } : suite
+}
+
 function isCurrent(folder: string): boolean {
   return existsSync(join(folder, recipeName)) && readFileSync(join(folder, recipeName), 'utf8') === recipe
 }
 
 /** Replaces a folder by the one that `make` creates in an empty folder beside it. */
-async function replace(target: string, make: (work: string) => Promise<string>): Promise<void> {
+export async function replace(target: string, make: (work: string) => Promise<string>): Promise<void> {
   mkdirSync(dirname(target), { recursive: true })
   const work = mkdtempSync(join(dirname(target), '.new-'))
   try {
