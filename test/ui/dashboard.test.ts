@@ -1,6 +1,6 @@
 /** The dashboard in Chromium, over a daemon in memory. */
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
+import { after, afterEach, before, describe, it } from 'node:test'
 import type { Browser, Page } from 'playwright-core'
 import type { Dashboard } from '#cli/dashboard/server.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
@@ -44,6 +44,8 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     dashboard = await openDashboard(daemon, stack)
   })
   after(() => stack.disposeAsync())
+  // An open page polls and draws, which slows down the later tests.
+  afterEach(() => Promise.all(browser.contexts().map((context) => context.close())))
 
   const open = async (): Promise<{ page: Page; errors: readonly string[] }> => {
     const opened = await openPage(browser, dashboard.address, desktop, stack)
@@ -128,7 +130,6 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     await page.waitForSelector('.ways >> text=because the vLAN has "switching: central"')
     await page.waitForSelector('.shortcut', { state: 'detached' })
     assert.deepEqual(errors, [])
-    await page.close()
     daemon.change(campus)
   })
 
@@ -143,14 +144,20 @@ describe('the dashboard', { timeout: 120_000 }, () => {
 
   it('finds an entity and opens its console by keyboard alone', async () => {
     const { page, errors } = await open()
+    // The session opens only after the first keys, as on a busy host.
+    const typed = Promise.withResolvers<void>()
+    await page.routeWebSocket(/./, (socket) => typed.promise.then(() => socket.connectToServer()))
+    await page.reload()
+    await page.waitForSelector('[data-entity="bob"]')
     await page.keyboard.press('/')
     await page.keyboard.type('10.0.2.11')
     await page.keyboard.press('Enter')
     await page.waitForSelector('.panel h2 >> text=bob')
     await page.keyboard.press('c')
     const terminal = page.frameLocator('iframe.console')
-    await terminal.locator('.xterm-screen').waitFor()
+    await terminal.locator('textarea:focus').waitFor({ state: 'attached' })
     await page.keyboard.type('echo $((6 * 7))42')
+    typed.resolve()
     // The shell of this test has no terminal that would turn Enter into the end of a line.
     await page.keyboard.press('Control+j')
     await terminal.locator('text=4242').waitFor()

@@ -59,7 +59,10 @@ function connect(port: MessagePort, violin: string, entity: string, left: () => 
   let size = { rows: 24, columns: 80 }
   const write = (text: string): void => port.postMessage(new TextEncoder().encode(text))
   const send = (type: number, payload: Uint8Array): void => {
-    if (socket?.readyState === WebSocket.OPEN)
+    // The terminal accepts keys before its session is open.
+    if (socket?.readyState === WebSocket.CONNECTING)
+      socket.addEventListener('open', () => send(type, payload))
+    else if (socket?.readyState === WebSocket.OPEN)
       socket.send(encodeSessionFrame(type, payload) as Uint8Array<ArrayBuffer>)
   }
   const open = (): void => {
@@ -76,7 +79,7 @@ function connect(port: MessagePort, violin: string, entity: string, left: () => 
   port.addEventListener('message', ({ data }: MessageEvent<TerminalMessage>) => {
     if (data.kind === 'left') return left()
     if (data.kind === 'typed') {
-      if (socket?.readyState === WebSocket.CLOSED) open()
+      if (socket?.readyState === WebSocket.CLOSED) return open()
       return send(sessionFrameType.stdin, new TextEncoder().encode(data.text))
     }
     size = { rows: data.rows, columns: data.columns }
