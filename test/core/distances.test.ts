@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId } from '#core/base/ids.ts'
-import { type Coordinate, origin, placedAfter } from '#core/layout/coordinate.ts'
+import { type Coordinate, origin, placedAfter, sameSiteMs } from '#core/layout/coordinate.ts'
 import { type Located, roundTripsBetween, unknownMs } from '#core/layout/distances.ts'
-import { nextToPing } from '#core/layout/ping-order.ts'
+import { nextToPing, pathRoundTripMs } from '#core/layout/pings.ts'
 import { placeEntities } from '#core/layout/placement.ts'
 import { entity, host, id, lan, rank, router, topology } from './topologies.ts'
 
@@ -78,4 +78,11 @@ test('hosts in doubt are pinged in turn, the nearest first', () => {
     nextToPing(new Map<HostId, number[]>().set(a, ofA).set(b, ofB))
   assert.equal(next([90], [9]), b)
   assert.equal(next([90], [9, 20]), a)
+})
+
+test('scattered answers of a busy host count as near only if the shortest one almost is', () => {
+  assert.ok(pathRoundTripMs([12, 25, 11, 26, 6, 13, 11, 8, 10, 12]) < sameSiteMs)
+  assert.equal(pathRoundTripMs([7, 7, 8, 7, 40, 7]), 7)
+  assert.ok(pathRoundTripMs([10, 90, 200, 300]) >= sameSiteMs)
+  assert.equal(pathRoundTripMs([30]), 30)
 })

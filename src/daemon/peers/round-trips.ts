@@ -7,7 +7,7 @@ import { isHostId } from '#core/admission/host-id.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { maxRoundTripMs } from '#core/layout/coordinate.ts'
 import type { Located } from '#core/layout/distances.ts'
-import { nextToPing } from '#core/layout/ping-order.ts'
+import { nextToPing, pathRoundTripMs } from '#core/layout/pings.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { jsonProtocol } from '../local/wire.ts'
@@ -60,7 +60,7 @@ export class RoundTrips {
     return protocol.ask(this.#mesh, host, { hosts }, answerTimeout(answerTimeoutMs)).catch(() => [])
   }
 
-  /** Returns the shortest round trips to the connected ones of the hosts. Pings one at a time, so that none delays another. */
+  /** Returns the round trips to the connected ones of the hosts. Pings one at a time, so that none delays another. */
   async #measure(hosts: readonly HostId[]): Promise<Answer> {
     const mesh = this.#mesh
     const connected = mesh.members().filter((host) => hosts.includes(host))
@@ -75,7 +75,7 @@ export class RoundTrips {
       else if (ms >= 0) all.get(host)?.push(ms)
     }
     return [...all].flatMap(([host, times]) =>
-      times.length === 0 ? [] : [{ host, ms: Math.min(maxRoundTripMs, ...times) }]
+      times.length === 0 ? [] : [{ host, ms: Math.min(maxRoundTripMs, pathRoundTripMs(times)) }]
     )
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Decides which host to ping next before a placement. A busy host answers late but never early, so the shortest round
- * trip counts: one short answer proves that a host is near, but only several equal ones that it is far.
+ * Decides which host to ping next before a placement, and what its answers mean. A busy host answers late but never
+ * early: one short answer proves that a host is near, but only several equal ones that it is far.
  */
 import type { HostId } from '../base/ids.ts'
 import { sameSiteMs } from './coordinate.ts'
@@ -18,6 +18,17 @@ export function nextToPing(roundTrips: ReadonlyMap<HostId, readonly number[]>): 
     .filter(([, all]) => !isSettled(all))
     .toSorted(([, a], [, b]) => a.length - b.length || Math.min(...a) - Math.min(...b))
   return next?.[0] ?? null
+}
+
+/**
+ * Returns the round trip of a path from one or more pings. If they scatter, even the shortest one has probably waited for
+ * a busy host. The correction is limited, so that a host at twice the distance of a site never counts as near.
+ */
+export function pathRoundTripMs(roundTrips: readonly number[]): number {
+  const sorted = roundTrips.toSorted((a, b) => a - b)
+  const shortestMs = sorted[0] as number
+  const medianMs = sorted[(sorted.length - 1) >> 1] as number
+  return Math.max(0, shortestMs - Math.min(sameSiteMs, (medianMs - shortestMs) / 2))
 }
 
 function isSettled(roundTrips: readonly number[]): boolean {
