@@ -18,6 +18,7 @@ import {
 import { generateDhKey } from '#slice/forwarder/crypto/key-schedule.ts'
 import { encodeRekey } from '#frame/trunk/control.ts'
 import { allocate, free } from '#syscalls/libc.ts'
+import { restingKeepAliveMs } from '#frame/paths/underlay-paths.ts'
 import { openDatagram } from './open-datagram.ts'
 
 const memory = allocate(1 << 16)
@@ -246,6 +247,7 @@ test('the former key is deleted on time, not with the next phase', () => {
   const old = [seal(left, 'old 1'), seal(left, 'old 2')] as const
   left.handleRekey(right.handleRekey(left.rekey(phaseMs) as Uint8Array, phaseMs) as Uint8Array, phaseMs)
   assert.equal(open(right, seal(left, 'phase 1'), phaseMs), 'phase 1')
+  assert.equal(open(left, seal(right, 'phase 1 too'), phaseMs), 'phase 1 too')
   const endMs = phaseMs + previousPhaseMs
   assert.deepEqual([left.deadlineMs, right.deadlineMs], [endMs, endMs])
   right.deletePreviousKey(endMs - 1)
@@ -254,6 +256,14 @@ test('the former key is deleted on time, not with the next phase', () => {
   // An earlier time accepts the former phase, so the key itself is gone.
   assert.equal(open(right, old[1], phaseMs), null)
   assert.equal(right.deadlineMs, Infinity)
+})
+
+test('a responder that has received nothing since a key change is still understood', () => {
+  const [left, right] = pair()
+  left.handleRekey(right.handleRekey(left.rekey(phaseMs) as Uint8Array, phaseMs) as Uint8Array, phaseMs)
+  left.deletePreviousKey(phaseMs + restingKeepAliveMs)
+  assert.equal(open(left, seal(right, 'first frame'), phaseMs + restingKeepAliveMs), 'first frame')
+  assert.equal(left.deadlineMs, maxPhaseMs)
 })
 
 test('a key that is not replaced ends with its phase', () => {

@@ -35,7 +35,7 @@ export const phaseDatagrams: number = 2 ** 26
 export const maxPhaseMs = 180_000
 /** Shortest phase that the responder permits. The phases of an honest initiator are always longer. */
 export const minPhaseMs = 10_000
-/** Time for which the previous phase's key is still accepted. Then it is deleted. */
+/** Time for which the previous phase's key is still accepted after the peer has used the new one. Then it is deleted. */
 export const previousPhaseMs = 5_000
 /** Retry interval of an unanswered rekey. */
 const rekeyRetryMs = 500
@@ -158,6 +158,8 @@ export class TrunkSession {
     if (!phase.window.accept(this.#memory.view.getUint32(at + 12))) return false
     phase.received++
     if (phase === this.#next) this.#advance(phase, nowMs)
+    if (phase.received === 1 && phase === this.#current && this.#previous !== null)
+      this.#previousUntilMs = nowMs + previousPhaseMs
     return true
   }
 
@@ -248,7 +250,8 @@ export class TrunkSession {
   #advance(phase: Phase, nowMs: number): void {
     this.#previous?.close()
     this.#previous = this.#current
-    this.#previousUntilMs = nowMs + previousPhaseMs
+    // On a resting trunk, the responder keeps its key until the next probe.
+    this.#previousUntilMs = this.#startedMs + maxPhaseMs
     this.#current = phase
     this.#startedMs = nowMs
     this.#next = null
