@@ -24,6 +24,7 @@ class Host {
   readonly paths: TrunkPath[] = []
   readonly finder: TrunkPathFinder
   isConnected = true
+  hasTrunk = true
   readonly #self: HostId
   readonly #index: number
 
@@ -44,10 +45,12 @@ class Host {
         address: waits ? { ip: '203.0.113.5', port: 4790 } : null
       })
     } as unknown as DatagramRelay
-    const call = async (_method: string, { paths }: { paths: TrunkPath[] }): Promise<void> => {
+    const call = async (_method: string, { paths = [] }: { paths?: TrunkPath[] }): Promise<unknown> => {
       this.paths.push(...paths)
+      return { trunks: this.hasTrunk ? [{ peer: self === cafe ? home : cafe }] : [] }
     }
     this.finder = new TrunkPathFinder({
+      isQuiet: () => false,
       isAwaited: () => false,
       self,
       mesh,
@@ -116,6 +119,22 @@ test('searches only while there is no direct path', async (t) => {
   t.mock.timers.tick(1)
   await settle()
   assert.equal(one.paths.length, 3)
+})
+
+test('stops searching when the slice has ended the trunk', async (t) => {
+  const hosts = pair(t)
+  const pathsAfter = async (minutes: number): Promise<number> => {
+    for (const host of hosts) host.paths.length = 0
+    for (let seconds = 0; seconds < 60 * minutes; seconds += 5) {
+      t.mock.timers.tick(5_000)
+      await settle()
+    }
+    return hosts[0].paths.length
+  }
+  await pathsAfter(3)
+  assert.ok((await pathsAfter(3)) > 0)
+  for (const host of hosts) host.hasTrunk = false
+  assert.equal(await pathsAfter(3), 0)
 })
 
 test('searches at once when a relay is connected again', async (t) => {

@@ -26,6 +26,7 @@ const secondStartMs = 1_500
 /** First interval between searches; it doubles after each search. */
 const firstRetryMs = 5_000
 const maxRetryMs = 60_000
+const quietMaxRetryMs = 15 * 60_000
 const requestTimeoutMs = 5_000
 /** Maximum number of relays for one trunk. */
 const maxRelays = 2
@@ -70,6 +71,8 @@ export interface TrunkPathsOptions {
   readonly mesh: Mesh
   readonly slices: Slices
   readonly relay: DatagramRelay
+  readonly isQuiet: () => boolean
+  /** Returns whether a host is dead, and not worth a search through other hosts. */
   readonly isAwaited: (host: HostId) => boolean
   /** Returns whether another host runs the same VIOLIN, so that the two may have a trunk. */
   readonly isCoHost: (violin: ViolinId, host: HostId) => boolean
@@ -156,13 +159,17 @@ export class TrunkPathFinder {
 
   #scheduleRetry(trunk: Trunk): void {
     this.#schedule(trunk, trunk.retryMs)
-    trunk.retryMs = Math.min(2 * trunk.retryMs, maxRetryMs)
+    trunk.retryMs = Math.min(2 * trunk.retryMs, this.#options.isQuiet() ? quietMaxRetryMs : maxRetryMs)
   }
 
   async #search(trunk: Trunk): Promise<void> {
     const { mesh, slices, isCoHost } = this.#options
     const { violin, peer, own, other } = trunk
-    if (slices.get(violin) === null || !isCoHost(violin, peer)) return this.#remove(`${violin} ${peer}`)
+    const slice = slices.get(violin)
+    if (slice === null || !isCoHost(violin, peer)) return this.#remove(`${violin} ${peer}`)
+    // A slice ends a trunk when its shortcut has ended, or its vLAN has grown. The next session starts a search again.
+    const isLate = trunk.retryMs >= maxRetryMs
+    if (isLate && !(await slice.call('status', {})).trunks.some((one) => one.peer === peer)) return
     if (!mesh.isMember(peer)) {
       if (trunk.relays !== null && !this.#options.isAwaited(peer)) this.#use(trunk, trunk.relays)
       return

@@ -90,6 +90,7 @@ export class TrunkAgreement {
       relay,
       log,
       slices: this.#options.slices,
+      isQuiet: () => options.records.isQuiet,
       isAwaited: options.isAwaited,
       isCoHost: (violin, host) => this.#coHosts(violin).has(host),
       authorityMs: (peer) => this.#authorityMs(peer)

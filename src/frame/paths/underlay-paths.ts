@@ -40,9 +40,9 @@ export const relaySearchMs = 2_000
 /** Probe intervals of the path in use and of the other paths. */
 export const keepAliveMs = 1_000
 export const spareMs = 10_000
-/** The same while the vLANs rest. A NAT can forget a mapping after 30 s. */
+/** The same while the vLANs rest. A NAT can forget a mapping after 30 s, and a relay its entry after 5 minutes. */
 export const restingKeepAliveMs = 20_000
-export const restingSpareMs = 300_000
+export const restingSpareMs = 240_000
 /** A probe without an answer counts as missed after this time, or after 3 RTT if that is longer. */
 export const probeTimeoutMs = 400
 /** After this many missed probes in a row, a path is lost. */
