@@ -5,10 +5,13 @@
 import type { Socket } from 'node:net'
 import type { MultiaddrConnection } from '@libp2p/interface'
 
+/** More data fills its segments anyway, and would make the socket report that it is full. */
+const maxJoinedBytes = 4_096
+
 /** Members that the exported type lacks. A relayed connection has no socket. */
 interface Sender {
   readonly socket?: Socket
-  sendData(data: unknown): unknown
+  sendData(data: { readonly byteLength: number }): unknown
 }
 
 export function writeWhole(transport: MultiaddrConnection): void {
@@ -19,7 +22,8 @@ export function writeWhole(transport: MultiaddrConnection): void {
   // A tick that a microtask requests runs after all microtasks.
   const uncorkSoon = (): void => process.nextTick(() => socket.uncork())
   sender.sendData = (data) => {
-    if (socket.writableCorked === 0) {
+    if (socket.writableLength + data.byteLength > maxJoinedBytes) socket.uncork()
+    else if (socket.writableCorked === 0) {
       socket.cork()
       queueMicrotask(uncorkSoon)
     }
