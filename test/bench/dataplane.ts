@@ -92,6 +92,7 @@ const measures: readonly Measure[] = [
     unit: 'Mb/s',
     part: 'pinned',
     tunnels: 'pinned',
+    goal: { atLeast: 1.6 },
     prepare: warmUp,
     values: streams()
   },
@@ -122,6 +123,7 @@ const measures: readonly Measure[] = [
     unit: 'ms',
     part: 'ping',
     tunnels: 'new',
+    goal: { atMost: 1 },
     values: (tunnel) => ping(tunnel, 200)
   },
   {

@@ -37,18 +37,20 @@ const pings = ['ping', '-c', '40', '-i', '0.05']
 
 /** Returns Mb/s of a transfer of four seconds, as the receiver counts it. */
 async function tcpRate(): Promise<number> {
-  const received = inside(p1, 'net/b', 'sh', '-c', 'nc -l -p 9 | wc -c')
+  const received = inside(p1, 'net/b', 'sh', '-c', 'sleep 7 | nc -l -p 9 | wc -c')
   await setTimeout(1_000)
   await inside(p1, 'net/a', 'sh', '-c', 'timeout 4 cat /dev/zero | nc 10.0.0.2 9')
   return (8 * Number(await received)) / 4e6
 }
 
-async function start(lan: string): Promise<{ rttMs: number[]; mbps: number[] }> {
+async function start(vswitch: string, lan: string): Promise<{ rttMs: number[]; mbps: number[] }> {
   const hosts = 'a: { lan: lan1, on: p1, ip: 10.0.0.1 }, b: { lan: lan1, on: p2, ip: 10.0.0.2 }'
   await apply(
     p1,
     `{ name: net, driver: netns, lans: { lan1: { subnet: 10.0.0.0/24, ${lan} } }, hosts: { ${hosts} } }`
   )
+  // The host whose slice starts first can become the vSwitch.
+  await p1.violin('migrate', 'net/lan1', '--to', vswitch)
   const rttMs = await repeated(async () => medianOfPings(await inside(p1, 'net/a', ...pings, '10.0.0.2')))
   return { rttMs, mbps: await repeated(tcpRate) }
 }
@@ -82,23 +84,26 @@ const hostsRtt = row(
   'ms',
   await repeated(async () => medianOfPings((await p1.run([...pings, p2.address])).stdout))
 )
-const alone = row('TCP, two hosts alone', 'Mb/s', (await start('vswitch: [p1]')).mbps)
+const alone = row('TCP, two hosts alone', 'Mb/s', (await start('p1', 'vswitch: [p1]')).mbps)
 await remove(p1, 'net')
-const central = await start('vswitch: [far, p1], switching: central')
+const central = await start('far', 'vswitch: [far, p1], switching: central')
 await remove(p1, 'net')
-const direct = await start('vswitch: [far, p1]')
+const direct = await start('far', 'vswitch: [far, p1]')
 const lost = await repeated(async () => (await during(cutVswitch)).lost)
 const silence = await repeated(async () => (await during(cutDirectPath)).gapMs)
 
 printReport(
   [
     hostsRtt,
-    compared(row('round trip of the machines', 'ms', direct.rttMs, { atMost: 1.1 * hostsRtt.median }), [
-      hostsRtt
-    ]),
+    compared(
+      row('round trip of the machines', 'ms', direct.rttMs, {
+        atMost: Number((1.1 * hostsRtt.median).toFixed(2))
+      }),
+      [hostsRtt]
+    ),
     compared(row('round trip, switching: central', 'ms', central.rttMs), [hostsRtt]),
     alone,
-    compared(row('TCP', 'Mb/s', direct.mbps, { atLeast: 0.9 * alone.median }), [alone]),
+    compared(row('TCP', 'Mb/s', direct.mbps, { atLeast: Math.round(0.9 * alone.median) }), [alone]),
     compared(row('TCP, switching: central', 'Mb/s', central.mbps), [alone]),
     row('pings lost when the host of the vSwitch is cut off', 'pings', lost, { atMost: 0 }),
     row('silence when the direct path fails', 'ms', silence, { atMost: 500 })
