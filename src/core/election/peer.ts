@@ -42,6 +42,7 @@ export class Peer {
   refusedAt: Instant | null = null
   probedAt: Instant = never
   #instanceId = 0
+  #messageAt: Instant = never
 
   constructor(key: HostKey) {
     this.key = key
@@ -66,8 +67,11 @@ export class Peer {
   /** Processes the header of a message. */
   receive(message: ElectionMessage, now: Instant): ReceiveResult {
     const sameInstance = message.instanceId === this.#instanceId
-    const recent = now - this.lastContactAt < maxAgeMs
-    if (sameInstance && recent && ((message.stamp - this.stamp) | 0) < 0) return 'stale'
+    // Two followers exchange no message for days, in which their stamps wrap.
+    const behind = (this.stamp - message.stamp) | 0
+    const isRecent = now - this.#messageAt < maxAgeMs && behind < maxAgeMs * ticksPerMs
+    if (sameInstance && isRecent && behind > 0) return 'stale'
+    this.#messageAt = now
     const restarted = !sameInstance && this.#instanceId !== 0
     this.#instanceId = message.instanceId
     this.stamp = message.stamp
@@ -80,6 +84,6 @@ export class Peer {
   #recordEcho(echo: number, now: Instant): void {
     const ticks = (nextStamp(now, 0) - echo) | 0
     const at = now - Math.max(0, ticks) / ticksPerMs
-    if (now - at < maxAgeMs && at > this.echoedAt) this.echoedAt = at as Instant
+    if (Math.abs(ticks) < maxAgeMs * ticksPerMs && at > this.echoedAt) this.echoedAt = at as Instant
   }
 }
