@@ -9,7 +9,7 @@ import type { HostId, Instant, WallTime } from '../base/ids.ts'
 export const maxClockErrorMs: number = 5 * 60_000
 /** Remembered neighbours; the oldest times are dropped first. */
 const maxNeighbours = 64
-/** Time after which a measurement expires, ms: some hundred synchronisations. */
+/** Time after which a measurement expires, ms: longer than a quiet host waits between two synchronisations. */
 const sampleAgeMs: number = 5 * 60_000
 /** Longest round trip of a usable measurement, ms. */
 const maxRoundTripMs = 10_000

@@ -15,6 +15,7 @@ import type { SignedRecord } from '#core/records/record.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
 import { isQuiet, QuietRounds } from '#core/records/quiet.ts'
+import { isPrivate } from '#core/admission/endpoint.ts'
 import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { meshTopic } from '../records/record-gossip.ts'
@@ -48,6 +49,8 @@ interface Options {
   readonly nameOf: (host: HostId) => string
   /** Connects to a host; rejects if that fails. */
   readonly connect: (host: HostId) => Promise<void>
+  /** Dials the addresses of a host in the background, without relays and the DHT. */
+  readonly dialDirectly: (host: HostId) => void
   readonly log: Log
 }
 
@@ -108,7 +111,7 @@ export class LivenessMonitor {
 
   /**
    * Returns whether this quiet host waits for a dead one to come back by itself. A search through relays and the DHT
-   * would cost more traffic than all else. Its own addresses are still dialled (mesh/connections/redial.ts).
+   * would cost more traffic than all else. Its own addresses are still dialled.
    */
   isAwaited(host: HostId): boolean {
     const { records, mesh } = this.#options
@@ -246,7 +249,14 @@ export class LivenessMonitor {
   #dialDeadHost(): void {
     const { dead } = this.#liveness
     const host = dead[Math.floor(Math.random() * dead.length)]
-    if (host !== undefined && this.#deadRounds.take(this.isAwaited(host), now())) this.#connect(host)
+    if (host === undefined) return
+    if (this.#deadRounds.take(this.isAwaited(host), now())) return this.#connect(host)
+    // If this host is behind a NAT, only a public member can connect it to the others again.
+    const { records, dialDirectly } = this.#options
+    const addressesOf = (one: HostId): readonly string[] =>
+      records.view.members.get(one)?.body.addresses ?? []
+    const open = dead.filter((one) => !addressesOf(one).every(isPrivate))
+    dialDirectly(open[Math.floor(Math.random() * open.length)] ?? host)
   }
 
   #connect(host: HostId): void {

@@ -11,6 +11,8 @@ import type { Peers } from './peers.ts'
 const quietAfterMs = 55_000
 /** Interval at which a quiet host stores an unchanged record in the DHT again. */
 const quietAnnounceMs = 6 * 3600_000
+/** Attempts of a quiet host to store a new record there. A dead host in the DHT can make all of them fail. */
+const maxAttempts = 5
 
 interface Parts {
   readonly host: Host
@@ -25,6 +27,7 @@ export class OwnRecord {
   readonly #parts: Parts
   readonly #startedAt = performance.now()
   readonly #announcements = new QuietRounds(quietAnnounceMs)
+  #attemptsLeft = maxAttempts
   readonly close: () => void
 
   constructor(parts: Parts) {
@@ -42,7 +45,7 @@ export class OwnRecord {
 
   /** Publishes the record if it changed, and stores it in the DHT; returns whether it changed. */
   async publish(): Promise<boolean> {
-    const { host, records, mesh, peers, departure } = this.#parts
+    const { host, records, mesh, departure } = this.#parts
     const { id, host: signer } = host.identity
     const now = performance.now()
     const isSettled = now - this.#startedAt >= quietAfterMs
@@ -53,10 +56,16 @@ export class OwnRecord {
       isQuiet: (isSettled || records.isQuiet) && mayBeQuiet(records.view, id)
     })
     const record = records.set.get('host', signer.publicKey, '')
-    // Just after the start, this host may have no peers yet that could store the record.
-    const isEarly = now - this.#startedAt < 2 * quietAfterMs
-    if (record !== null && this.#announcements.take(records.isQuiet && !hasChanged && !isEarly, now))
-      void peers.announce(record.bytes, signer.publicKey)
+    if (hasChanged) this.#attemptsLeft = maxAttempts
+    if (record !== null && this.#announcements.take(records.isQuiet && this.#attemptsLeft === 0, now))
+      void this.#announce(record.bytes)
     return hasChanged
+  }
+
+  async #announce(record: Uint8Array): Promise<void> {
+    const { peers, host, mesh } = this.#parts
+    const isAlone = mesh.members().length === 0
+    const isStored = await peers.announce(record, host.identity.host.publicKey)
+    if (!isAlone) this.#attemptsLeft = isStored ? 0 : Math.max(0, this.#attemptsLeft - 1)
   }
 }

@@ -65,7 +65,8 @@ export class Peers {
       self: identity.id,
       signer: identity.host,
       nameOf: (host) => this.nameOf(host),
-      connect: (host) => this.connect(host)
+      connect: (host) => this.connect(host),
+      dialDirectly: (host) => this.#dialDirectly(host)
     })
     options.mesh.on((event) => {
       if (event.kind === 'member-connected') void this.#saveAddresses(event.peer, event.addresses)
@@ -86,15 +87,16 @@ export class Peers {
     this.#liveness.close()
   }
 
-  /** Publishes this host's record in the DHT. */
-  async announce(record: Uint8Array, self: PublicKey): Promise<void> {
-    await this.#options.mesh
-      .putDhtValue(dhtKey(self), record, answerTimeout(lookupTimeoutMs))
-      .catch((error: unknown) => {
-        this.#options.log.debug('storing the record of this host in the DHT failed', {
-          reason: errorData(error).message
-        })
-      })
+  /** Publishes this host's record in the DHT; returns whether that succeeded. */
+  async announce(record: Uint8Array, self: PublicKey): Promise<boolean> {
+    const { mesh, log } = this.#options
+    try {
+      await mesh.putDhtValue(dhtKey(self), record, answerTimeout(lookupTimeoutMs))
+      return true
+    } catch (error: unknown) {
+      log.debug('storing the record of this host in the DHT failed', { reason: errorData(error).message })
+      return false
+    }
   }
 
   isConnected(host: HostId): boolean {
@@ -248,9 +250,12 @@ export class Peers {
    * serve every pair. Only connections that liveness or a request needs are relayed.
    */
   #connectInSmallMesh(host: HostId): void {
+    if (this.#options.records.view.members.size <= maxFullMesh) this.#dialDirectly(host)
+  }
+
+  #dialDirectly(host: HostId): void {
     const member = this.#options.records.view.members.get(host)
     if (member === undefined || member.body.left || this.isConnected(host)) return
-    if (this.#options.records.view.members.size > maxFullMesh) return
     const addresses = withLastGood(this.#options.store, host, member.body.addresses)
     if (addresses.length === 0 || localMembership(this.#options.host, this.#options.records) === 'revoked')
       return

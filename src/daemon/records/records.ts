@@ -27,6 +27,7 @@ import type { Mesh, Verdict } from '#mesh/contract.ts'
 import { hasCapability, type HostCapability } from '#core/spec/capabilities.ts'
 import type { Store } from '#store/contract.ts'
 import { isQuiet, QuietRounds, quietSyncMs } from '#core/records/quiet.ts'
+import { maxClockErrorMs } from '#core/records/clock.ts'
 import { crypto } from '../local/crypto.ts'
 import { monotonicNow, NeighbourClocks } from './neighbour-clocks.ts'
 import { RecordGossip } from './record-gossip.ts'
@@ -330,7 +331,10 @@ export class Records {
     // The clock became right or wrong: listeners apply the changes that waited for a right clock.
     if (this.#clocks.report()) this.#notify([])
     if (!this.clockIsWrong) this.#forgetEnded()
-    if (this.#syncRounds.take(this.isQuiet, performance.now())) this.sync.runWithRandomMember()
+    // A clock in doubt needs the times of several neighbours.
+    const isClockRight = Math.abs(this.clockAheadMs ?? Infinity) <= maxClockErrorMs
+    if (this.#syncRounds.take(this.isQuiet && isClockRight, performance.now()))
+      this.sync.runWithRandomMember()
   }
 
   #forgetEnded(): void {

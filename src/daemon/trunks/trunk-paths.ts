@@ -14,7 +14,9 @@ import { shuffled } from '#mesh/connections/redial.ts'
 import type { TrunkPath } from '#slice/contract.ts'
 import type { KeyShare } from '#slice/status.ts'
 import type { DeepReadonly } from '#core/base/fields.ts'
+import { QuietRounds } from '#core/records/quiet.ts'
 import { jsonProtocol } from '../local/wire.ts'
+import type { Slice } from '../slices/slice.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { DatagramRelay } from '../relay/datagram-relay.ts'
 import { ipOf } from './outside-candidates.ts'
@@ -26,7 +28,8 @@ const secondStartMs = 1_500
 /** First interval between searches; it doubles after each search. */
 const firstRetryMs = 5_000
 const maxRetryMs = 60_000
-const quietMaxRetryMs = 15 * 60_000
+/** The same for a quiet host while the trunk carries no frames. */
+const quietRetryMs = 15 * 60_000
 const requestTimeoutMs = 5_000
 /** Maximum number of relays for one trunk. */
 const maxRelays = 2
@@ -63,6 +66,9 @@ interface Trunk {
   /** Relays that the last search found; null: no search has finished. */
   relays: readonly HostId[] | null
   retryMs: number
+  /** Its frames until the last retry. */
+  frames: number
+  readonly rounds: QuietRounds
   timer: NodeJS.Timeout | undefined
 }
 
@@ -105,6 +111,8 @@ export class TrunkPathFinder {
       isDirect: false,
       relays: null,
       retryMs: firstRetryMs,
+      frames: 0,
+      rounds: new QuietRounds(quietRetryMs),
       timer: undefined
     }
     const [port, otherPort] = [ownHalf, half].map(({ candidates }) => candidates[0]?.port ?? 0)
@@ -159,7 +167,7 @@ export class TrunkPathFinder {
 
   #scheduleRetry(trunk: Trunk): void {
     this.#schedule(trunk, trunk.retryMs)
-    trunk.retryMs = Math.min(2 * trunk.retryMs, this.#options.isQuiet() ? quietMaxRetryMs : maxRetryMs)
+    trunk.retryMs = Math.min(2 * trunk.retryMs, maxRetryMs)
   }
 
   async #search(trunk: Trunk): Promise<void> {
@@ -167,9 +175,7 @@ export class TrunkPathFinder {
     const { violin, peer, own, other } = trunk
     const slice = slices.get(violin)
     if (slice === null || !isCoHost(violin, peer)) return this.#remove(`${violin} ${peer}`)
-    // A slice ends a trunk when its shortcut has ended, or its vLAN has grown. The next session starts a search again.
-    const isLate = trunk.retryMs >= maxRetryMs
-    if (isLate && !(await slice.call('status', {})).trunks.some((one) => one.peer === peer)) return
+    if (trunk.retryMs >= maxRetryMs && !(await this.#needsSearch(trunk, slice))) return
     if (!mesh.isMember(peer)) {
       if (trunk.relays !== null && !this.#options.isAwaited(peer)) this.#use(trunk, trunk.relays)
       return
@@ -179,6 +185,16 @@ export class TrunkPathFinder {
     const request = { violin, own, peer: other, members }
     const { relays } = await protocol.ask(mesh, peer, request, signal)
     this.#use(trunk, relays as HostId[])
+  }
+
+  async #needsSearch(trunk: Trunk, slice: Slice): Promise<boolean> {
+    const status = (await slice.call('status', {})).trunks.find(({ peer }) => peer === trunk.peer)
+    // A slice ends a trunk when its shortcut has ended, or its vLAN has grown. The next session starts a search again.
+    if (status === undefined) return false
+    const frames = status.rxFrames + status.txFrames
+    const isIdle = frames === trunk.frames
+    trunk.frames = frames
+    return trunk.rounds.take(this.#options.isQuiet() && isIdle && status.up, performance.now())
   }
 
   /** Answers the search of a peer: chooses the relays, and uses them for this end of the trunk as well. */
