@@ -1,9 +1,12 @@
 import { areNeighbours } from '#core/layout/replication.ts'
 import { switchCandidates } from '#core/run/reconcile.ts'
+import { flowingSince } from '../traffic.ts'
 import type { Invariant } from './invariant.ts'
 
 /** Time after a fault, a stall or a new vSwitch in which hosts may get copies of their own. */
 const calmMs = 5_000
+/** The same after a rest, until the vSwitch has heard of its replicators again. */
+const wakeMs = 1_000
 
 /** A broadcast frame reaches each distant site once. */
 export const oneCopy: Invariant = {
@@ -36,7 +39,8 @@ export const oneCopy: Invariant = {
         const before = last.get(key)
         last.set(key, { frame: frame.id, host })
         const resumedAt = Math.max(...plan.hosts.map((one) => world.host(one).threads.worker.resumedAt))
-        if (before?.frame === frame.id && now - Math.max(changedAt, resumedAt) > calmMs)
+        const isAwake = now - flowingSince(world) > wakeMs
+        if (before?.frame === frame.id && isAwake && now - Math.max(changedAt, resumedAt) > calmMs)
           world.violate(
             'one-copy',
             `vSwitch ${from} sent frame ${frame.id} to the neighbours ${before.host} and ${host}`
