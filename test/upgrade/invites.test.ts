@@ -1,6 +1,6 @@
 /** Hosts of earlier releases and of today join each other's mesh. */
-import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { HostRow } from '#api/results.ts'
 import { Lab } from '#lab/lab.ts'
 import { nearMs, until } from '../e2e/world.ts'
 import { buildRelease, versions } from './release.ts'
@@ -19,13 +19,15 @@ for (const version of versions)
       older.program = release.program
       await lab.foundMesh()
       if (founder === 'release') return
-      // An invite alone gives a membership for two weeks; the daemon asks for more each minute.
-      const renewed = /membership was renewed until (\S+Z)/
-      const events = await until(
+      // An invite alone gives a membership for two weeks. Release 0.2.0 asks for more at once, 0.1.0 each minute.
+      const inAYear = Date.now() + 364 * 24 * 3600 * 1000
+      await until(
         'the renewal',
-        () => h2.violin('events'),
-        (text) => renewed.test(text),
+        () => h1.json('hosts') as Promise<HostRow[]>,
+        (rows) =>
+          rows.some(
+            ({ name, membershipEndsAt }) => name === 'h2' && Date.parse(membershipEndsAt ?? '') > inAYear
+          ),
         150_000
       )
-      assert.ok(Date.parse(renewed.exec(events)?.[1] ?? '') > Date.now() + 364 * 24 * 3600 * 1000)
     })

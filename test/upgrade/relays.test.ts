@@ -18,7 +18,8 @@ test('a host of release 0.1.0 relays nothing, and works with relayed hosts in on
   ])
   const host = (name: string): (typeof sites.lab.hosts)[0] => sites.lab.host(name)
   host('former').program = release.program
-  await host('former').violin('init', '--name', 'former')
+  // Release 0.1.0 leaves public addresses out of its invites, unless it is told to announce them.
+  await host('former').violin('init', '--name', 'former', '--announce', host('former').address)
   await host('former').startDaemon()
   const token = await sites.lab.invite(3)
   await joinMesh(host('home'), token)
