@@ -123,3 +123,40 @@ test('an entity that waits for a correct clock says so', async (t) => {
     [['pending', true]]
   )
 })
+
+/** Returns the progress of `apply` while the host `two` reports these vSwitches, and the number of reports that it took. */
+async function applyWhileFollowing(...actives: (HostId | null)[]) {
+  const entity = { name: 'a', hosts: [two], nics: [{ lan: 'lan1' }] }
+  const spec = { entities: [entity], lans: [{ name: 'lan1', hosts: [one] }] }
+  const net = { id: violin, name: 'net', version: 1, record: { hash: '' }, spec, runs: new Map() }
+  const running = { name: 'a', state: 'running', claim: 1, bootMs: null, nics: [], superseded: null }
+  const status = (active: HostId | null, entities: object[]) => ({
+    holds: 1,
+    runs: 1,
+    entities,
+    switches: active === null ? [] : [{ lan: 'lan1', active, term: 1 }]
+  })
+  let taken = 0
+  async function* follow() {
+    while (taken < actives.length)
+      yield new Map([
+        [one, status(one, [])],
+        [two, status(actives[taken++] ?? null, [running])]
+      ])
+  }
+  const parts = { records: { view: { violins: new Map() } }, peers: { nameOf: String }, statuses: { follow } }
+  const deadline = new AbortController().signal
+  const progress = await collect(
+    new StateWaiter(parts as never).waitUntilRunning(net as never, new Map(), deadline, 1_000)
+  )
+  return { texts: progress.map((one) => ('text' in one ? one.text : '')), taken }
+}
+
+test('`apply` waits until the host of each machine follows the vSwitch', async () => {
+  assert.deepEqual(await applyWhileFollowing(null, null, one, one), { texts: ['a runs on two'], taken: 3 })
+})
+
+test('`apply` warns of a host that does not reach the vSwitch', async () => {
+  const { texts } = await applyWhileFollowing(null, null)
+  assert.equal(texts.at(-1), 'two does not reach the vSwitch of lan1; check its paths: violin ping two')
+})

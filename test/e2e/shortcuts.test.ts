@@ -26,8 +26,9 @@ hosts:
 
 /** Returns the shortest round trip of pings from a to b, of which none may get lost or doubled. */
 async function roundTripMs(): Promise<number> {
-  const output = await inside(user, 'net/a', 'ping', '-c', '40', '-i', '0.05', '10.0.0.2')
-  assert.match(output, /40 packets transmitted, 40 packets received, 0% packet loss/)
+  // The socket of busybox's ping holds 20 answers that come at once.
+  const output = await inside(user, 'net/a', 'ping', '-c', '16', '-i', '0.125', '10.0.0.2')
+  assert.match(output, /16 packets transmitted, 16 packets received, 0% packet loss/)
   return Number(/min\/avg\/max = ([\d.]+)/.exec(output)?.[1])
 }
 

@@ -136,6 +136,20 @@ export function stateOf(violin: ViolinView, statuses: StatusMap): ViolinState {
     : 'starting'
 }
 
+/** Returns the vLANs, by host, on which running entities have a vNIC although their host follows no vSwitch. */
+export function lansWithoutUplink(violin: ViolinView, statuses: StatusMap): Map<HostId, Set<string>> {
+  const found = new Map<HostId, Set<string>>()
+  for (const entity of violin.spec?.entities ?? []) {
+    const { host, state } = entityState(violin, entity, statuses)
+    if (host === null || state !== 'running') continue
+    const switches = statuses.get(host)?.switches ?? []
+    for (const { lan } of entity.nics)
+      if (!switches.some((report) => report.lan === lan && report.active !== null))
+        found.set(host, (found.get(host) ?? new Set<string>()).add(lan))
+  }
+  return found
+}
+
 /** State of an entity on the host that runs it or will run it. */
 export interface EntityState extends Pick<ShowEntity, 'state' | 'reason' | 'bootMs'> {
   readonly host: HostId | null

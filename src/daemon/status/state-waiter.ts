@@ -8,11 +8,15 @@ import type { HostId, PublicKey } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Progress, ViolinState } from '#api/results.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
-import { entityState, jetwayRemedy, stateOf, switchOf, type StatusMap } from './show.ts'
+import { entityState, jetwayRemedy, lansWithoutUplink, stateOf, switchOf, type StatusMap } from './show.ts'
 import type { Statuses } from './statuses.ts'
 import { hostsOf, type Violins } from './violins.ts'
+
+/** Time for the hosts of a running VIOLIN to reach its vSwitches. A relayed trunk needs some seconds. */
+const uplinkTimeoutMs = 10_000
 
 export interface WaitingParts {
   readonly violins: Violins
@@ -85,7 +89,11 @@ export class StateWaiter {
         yield* notStarted(violin)
         throw refusalError(nameOf(host as HostId), entity, reason, violin.owner)
       }
-      if (stateOf(violin, statuses) === 'running') return
+      if (stateOf(violin, statuses) === 'running') {
+        for (const text of await this.#waitForUplinks(violin, statuses, deadline))
+          yield { kind: 'warning', text }
+        return
+      }
       missing = describeMissing(violin, 'running', statuses, nameOf)
       yield { kind: 'waiting', text: `${running} of ${expected.length} are running; ${missing}` }
       if (now.record.hash !== violin.record.hash) throw conflictError(now)
@@ -148,8 +156,11 @@ export class StateWaiter {
       const now = this.#parts.records.view.violins.get(violin.id)
       const reached = now === undefined ? 'gone' : stateOf(now, statuses)
       // The VIOLIN is gone only if all hosts have answered: the others may still run it.
-      if (reached === state && (state === 'running' || statuses.size === hosts.length))
-        return { state: reached }
+      if (reached === 'gone' && state === 'gone' && statuses.size === hosts.length) return { state }
+      if (reached === 'running' && state === 'running') {
+        await this.#waitForUplinks(now ?? violin, statuses, deadline)
+        return { state }
+      }
       if (now === undefined || (now.spec === null && state === 'running'))
         throw new ViolinError('unknown-violin', `${violin.name} was deleted`, 'see `violin list`')
       missing = describeMissing(now, state, statuses, nameOf)
@@ -159,6 +170,22 @@ export class StateWaiter {
       `${violin.name} is not ${state} after ${formatSeconds(timeoutMs)}: ${missing}`,
       `see \`violin show ${violin.name}\``
     )
+  }
+
+  /** Waits until frames can pass between all hosts. Returns a warning for each host that still has no vSwitch then. */
+  async #waitForUplinks(violin: ViolinView, known: StatusMap, deadline: AbortSignal): Promise<string[]> {
+    const { statuses, peers } = this.#parts
+    let missing = lansWithoutUplink(violin, known)
+    if (missing.size === 0) return []
+    const ended = AbortSignal.any([deadline, answerTimeout(uplinkTimeoutMs)])
+    for await (const current of statuses.follow([...missing.keys()], violin.id, ended, known)) {
+      missing = lansWithoutUplink(violin, current)
+      if (missing.size === 0) break
+    }
+    return Array.from(missing, ([host, lans]) => {
+      const name = peers.nameOf(host)
+      return `${name} does not reach the vSwitch of ${[...lans].join(', ')}; check its paths: violin ping ${name}`
+    })
   }
 }
 
