@@ -99,7 +99,8 @@ test('a machine of a revoked host reports that it has lost its files', async () 
     founder,
     '{ name: one, driver: netns, lans: { lan1: { subnet: 10.0.0.0/24 } }, hosts: { m: { lan: lan1 } } }'
   )
-  await founder.violin('migrate', 'one/m', '--to', 'other')
+  // The host that takes it over has run it before.
+  for (const host of ['founder', 'good', 'other']) await founder.violin('migrate', 'one/m', '--to', host)
   await founder.violin('revoke', 'other', '--yes')
   const [machine] = await until(
     'm on another host',

@@ -22,8 +22,12 @@ import type { EventLog } from '../events/event-log.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 
-/** The last run of a machine on this host, or on another host if it has not run here. */
-type LastRun = OwnRun | { readonly host: string; readonly claim: number }
+/** The last run of a machine on this host, and the run with the highest claim, which can be on another host. */
+interface LastRuns {
+  readonly own?: OwnRun
+  readonly host: string
+  readonly claim: number
+}
 
 interface OwnRun {
   readonly id: string
@@ -34,9 +38,8 @@ interface OwnRun {
 }
 
 const ownRun = z.object({ id: z.string(), settings: z.string(), warning: z.string() })
-const storedRuns = z.array(
-  z.tuple([z.string(), ownRun.or(z.object({ host: z.string(), claim: z.number() }))])
-)
+const lastRuns = z.object({ own: ownRun.exactOptional(), host: z.string(), claim: z.number() })
+const storedRuns = z.array(z.tuple([z.string(), lastRuns]))
 
 export interface FileLossesParts {
   readonly self: HostId
@@ -49,7 +52,7 @@ export interface FileLossesParts {
 
 export class FileLosses {
   readonly #parts: FileLossesParts
-  readonly #runs = new Map<ViolinId, Map<string, LastRun>>()
+  readonly #runs = new Map<ViolinId, Map<string, LastRuns>>()
   /** Where the files were that machines will start without, by VIOLIN and entity. */
   readonly #expected = new Map<string, string>()
   readonly #unsaved = new Set<ViolinId>()
@@ -92,7 +95,7 @@ export class FileLosses {
    */
   abandonedBy(violin: ViolinId, { name, generation }: SpecEntity): HostId | null {
     const last = this.#runs.get(violin)?.get(name)
-    return last !== undefined && 'host' in last && generationOf(last.claim) === generation
+    return last !== undefined && last.host !== this.#parts.self && generationOf(last.claim) === generation
       ? (last.host as HostId)
       : null
   }
@@ -108,11 +111,21 @@ export class FileLosses {
   }
 
   /** Handles that a machine runs. `isComplete`: it has got all files that it had. */
-  started(violin: ViolinView, machine: MachineSpec, run: EntityRun, isComplete: boolean): void {
+  started(
+    violin: ViolinView,
+    machine: MachineSpec,
+    run: EntityRun,
+    claim: number,
+    isComplete: boolean
+  ): void {
     const { name } = machine
     const last = this.#ownRun(violin.id, name)
     const expected = this.#expected.get(`${violin.id} ${name}`)
-    if (last?.id === run.id && expected === undefined) return
+    const host = this.#parts.self
+    if (last?.id === run.id && expected === undefined) {
+      const highest = this.#runs.get(violin.id)?.get(name)?.claim ?? 0
+      return claim > highest ? this.#store(violin.id, name, { own: last, host, claim }) : undefined
+    }
     this.#expected.delete(`${violin.id} ${name}`)
     const settings = hex(crypto.sha256(encodeJson(restartValues(machine))).subarray(0, 8))
     const isUnplanned = !isComplete && last?.settings === settings
@@ -124,7 +137,8 @@ export class FileLosses {
     const text = hasCopy ? `with the files that it had ${copy}` : loss
     if (text !== '')
       this.#parts.eventLog.add(hasCopy ? 'snapshot-used' : 'files-lost', violin, `${name} starts ${text}`)
-    this.#store(violin.id, name, { id: run.id, settings, warning: text === '' ? '' : `it started ${text}` })
+    const own = { id: run.id, settings, warning: text === '' ? '' : `it started ${text}` }
+    this.#store(violin.id, name, { own, host, claim })
   }
 
   /** Forgets the machines that their owner has stopped or removed. Resolves when that is stored. */
@@ -146,8 +160,7 @@ export class FileLosses {
   }
 
   #ownRun(violin: ViolinId, entity: string): OwnRun | undefined {
-    const last = this.#runs.get(violin)?.get(entity)
-    return last !== undefined && 'id' in last ? last : undefined
+    return this.#runs.get(violin)?.get(entity)?.own
   }
 
   #noteOtherRuns(violin: ViolinId): void {
@@ -155,14 +168,14 @@ export class FileLosses {
     for (const [host, { body }] of records.view.runs.get(violin) ?? [])
       for (const { name, claim, state } of host === self ? [] : body.entities) {
         const last = this.#runs.get(violin)?.get(name)
-        const isNewer = last === undefined || ('host' in last && last.claim < claim)
+        const isNewer = last === undefined || last.claim < claim
         if (state === 'running' && isNewer && this.mayStartHere(violin, name))
-          this.#store(violin, name, { host, claim })
+          this.#store(violin, name, { ...last, host, claim })
       }
   }
 
-  #store(violin: ViolinId, entity: string, run: LastRun): void {
-    this.#runs.set(violin, (this.#runs.get(violin) ?? new Map<string, LastRun>()).set(entity, run))
+  #store(violin: ViolinId, entity: string, runs: LastRuns): void {
+    this.#runs.set(violin, (this.#runs.get(violin) ?? new Map<string, LastRuns>()).set(entity, runs))
     this.#save(violin)
   }
 

@@ -110,7 +110,7 @@ export class MovedFiles {
   }
 
   /** Handles that a machine runs here: reports the files that it lacks, and deletes those that were fetched. */
-  started(violin: ViolinView, machine: MachineSpec, { run }: EntityStatus): void {
+  started(violin: ViolinView, machine: MachineSpec, { run, claim }: EntityStatus): void {
     const { losses, snapshots } = this.#parts
     const key = `${violin.id} ${machine.name}`
     const transfer = this.#transfers.get(key)
@@ -120,6 +120,7 @@ export class MovedFiles {
       violin,
       machine,
       run ?? { id: '', origin: hasCopy ? [] : null },
+      claim,
       transfer?.path != null || machine.keptSince !== undefined
     )
     if (transfer?.reason !== '') return
