@@ -97,8 +97,9 @@ function move(pid: number, processors: readonly number[]): void {
  * (CONFIG_SCHED_INFO).
  */
 function waitingTimeMs(pid: number): number {
-  const [ranNs, waitedNs] = readProcess(pid, 'schedstat').split(' ').map(Number)
-  return ranNs === undefined || ranNs === 0 ? NaN : Number(waitedNs) / 1e6
+  // The time that a process ran is still 0 during its first turn, but the turn is counted.
+  const [, waitedNs, turns] = readProcess(pid, 'schedstat').split(' ').map(Number)
+  return turns === undefined || turns === 0 ? NaN : Number(waitedNs) / 1e6
 }
 
 /** Returns the processor on which a process ran last: field 39 of its status (proc(5)), after a name in parentheses. */
