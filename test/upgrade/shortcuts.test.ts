@@ -1,0 +1,48 @@
+/** A host of release 0.2.0 knows no shortcuts, and shares vLANs with hosts that use them. */
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import { Lab } from '#lab/lab.ts'
+import { apply, inside, nearMs, remove, show } from '../e2e/world.ts'
+import { buildRelease } from './release.ts'
+
+const release = buildRelease('0.2.0')
+const lab = await Lab.create(['p1', 'p2', 'p3', 'old'].map((name) => ({ name, delayMs: nearMs })))
+after(async () => {
+  await lab[Symbol.asyncDispose]()
+  release[Symbol.dispose]()
+})
+lab.host('old').program = release.program
+await lab.foundMesh()
+const user = lab.host('p1')
+
+/** Pings between all machines of a vLAN with this vSwitch. Returns the pairs of hosts that then have a shortcut. */
+async function shortcutsWith(vswitch: string): Promise<string[]> {
+  await apply(
+    user,
+    `
+name: net
+driver: netns
+lans:
+  lan1: { subnet: 10.0.0.0/24, vswitch: [${vswitch}] }
+hosts:
+  a: { lan: lan1, on: p1 }
+  b: { lan: lan1, on: p2 }
+  c: { lan: lan1, on: old }
+`
+  )
+  for (const [from, to] of ['ac', 'cb', 'ab']) {
+    const output = await inside(user, `net/${from}`, 'ping', '-c', '16', '-i', '0.125', to as string)
+    assert.match(output, /16 packets transmitted, 16 packets received, 0% packet loss/)
+  }
+  const { paths = [] } = await show(user, 'net')
+  await remove(user, 'net')
+  return paths.flatMap(({ hosts, shortcuts = [] }) => shortcuts.map(() => hosts.toSorted().join(' ')))
+}
+
+test('frames of an older host pass the vSwitch, while the other hosts use a shortcut', async () => {
+  assert.deepEqual(await shortcutsWith('p3'), ['p1 p2'])
+})
+
+test('all frames pass a vSwitch of the older release', async () => {
+  assert.deepEqual(await shortcutsWith('old'), [])
+})
