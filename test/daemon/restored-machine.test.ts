@@ -33,8 +33,10 @@ test('a new generation id of the virtual machine is noticed once, and only from 
 })
 
 test('a host whose kernel log is not readable runs without', () => {
-  assert.equal(
-    watchForRestore(() => undefined, '/nonexistent/kmsg'),
-    null
-  )
+  // Containers put /dev/null in its place.
+  for (const path of ['/nonexistent/kmsg', '/dev/null'])
+    assert.equal(
+      watchForRestore(() => undefined, path),
+      null
+    )
 })

@@ -6,27 +6,17 @@
  */
 import { KernelLog } from '#syscalls/kernel-log.ts'
 
-/** Interval of checks. For this long after a restore, datagrams can repeat a key and counter. */
-const checkMs = 100
 const newGeneration = 'random: crng reseeded due to virtual machine fork'
 
 /**
  * Calls `restored` after each restore until the result is disposed. Returns null if the kernel's log is not readable.
  */
 export function watchForRestore(restored: () => void, path?: string): Disposable | null {
-  let kernel: KernelLog
   try {
-    kernel = new KernelLog(path)
+    return new KernelLog((message) => {
+      if (message === newGeneration) restored()
+    }, path)
   } catch {
     return null
-  }
-  const timer = setInterval(() => {
-    if (kernel.read().includes(newGeneration)) restored()
-  }, checkMs)
-  return {
-    [Symbol.dispose]: () => {
-      clearInterval(timer)
-      kernel[Symbol.dispose]()
-    }
   }
 }
