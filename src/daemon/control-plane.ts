@@ -8,6 +8,7 @@ import type { ImageStore } from '#images/store.ts'
 import { createMesh } from '#mesh/mesh.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
+import { proxyTo } from './local/mesh-proxy.ts'
 import type { Doors } from './doors/doors.ts'
 import { Images } from './images/images.ts'
 import type { EventLog } from './events/event-log.ts'
@@ -92,6 +93,7 @@ export function createHostMesh(
   const { host, records, store, eventLog, log } = parts
   const { identity } = host
   return createMesh({
+    proxyTo,
     hostSeed: identity.hostSeed,
     networkKey: identity.networkKey,
     onNetworkMismatch: (mismatch) =>

@@ -18,6 +18,9 @@ export type Verdict = 'accept' | 'ignore' | 'reject'
  */
 export type NetworkMismatch = 'open' | 'closed' | 'other-key'
 
+/** Opens a connection, which the signal closes. */
+export type OpenSocket = (signal: AbortSignal) => Promise<Socket>
+
 export interface MeshOptions {
   /** Seed of the host's Ed25519 private key, 32 bytes. */
   readonly hostSeed: Uint8Array
@@ -51,6 +54,8 @@ export interface MeshOptions {
   /** Returns known peers. All are dialled at the start, then one at a time while there are too few connections. */
   readonly knownPeers: () => readonly { readonly id: HostId; readonly addresses: readonly string[] }[]
   readonly mdns: boolean
+  /** Returns how to reach an address through a proxy; null: it has none. Default: none has. */
+  readonly proxyTo?: ((host: string, port: number) => OpenSocket | null) | undefined
   /** Returns whether this host relays connections between other members. Default: always. */
   readonly relays?: () => boolean
   /** Overrides of the default limits, for networks that are slower or faster than most. */

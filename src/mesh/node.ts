@@ -5,10 +5,10 @@ import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
 import { noise } from '@libp2p/noise'
 import { type Ping, ping } from '@libp2p/ping'
-import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
 import { ViolinError } from '#core/base/errors.ts'
+import { tcpTransport } from './connections/tcp-dial.ts'
 import {
   identifyMs,
   maxConnections,
@@ -90,9 +90,7 @@ export async function createNode(
     // not notify gossip and the DHT when the peer disconnects. The size of the datastore limits the peers instead.
     peerStore: { maxAddressAge: Infinity, maxPeerAge: Infinity },
     metrics: () => traffic.component(),
-    transports: [
-      tcp({ dialOpts: { noDelay: true, keepAlive: true }, listenOpts: { noDelay: true, keepAlive: true } })
-    ],
+    transports: [tcpTransport(options.proxyTo)],
     connectionProtector: privateNetwork.protector,
     connectionEncrypters: [noise()],
     streamMuxers: [

@@ -11,6 +11,7 @@ import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { firstSuccess } from '#mesh/connections/first-success.ts'
 import { createMesh } from '#mesh/mesh.ts'
+import { proxyTo } from '../local/mesh-proxy.ts'
 import { crypto, signerOf } from '../local/crypto.ts'
 
 /** A member that does not answer within this time is skipped. */
@@ -45,7 +46,9 @@ export async function requestAsNonMember<T>(
   sendRequest: (request: (body: Uint8Array) => Promise<Uint8Array>) => Promise<T>,
   isFinal: (error: ViolinError) => boolean = isFinalRefusal
 ): Promise<MemberAnswer<T>> {
+  let proxyFailure = ''
   const mesh = await createMesh({
+    proxyTo: (host, port) => proxyTo(host, port, (reason) => (proxyFailure ||= reason)),
     ...identity,
     listen: [],
     presentation: () => null,
@@ -56,6 +59,9 @@ export async function requestAsNonMember<T>(
   })
   try {
     return await requestFromFirst(mesh, addresses, sendRequest, isFinal)
+  } catch (error: unknown) {
+    if (proxyFailure === '' || !(error instanceof ViolinError) || isAnswer(error)) throw error
+    throw new ViolinError(error.code, `${error.message}, and ${proxyFailure}`, error.remedy, { cause: error })
   } finally {
     await mesh.close()
   }

@@ -27,15 +27,35 @@ export async function connect(
   signal: AbortSignal
 ): Promise<Socket> {
   const [host, port] = [hostOf(url), portOf(url)]
-  let socket = connectTcp({ host: proxy?.host ?? host, port: proxy?.port ?? port, signal })
+  if (proxy !== null && forwards(proxy, url)) return connectProxy(proxy, signal)
+  const socket = await (proxy === null ? open(host, port, signal) : connectTunnel(proxy, host, port, signal))
+  return url.protocol === 'https:' ? secure(socket, host, tls, signal) : socket
+}
+
+/** Returns a connection through a proxy, which the signal closes. Throws Error with the reason. */
+export async function connectTunnel(
+  proxy: Proxy,
+  host: string,
+  port: number,
+  signal: AbortSignal
+): Promise<Socket> {
+  const socket = await connectProxy(proxy, signal)
+  if (proxy.scheme.startsWith('socks')) await requestSocks(socket, proxy, host, port)
+  else await requestTunnel(socket, proxy, authorityOf({ host, port }))
+  return socket
+}
+
+async function connectProxy({ scheme, host, port }: Proxy, signal: AbortSignal): Promise<Socket> {
+  const socket = await open(host, port, signal)
+  return scheme === 'https' ? secure(socket, host, {}, signal) : socket
+}
+
+async function open(host: string, port: number, signal: AbortSignal): Promise<Socket> {
+  const socket = connectTcp({ host, port, signal })
   // The step that uses the socket reports its errors.
   socket.on('error', () => undefined)
   await once(socket, 'connect')
-  if (proxy?.scheme === 'https') socket = await secure(socket, proxy.host, {}, signal)
-  if (proxy?.scheme.startsWith('socks') === true) await requestSocks(socket, proxy, host, port)
-  else if (proxy !== null && !forwards(proxy, url))
-    await requestTunnel(socket, proxy, authorityOf({ host, port }))
-  return url.protocol === 'https:' ? secure(socket, host, tls, signal) : socket
+  return socket
 }
 
 /** Returns whether a proxy gets the request itself. Proxies such as Squid open tunnels only to port 443. */

@@ -6,15 +6,18 @@
  */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { byteStream } from '@libp2p/utils'
 import { concat } from 'uint8arrays/concat'
 import { equals } from 'uint8arrays/equals'
 import { fromString } from 'uint8arrays/from-string'
 import { toString } from 'uint8arrays/to-string'
+import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { AbortOptions, MessageStream } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import type { MeshOptions } from '../contract.ts'
+import { openTcp } from './tcp-dial.ts'
 
 /** First bytes of a plain connection in an open network. They are as long as the first message of libp2p. */
 const greeting = fromString('\u0013violin plain tcp 1\n')
@@ -35,11 +38,13 @@ export class PlainSockets {
    */
   readonly protocol: 'plain' | 'plain-closed'
   readonly #isClosed: boolean
+  readonly #proxyTo: MeshOptions['proxyTo']
   /** The last ticket of each member. */
   readonly #tickets = new Map<HostId, Ticket>()
   #accept: (socket: Socket, from: HostId) => void = (socket) => socket.destroy()
 
-  constructor(isClosedNetwork: boolean) {
+  constructor(isClosedNetwork: boolean, proxyTo?: MeshOptions['proxyTo']) {
+    this.#proxyTo = proxyTo
     this.#isClosed = isClosedNetwork
     this.protocol = isClosedNetwork ? 'plain-closed' : 'plain'
   }
@@ -56,14 +61,16 @@ export class PlainSockets {
     return ticket
   }
 
-  /** Opens a connection with a ticket. */
+  /** Opens a connection with a ticket. Throws ViolinError `refused` if it would need TLS to a proxy. */
   async open(address: Multiaddr, ticket: Uint8Array, signal: AbortSignal): Promise<Socket> {
-    const components = address.getComponents()
-    const host = components.find(({ name }) => /^(ip4|ip6|dns[46]?)$/.test(name))?.value ?? ''
-    const port = Number(components.find(({ name }) => name === 'tcp')?.value)
-    const socket = connect({ host, port, noDelay: true, keepAlive: true })
+    const socket = await openTcp(address, this.#proxyTo, signal)
     try {
-      await once(socket, 'connect', { signal })
+      if ('encrypted' in socket)
+        throw new ViolinError(
+          'refused',
+          'another thread cannot use a connection with TLS',
+          'use a proxy without TLS'
+        )
       socket.write(this.#isClosed ? ticket : concat([greeting, ticket]))
       await once(socket, 'readable', { signal })
       const answer = socket.read(1) as Buffer | null
