@@ -8,6 +8,7 @@ import type { Service } from '#api/contract.ts'
 import type { About, HostRow, Progress, Show } from '#api/results.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Invites } from './membership/invites.ts'
+import type { Corrections } from './membership/duplicate-identity.ts'
 import type { Revocations } from './membership/revocations.ts'
 import type { Reconciler } from './runtime/reconciler.ts'
 import type { Settings } from './local/settings.ts'
@@ -55,6 +56,7 @@ export interface ServiceParts {
   readonly reachability: Reachability
   readonly invites: Invites
   readonly revocations: Revocations
+  readonly corrections: Corrections
   readonly violins: Violins
   readonly waiting: StateWaiter
   readonly changes: ViolinEditor
@@ -138,9 +140,10 @@ export function createService(parts: ServiceParts): Service {
 }
 
 async function* leaveMesh(
-  { networks, departure }: ServiceParts,
+  { networks, departure, corrections }: ServiceParts,
   stop: boolean
 ): AsyncGenerator<Progress, void, void> {
+  corrections.assertUnique()
   if (stop) yield* networks.leaveAll()
   yield* departure.leave(stop)
 }

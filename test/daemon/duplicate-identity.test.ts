@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { silentLog } from '#core/base/log.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import type { RecordsListener } from '#daemon/records/records.ts'
-import { watchDuplicateIdentity } from '#daemon/membership/duplicate-identity.ts'
+import { Corrections, watchDuplicateIdentity } from '#daemon/membership/duplicate-identity.ts'
 import { founder } from '../core/admission/keys.ts'
 import { hostRecord } from '../core/records/records.ts'
 
@@ -12,11 +12,12 @@ const self = host.signer.publicKey
 const own: SignedRecord = hostRecord(host)
 
 /** Reports the host's own record `rounds` times as replaced by others; returns the warnings. */
-async function warningsAfter(rounds: number): Promise<readonly string[]> {
+async function warningsAfter(rounds: number, corrections = new Corrections()): Promise<readonly string[]> {
   const warnings: string[] = []
   let hear: RecordsListener = () => {}
   let spoken = Promise.withResolvers<void>()
   const end = watchDuplicateIdentity({
+    corrections,
     self,
     records: {
       onChange(listener) {
@@ -51,4 +52,12 @@ test('a host that must republish its record repeatedly warns once of a duplicate
   const warnings = await warningsAfter(9)
   assert.equal(warnings.length, 1)
   assert.match(warnings[0] as string, /another daemon uses the key of this host/)
+})
+
+test('a host may not leave for a clone of itself, but after a restore', async () => {
+  const [restored, cloned] = [new Corrections(), new Corrections()]
+  await warningsAfter(1, restored)
+  restored.assertUnique()
+  await warningsAfter(2, cloned)
+  assert.throws(() => cloned.assertUnique(), /another daemon uses the key of this host/)
 })

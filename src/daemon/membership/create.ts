@@ -6,7 +6,7 @@ import type { EventLog } from '../events/event-log.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
-import { watchDuplicateIdentity } from './duplicate-identity.ts'
+import { Corrections, watchDuplicateIdentity } from './duplicate-identity.ts'
 import { Invites } from './invites.ts'
 import { JoinServer } from './join-server.ts'
 import { JoinTimes } from './join-times.ts'
@@ -30,6 +30,7 @@ export interface Membership {
   readonly invites: Invites
   readonly joinTimes: JoinTimes
   readonly revocations: Revocations
+  readonly corrections: Corrections
 }
 
 export function createMembership({
@@ -47,6 +48,7 @@ export function createMembership({
   const joinServer = new JoinServer({ host, records, peers, mesh, knownJoins, joinTimes, eventLog, log })
   return {
     joinTimes,
+    corrections: new Corrections(),
     invites: new Invites({ dir, host, records, mesh, joinServer, eventLog, store }),
     revocations: new Revocations({ dir, host, records, joinServer, knownJoins, eventLog, log })
   }
@@ -57,7 +59,17 @@ export function createMembership({
  * minute.
  */
 export async function keepMembership(
-  { dir, host, records, store, mesh, peers, eventLog, log }: Needs,
+  {
+    dir,
+    host,
+    records,
+    store,
+    mesh,
+    peers,
+    eventLog,
+    log,
+    corrections
+  }: Needs & Pick<Membership, 'corrections'>,
   publish: () => Promise<boolean>,
   cleanup: AsyncDisposableStack
 ): Promise<() => void> {
@@ -66,7 +78,9 @@ export async function keepMembership(
   const onMembershipChanged = (): Promise<unknown> => publish().then(() => renewal.renewViolins())
   const slotRecovery = await SlotRecovery.load({ ...common, onMembershipChanged })
   const warn = (text: string): void => eventLog.add('key-twice', null, text)
-  cleanup.defer(watchDuplicateIdentity({ self: host.identity.host.publicKey, records, publish, warn, log }))
+  cleanup.defer(
+    watchDuplicateIdentity({ self: host.identity.host.publicKey, records, publish, warn, log, corrections })
+  )
   return () => {
     void slotRecovery.check(mesh.members().length === 0)
     void renewal.check()

@@ -2,7 +2,7 @@
  * Detects a second daemon with this host's key. If a host receives a record that has its own signature but is not in
  * its store, then the host was restored from a backup, or another daemon uses its key.
  */
-import { errorData } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { PublicKey } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { Records } from '../records/records.ts'
@@ -14,7 +14,32 @@ const maxCorrections = 4
 /** Older corrections do not count, ms. */
 const correctionWindowMs = 120_000
 
+const remedy =
+  'stop one of the two; to make a clone a new host, stop its daemon, delete identity/ and store/ in its folder, and join with an invite; if the other is not yours, the key was stolen (docs/guides/keys.md)'
+
+/** Counts how often this host had to supersede a record with its own signature. */
+export class Corrections {
+  #times: number[] = []
+
+  /** Notes a correction; returns the number of recent ones. */
+  add(): number {
+    this.#times = [...this.#recent(), performance.now()]
+    return this.#times.length
+  }
+
+  /** Throws ViolinError `refused` if another daemon seems to use this host's key, for which a change would apply too. */
+  assertUnique(): void {
+    if (this.#recent().length > 1)
+      throw new ViolinError('refused', 'another daemon uses the key of this host', remedy)
+  }
+
+  #recent(): number[] {
+    return this.#times.filter((at) => performance.now() - at < correctionWindowMs)
+  }
+}
+
 export interface DuplicateIdentityParts {
+  readonly corrections: Corrections
   /** The host's own key. */
   readonly self: PublicKey
   readonly records: Pick<Records, 'onChange'>
@@ -32,6 +57,7 @@ export interface DuplicateIdentityParts {
  * returned function is called.
  */
 export function watchDuplicateIdentity({
+  corrections,
   self,
   records,
   publish,
@@ -40,16 +66,10 @@ export function watchDuplicateIdentity({
   republishAfterMs: delayMs
 }: DuplicateIdentityParts): () => void {
   let timer: NodeJS.Timeout | null = null
-  let corrected: number[] = []
   const republish = async (): Promise<void> => {
     timer = null
-    if (!(await publish())) return
-    const now = performance.now()
-    corrected = [...corrected.filter((at) => now - at < correctionWindowMs), now]
-    if (corrected.length !== maxCorrections) return
-    warn(
-      'another daemon uses the key of this host; stop one of the two; if the other is not yours, the key was stolen (docs/guides/keys.md)'
-    )
+    if ((await publish()) && corrections.add() === maxCorrections)
+      warn(`another daemon uses the key of this host; ${remedy}`)
   }
   const unlisten = records.onChange((changed) => {
     if (timer !== null || !changed.some(({ kind, author }) => kind === 'host' && author === self)) return
