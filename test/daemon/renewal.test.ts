@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { readFile, rm, writeFile } from 'node:fs/promises'
+import { copyFile, readFile, rm, writeFile } from 'node:fs/promises'
 import { join as joinPath } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { type Chain, issueFoundingChain, issueRenewedChain, verifyChain } from '#core/admission/chain.ts'
@@ -9,6 +9,7 @@ import { crypto, signerOf } from '#daemon/local/crypto.ts'
 import { joinMesh } from '#daemon/membership/founding.ts'
 import { publishHostRecord } from '#daemon/peers/host.ts'
 import { loadIdentity, loadRootSeed, rootKeyFile } from '#daemon/local/identity.ts'
+import { overdueRenewal } from '#core/records/renewal.ts'
 import { collect, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
 
 type Three = [TestHost, TestHost, TestHost]
@@ -221,6 +222,38 @@ test('a mesh that was off for over a year reconnects around its founder', async 
   await fullyConnected(again)
   assert.equal(again[1]?.host.chain.role, 'admin')
   for (const { host } of again) assert.ok(host.chain.endsAt > inDays(364))
+})
+
+test('an admin with the root key and the owner key keeps mesh and VIOLINs for years without the founder', async (t) => {
+  const pass = shiftClock(t)
+  await using stack = new AsyncDisposableStack()
+  const [founder, member] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
+  const dir = joinPath(founder.dir, '..', 'admin')
+  const { token } = await founder.invites.create({ expiresMs: 60_000, uses: 1, role: 'admin' })
+  await joinMesh(dir, token, { name: 'admin', listen: ['/ip4/127.0.0.1/tcp/0'] })
+  for (const key of ['identity/root.key', 'identity/owner.key'])
+    await copyFile(joinPath(founder.dir, key), joinPath(dir, key))
+  const admin = await startHost(dir)
+  stack.defer(() => admin.close())
+  await fullyConnected([founder, admin, member])
+  await collect(founder.changes.apply(oneLan('net', ['purdue']), true, 20_000))
+  const { id } = await member.violins.show('net')
+  await admin.renewal.check()
+  assert.equal(admin.host.chain.path.length, 2)
+  await founder.close()
+  for (let day = 20; day <= 800; day += 20) {
+    pass(day)
+    for (const host of [admin, member]) {
+      if (day === 200)
+        assert.match(overdueRenewal(host.host.chain, inDays(0))?.what ?? '', /renewal is overdue/)
+      await publishAndRenew(host)
+      await admin.records.sync.run(member.host.identity.id, [id as ViolinId], AbortSignal.timeout(20_000))
+    }
+  }
+  for (const { host, records } of [admin, member]) {
+    assert.equal(overdueRenewal(host.chain, inDays(0)), null)
+    assert.equal(records.view.violins.get(id as ViolinId)?.spec?.name, 'net')
+  }
 })
 
 test('the founder renews itself with a local root key, and warns once of its expiry without one', async (t) => {

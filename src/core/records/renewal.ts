@@ -52,6 +52,27 @@ export function renewalState(chain: Chain, now: WallTime): RenewalState {
   return leftMs > -renewalGraceMs && !endsWithInvite(chain) ? 'grace' : 'ended'
 }
 
+/** Returns whether a membership should have been renewed a day ago, or earlier. */
+export function isRenewalOverdue(chain: Chain, now: WallTime): boolean {
+  return inviteOf(chain) === null && chain.endsAt - now < renewBeforeMs - dayMs
+}
+
+/** Returns the warning about an overdue membership, with its remedy; null: it is not overdue. */
+export function overdueRenewal(
+  chain: Chain,
+  now: WallTime
+): { readonly what: string; readonly remedy: string } | null {
+  if (!isRenewalOverdue(chain, now)) return null
+  const day = new Date(chain.endsAt).toISOString().slice(0, 10)
+  return {
+    what: `the membership of this host ends on ${day}, and its renewal is overdue`,
+    remedy:
+      chain.role === 'admin'
+        ? 'start the founding host, or copy the root key to this host for a minute (docs/guides/keys.md)'
+        : 'start an admin of the mesh, and see `violin doctor` there'
+  }
+}
+
 /**
  * Returns whether a membership expires soon after its invite, because later a timely join cannot be distinguished from
  * a late one. Invites of earlier releases gave a membership of a year.

@@ -1,15 +1,16 @@
 /**
  * Renews records and memberships before they expire: this host's membership through any reachable admin, or with the
- * root key on the founding host; the VIOLINs of this owner; and revocations. Warns if a renewal is not possible.
+ * root key on an admin; the VIOLINs of this owner; and revocations. Warns if a renewal is not possible.
  */
 import { setTimeout } from 'node:timers/promises'
-import { type Chain, issueFoundingChain, hasAncestor } from '#core/admission/chain.ts'
+import { type Chain, issueFoundingChain } from '#core/admission/chain.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import {
   renewalGraceMs,
   dueExpiryWarning,
   renewBeforeMs,
   encodeRenewRequest,
+  isRenewalOverdue,
   rankRenewers,
   renewedViolinEnd,
   extendedRevocationEnd,
@@ -103,8 +104,7 @@ export class Renewal {
 
   async #renewMembership(): Promise<void> {
     const { dir, host, records, mesh, eventLog, log, onMembershipChanged } = this.#parts
-    const signedByRoot = await renewWithRootKey(dir, host.chain)
-    const renewed = signedByRoot ?? (await this.#requestRenewal())
+    const renewed = await renewByAdminOrRoot(dir, host.chain, records.now, () => this.#requestRenewal())
     if (renewed === null) return
     await host.setMembership(renewed)
     log.debug('membership renewed', { links: renewed.path.length })
@@ -242,18 +242,30 @@ function describeTarget({ target, body }: RevocationRecord): string {
   return target?.kind === 'owner' ? `the owner key ${body.key}` : hostIdOf(body.key)
 }
 
-/** Renews the founding host's link if this host has the root key; returns null otherwise. */
-async function renewWithRootKey(dir: string, ownChain: Chain): Promise<Chain | null> {
-  if (ownChain.path.length > 1) return null
-  const seed = await loadRootSeed(dir)
+/**
+ * Returns the renewal that `request` gets, or else one by the root key if this host is an admin and has that key. Such a
+ * host then depends on no other admin, as the founding host. Throws what `request` throws.
+ */
+async function renewByAdminOrRoot<Renewed extends Chain | null>(
+  dir: string,
+  ownChain: Chain,
+  now: WallTime,
+  request: () => Promise<Renewed>
+): Promise<Chain | Renewed> {
+  const isFounder = ownChain.path.length === 1
+  const mayUseRoot = isFounder || (ownChain.role === 'admin' && isRenewalOverdue(ownChain, now))
+  const seed = mayUseRoot ? await loadRootSeed(dir) : null
   const root = seed === null ? null : signerOf(seed)
-  if (root === null || root.publicKey !== ownChain.root || !hasAncestor(ownChain, root.publicKey)) return null
-  return issueFoundingChain(root, ownChain.subject, (Date.now() + foundingMembershipMs) as WallTime, crypto)
+  if (root === null || root.publicKey !== ownChain.root) return request()
+  const byAdmin = isFounder ? null : await request().catch(() => null)
+  return (
+    byAdmin ?? issueFoundingChain(root, ownChain.subject, (now + foundingMembershipMs) as WallTime, crypto)
+  )
 }
 
 /**
  * Renews an expired membership, without which this host cannot start. Throws ViolinError `not-a-member` if no admin
- * renews it, or if it expired more than 90 days ago.
+ * renews it, or if it expired more than 90 days ago, unless the root key here does.
  */
 export async function renewExpiredMembership(
   dir: string,
@@ -264,13 +276,17 @@ export async function renewExpiredMembership(
   const status = renewalState(host.chain, records.now)
   if (status === 'current' || status === 'due') return
   const ended = `the membership expired on ${new Date(host.chain.endsAt).toISOString()}`
-  if (status === 'ended')
-    throw new ViolinError('not-a-member', ended, 'ask an admin for a new invite and join in a new folder')
+  const forGood = new ViolinError(
+    'not-a-member',
+    ended,
+    'ask an admin for a new invite and join in a new folder'
+  )
+  const request = (): Promise<Chain> =>
+    status === 'ended' ? Promise.reject(forGood) : renewAsNonMember(host, records, store)
   try {
-    const signedByRoot = await renewWithRootKey(dir, host.chain)
-    await host.setMembership(signedByRoot ?? (await renewAsNonMember(host, records, store)))
+    await host.setMembership(await renewByAdminOrRoot(dir, host.chain, records.now, request))
   } catch (error: unknown) {
-    if (!(error instanceof ViolinError)) throw error
+    if (!(error instanceof ViolinError) || error === forGood) throw error
     const until = new Date(host.chain.endsAt + renewalGraceMs).toISOString()
     throw new ViolinError(
       'not-a-member',
