@@ -2225,6 +2225,11 @@ components:
           type: integer
           minimum: 2
           maximum: 8
+        admit:
+          type: string
+          enum:
+            - members
+            - approved
       required:
         - name
         - lans

@@ -171,6 +171,8 @@ export interface NetworkShow extends Omit<NetworkRow, 'members'> {
   readonly members: readonly NetworkMember[]
   /** Whether this host uses the routes that other members offer. */
   readonly acceptsRoutes: boolean
+  /** What will end this host's part in it, each with its remedy; absent: nothing. */
+  readonly warnings?: readonly string[]
 }
 
 export interface ListRow {

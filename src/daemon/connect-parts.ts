@@ -16,6 +16,7 @@ import { createTrunks } from './trunks/create.ts'
 import type { ServiceParts } from './service.ts'
 import { ControlGroups } from './slices/control-groups.ts'
 import { Slices, type SlicesOptions } from './slices/slices.ts'
+import type { NetworkUpkeep } from './networks/network-upkeep.ts'
 import { Departure } from './violins/departure.ts'
 import { Sessions } from './violins/sessions.ts'
 
@@ -23,6 +24,7 @@ export interface DaemonParts extends OpenHost, ControlPlane, ServiceParts {
   readonly doors: Doors
   readonly slices: Slices
   readonly pathRates: PathRates
+  readonly upkeep: NetworkUpkeep
 }
 
 export interface DepartureCallbacks {

@@ -18,7 +18,7 @@ import type { Spec } from '#core/spec/spec.ts'
 
 const empty = (): Spec =>
   resolveTopology(
-    networkTopology('home', '10.84.3.0/24'),
+    networkTopology('home', '10.84.3.0/24', 'members'),
     { entities: new Map(), lans: new Map() },
     null,
     new Map()

@@ -182,8 +182,8 @@ test('the next daemon replaces a door that has other rules than it would load', 
 })
 
 test('a restart of the daemon restores an address that another program removed', async () => {
-  succeeded(await h3.run(['ip', 'address', 'flush', 'dev', 'violin0']))
   await h3.stopDaemon()
+  succeeded(await h3.run(['ip', 'address', 'flush', 'dev', 'violin0']))
   await h3.startDaemon()
   await reaches(h3, '10.84.3.1')
 })

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { doorLeaseMs } from '#daemon/doors/lease.ts'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
-import { killSlices, nearMs, until } from '../e2e/world.ts'
+import { killSlices, nearMs, show, until } from '../e2e/world.ts'
 import { buildRelease } from './release.ts'
 
 const reachesOwner = (host: LabHost): Promise<unknown> =>
@@ -52,5 +52,15 @@ test('a private network works after an upgrade from 0.2.0, and after the way bac
     (all) => all.length === 0,
     2 * doorLeaseMs
   )
+  await reachesOwner(h2)
+  // The upgraded creator writes into the record who may join. The older member still leaves and joins.
+  const version = async (): Promise<number> => (await show(h2, 'home')).version
+  const before = await version()
+  await h1.stopDaemon()
+  h1.program = violinProgram()
+  await h1.startDaemon()
+  await until('the next version', version, (now) => now === before + 1)
+  await h2.violin('network', 'leave', 'home')
+  await h2.violin('network', 'join', 'home')
   await reachesOwner(h2)
 })

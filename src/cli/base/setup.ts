@@ -24,6 +24,18 @@ export async function ensureHost(context: Context, options: NewHost): Promise<vo
     reportLine(`keep its root key in a safe place, away from this host: ${created.rootKeyFile}`)
   }
   await ensureDaemon(context)
+  await assertNamed(context, options)
+}
+
+/** Throws ViolinError `refused` if the options would give a member another name. */
+export async function assertNamed({ service }: Context, { name }: NewHost): Promise<void> {
+  const current = name === undefined ? name : (await service.about({})).name
+  if (current !== name)
+    throw new ViolinError(
+      'refused',
+      `this host is named ${current}, and --name names only a new host`,
+      'omit --name'
+    )
 }
 
 /** Joins the mesh of an invite, and starts the daemon. Throws ViolinError. */

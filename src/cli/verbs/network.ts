@@ -7,7 +7,7 @@ import { milliseconds, table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { describePath } from '../base/path.ts'
 import { showProgress } from '../base/progress.ts'
-import { ensureHost, joinMesh } from '../base/setup.ts'
+import { assertNamed, ensureHost, joinMesh } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
 import { announceFlag, type JsonFlag, jsonFlag, nameFlag } from './common.ts'
 
@@ -18,7 +18,7 @@ const inviteHours = 24
 interface OptionFlags extends JsonFlag {
   readonly name?: string
   readonly route?: readonly string[]
-  readonly 'accept-routes'?: boolean
+  readonly acceptRoutes?: boolean
 }
 
 const optionFlags = {
@@ -31,7 +31,8 @@ const optionFlags = {
     placeholder: 'NETWORK',
     brief: 'Route packets of the others to a subnet of this site, such as 192.168.7.0/24'
   },
-  'accept-routes': {
+  // The parser finds the negation only of a name in camel case.
+  acceptRoutes: {
     kind: 'boolean',
     optional: true,
     brief: 'Use such routes of the others (default: no, so that nobody can redirect the traffic of this host)'
@@ -147,6 +148,7 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
   async func({ via = [], ...flags }, what) {
     const isInvite = what.startsWith(tokenPrefix) || what.startsWith('@') || what === '-'
     if (isInvite) await joinMesh(this, await readToken(what), { via, ...nameOf(flags) })
+    else await assertNamed(this, flags)
     const joining = this.service.joinNetwork({ ...optionsOf(flags), ...(isInvite ? {} : { name: what }) })
     await showProgress(joining, flags.json === true, 'looking for the private network')
   }
@@ -212,7 +214,8 @@ function textOf({
   owner,
   members,
   acceptsRoutes,
-  detached
+  detached,
+  warnings = []
 }: NetworkShow): ReturnType<typeof styled> {
   const cells = members.map((member) => [
     member.name,
@@ -226,6 +229,7 @@ function textOf({
   return styled(
     line(`${name} (${subnet ?? ''}), owned by ${owner}`),
     ...detachedLines({ name, detached }),
+    ...warnings.map((warning) => line(warning)),
     line(),
     table(['member', 'address', 'connection', 'rtt', 'routes'], cells),
     ...(isOffered && !acceptsRoutes ? [line(), line(hint)] : [])
@@ -245,7 +249,7 @@ function optionsOf(flags: OptionFlags): {
   readonly routes?: readonly string[]
   readonly acceptRoutes?: boolean
 } {
-  const accepts = flags['accept-routes']
+  const accepts = flags.acceptRoutes
   return {
     ...(flags.route === undefined ? {} : { routes: flags.route }),
     ...(accepts === undefined ? {} : { acceptRoutes: accepts })

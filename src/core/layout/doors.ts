@@ -75,8 +75,8 @@ export function isGuestHost({ lans, entities, offers = [] }: Spec, host: HostId)
 }
 
 /**
- * Returns a topology with the current guests, except those whose vLAN it removes. Throws ViolinError `name-taken` if
- * the topology gives a guest's name to another entity.
+ * Returns a topology with the current guests, except those whose vLAN it removes. A private network stays one. Throws
+ * ViolinError `name-taken` if the topology gives a guest's name to another entity.
  */
 export function withGuests(topology: Topology, formerSpec: Spec | null): Topology {
   const lans = new Set(topology.lans.map(({ name }) => name))
@@ -91,7 +91,12 @@ export function withGuests(topology: Topology, formerSpec: Spec | null): Topolog
       `${duplicate.name} is already the name of a host attached to ${duplicate.nics[0]?.lan}`,
       'rename it in the file, or detach the other: `violin detach` on its host, or `violin offer --withdraw` here'
     )
-  return guests.length === 0 ? topology : { ...topology, entities: [...topology.entities, ...guests] }
+  const admit = topology.admit ?? formerSpec?.admit
+  return {
+    ...topology,
+    ...(admit === undefined ? {} : { admit }),
+    entities: [...topology.entities, ...guests]
+  }
 }
 
 /** Returns a spec that offers a vLAN to another owner's host. */

@@ -4,11 +4,12 @@
  * address as the next hop.
  */
 import { ViolinError } from '../base/errors.ts'
+import type { HostId } from '../base/ids.ts'
 import { formatIpv4, parseSubnet } from '../ip/ipv4.ts'
 import { type Network, overlaps, parseNetwork } from '../ip/networks.ts'
 import type { Spec, SpecEntity, SpecRoute, Topology } from '../spec/spec.ts'
 import { withoutPrefixLength } from './addresses.ts'
-import { isAttached } from './doors.ts'
+import { isAttached, withoutEntity } from './doors.ts'
 
 /** The vLAN of a network. */
 export const networkLan = 'lan'
@@ -42,8 +43,25 @@ export function checkSubnet(text: string): string {
 }
 
 /** Returns the topology of a new network, without members. */
-export function networkTopology(name: string, subnet: string): Topology {
-  return { name, lans: [{ name: networkLan, subnet, vswitch: [] }], entities: [] }
+export function networkTopology(name: string, subnet: string, admit: NonNullable<Spec['admit']>): Topology {
+  return { name, admit, lans: [{ name: networkLan, subnet, vswitch: [] }], entities: [] }
+}
+
+/** Returns whether a host can join a private network by itself. */
+export function mayJoin({ admit, offers = [] }: Spec, host: HostId): boolean {
+  return admit === 'members' || (admit === 'approved' && offers.some(({ to }) => to === host))
+}
+
+/** Returns the entry of a host in a private network. */
+export function entryOf(spec: Spec | null, host: HostId): SpecEntity | undefined {
+  return spec?.entities.find((entity) => isAttached(entity) && entity.hosts[0] === host)
+}
+
+/** Returns a spec without the entries of some hosts; the same object if it has none of them. */
+export function withoutAttachedHosts(spec: Spec, isGone: (host: HostId) => boolean): Spec {
+  return spec.entities
+    .filter((entity) => isAttached(entity) && entity.hosts.some(isGone))
+    .reduce((before, { name }) => withoutEntity(before, name), spec)
 }
 
 /** Returns the routes that a member can offer, as written in records. Throws ViolinError `usage`. */
@@ -80,13 +98,18 @@ export function offeredRoutes(entity: SpecEntity): readonly string[] {
 
 /**
  * Returns the routes that a member can accept from the others. Omits networks that are not private (RFC 1918), and
- * those that overlap the VIOLIN's own subnets or an earlier offer.
+ * those that overlap the VIOLIN's own subnets or an earlier offer. Offers of dead hosts come last.
  */
-export function acceptableRoutes({ lans, entities }: Spec, self: string): readonly SpecRoute[] {
+export function acceptableRoutes(
+  { lans, entities }: Spec,
+  self: string,
+  isDead: (host: HostId) => boolean = () => false
+): readonly SpecRoute[] {
   const used = lans.flatMap(({ subnet }) => (subnet === undefined ? [] : [parseNetwork(subnet) as Network]))
   const routes: SpecRoute[] = []
-  for (const entity of entities) {
-    if (entity.name === self) continue
+  const rank = ({ hosts }: SpecEntity): number => Number(hosts.some(isDead))
+  const routers = entities.filter((entity) => entity.name !== self && offeredRoutes(entity).length > 0)
+  for (const entity of routers.toSorted((a, b) => rank(a) - rank(b))) {
     for (const to of offeredRoutes(entity)) {
       const network = parseNetwork(to)
       if (network === null || !siteNetworks.some((siteNetwork) => contains(siteNetwork, network))) continue

@@ -40,6 +40,8 @@ export interface ViolinWords {
   readonly rendezvous?: string
   readonly placement?: PlacementPolicy
   readonly threads?: number
+  /** Present: the VIOLIN is a private network. */
+  readonly admit?: 'members' | 'approved'
 }
 
 export const violinWords: Words<ViolinWords> = {
@@ -56,6 +58,13 @@ export const violinWords: Words<ViolinWords> = {
     brief:
       'Threads that forward frames on each host, so that a VIOLIN can use several processor cores (default: 1)',
     format: 6
+  },
+  admit: {
+    type: choice(['members', 'approved']),
+    brief:
+      'Makes its first vLAN a private network, for all `members` of the mesh or for those `approved` by `violin offer`',
+    // Hosts of release 0.2.0 ignore it, and admit only to networks that they created.
+    format: 2
   }
 }
 

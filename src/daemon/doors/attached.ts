@@ -7,7 +7,7 @@ import { offeredRoutes } from '#core/layout/networks.ts'
 import { attachedRules } from '#core/doors/jetway-rules.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
-import { overlaps, parseNetwork } from '#core/ip/networks.ts'
+import { type Network, overlaps, parseNetwork } from '#core/ip/networks.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecEntity, SpecLan, SpecRoute } from '#core/spec/spec.ts'
 import { openPipe } from '#syscalls/files/pipe.ts'
@@ -23,26 +23,46 @@ type AttachedPlan = Pick<DoorPlan, 'entity' | 'lan' | 'device' | 'reach' | 'ownP
 
 /** Networks that every interface has. */
 const commonNetworks: ReadonlySet<string> = new Set(['fe80::/64', 'ff00::/8', '224.0.0.0/4'])
-const routeRows = z.array(z.object({ dst: z.string(), dev: z.string().optional() }))
+const routeRows = z.array(
+  z.object({
+    dst: z.string(),
+    dev: z.string().optional(),
+    gateway: z.string().optional(),
+    table: z.string().optional()
+  })
+)
 
-/** Returns the networks to which this host has routes, apart from the default one. Throws ViolinError. */
-export async function ownRoutes(
-  family: '-4' | '-6'
-): Promise<readonly { readonly to: string; readonly dev: string }[]> {
-  const rows = routeRows.parse(await ipJson(family, 'route', 'show', 'table', 'all'))
-  return rows.flatMap(({ dst, dev }) => (dst === 'default' ? [] : [{ to: dst, dev: dev ?? '' }]))
+interface OwnRoute {
+  readonly to: string
+  readonly dev: string
+  /** It leads to a gateway, and is in the main table. A route to a part of it takes precedence, as over the default route. */
+  readonly isSummary: boolean
 }
 
-/** Returns a function that finds a route of this host that overlaps with a network. */
-async function ownRouteFinder(): Promise<(cidr: string) => { to: string; dev: string } | undefined> {
+/** Returns the networks to which this host has routes, apart from the default one. Throws ViolinError. */
+export async function ownRoutes(family: '-4' | '-6'): Promise<readonly OwnRoute[]> {
+  const rows = routeRows.parse(await ipJson(family, 'route', 'show', 'table', 'all'))
+  return rows.flatMap(({ dst, dev = '', gateway, table }) =>
+    dst === 'default' ? [] : [{ to: dst, dev, isSummary: gateway !== undefined && table === undefined }]
+  )
+}
+
+/** Returns a function that finds a route of this host that overlaps with a network, and is no summary around it. */
+async function ownRouteFinder(): Promise<(cidr: string) => OwnRoute | undefined> {
   const routes = await Promise.all([ownRoutes('-4'), ownRoutes('-6')])
-  const ownNetworks = routes.flat().flatMap(({ to, dev }) => {
-    const network = commonNetworks.has(to) ? null : parseNetwork(to)
-    return network === null ? [] : [{ network, to, dev }]
+  const ownNetworks = routes.flat().flatMap((route) => {
+    const network = commonNetworks.has(route.to) ? null : parseNetwork(route.to)
+    return network === null ? [] : [{ ...route, network }]
   })
   return (cidr) => {
     const network = parseNetwork(cidr)
-    return network === null ? undefined : ownNetworks.find((one) => overlaps(one.network, network))
+    const size = ({ first, last }: Network): bigint => last - first
+    return ownNetworks.find(
+      (one) =>
+        network !== null &&
+        overlaps(one.network, network) &&
+        !(one.isSummary && size(one.network) > size(network))
+    )
   }
 }
 
@@ -69,6 +89,10 @@ export async function assertNoOverlap(lan: Pick<SpecLan, 'name' | 'subnet' | 'ip
  */
 export async function usableRoutes(entity: SpecEntity, lan: SpecLan): Promise<SpecEntity['routes']> {
   await assertNoOverlap(lan)
+  return freeRoutes(entity)
+}
+
+async function freeRoutes(entity: SpecEntity): Promise<SpecEntity['routes']> {
   const findRoute = await ownRouteFinder()
   const offered = offeredRoutes(entity)
   return entity.routes.filter(
@@ -97,19 +121,28 @@ async function createInterface(
     tap = openTap(device, { offload })
     configureInterface(device, { mac, mtu, txQueueLength })
     isolateInterface(device, ips.some(isIpv6))
-    await ip([
-      // `nodad`: the check for duplicate addresses is not necessary, because the owner assigned the address to this
-      // host.
-      ...ips.map((address) => `address add ${address} dev ${device}${isIpv6(address) ? ' nodad' : ''}`),
-      `link set ${device} up`,
-      ...routes.map(routeCommand(device))
-    ])
+    await enableInterface(device, ips, routes)
     return { tap, table }
   } catch (error: unknown) {
     if (tap !== null) close(tap)
     await table.close()
     throw error
   }
+}
+
+/** Throws ViolinError. */
+async function enableInterface(
+  device: string,
+  ips: readonly string[],
+  routes: readonly SpecRoute[]
+): Promise<void> {
+  await ip([
+    // `nodad`: the check for duplicate addresses is not necessary, because the owner assigned the address to this
+    // host.
+    ...ips.map((address) => `address replace ${address} dev ${device}${isIpv6(address) ? ' nodad' : ''}`),
+    `link set ${device} up`,
+    ...routes.map(routeCommand(device))
+  ])
 }
 
 /** Opens the attachment. Throws ViolinError, SyscallError. */
@@ -178,6 +211,13 @@ function leasedDoor(plan: AttachedPlan, lease: Lease): AdoptedDoor {
     // The slice notices the loss of the TAP or the lease, and requests the door again.
     broken: new Promise(() => undefined),
     close: () => watch.close().then(() => lease.end()),
+    async restore() {
+      const ips = addressesOf(plan.entity)
+      if (await isUpWith(plan.device, ips)) return
+      const routes = await freeRoutes(plan.entity)
+      if (lease.isHeld) await enableInterface(plan.device, ips, routes)
+      await watch.check()
+    },
     release: () => watch.close().then(() => lease.release())
   }
 }

@@ -49,6 +49,8 @@ export interface Door {
   close(): Promise<void>
   /** Leaves the door open for the next daemon, until its lease ends. Absent: the door has no lease. */
   readonly release?: () => Promise<void>
+  /** Undoes what another program did to its addresses and its link. Absent: the door cannot. */
+  readonly restore?: () => Promise<void>
 }
 
 /** A door whose descriptors the slice already has. */

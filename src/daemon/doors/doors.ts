@@ -201,6 +201,12 @@ export class Doors {
     }
   }
 
+  /** Gives the interface of an open door its addresses again. Throws ViolinError. */
+  restore(violin: ViolinId, entity: string): Promise<void> {
+    const key = keyOf(violin, entity)
+    return this.#inTurn(key, async () => this.#open.get(key)?.restore?.())
+  }
+
   /** Resolves when all operations for a VIOLIN are done. */
   async waitIdle(violin: ViolinId): Promise<void> {
     await Promise.all([...this.#turns].flatMap(([key, turn]) => (key.startsWith(`${violin} `) ? [turn] : [])))

@@ -6,7 +6,7 @@
  *       fifo          from the daemon to the holder: `renew` or `end`
  *       lease.json    the door's entity, rules and processes
  */
-import { closeSync, constants, openSync, writeSync } from 'node:fs'
+import { closeSync, constants, existsSync, openSync, writeSync } from 'node:fs'
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
@@ -31,7 +31,7 @@ const leasesFolder = 'doors'
  */
 const holderScript = (): string => `trap '' HUP INT
 trap exit TERM
-trap '${programPath('ip')} link set "$1" down; rm -rf "$2"' EXIT
+trap 'rm -rf "$2"; ${programPath('ip')} link set "$1" down' EXIT
 while :; do
   while read -r word; do [ "$word" = renew ] || exit; done
   read -r -t ${doorLeaseMs / 1_000} word <>/proc/self/fd/0 && [ "$word" = renew ] || exit
@@ -130,6 +130,11 @@ export class Lease {
   /** The firewall rules that are in force; null: their keeper has exited. */
   get rules(): readonly string[] | null {
     return this.#stored.processes.every(isAlive) ? this.#stored.rules : null
+  }
+
+  /** Whether the lease lasts. It is false before the holder disables the interface. */
+  get isHeld(): boolean {
+    return this.rules !== null && existsSync(this.#folder)
   }
 
   /** Stops renewing the lease. It ends after {@link doorLeaseMs}, unless another daemon renews it. */

@@ -1,18 +1,21 @@
 /**
  * Reads the IPv4 addresses of this host, and notices when a door loses one. NetworkManager and systemd-networkd flush an
- * interface that their configuration matches. Adding the address again would only start a fight.
+ * interface that their configuration matches.
  */
 import * as z from 'zod'
 import { isIpv6, withoutPrefixLength } from '#core/layout/addresses.ts'
 import { ipJson, monitorNetwork } from './tools.ts'
 
-const addressRows = z.array(z.object({ addr_info: z.array(z.object({ local: z.string().optional() })) }))
+const addressRows = z.array(
+  z.object({
+    flags: z.array(z.string()).default([]),
+    addr_info: z.array(z.object({ local: z.string().optional() }))
+  })
+)
 
-/** Returns the addresses of one interface, or of all. Throws ViolinError. */
-export async function ownAddresses(device?: string): Promise<ReadonlySet<string>> {
-  const rows = addressRows.parse(
-    await ipJson('-4', 'address', 'show', ...(device === undefined ? [] : ['dev', device]))
-  )
+/** Throws ViolinError. */
+export async function ownAddresses(): Promise<ReadonlySet<string>> {
+  const rows = addressRows.parse(await ipJson('-4', 'address', 'show'))
   return new Set(rows.flatMap(({ addr_info: info }) => info.flatMap(({ local }) => local ?? [])))
 }
 
@@ -25,10 +28,13 @@ export async function isUpWith(device: string, addresses: readonly string[]): Pr
 
 /** Returns why an interface passes no traffic; empty: it has all `addresses`, or it is gone and its door closes. */
 export async function lostAddressReason(device: string, addresses: readonly string[]): Promise<string> {
-  const present = await ownAddresses(device).catch(() => null)
-  const lost = addresses.find((one) => !isIpv6(one) && present?.has(withoutPrefixLength(one)) === false)
-  if (lost === undefined) return ''
-  return `another program removed the address of ${device}; exclude it from NetworkManager and systemd-networkd (docs/guides/jetway.md), then restart the daemon`
+  const [link] =
+    addressRows.safeParse(await ipJson('address', 'show', 'dev', device).catch(() => null)).data ?? []
+  if (link === undefined) return ''
+  const present = link.addr_info.map(({ local }) => local)
+  const isLost = addresses.some((one) => !isIpv6(one) && !present.includes(withoutPrefixLength(one)))
+  if (!isLost && link.flags.includes('UP')) return ''
+  return `another program ${isLost ? 'removed the address of' : 'disabled'} ${device}; exclude it from NetworkManager and systemd-networkd (docs/guides/jetway.md), then restart the daemon`
 }
 
 /** Reports {@link lostAddressReason} after every change of this host's addresses, until the result is closed. */
@@ -36,7 +42,7 @@ export function watchAddresses(
   device: string,
   addresses: readonly string[],
   onBlocked: (why: string) => void
-): { close(): Promise<void> } {
+): { check(): Promise<void>; close(): Promise<void> } {
   let checking = Promise.resolve()
   let isDue = false
   let isClosed = false
@@ -53,6 +59,10 @@ export function watchAddresses(
   const monitor = monitorNetwork('addresses', check, () => undefined)
   check()
   return {
+    check() {
+      check()
+      return checking
+    },
     close() {
       isClosed = true
       monitor.close()

@@ -290,7 +290,7 @@ export function deleteOnExit(device: string, namespace: number): Pick<Door, 'bro
 /** Objects that `ip monitor` can watch. */
 const monitors = {
   routes: ['-4', 'monitor', 'route', 'address'],
-  addresses: ['-4', 'monitor', 'address'],
+  addresses: ['-4', 'monitor', 'address', 'link'],
   links: ['monitor', 'link']
 } as const
 

@@ -111,9 +111,13 @@ export class Attachments {
     )
   }
 
-  /** Removes attachments from the records that an earlier run of the daemon left there. */
-  async removeStale(): Promise<void> {
-    for (const { violin, entity } of this.#stale())
+  /**
+   * Removes attachments from the records that an earlier run of the daemon left there. The entry in a private network
+   * stays unless this host has left it, so that a restored host gets its address again.
+   */
+  async removeStale(hasLeft: (violin: ViolinId) => boolean): Promise<void> {
+    const stale = this.#stale().filter(({ violin }) => violin.spec?.admit === undefined || hasLeft(violin.id))
+    for (const { violin, entity } of stale)
       await this.remove(violin.id, entity.name).catch((error: unknown) =>
         this.#parts.eventLog.add('not-detached', violin, errorData(error).message)
       )

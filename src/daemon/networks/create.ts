@@ -14,6 +14,7 @@ import { Attachments } from './attachments.ts'
 import { NetworkAdmission } from './network-admission.ts'
 import { NetworkMemberships } from './network-memberships.ts'
 import { NetworkNames } from './network-names.ts'
+import { NetworkUpkeep } from './network-upkeep.ts'
 import { Networks } from './networks.ts'
 import { Offers } from './offers.ts'
 import type { Status } from '../status/create.ts'
@@ -39,6 +40,7 @@ export interface HostNetworks {
   readonly networks: Networks
   readonly admission: NetworkAdmission
   readonly memberships: NetworkMemberships
+  readonly upkeep: NetworkUpkeep
 }
 
 /** Must run before the first reconciliation, because it reserves the attachments of this host's private networks. */
@@ -66,9 +68,11 @@ export function createNetworks(
   }
   const attachments = new Attachments(attaching)
   const memberships = new NetworkMemberships(store)
-  const admission = new NetworkAdmission({ self, records, peers, mesh, changes, memberships })
+  const admission = new NetworkAdmission({ self, records, peers, mesh, changes, violins, memberships })
+  const upkeep = new NetworkUpkeep({ records, peers, violins, changes, memberships, eventLog })
+  cleanup.defer(() => upkeep.close())
   const names = new NetworkNames(() => settings.hostsFile, dir)
   const networks = new Networks({ ...attaching, attachments, admission, memberships, names, changes })
   cleanup.defer(() => networks.close())
-  return { offers, attachments, networks, admission, memberships }
+  return { offers, attachments, networks, admission, memberships, upkeep }
 }

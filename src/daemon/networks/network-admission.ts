@@ -1,13 +1,19 @@
 /**
- * Admits hosts to the networks of this host's owner. A member sends its request to the host that created the network,
- * because only the network's owner can sign the change. The mesh connection authenticates the member.
+ * Admits hosts to the networks of this host's owner. A member sends its request to a host with the owner's key, because
+ * only that can sign the change. The mesh connection authenticates the member.
  */
 import * as z from 'zod'
-import { ViolinError } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Shape } from '#core/base/fields.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
-import { isAttached, withEntity } from '#core/layout/doors.ts'
-import { checkOfferedRoutes, maxOfferedRoutes, withOfferedRoutes } from '#core/layout/networks.ts'
+import { withEntity } from '#core/layout/doors.ts'
+import {
+  checkOfferedRoutes,
+  entryOf,
+  maxOfferedRoutes,
+  mayJoin,
+  withOfferedRoutes
+} from '#core/layout/networks.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
@@ -18,6 +24,7 @@ import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { freeName } from './attachments.ts'
+import type { Violins } from '../status/violins.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
 
 /**
@@ -76,6 +83,7 @@ export interface NetworkAdmissionParts {
   readonly peers: Peers
   readonly mesh: Mesh
   readonly changes: ViolinEditor
+  readonly violins: Violins
   readonly memberships: NetworkMemberships
 }
 
@@ -104,15 +112,30 @@ export class NetworkAdmission {
           return (answer?.networks ?? []).map((one) => ({ ...one, id: one.id as ViolinId, owner }))
         })
     )
-    return answers.flat()
+    // Each host with the owner's key answers.
+    return [...new Map(answers.flat().map((one) => [one.id, one])).values()]
   }
 
-  /** Joins a network of another owner. Throws ViolinError `refused`, `nobody-reachable`. */
-  async request({ id, owner }: OfferedNetwork, routes: readonly string[]): Promise<Admitted> {
+  /** Joins a network through the first of its owner's hosts that admits this one. Throws ViolinError. */
+  async request(id: ViolinId, owners: readonly HostId[], routes: readonly string[]): Promise<Admitted> {
     const { mesh, peers } = this.#parts
-    await peers.connect(owner)
-    const signal = AbortSignal.timeout(joinTimeoutMs)
-    return networkJoinProtocol.ask(mesh, owner, { violin: id, routes }, signal)
+    let refusal: unknown = null
+    for (const owner of owners.toSorted((a, b) => Number(mesh.isMember(b)) - Number(mesh.isMember(a))))
+      try {
+        await peers.connect(owner)
+        const signal = AbortSignal.timeout(joinTimeoutMs)
+        return await networkJoinProtocol.ask(mesh, owner, { violin: id, routes }, signal)
+      } catch (error: unknown) {
+        if (errorData(error).code !== 'nobody-reachable') refusal ??= error
+      }
+    throw (
+      refusal ??
+      new ViolinError(
+        'nobody-reachable',
+        `only the owner of the private network can sign this, and ${owners.map((host) => peers.nameOf(host)).join(' and ')} cannot be reached`,
+        'start that host, or give its owner key to another one (docs/guides/keys.md)'
+      )
+    )
   }
 
   /** Attaches a host to a network of this owner, or changes its routes there. Throws ViolinError. */
@@ -122,7 +145,7 @@ export class NetworkAdmission {
     const previous = records.view.violins.get(id)
     let entity = ''
     const violin = await changes.change(id, (spec) => {
-      const formerEntity = entityOf(spec, host)
+      const formerEntity = entryOf(spec, host)
       const name = formerEntity?.name ?? freeName(spec, peers.nameOf(host))
       entity = name
       const [lan] = spec.lans
@@ -139,28 +162,29 @@ export class NetworkAdmission {
 
   /** Returns the networks of this owner that a member may see. */
   #networksFor(from: HostId): z.infer<typeof offeredNetworks> {
-    const { memberships, records } = this.#parts
-    const networks = memberships.all().flatMap(([id, { admits }]) => {
-      const violin = records.view.violins.get(id)
-      if (admits === null || violin?.spec == null) return []
-      const subnet = violin.spec.lans[0]?.subnet ?? null
-      return [{ id, name: violin.name, subnet, open: this.#mayJoin(violin, from) }]
+    const networks = [...this.#parts.records.view.violins.values()].flatMap((violin) => {
+      const spec = this.#ownNetwork(violin)
+      if (spec === null) return []
+      return [
+        { id: violin.id, name: violin.name, subnet: spec.lans[0]?.subnet ?? null, open: mayJoin(spec, from) }
+      ]
     })
     return { networks }
   }
 
-  #mayJoin({ id, spec }: ViolinView, from: HostId): boolean {
-    const admits = this.#parts.memberships.get(id)?.admits ?? null
-    return (
-      admits === 'members' || (admits === 'offered' && spec?.offers?.some(({ to }) => to === from) === true)
-    )
+  /** Returns the spec of a private network of this owner; null: the VIOLIN is none. */
+  #ownNetwork(violin: ViolinView | undefined): Spec | null {
+    const { violins, memberships } = this.#parts
+    if (violin?.spec == null || !violins.isMine(violin)) return null
+    const spec = memberships.withAdmission(violin.id, violin.spec)
+    return spec.admit === undefined ? null : spec
   }
 
   async #admitMember(id: ViolinId, from: HostId, routes: readonly string[]): Promise<Admitted> {
     const { records, peers, self } = this.#parts
     const violin = records.view.violins.get(id)
-    if (violin !== undefined && this.#mayJoin(violin, from))
-      return this.admit(id, from, checkOfferedRoutes(routes))
+    const spec = this.#ownNetwork(violin)
+    if (spec !== null && mayJoin(spec, from)) return this.admit(id, from, checkOfferedRoutes(routes))
     throw needsOffer(violin?.name ?? 'the private network', peers.nameOf(self), peers.nameOf(from))
   }
 }
@@ -172,10 +196,6 @@ export function needsOffer(network: string, owner: string, host: string): Violin
     `${network} admits only hosts that its owner approves`,
     `run on ${owner}, and then join again: violin offer ${network}/lan --to ${host}`
   )
-}
-
-function entityOf(spec: Spec, host: HostId): SpecEntity | undefined {
-  return spec.entities.find((entity) => isAttached(entity) && entity.hosts[0] === host)
 }
 
 function withChanged(spec: Spec, changed: SpecEntity): Spec {

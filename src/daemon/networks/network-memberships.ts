@@ -2,6 +2,7 @@
 import * as z from 'zod'
 import type { ViolinId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
+import type { Spec } from '#core/spec/spec.ts'
 import type { Store } from '#store/contract.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 
@@ -21,7 +22,7 @@ export interface NetworkMembership {
   readonly entity: string | null
   /** First version of the VIOLIN that contains this host's entity. */
   readonly version: number
-  /** Hosts that can join by request: all members, or those with an offer. Null: another host created the network. */
+  /** As `admit` of the record, which release 0.2.0 does not know. Null: another host created the network. */
   readonly admits: 'members' | 'offered' | null
   /** Networks behind this host that it advertises to the other members. */
   readonly routes: readonly string[]
@@ -47,6 +48,13 @@ export class NetworkMemberships {
 
   all(): readonly (readonly [ViolinId, NetworkMembership])[] {
     return [...this.#rows]
+  }
+
+  /** Returns a spec with `admit`, if this host created the network and its record lacks that; else the same object. */
+  withAdmission(violin: ViolinId, spec: Spec): Spec {
+    const admits = this.get(violin)?.admits ?? null
+    if (spec.admit !== undefined || admits === null) return spec
+    return { ...spec, admit: admits === 'members' ? 'members' : 'approved' }
   }
 
   async set(violin: ViolinId, row: NetworkMembership): Promise<void> {

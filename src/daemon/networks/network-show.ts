@@ -3,7 +3,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { withoutPrefixLength } from '#core/layout/addresses.ts'
 import { isAttached } from '#core/layout/doors.ts'
-import { offeredRoutes } from '#core/layout/networks.ts'
+import { entryOf, offeredRoutes } from '#core/layout/networks.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { NetworkMember, NetworkRow, NetworkShow } from '#api/results.ts'
@@ -12,14 +12,19 @@ import { pingHost } from '../peers/ping.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { SliceStatus } from '#slice/status.ts'
+import { overdueRenewal } from '#core/records/renewal.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { NetworkAdmission } from './network-admission.ts'
-import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
-import type { Networks } from './networks.ts'
+import type { NetworkMemberships } from './network-memberships.ts'
+import type { Host } from '../peers/host.ts'
+import type { Violins } from '../status/violins.ts'
+import { knownNetworks, type Networks } from './networks.ts'
 import { type Detours, findDetours } from '../status/detours.ts'
 import { wayTo } from '../status/paths.ts'
 
 interface Parts {
+  readonly host: Host
+  readonly violins: Violins
   readonly mesh: Mesh
   readonly records: Records
   readonly peers: Peers
@@ -31,11 +36,8 @@ interface Parts {
 
 /** Returns the networks of this host and of connected members. */
 export async function listNetworks(parts: Parts): Promise<readonly NetworkRow[]> {
-  const { memberships, records, peers, admission } = parts
-  const ownNetworks = memberships.all().flatMap(([id, row]) => {
-    const violin = records.view.violins.get(id)
-    return violin?.spec == null ? [] : [rowOf(violin, row, parts)]
-  })
+  const { peers, admission } = parts
+  const ownNetworks = knownNetworks(parts).map((violin) => rowOf(violin, parts))
   const others = (await admission.offered()).filter(({ id }) => !ownNetworks.some((one) => one.id === id))
   const rows = [
     ...ownNetworks,
@@ -56,20 +58,16 @@ export async function listNetworks(parts: Parts): Promise<readonly NetworkRow[]>
 /** Shows a network of this host, and pings its members. Throws ViolinError `not-running-here`. */
 export async function showNetwork(parts: Parts, name: string): Promise<NetworkShow> {
   const { memberships, records, slices } = parts
-  const matches = memberships.all().flatMap(([id, row]) => {
-    const violin = records.view.violins.get(id)
-    return violin?.spec != null && (violin.name === name || id === name) ? [{ violin, row }] : []
-  })
-  const [match] = matches
-  if (match === undefined || matches.length > 1)
+  const matches = knownNetworks(parts).filter((violin) => violin.name === name || violin.id === name)
+  const [violin] = matches
+  if (violin === undefined || matches.length > 1)
     throw new ViolinError(
-      match === undefined ? 'not-running-here' : 'ambiguous-name',
-      match === undefined
+      violin === undefined ? 'not-running-here' : 'ambiguous-name',
+      violin === undefined
         ? `this host is not in a private network ${name}`
         : `this host is in ${matches.length} private networks ${name}`,
-      match === undefined ? `join it: violin network join ${name}` : 'use an id: violin network list --json'
+      violin === undefined ? `join it: violin network join ${name}` : 'use an id: violin network list --json'
     )
-  const { violin, row } = match
   const attached = (violin.spec?.entities ?? []).filter(isAttached)
   const slice = slices.get(violin.id)
   // A large private network has trunks only between the members that exchange frames.
@@ -77,19 +75,30 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     trunks.some(({ peer, path }) => peer === host && path === 'direct')
   const detours = slice === null ? null : await findDetours(slice, parts.mesh.self, records.view, hasTrunk)
   const members = await Promise.all(attached.map((entity) => memberOf(parts, entity, detours)))
-  return { ...rowOf(violin, row, parts), members, acceptsRoutes: row.acceptsRoutes }
+  const overdue = overdueRenewal(parts.host.chain, records.now)
+  return {
+    ...rowOf(violin, parts),
+    ...(overdue === null ? {} : { warnings: [`${overdue.what}; ${overdue.remedy}`] }),
+    members,
+    acceptsRoutes: memberships.get(violin.id)?.acceptsRoutes === true
+  }
 }
 
-function rowOf(violin: ViolinView, row: NetworkMembership, { peers, networks }: Parts): NetworkRow {
+function rowOf(violin: ViolinView, { peers, networks, memberships, host }: Parts): NetworkRow {
   const entities = violin.spec?.entities ?? []
-  const ownEntity = entities.find(({ name }) => name === row.entity)
+  const row = memberships.get(violin.id)
+  const ownEntity = row?.entity === null ? undefined : entryOf(violin.spec, host.identity.id)
+  const detachedReason = ({ name }: SpecEntity): string | null =>
+    row === undefined
+      ? `it has no settings for it, as after a restore; run \`violin network join ${violin.name}\``
+      : networks.detachedReason(violin.id, name)
   return {
     name: violin.name,
     id: violin.id,
     owner: peers.nameOf(violin.ownerHost),
     subnet: violin.spec?.lans[0]?.subnet ?? null,
     address: ownEntity === undefined ? null : addressOf(ownEntity),
-    detached: ownEntity === undefined ? null : networks.detachedReason(violin.id, ownEntity.name),
+    detached: ownEntity === undefined ? null : detachedReason(ownEntity),
     members: entities.filter(isAttached).length,
     open: true
   }

@@ -15,22 +15,27 @@ import {
   acceptableRoutes,
   checkOfferedRoutes,
   checkSubnet,
+  entryOf,
   networkTopology,
-  subnetOf
+  offeredRoutes,
+  subnetOf,
+  withoutAttachedHosts
 } from '#core/layout/networks.ts'
 import { namesOf } from '#core/layout/addresses.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
+import type { Spec, SpecRoute } from '#core/spec/spec.ts'
 import type { NetworkOptions } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
-import { retryNotice } from '#slice/contract.ts'
 import { setAcceptedRoutes } from '../doors/accepted-routes.ts'
 import { assertNoOverlap, ownRoutes } from '../doors/attached.ts'
 import { assertHasDriver } from '../peers/drivers.ts'
 import { type AttachmentsParts, type Attachments } from './attachments.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
-import { needsOffer, type NetworkAdmission, type OfferedNetwork } from './network-admission.ts'
+import { type Admitted, needsOffer, type NetworkAdmission, type OfferedNetwork } from './network-admission.ts'
 import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
 import type { NetworkNames } from './network-names.ts'
+import { type Joined, NetworkRepair } from './network-repair.ts'
 
 /** Time limit for creating or deleting a network's VIOLIN. */
 const timeoutMs = 30_000
@@ -39,7 +44,7 @@ const timeoutMs = 30_000
  */
 const findTimeoutMs = 15_000
 const findAgainMs = 500
-/** Interval at which a failed update of the names and routes is repeated. */
+/** Interval at which a failed update of the names and routes is repeated, and routes leave a dead member. */
 const updateAgainMs = 5_000
 /** Maximum number of random subnets to try. */
 const maxSubnetTries = 64
@@ -57,6 +62,10 @@ export interface NetworksParts extends AttachmentsParts {
 /** Options of this host in a network. */
 type Options = Pick<NetworkMembership, 'routes' | 'acceptsRoutes'>
 
+interface Member extends Joined {
+  readonly row: NetworkMembership
+}
+
 export class Networks {
   readonly #parts: NetworksParts
   readonly #unlisten: readonly (() => void)[]
@@ -66,17 +75,21 @@ export class Networks {
   #isUpdateDue = false
   /** Why the last update failed; null: it succeeded. */
   #failure: string | null = null
-  /** Why attaching this host to a network last failed. The reason stays during further attempts. */
-  readonly #attachFailures = new Map<ViolinId, string>()
+  readonly #repair: NetworkRepair
+  /** The accepted routes of the last update, by network. */
+  #routes: readonly (readonly SpecRoute[])[] = []
 
   constructor(parts: NetworksParts) {
     this.#parts = parts
     const { memberships, doors, records, reconciler } = parts
     for (const [id, { entity, routes }] of memberships.all())
       if (entity !== null) doors.reserve(id, entity, { reach: routes, isLeased: true })
+    this.#repair = new NetworkRepair(parts, () => this.#joined())
     this.#unlisten = [records.onChange(() => this.update()), reconciler.violins.watch(() => this.update())]
     this.#timer = setInterval(() => {
-      if (this.#failure !== null) void this.#updateNow()
+      this.#repair.check()
+      const routes = this.#joined().map((one) => this.#routesOf(one))
+      if (this.#failure !== null || !isDeepEqual(routes, this.#routes)) void this.#updateNow()
     }, updateAgainMs)
     // The last daemon of this host may have ended before it could remove the names of a network.
     void this.#updateNow()
@@ -84,6 +97,7 @@ export class Networks {
 
   close(): void {
     clearInterval(this.#timer)
+    this.#repair.close()
     for (const unlisten of this.#unlisten) unlisten()
   }
 
@@ -111,36 +125,23 @@ export class Networks {
       )
     const subnet = request.subnet === undefined ? await freeSubnet() : checkSubnet(request.subnet)
     await assertNoOverlap({ name, subnet })
-    const topology = networkTopology(name, subnet)
+    const topology = networkTopology(name, subnet, approve ? 'approved' : 'members')
     for await (const row of changes.apply(topology, false, timeoutMs)) if (row.kind === 'warning') yield row
     const violin = violins.findOwned(name)
     const admits = approve ? 'offered' : 'members'
     await memberships.set(violin.id, { entity: null, version: violin.version, admits, ...options })
     yield { kind: 'step', text: `created the private network ${name}, ${subnet}` }
-    yield* this.#enter(violin.id, name, options, null)
+    yield* this.#enter(violin.id, name, options, [])
   }
 
   /** Attaches this host to a network, or changes its options there. Throws ViolinError. */
   async *join(request: NetworkOptions & { readonly name?: string }): AsyncGenerator<Progress, void, void> {
-    const { memberships, host, peers } = this.#parts
+    const { memberships, host, peers, violins } = this.#parts
     assertHasDriver(host, 'tap')
-    const knownNetwork = this.#known(request.name)
-    if (knownNetwork !== null) {
-      const row = memberships.get(knownNetwork.id) as NetworkMembership
-      const owner = {
-        id: knownNetwork.id,
-        name: knownNetwork.name,
-        owner: knownNetwork.ownerHost,
-        subnet: null,
-        open: true
-      }
-      const isMine = this.#parts.violins.isMine(knownNetwork)
-      return yield* this.#enter(
-        knownNetwork.id,
-        knownNetwork.name,
-        this.#optionsOf(request, row),
-        isMine ? null : owner
-      )
+    const known = this.#known(request.name)
+    if (known !== null) {
+      const options = this.#optionsOf(request, memberships.get(known.id) ?? null)
+      return yield* this.#enter(known.id, known.name, options, violins.isMine(known) ? [] : known.ownerHosts)
     }
     const options = this.#optionsOf(request, null)
     const network = await this.#find(request.name)
@@ -153,7 +154,7 @@ export class Networks {
       kind: 'step',
       text: `found the private network ${network.name} of ${peers.nameOf(network.owner)}`
     }
-    yield* this.#enter(network.id, network.name, options, network)
+    yield* this.#enter(network.id, network.name, options, [network.owner])
   }
 
   /**
@@ -177,8 +178,7 @@ export class Networks {
       for await (const one of changes.delete(violin.id, timeoutMs)) if (one.kind === 'warning') yield one
       await memberships.delete(violin.id)
     } else {
-      if (isMine) await memberships.set(violin.id, { ...row, entity: null })
-      else await memberships.delete(violin.id)
+      await memberships.set(violin.id, { ...row, entity: null })
       if (row.entity !== null) {
         const failure = await attachments.remove(violin.id, row.entity).then(
           () => null,
@@ -212,30 +212,15 @@ export class Networks {
 
   /** Returns why this host is not attached to a network of which it is a member; null: it is attached. */
   detachedReason(id: ViolinId, entity: string): string | null {
-    if (this.#parts.doors.deviceOf(id, entity) !== null) return null
-    return this.#attachFailures.get(id) ?? 'its interface is not open yet'
+    return this.#repair.detachedReason(id, entity)
   }
 
   /** Applies the current records: the members' names, the routes, and whether this host is still a member. */
   update(): void {
-    this.#noteAttachFailures()
+    this.#repair.check()
     if (this.#isUpdateDue || this.#parts.memberships.all().length === 0) return
     this.#isUpdateDue = true
     void this.#updateNow()
-  }
-
-  #noteAttachFailures(): void {
-    const joined = this.#joined()
-    for (const id of this.#attachFailures.keys())
-      if (!joined.some(({ violin }) => violin.id === id)) this.#attachFailures.delete(id)
-    for (const { violin, entity } of joined) {
-      const running = this.#parts.reconciler.violins.get(violin.id)
-      const status = running?.entities.get(entity)
-      if (running !== null && running.error !== '') this.#attachFailures.set(violin.id, running.error)
-      else if (status?.state === 'failed')
-        this.#attachFailures.set(violin.id, status.reason.replace(retryNotice, ''))
-      else if (status?.state === 'running') this.#attachFailures.delete(violin.id)
-    }
   }
 
   #updateNow(): Promise<void> {
@@ -255,11 +240,19 @@ export class Networks {
     return this.#updating
   }
 
-  /** Forgets networks that were deleted, or whose owner removed this host. */
+  /** Forgets networks that were deleted, or whose record no longer lists this host. */
   async #dropRemoved(): Promise<void> {
-    const { memberships, records, doors, eventLog } = this.#parts
-    for (const [id, { entity, version }] of memberships.all()) {
+    const { memberships, records, doors, eventLog, host } = this.#parts
+    for (const [id, { entity, version, admits }] of memberships.all()) {
       const violin = records.view.violins.get(id)
+      if (
+        entity === null &&
+        admits === null &&
+        entryOf(violin?.spec ?? null, host.identity.id) === undefined
+      ) {
+        await memberships.delete(id)
+        continue
+      }
       // A missing or outdated record may still be on its way.
       if (violin === undefined || violin.version < version) continue
       const isIn = violin.spec?.entities.some(({ name }) => name === entity) === true
@@ -274,9 +267,9 @@ export class Networks {
   #hostsRows(): readonly HostsRow[] {
     // Without the interface, packets to these addresses would take the default route.
     if (this.#parts.records.set.isRevoked(this.#parts.host.chain)) return []
-    const reachable = this.#joined().filter(({ violin }) => !this.#attachFailures.has(violin.id))
+    const reachable = this.#joined().filter(({ violin }) => !this.#repair.hasFailed(violin.id))
     return reachable.flatMap(({ violin, entity }) =>
-      namesOf(violin.spec as NonNullable<ViolinView['spec']>).map(({ name, ip }) => ({
+      namesOf(this.#withoutFormerMembers(violin)).map(({ name, ip }) => ({
         address: ip,
         name: `${name}.${violin.name}.${domain}`,
         // Do not redefine this host's own short name.
@@ -287,18 +280,28 @@ export class Networks {
 
   async #updateRoutes(): Promise<void> {
     const { doors } = this.#parts
-    for (const { violin, entity, row } of this.#joined()) {
+    const all = this.#joined()
+    this.#routes = all.map((one) => this.#routesOf(one))
+    for (const [index, { violin, entity }] of all.entries()) {
       const device = doors.deviceOf(violin.id, entity)
-      if (device === null) continue
-      await setAcceptedRoutes(
-        device,
-        row.acceptsRoutes && violin.spec !== null ? acceptableRoutes(violin.spec, entity) : []
-      )
+      // The kernel accepts no route through an interface without its address.
+      if (device !== null && doors.blockedReason(violin.id, entity) === '')
+        await setAcceptedRoutes(device, this.#routes[index] ?? [])
     }
   }
 
+  #routesOf({ violin, entity, row }: Member): readonly SpecRoute[] {
+    const isDead = (host: HostId): boolean => this.#parts.peers.stateOf(host) === 'dead'
+    return row.acceptsRoutes ? acceptableRoutes(this.#withoutFormerMembers(violin), entity, isDead) : []
+  }
+
+  /** The record lists a former member until its owner has signed the next version. */
+  #withoutFormerMembers({ spec }: ViolinView): Spec {
+    return withoutAttachedHosts(spec as Spec, (host) => this.#parts.peers.isFormerMember(host))
+  }
+
   /** Returns the networks to which this host is attached, sorted by name. */
-  #joined(): { readonly violin: ViolinView; readonly entity: string; readonly row: NetworkMembership }[] {
+  #joined(): Member[] {
     const { memberships, records } = this.#parts
     return memberships
       .all()
@@ -310,25 +313,34 @@ export class Networks {
   }
 
   /**
-   * Returns a network that this host created or joined, given by name or id. Without a name, returns the network if
-   * there is only one.
+   * Returns a network that this host has joined or its owner has, given by name or id. Without a name, returns the
+   * network if there is only one. Any member can list this host in a network, so that alone does not count.
    */
   #known(name: string | undefined): ViolinView | null {
-    const { memberships, records } = this.#parts
-    const joinedNetworks = memberships.all().flatMap(([id]) => records.view.violins.get(id) ?? [])
-    const named = joinedNetworks.filter(
-      (violin) => name === undefined || violin.name === name || violin.id === name
-    )
+    const { memberships, violins } = this.#parts
+    const named = knownNetworks(this.#parts)
+      .filter((violin) => memberships.get(violin.id) !== undefined || violins.isMine(violin))
+      .filter((violin) => name === undefined || violin.name === name || violin.id === name)
     return named.length === 1 ? (named[0] as ViolinView) : null
   }
 
-  /** Finds a network of a connected member. Throws ViolinError `unknown-violin`, `ambiguous-name`. */
+  /** Finds a network of a connected member, or one that lists this host. Throws ViolinError `unknown-violin`, `ambiguous-name`. */
   async #find(wanted: string | undefined): Promise<OfferedNetwork> {
     const { admission, peers, mesh } = this.#parts
     const [name, owner] = wanted?.split('@', 2) ?? []
     const end = performance.now() + findTimeoutMs
     for (;;) {
-      const all = await admission.offered()
+      const offered = await admission.offered()
+      const listing = knownNetworks(this.#parts)
+        .filter(({ id }) => !offered.some((one) => one.id === id) && this.#known(id) === null)
+        .map(({ id, name, ownerHost, spec }) => ({
+          id,
+          name,
+          owner: ownerHost,
+          subnet: spec?.lans[0]?.subnet ?? null,
+          open: true
+        }))
+      const all = [...offered, ...listing]
       const isLate = performance.now() > end
       // A host that has just joined the mesh may not know the names of the other members yet.
       if (!isLate && all.some(({ owner: host }) => peers.nameOf(host) === host)) {
@@ -347,40 +359,48 @@ export class Networks {
         throw new ViolinError(
           'unknown-violin',
           `no connected member has ${name === undefined ? 'a private network' : `the private network ${name}`}`,
-          names === '' ? 'create one: violin network create NAME' : `choose one of ${names}`
+          names === ''
+            ? 'start a host of its owner, or create one: violin network create NAME'
+            : `choose one of ${names}`
         )
       }
       await setTimeout(findAgainMs)
     }
   }
 
-  /**
-   * Adds this host to a network, and waits until it is attached. `from`: the network to request from another owner;
-   * null: the network belongs to this host's owner.
-   */
+  /** Adds this host to a network, and waits until it is attached. `owners`: the hosts to ask; none: it is its own. */
   async *#enter(
     id: ViolinId,
     name: string,
     options: Options,
-    from: OfferedNetwork | null
+    owners: readonly HostId[]
   ): AsyncGenerator<Progress, void, void> {
-    const { admission, memberships, doors, reconciler, attachments, host } = this.#parts
-    const self: HostId = host.identity.id
+    const { memberships, doors, reconciler, attachments } = this.#parts
     const formerMembership = memberships.get(id)
-    const { entity, version } =
-      from === null
-        ? await admission.admit(id, self, options.routes)
-        : await admission.request(from, options.routes)
+    const { entity, version } = await this.#admit(id, options.routes, owners)
     const admits = formerMembership?.admits ?? null
     await memberships.set(id, { entity, version, admits, ...options })
     doors.reserve(id, entity, { reach: options.routes, isLeased: true })
     reconciler.reconcile()
+    for (const joined of this.#joined()) if (joined.violin.id === id) await this.#repair.repair(joined)
     yield { kind: 'waiting', text: `attaching this host to ${name}` }
     const never = new AbortController().signal
     const attached = await attachments.waitAttached(id, entity, never, formerMembership?.entity === entity)
     await this.#updateNow()
     const place = attached === null ? '' : `: ${attached.ips.join(', ')} on ${attached.device}`
     yield { kind: 'done', text: `this host is ${entity} in the private network ${name}${place}` }
+  }
+
+  /** Returns this host's entry with these routes. Needs no owner if the record has it already. */
+  #admit(id: ViolinId, routes: readonly string[], owners: readonly HostId[]): Promise<Admitted> | Admitted {
+    const { admission, records, host } = this.#parts
+    const violin = records.view.violins.get(id)
+    const entry = entryOf(violin?.spec ?? null, host.identity.id)
+    if (violin !== undefined && entry !== undefined && isDeepEqual(offeredRoutes(entry), routes))
+      return { entity: entry.name, version: violin.version }
+    return owners.length === 0
+      ? admission.admit(id, host.identity.id, routes)
+      : admission.request(id, owners, routes)
   }
 
   #optionsOf({ routes, acceptRoutes }: NetworkOptions, formerOptions: Options | null): Options {
@@ -393,6 +413,20 @@ export class Networks {
       )
     return { routes: offered, acceptsRoutes: acceptRoutes ?? formerOptions?.acceptsRoutes ?? false }
   }
+}
+
+/** Returns the private networks that this host has joined, that its owner has, or whose record lists it. */
+export function knownNetworks({
+  records,
+  memberships,
+  violins,
+  host
+}: Pick<NetworksParts, 'records' | 'memberships' | 'violins' | 'host'>): ViolinView[] {
+  return [...records.view.violins.values()].filter((violin) => {
+    const { id, spec } = violin
+    if (spec?.admit === undefined) return spec !== null && memberships.get(id) !== undefined
+    return violins.isMine(violin) || entryOf(spec, host.identity.id) !== undefined
+  })
 }
 
 /** Returns the error for several matching networks. Lists them with their owners if their names are not unique. */

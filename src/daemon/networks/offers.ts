@@ -192,7 +192,8 @@ export class Offers {
     request: Omit<z.infer<typeof question>, 'violin'> | { readonly put: AddedEntity; readonly take: null }
   ): Promise<number> {
     const { mesh, peers } = this.#parts
-    const { ownerHost: host, id } = violin
+    const { ownerHost, ownerHosts, id } = violin
+    const host = [ownerHost, ...ownerHosts].find((one) => mesh.isMember(one)) ?? ownerHost
     await peers.connect(host)
     const signal = answerTimeout(signTimeoutMs)
     return (await protocol.ask(mesh, host, { violin: id, ...request }, signal)).version

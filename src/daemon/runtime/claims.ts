@@ -115,6 +115,11 @@ export class Claims {
     return this.#claimsToRun(violin).get(entity) ?? 0
   }
 
+  /** Forgets this host's claim on an entity. The next decision makes a new one. */
+  forget(violin: ViolinId, entity: string): void {
+    this.#ledger.remove(violin, entity)
+  }
+
   /** Adds the entities of a slice that kept running while no daemon ran. */
   adopt(violin: ViolinId, entities: readonly EntityStatus[]): void {
     const entries = this.#ledger.entities(violin)

@@ -114,6 +114,19 @@ export class Reconciler {
     )
   }
 
+  /** Returns why this host has given up on an entity; null: it has not. */
+  failureOf(violin: ViolinId, entity: string): string | null {
+    const entry = this.#parts.claims.entities(violin).get(entity)
+    return entry?.state === 'failed' ? entry.reason : null
+  }
+
+  /** Starts an entity that has failed here again, at once. */
+  retry(violin: ViolinId, entity: string): void {
+    this.#parts.claims.forget(violin, entity)
+    this.violins.get(violin)?.entities.delete(entity)
+    this.reconcile()
+  }
+
   /** Returns the machines whose kept files are on this host, as NAME/ENTITY. */
   keptHere(): string[] {
     return this.#parts.keptFiles.storedHere()

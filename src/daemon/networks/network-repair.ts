@@ -1,0 +1,83 @@
+/** Notices when this host is cut off from one of its private networks, and attaches it again. */
+import type { ViolinId } from '#core/base/ids.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { retryNotice } from '#slice/contract.ts'
+import { assertNoOverlap } from '../doors/attached.ts'
+import type { Doors } from '../doors/doors.ts'
+import { Backoff } from '../local/backoff.ts'
+import type { Reconciler } from '../runtime/reconciler.ts'
+
+/** This host's entity in a private network. */
+export interface Joined {
+  readonly violin: ViolinView
+  readonly entity: string
+}
+
+interface Parts {
+  readonly doors: Doors
+  readonly reconciler: Reconciler
+}
+
+export class NetworkRepair {
+  readonly #parts: Parts
+  readonly #joined: () => readonly Joined[]
+  /** Why attaching this host last failed. The reason stays during further attempts. */
+  readonly #failures = new Map<ViolinId, string>()
+  /** Keeps a fight with another program that configures the interface slow. */
+  readonly #backoff = new Backoff<ViolinId>(() => this.check())
+
+  constructor(parts: Parts, joined: () => readonly Joined[]) {
+    this.#parts = parts
+    this.#joined = joined
+  }
+
+  close(): void {
+    this.#backoff.close()
+  }
+
+  hasFailed(id: ViolinId): boolean {
+    return this.#failures.has(id)
+  }
+
+  /** Returns why this host is not attached to a network of which it is a member; null: it is attached. */
+  detachedReason(id: ViolinId, entity: string): string | null {
+    const { doors } = this.#parts
+    if (doors.deviceOf(id, entity) !== null) return doors.blockedReason(id, entity) || null
+    return this.#failures.get(id) ?? 'its interface is not open yet'
+  }
+
+  /** Notes the state of all interfaces, and starts the repairs that are due. */
+  check(): void {
+    const { reconciler, doors } = this.#parts
+    const all = this.#joined()
+    for (const id of this.#failures.keys())
+      if (!all.some(({ violin }) => violin.id === id)) this.#failures.delete(id)
+    for (const joined of all) {
+      const { id } = joined.violin
+      const running = reconciler.violins.get(id)
+      const status = running?.entities.get(joined.entity)
+      if (running !== null && running.error !== '') this.#failures.set(id, running.error)
+      else if (status?.state === 'failed') this.#failures.set(id, status.reason.replace(retryNotice, ''))
+      else if (status?.state === 'running') this.#failures.delete(id)
+      const givenUp = reconciler.failureOf(id, joined.entity)
+      if (givenUp !== null) this.#failures.set(id, givenUp)
+      if (this.#backoff.isWaiting(id)) continue
+      if (givenUp === null && doors.blockedReason(id, joined.entity) === '') {
+        this.#backoff.succeeded(id)
+        continue
+      }
+      this.#backoff.failed(id)
+      // `detachedReason` reports the cause while it lasts.
+      this.repair(joined).catch(() => undefined)
+    }
+  }
+
+  /** Restores the interface, or opens it again if that has failed. Throws ViolinError while its subnet clashes. */
+  async repair({ violin, entity }: Joined): Promise<void> {
+    const { doors, reconciler } = this.#parts
+    if (doors.deviceOf(violin.id, entity) !== null) return doors.restore(violin.id, entity)
+    if (!this.#failures.has(violin.id)) return
+    for (const lan of violin.spec?.lans ?? []) await assertNoOverlap(lan)
+    if (doors.deviceOf(violin.id, entity) === null) reconciler.retry(violin.id, entity)
+  }
+}

@@ -1,0 +1,81 @@
+/** Keeps the records of this owner's private networks true, without a command. */
+import { errorData } from '#core/base/errors.ts'
+import type { ViolinId } from '#core/base/ids.ts'
+import { withoutAttachedHosts } from '#core/layout/networks.ts'
+import type { Spec } from '#core/spec/spec.ts'
+import type { EventLog } from '../events/event-log.ts'
+import { Backoff } from '../local/backoff.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { Violins } from '../status/violins.ts'
+import type { ViolinEditor } from '../violins/editor.ts'
+import type { NetworkMemberships } from './network-memberships.ts'
+
+interface Parts {
+  readonly records: Records
+  readonly peers: Peers
+  readonly violins: Violins
+  readonly changes: ViolinEditor
+  readonly memberships: NetworkMemberships
+  readonly eventLog: EventLog
+}
+
+export class NetworkUpkeep {
+  readonly #parts: Parts
+  readonly #unlisten: () => void
+  readonly #backoff = new Backoff<ViolinId>(() => this.check())
+  readonly #busy = new Set<ViolinId>()
+  /** The last failure of each network, so that it is reported once. */
+  readonly #failures = new Map<ViolinId, string>()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#unlisten = parts.records.onChange((changed) => {
+      if (changed.some(({ kind }) => kind !== 'runs')) this.check()
+    })
+  }
+
+  close(): void {
+    this.#unlisten()
+    this.#backoff.close()
+  }
+
+  /** Signs the versions that are due. */
+  check(): void {
+    const { records, violins } = this.#parts
+    for (const violin of records.view.violins.values()) {
+      const { id, spec } = violin
+      if (spec === null || !violins.isMine(violin) || this.#busy.has(id)) continue
+      if (this.#corrected(id, spec) === spec || this.#backoff.isWaiting(id)) continue
+      // Another host with the owner's key may have signed a later version while this one was off.
+      const isCurrent =
+        violin.ownerHosts.length === 1 ||
+        [...violin.holders].some((host) => records.sync.lastStartedAt(host, id) !== null)
+      if (isCurrent) void this.#sign(id)
+      else this.#backoff.failed(id)
+    }
+  }
+
+  /** Returns a spec that says who may join, without the names and addresses of former members. */
+  #corrected(id: ViolinId, spec: Spec): Spec {
+    const { memberships, peers } = this.#parts
+    return withoutAttachedHosts(memberships.withAdmission(id, spec), (host) => peers.isFormerMember(host))
+  }
+
+  async #sign(id: ViolinId): Promise<void> {
+    const { changes, eventLog } = this.#parts
+    this.#busy.add(id)
+    try {
+      const violin = await changes.change(id, (spec) => this.#corrected(id, spec))
+      this.#backoff.succeeded(id)
+      void changes.distributeInBackground(violin)
+    } catch (error: unknown) {
+      const { message } = errorData(error)
+      if (this.#failures.get(id) !== message) eventLog.add('network-failed', null, message)
+      this.#failures.set(id, message)
+      this.#backoff.failed(id)
+    } finally {
+      this.#busy.delete(id)
+    }
+  }
+}

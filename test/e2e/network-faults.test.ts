@@ -1,0 +1,133 @@
+/** A private network mends itself after the faults that months of use bring. */
+import assert from 'node:assert/strict'
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import type { NetworkShow } from '#api/results.ts'
+import type { LabHost } from '#lab/host.ts'
+import { Lab } from '#lab/lab.ts'
+import { nearMs, refused, succeeded, until } from './world.ts'
+
+const lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
+after(() => lab[Symbol.asyncDispose]())
+const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
+const hostsFile = (host: LabHost): string => join(host.folder, 'hosts')
+
+/** Switches a host off, and empties its folder. */
+async function wipe(host: LabHost): Promise<void> {
+  await host.killAll()
+  mkdirSync(host.folder, { recursive: true, mode: 0o700 })
+  for (const name of readdirSync(host.folder)) rmSync(join(host.folder, name), { recursive: true })
+  writeFileSync(join(host.folder, 'settings.json'), JSON.stringify({ hostsFile: hostsFile(host) }))
+}
+const sh = async (host: LabHost, script: string): Promise<string> =>
+  succeeded(await host.run(['sh', '-ec', script])).stdout
+const shown = (host: LabHost): Promise<NetworkShow> =>
+  host.json('network', 'show', 'home') as Promise<NetworkShow>
+const reaches = (host: LabHost, address: string): Promise<unknown> =>
+  until(
+    `an answer of ${address}`,
+    () => host.run(['ping', '-c', '1', '-W', '1', address]),
+    ({ status }) => status === 0
+  )
+
+for (const host of lab.hosts) await wipe(host)
+const created = await h1.violin('network', 'create', 'home', '--name', 'h1', '--subnet', '10.84.3.0/24')
+const [, token = ''] = /^violin network join (\S+)$/m.exec(created) ?? []
+const joinByInvite = (host: LabHost, via: LabHost): Promise<string> =>
+  host.violin('network', 'join', token, '--name', host.name, '--via', via.address)
+for (const host of [h2, h3]) await joinByInvite(host, h1)
+
+test('an interface gets its address and its link back from the daemon', async () => {
+  for (const damage of ['address flush dev violin0', 'link set violin0 down']) {
+    await sh(h2, `ip ${damage}`)
+    await reaches(h2, '10.84.3.1')
+  }
+})
+
+test('a member is not renamed in silence', async () => {
+  refused(await h2.runViolin(['network', 'join', 'home', '--name', 'other']), /this host is named h2/)
+})
+
+test('a file without `admit:` changes nothing of a private network', async () => {
+  const file = '{ name: home, lans: { lan: { subnet: 10.84.3.0/24 } } }'
+  assert.match(succeeded(await h1.runViolin(['plan', '-'], { input: file })).stdout, /nothing to change/)
+})
+
+test('a wider route is no clash, and a member comes back when a clash has ended', async () => {
+  await h2.killAll()
+  await sh(h2, `ip route add 10.0.0.0/8 via ${h1.address}; ip route add 10.84.3.0/25 dev eth0`)
+  await h2.startDaemon()
+  const clash = /overlaps the route 10\.84\.3\.0\/25/
+  await until(
+    'the reason',
+    () => shown(h2),
+    ({ detached }) => clash.test(detached ?? '')
+  )
+  refused(await h2.runViolin(['network', 'join', 'home']), clash)
+  await sh(h2, 'ip route del 10.84.3.0/25')
+  await reaches(h2, '10.84.3.1')
+  await sh(h2, 'ip route del 10.0.0.0/8')
+})
+
+test('the route to a site moves to its second router, and needs no owner', async () => {
+  for (const router of [h1, h3]) {
+    await sh(router, 'echo 1 >/proc/sys/net/ipv4/ip_forward; ip address add 192.168.7.9/24 dev lo')
+    await router.violin('network', 'join', 'home', '--route', '192.168.7.0/24')
+  }
+  await h2.violin('network', 'join', 'home', '--accept-routes')
+  assert.match(await sh(h2, 'ip route show 192.168.7.0/24'), /via 10\.84\.3\.1 /)
+  cpSync(join(h1.folder, 'identity'), join(h2.folder, 'backup'), { recursive: true })
+  await wipe(h1)
+  await reaches(h2, '192.168.7.9')
+  await h2.violin('network', 'join', 'home', '--no-accept-routes')
+  assert.equal(await sh(h2, 'ip route show 192.168.7.0/24'), '')
+  refused(
+    await h3.runViolin(['network', 'join', 'home', '--route', '192.168.8.0/24']),
+    /h1 cannot be reached/
+  )
+})
+
+test('the creator gets its address again from a copy of its identity', async () => {
+  cpSync(join(h2.folder, 'backup'), join(h1.folder, 'identity'), { recursive: true })
+  await h1.startDaemon()
+  await until(
+    'the record',
+    () => h1.violin('network', 'list'),
+    (text) => text.includes('run `violin network join home`')
+  )
+  await h1.stopDaemon()
+  await h1.startDaemon()
+  await h1.violin('network', 'join', 'home')
+  await reaches(h2, '10.84.3.1')
+})
+
+test('the successor of a revoked host gets its name and its address', async () => {
+  await wipe(h3)
+  await h1.violin('revoke', 'h3', '--yes')
+  await until(
+    'a record without h3',
+    () => shown(h2),
+    ({ members }) => members.length === 2
+  )
+  assert.doesNotMatch(readFileSync(hostsFile(h2), 'utf8'), /h3/)
+  await joinByInvite(h3, h1)
+  const { name, address } = (await shown(h3)).members.find(({ self }) => self) ?? {}
+  assert.deepEqual([name, address], ['h3', '10.84.3.3'])
+  await reaches(h2, '10.84.3.3')
+})
+
+test('a second host with the owner key admits members while the creator is off', async () => {
+  await h3.violin('network', 'leave', 'home')
+  await h2.stopDaemon()
+  cpSync(join(h1.folder, 'identity', 'owner.key'), join(h2.folder, 'identity', 'owner.key'))
+  await h2.startDaemon()
+  await h1.killAll()
+  await until(
+    'the network of h2',
+    () => h3.violin('network', 'list'),
+    (text) => /^home +can join/m.test(text)
+  )
+  await h3.violin('network', 'join', 'home')
+  await reaches(h3, '10.84.3.2')
+})
