@@ -77,6 +77,7 @@ async function readMetrics(parts: Parts): Promise<HostMetrics> {
     version: softwareVersion,
     members,
     connections: mesh.members().length,
+    membershipEndsAt: host.chain.endsAt,
     traffic: mesh.traffic(),
     cpuSeconds: (user + system) / 1e6,
     memoryBytes: process.memoryUsage.rss(),

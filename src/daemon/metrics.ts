@@ -19,6 +19,7 @@ export interface HostMetrics {
   /** Members by state, as this host sees them. */
   readonly members: ReadonlyMap<string, number>
   readonly connections: number
+  readonly membershipEndsAt: number
   readonly traffic: ReturnType<Mesh['traffic']>
   readonly cpuSeconds: number
   readonly memoryBytes: number
@@ -34,6 +35,10 @@ const families = {
   violin_build_info: ['gauge', 'Always 1; the label has the release of the daemon'],
   violin_members: ['gauge', 'Members of the mesh by state, as this host sees them'],
   violin_connected_members: ['gauge', 'Members that this host is connected to'],
+  violin_membership_end_seconds: [
+    'gauge',
+    'Unix time at which the membership of this host ends; it is renewed half a year before'
+  ],
   violin_entities: ['gauge', 'Entities on this host by state'],
   violin_vswitch_active: ['gauge', '1 if this host is the active vSwitch of the vLAN, else 0'],
   violin_vswitch_term: ['gauge', 'Term of the active vSwitch; it grows with each change'],
@@ -101,6 +106,7 @@ function samplesOf(host: HostMetrics): Readonly<Record<Family, readonly Sample[]
     violin_build_info: [[{ version: host.version }, 1]],
     violin_members: Array.from(host.members, ([state, count]) => [{ state }, count]),
     violin_connected_members: [[{}, host.connections]],
+    violin_membership_end_seconds: [[{}, host.membershipEndsAt / 1_000]],
     violin_entities: ofViolins(({ entities }) => countStates(entities)),
     violin_vswitch_active: ofViolins(({ switches }) =>
       switches.map(({ lan, active }) => [{ lan }, Number(active === self)])

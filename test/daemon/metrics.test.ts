@@ -19,6 +19,7 @@ const host: HostMetrics = {
   self,
   version: '0.1.0',
   members: new Map([['alive', 2]]),
+  membershipEndsAt: 1_800_000_000_000,
   connections: 1,
   traffic: {
     inbound: 1,

@@ -63,9 +63,12 @@ export function overdueRenewal(
   now: WallTime
 ): { readonly what: string; readonly remedy: string } | null {
   if (!isRenewalOverdue(chain, now)) return null
-  const day = new Date(chain.endsAt).toISOString().slice(0, 10)
+  const days = Math.ceil((chain.endsAt - now) / dayMs)
   return {
-    what: `the membership of this host ends on ${day}, and its renewal is overdue`,
+    what:
+      days > 0
+        ? `the membership of this host ends in ${days} days, and its renewal is overdue`
+        : 'the membership of this host has expired',
     remedy:
       chain.role === 'admin'
         ? 'start the founding host, or copy the root key to this host for a minute (docs/guides/keys.md)'
