@@ -50,9 +50,10 @@ test('a waiting move ends at once when the entity is moved, stopped or deleted m
   const { changes, moves, statuses } = owner
   const power = new EntityChanges({ changes, statuses })
   makeUnresponsive(washington)
-  const startedAt = performance.now()
+  // A change that waited for this would exceed the time limit of the test.
+  const neverMs = 3_600_000
   const moving = (): ReturnType<typeof untilSigned> =>
-    untilSigned(moves.moveEntity('net', 'vhost1', 'washington', timeoutMs))
+    untilSigned(moves.moveEntity('net', 'vhost1', 'washington', neverMs))
   const changed = refusal('refused', /^net was changed again \(version \d+\)$/)
 
   const first = await moving()
@@ -80,10 +81,9 @@ test('a waiting move ends at once when the entity is moved, stopped or deleted m
 
   await collect(changes.apply(oneLan('two', ['chicago']), true, timeoutMs))
   makeUnresponsive(chicago)
-  const linking = assert.rejects(power.link({ ...link, violin: 'two', timeoutMs }), deleted('two'))
+  const linking = assert.rejects(power.link({ ...link, violin: 'two', timeoutMs: neverMs }), deleted('two'))
   await end('two')
   await linking
-  assert.ok(performance.now() - startedAt < timeoutMs, 'no change waited until its time-out')
 })
 
 test('a move names hosts that still run the former copy or do not answer', async () => {

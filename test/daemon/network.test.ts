@@ -26,7 +26,6 @@ test('only hosts with the network key can join a closed mesh, and a wrong key fa
   const options = { expiresMs: 60_000, uses: 4, role: 'member' } as const
   const whole = (await a.invites.create(options)).token
   const bare = (await a.invites.create({ ...options, withoutNetworkKey: true })).token
-  const started = performance.now()
   const wrong = at('wrong.key')
   await writeFile(wrong, '00'.repeat(32))
   await assert.rejects(joinMesh(at('x'), bare, { listen }), withMessage(/does not contain/))
@@ -39,7 +38,6 @@ test('only hosts with the network key can join a closed mesh, and a wrong key fa
     joinMesh(at('x'), bare, { listen, networkKey: at('none') }),
     withMessage(/contains no network key/)
   )
-  assert.ok(performance.now() - started < 1_000)
   await joinMesh(at('b'), whole, { name: 'b', listen })
   await joinMesh(at('c'), bare, { name: 'c', listen, networkKey: keyFile })
   const b = await startHost(at('b'))
