@@ -126,7 +126,10 @@ export function createService(parts: ServiceParts): Service {
     network: ({ name }) => showNetwork(parts, name),
     createNetwork: (request) => parts.networks.create(request),
     joinNetwork: (request) => parts.networks.join(request),
-    leaveNetwork: ({ name }) => parts.networks.leave(name),
+    async *leaveNetwork({ name }) {
+      parts.corrections.assertUnique()
+      yield* parts.networks.leave(name)
+    },
     detach: async ({ violin, lan }) => ({ from: await parts.attachments.detach(violin, lan) }),
     link: (request) => parts.entityChanges.link(request),
     power: (request) => parts.entityChanges.power(request),

@@ -95,6 +95,10 @@ const create: Command<Context> = buildCommand<CreateFlags, [name: string], Conte
       ...(approve === undefined ? {} : { approve })
     })
     await showProgress(creating, flags.json === true, `creating ${name}`)
+    if (flags.json !== true)
+      reportLine(
+        `copy ${this.dir}/identity to a safe place: without it, the private network ends within a year after this host is lost`
+      )
     await printInvite(this, name, flags.json === true)
   }
 })

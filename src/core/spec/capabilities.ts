@@ -28,6 +28,8 @@ export const hostCapabilities = {
   movedMemory: { release: '0.2.0', name: 'machine-memory', version: 1 },
   /** It sends its stored copies of machines with `snapshot:`. */
   storedCopies: { release: '0.3.0', name: 'snapshots', version: 1 },
+  /** It expects one private network from several hosts with the same owner key. Older hosts take them for several. */
+  sharedNetworks: { release: '0.3.0', name: 'networks', version: 2 },
   /** Rare signs of life are enough for it. A host announces this only while that is so (records/quiet.ts). */
   quiet: { release: '0.3.0', name: 'quiet', version: 1 }
 } as const

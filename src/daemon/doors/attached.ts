@@ -47,8 +47,8 @@ export async function ownRoutes(family: '-4' | '-6'): Promise<readonly OwnRoute[
   )
 }
 
-/** Returns a function that finds a route of this host that overlaps with a network, and is no summary around it. */
-async function ownRouteFinder(): Promise<(cidr: string) => OwnRoute | undefined> {
+/** Returns a function that finds a route of this host that overlaps with a network. */
+async function ownRouteFinder(ignoresSummaries = false): Promise<(cidr: string) => OwnRoute | undefined> {
   const routes = await Promise.all([ownRoutes('-4'), ownRoutes('-6')])
   const ownNetworks = routes.flat().flatMap((route) => {
     const network = commonNetworks.has(route.to) ? null : parseNetwork(route.to)
@@ -61,17 +61,20 @@ async function ownRouteFinder(): Promise<(cidr: string) => OwnRoute | undefined>
       (one) =>
         network !== null &&
         overlaps(one.network, network) &&
-        !(one.isSummary && size(one.network) > size(network))
+        !(ignoresSummaries && one.isSummary && size(one.network) > size(network))
     )
   }
 }
 
 /**
  * Throws ViolinError `refused` if a vLAN overlaps with a route of this host, because this host then already uses the
- * vLAN's addresses for another network.
+ * vLAN's addresses for another network. A private network may lie within a wider route to a gateway.
  */
-export async function assertNoOverlap(lan: Pick<SpecLan, 'name' | 'subnet' | 'ipv6'>): Promise<void> {
-  const findRoute = await ownRouteFinder()
+export async function assertNoOverlap(
+  lan: Pick<SpecLan, 'name' | 'subnet' | 'ipv6'>,
+  isPrivateNetwork = false
+): Promise<void> {
+  const findRoute = await ownRouteFinder(isPrivateNetwork)
   for (const network of [lan.subnet, lan.ipv6]) {
     const conflicting = network === undefined ? undefined : findRoute(network)
     if (conflicting !== undefined)
@@ -87,8 +90,12 @@ export async function assertNoOverlap(lan: Pick<SpecLan, 'name' | 'subnet' | 'ip
  * Returns the routes of an attached entity that do not conflict with routes of this host. Throws as {@link
  * assertNoOverlap}.
  */
-export async function usableRoutes(entity: SpecEntity, lan: SpecLan): Promise<SpecEntity['routes']> {
-  await assertNoOverlap(lan)
+export async function usableRoutes(
+  entity: SpecEntity,
+  lan: SpecLan,
+  isPrivateNetwork = false
+): Promise<SpecEntity['routes']> {
+  await assertNoOverlap(lan, isPrivateNetwork)
   return freeRoutes(entity)
 }
 
@@ -148,7 +155,7 @@ async function enableInterface(
 /** Opens the attachment. Throws ViolinError, SyscallError. */
 export async function openAttached(plan: DoorPlan): Promise<Door> {
   const { entity, lan, device, folder, leaseKey, onAddresses: reportAddresses } = plan
-  const routes = await usableRoutes(entity, lan)
+  const routes = await usableRoutes(entity, lan, leaseKey !== null)
   const ips = addressesOf(entity)
   const hasDhcp = usesDhcp(entity, [lan])
   // Without a daemon, nothing would remove an address of DHCP when it expires.

@@ -341,7 +341,11 @@ export class Doors {
 
   #setBlocked(violin: ViolinId, name: string, why: string): void {
     const key = keyOf(violin, name)
-    if (why === this.blockedReason(violin, name)) return
+    if (why === this.blockedReason(violin, name)) {
+      // An interface that was disabled for a moment has lost the routes of its private network.
+      if (this.#reserved.get(key)?.isLeased === true) this.#notifyChange(violin)
+      return
+    }
     if (why === '') this.#blocked.delete(key)
     else this.#blocked.set(key, why)
     const text = why === '' ? `${name} is open again` : `${name} passes no traffic: ${why}`

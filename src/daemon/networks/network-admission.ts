@@ -19,6 +19,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import { hasCapability } from '#core/spec/capabilities.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -162,9 +163,12 @@ export class NetworkAdmission {
 
   /** Returns the networks of this owner that a member may see. */
   #networksFor(from: HostId): z.infer<typeof offeredNetworks> {
-    const networks = [...this.#parts.records.view.violins.values()].flatMap((violin) => {
+    const { records, memberships } = this.#parts
+    const asksAllOwners = hasCapability(records.view.members.get(from)?.body, 'sharedNetworks')
+    const networks = [...records.view.violins.values()].flatMap((violin) => {
       const spec = this.#ownNetwork(violin)
-      if (spec === null) return []
+      const isCreator = memberships.get(violin.id)?.admits != null || violin.ownerHosts.length === 1
+      if (spec === null || !(isCreator || asksAllOwners)) return []
       return [
         { id: violin.id, name: violin.name, subnet: spec.lans[0]?.subnet ?? null, open: mayJoin(spec, from) }
       ]

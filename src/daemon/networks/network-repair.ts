@@ -77,7 +77,7 @@ export class NetworkRepair {
     const { doors, reconciler } = this.#parts
     if (doors.deviceOf(violin.id, entity) !== null) return doors.restore(violin.id, entity)
     if (!this.#failures.has(violin.id)) return
-    for (const lan of violin.spec?.lans ?? []) await assertNoOverlap(lan)
+    for (const lan of violin.spec?.lans ?? []) await assertNoOverlap(lan, true)
     if (doors.deviceOf(violin.id, entity) === null) reconciler.retry(violin.id, entity)
   }
 }

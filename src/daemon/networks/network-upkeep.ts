@@ -25,6 +25,7 @@ export class NetworkUpkeep {
   readonly #unlisten: () => void
   readonly #backoff = new Backoff<ViolinId>(() => this.check())
   readonly #busy = new Set<ViolinId>()
+  #isClosed = false
   /** The last failure of each network, so that it is reported once. */
   readonly #failures = new Map<ViolinId, string>()
 
@@ -36,6 +37,7 @@ export class NetworkUpkeep {
   }
 
   close(): void {
+    this.#isClosed = true
     this.#unlisten()
     this.#backoff.close()
   }
@@ -43,6 +45,7 @@ export class NetworkUpkeep {
   /** Signs the versions that are due. */
   check(): void {
     const { records, violins } = this.#parts
+    if (this.#isClosed) return
     for (const violin of records.view.violins.values()) {
       const { id, spec } = violin
       if (spec === null || !violins.isMine(violin) || this.#busy.has(id)) continue
@@ -77,5 +80,7 @@ export class NetworkUpkeep {
     } finally {
       this.#busy.delete(id)
     }
+    // Another host may have been revoked meanwhile.
+    this.check()
   }
 }

@@ -61,6 +61,7 @@ export interface NetworksParts extends AttachmentsParts {
 
 /** Options of this host in a network. */
 type Options = Pick<NetworkMembership, 'routes' | 'acceptsRoutes'>
+const noOptions: Options = { routes: [], acceptsRoutes: false }
 
 interface Member extends Joined {
   readonly row: NetworkMembership
@@ -124,7 +125,7 @@ export class Networks {
         `join it: violin network join ${name}`
       )
     const subnet = request.subnet === undefined ? await freeSubnet() : checkSubnet(request.subnet)
-    await assertNoOverlap({ name, subnet })
+    await assertNoOverlap({ name, subnet }, true)
     const topology = networkTopology(name, subnet, approve ? 'approved' : 'members')
     for await (const row of changes.apply(topology, false, timeoutMs)) if (row.kind === 'warning') yield row
     const violin = violins.findOwned(name)
@@ -146,10 +147,13 @@ export class Networks {
     const options = this.#optionsOf(request, null)
     const network = await this.#find(request.name)
     if (!network.open) throw needsOffer(network.name, peers.nameOf(network.owner), host.identity.name)
-    await assertNoOverlap({
-      name: network.name,
-      ...(network.subnet === null ? {} : { subnet: network.subnet })
-    })
+    await assertNoOverlap(
+      {
+        name: network.name,
+        ...(network.subnet === null ? {} : { subnet: network.subnet })
+      },
+      true
+    )
     yield {
       kind: 'step',
       text: `found the private network ${network.name} of ${peers.nameOf(network.owner)}`
@@ -163,8 +167,8 @@ export class Networks {
    */
   async *leave(name: string): AsyncGenerator<Progress, void, void> {
     const { memberships, doors, attachments, changes, violins } = this.#parts
-    const violin = this.#known(name)
-    const row = violin === null ? undefined : memberships.get(violin.id)
+    const violin = this.#known(name) ?? knownNetworks(this.#parts).find((one) => one.name === name) ?? null
+    const row = violin === null ? undefined : (memberships.get(violin.id) ?? this.#restoredRow(violin))
     if (violin === null || row === undefined)
       throw new ViolinError(
         'not-running-here',
@@ -178,7 +182,7 @@ export class Networks {
       for await (const one of changes.delete(violin.id, timeoutMs)) if (one.kind === 'warning') yield one
       await memberships.delete(violin.id)
     } else {
-      await memberships.set(violin.id, { ...row, entity: null })
+      await memberships.set(violin.id, { ...row, ...noOptions, entity: null })
       if (row.entity !== null) {
         const failure = await attachments.remove(violin.id, row.entity).then(
           () => null,
@@ -199,6 +203,12 @@ export class Networks {
         ? `; ${others.length} other members keep it until \`violin delete ${name}\``
         : ''
     yield { kind: 'done', text: `this host left the private network ${violin.name}${rest}` }
+  }
+
+  /** Returns the membership of a host that only the record still knows as a member. */
+  #restoredRow({ spec, version }: ViolinView): NetworkMembership | undefined {
+    const entry = entryOf(spec, this.#parts.host.identity.id)
+    return entry === undefined ? undefined : { entity: entry.name, version, admits: null, ...noOptions }
   }
 
   /**

@@ -89,11 +89,8 @@ export class StateWaiter {
         yield* notStarted(violin)
         throw refusalError(nameOf(host as HostId), entity, reason, violin.owner)
       }
-      if (stateOf(violin, statuses) === 'running') {
-        for (const text of await this.#waitForUplinks(violin, statuses, deadline))
-          yield { kind: 'warning', text }
-        return
-      }
+      const warnings = await this.#waitForUplinks(violin, statuses, deadline)
+      if (warnings !== null) return yield* warnings.map((text) => ({ kind: 'warning', text }) as const)
       missing = describeMissing(violin, 'running', statuses, nameOf)
       yield { kind: 'waiting', text: `${running} of ${expected.length} are running; ${missing}` }
       if (now.record.hash !== violin.record.hash) throw conflictError(now)
@@ -157,10 +154,12 @@ export class StateWaiter {
       const reached = now === undefined ? 'gone' : stateOf(now, statuses)
       // The VIOLIN is gone only if all hosts have answered: the others may still run it.
       if (reached === 'gone' && state === 'gone' && statuses.size === hosts.length) return { state }
-      if (reached === 'running' && state === 'running') {
-        await this.#waitForUplinks(now ?? violin, statuses, deadline)
+      if (
+        state === 'running' &&
+        now !== undefined &&
+        (await this.#waitForUplinks(now, statuses, deadline)) !== null
+      )
         return { state }
-      }
       if (now === undefined || (now.spec === null && state === 'running'))
         throw new ViolinError('unknown-violin', `${violin.name} was deleted`, 'see `violin list`')
       missing = describeMissing(now, state, statuses, nameOf)
@@ -172,13 +171,22 @@ export class StateWaiter {
     )
   }
 
-  /** Waits until frames can pass between all hosts. Returns a warning for each host that still has no vSwitch then. */
-  async #waitForUplinks(violin: ViolinView, known: StatusMap, deadline: AbortSignal): Promise<string[]> {
+  /**
+   * Waits until frames can pass between all hosts. Returns a warning for each host that still has no vSwitch then. Null:
+   * the VIOLIN does not run, or no longer does.
+   */
+  async #waitForUplinks(
+    violin: ViolinView,
+    known: StatusMap,
+    deadline: AbortSignal
+  ): Promise<string[] | null> {
     const { statuses, peers } = this.#parts
+    if (stateOf(violin, known) !== 'running') return null
     let missing = lansWithoutUplink(violin, known)
     if (missing.size === 0) return []
     const ended = AbortSignal.any([deadline, answerTimeout(uplinkTimeoutMs)])
     for await (const current of statuses.follow([...missing.keys()], violin.id, ended, known)) {
+      if (stateOf(violin, current) !== 'running') return null
       missing = lansWithoutUplink(violin, current)
       if (missing.size === 0) break
     }
