@@ -29,3 +29,26 @@ test('a host remembers where a machine ran, also after a restart of its daemon',
   // Its owner has moved or restarted it since.
   assert.equal(losses.abandonedBy(violin, { ...entity, generation: 1 }), null)
 })
+
+/** Returns the host that abandoned the machine, after this host has seen these records of it. */
+async function abandonedAfter(
+  ...reports: (readonly [state: string, claim: number])[]
+): Promise<string | null> {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-losses-'))
+  for (const [state, claim] of reports) await started(folder.path, [{ name: 'm', state, claim }]).close()
+  return started(folder.path, []).abandonedBy(violin, {
+    ...entity,
+    generation: (reports.at(-1)?.[1] ?? 0) >> 16
+  })
+}
+
+test('a loss is noticed although the record that said `running` never arrived', async () => {
+  assert.equal(await abandonedAfter(['booting', 1], ['refused', 1]), 'old')
+  assert.equal(await abandonedAfter(['running', 1], ['refused', 0x1_0001]), 'old')
+})
+
+test('a machine that never ran has lost nothing', async () => {
+  assert.equal(await abandonedAfter(['refused', 1]), null)
+  assert.equal(await abandonedAfter(['booting', 1], ['failed', 1]), null)
+  assert.equal(await abandonedAfter(['booting', 1], ['running', 1], ['failed', 1]), 'old')
+})

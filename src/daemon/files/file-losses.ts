@@ -17,6 +17,7 @@ import { type MachineSpec, restartValues } from '#core/run/machine-change.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { makeFolder, replaceFile } from '#process/durable.ts'
 import type { EntityRun } from '#slice/status.ts'
+import type { RunState } from '#core/records/format/bodies.ts'
 import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
@@ -27,6 +28,8 @@ interface LastRuns {
   readonly own?: OwnRun
   readonly host: string
   readonly claim: number
+  /** No record has said yet that the machine runs. That record can be replaced before it arrives here. */
+  readonly isStarting?: boolean
 }
 
 interface OwnRun {
@@ -38,7 +41,12 @@ interface OwnRun {
 }
 
 const ownRun = z.object({ id: z.string(), settings: z.string(), warning: z.string() })
-const lastRuns = z.object({ own: ownRun.exactOptional(), host: z.string(), claim: z.number() })
+const lastRuns = z.object({
+  own: ownRun.exactOptional(),
+  host: z.string(),
+  claim: z.number(),
+  isStarting: z.boolean().exactOptional()
+})
 const storedRuns = z.array(z.tuple([z.string(), lastRuns]))
 
 export interface FileLossesParts {
@@ -168,9 +176,10 @@ export class FileLosses {
     for (const [host, { body }] of records.view.runs.get(violin) ?? [])
       for (const { name, claim, state } of host === self ? [] : body.entities) {
         const last = this.#runs.get(violin)?.get(name)
-        const isNewer = last === undefined || last.claim < claim
-        if (state === 'running' && isNewer && this.mayStartHere(violin, name))
-          this.#store(violin, name, { ...last, host, claim })
+        const next = afterReport(last, host, claim, state)
+        if (next === last || !this.mayStartHere(violin, name)) continue
+        if (next !== undefined) this.#store(violin, name, next)
+        else if (this.#runs.get(violin)?.delete(name) === true) this.#save(violin)
       }
   }
 
@@ -198,6 +207,21 @@ export class FileLosses {
       log.warn('runs not stored', { violin, reason: errorData(error).message })
     }
   }
+}
+
+/** Returns the last runs after another host has reported a claim. Undefined: the machine has had no files yet. */
+function afterReport(
+  last: LastRuns | undefined,
+  host: HostId,
+  claim: number,
+  state: RunState
+): LastRuns | undefined {
+  const isStarting = state !== 'running' && (last === undefined || last.isStarting === true)
+  if (last !== undefined && claim < last.claim) return last
+  if (isStarting && state === 'failed') return undefined
+  if (last === undefined && (state === 'refused' || state === 'stopped')) return last
+  const isKnown = last?.claim === claim && isStarting === (last.isStarting === true)
+  return isKnown ? last : { ...last, host, claim, isStarting }
 }
 
 /** Returns the VIOLINs that have an entry in a folder, which may not exist. */
