@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ownLibraries } from '#daemon/slices/node-runtime.ts'
+import { nodeArguments, ownLibraries } from '#daemon/slices/node-runtime.ts'
 
 test("a jail gets the libraries of Node that are not in the loader's own folders", () => {
   const own = [
@@ -17,4 +17,10 @@ test("a jail gets the libraries of Node that are not in the loader's own folders
     '/opt/violin/dist/read-frames-x64.so'
   ]
   assert.deepEqual(ownLibraries([...own, ...others]), own)
+})
+
+test('the start of a slice does not wait for the threads of the daemon', (context) => {
+  const report = context.mock.method(process.report, 'getReport')
+  assert.ok(nodeArguments().includes(process.execPath))
+  assert.equal(report.mock.callCount(), 0)
 })

@@ -10,11 +10,11 @@ const prefix = '/node'
 /** Path of Node in the jail. */
 export const jailNode: string = join(prefix, 'bin/node')
 
-let libraries: readonly string[] | undefined
+/** Read before any thread starts: Node's report waits for each thread, and the relay thread blocks for seconds. */
+const libraries: readonly string[] = ownLibraries(loadedLibraries())
 
 /** Returns the arguments of bubblewrap. They must follow its `--clearenv`. */
 export function nodeArguments(): string[] {
-  libraries ??= ownLibraries(loadedLibraries())
   const folder = join(prefix, 'lib')
   return [
     [prefix, join(prefix, 'bin'), folder, '/usr/share'].flatMap((path) => ['--dir', path]),
@@ -36,7 +36,5 @@ export function ownLibraries(loaded: readonly string[]): string[] {
 
 /** Returns the paths by which the loader found the libraries of this process. */
 function loadedLibraries(): readonly string[] {
-  // Otherwise the report asks DNS for the names of all peers.
-  Object.assign(process.report, { excludeNetwork: true })
   return (process.report.getReport() as { readonly sharedObjects: readonly string[] }).sharedObjects
 }
