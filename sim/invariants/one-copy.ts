@@ -38,6 +38,10 @@ export const oneCopy: Invariant = {
         const key = `${lan} ${frame.source} ${region}`
         const before = last.get(key)
         last.set(key, { frame: frame.id, host })
+        // A trunk that changes from a relay to the direct path stays up, so no event reports that.
+        const hosts = [from, host, before?.host ?? host].map((index) => world.host(index))
+        if (hosts.some((a) => hosts.some((b) => a !== b && world.trunk(a, b)?.isDirect(a) === false)))
+          changedAt = now
         const resumedAt = Math.max(...plan.hosts.map((one) => world.host(one).threads.worker.resumedAt))
         const isAwake = now - flowingSince(world) > wakeMs
         if (before?.frame === frame.id && isAwake && now - Math.max(changedAt, resumedAt) > calmMs)
