@@ -36,6 +36,7 @@ const maxAsked = 64
 const listTimeoutMs = 5_000
 /** Time limit for the owner's host to sign a new version and to send it to all hosts. */
 const joinTimeoutMs = 20_000
+const maxAttempts = 3
 
 const violinId = z.string().regex(hex256)
 const noQuestion = z.strictObject({})
@@ -123,9 +124,7 @@ export class NetworkAdmission {
     let refusal: unknown = null
     for (const owner of owners.toSorted((a, b) => Number(mesh.isMember(b)) - Number(mesh.isMember(a))))
       try {
-        await peers.connect(owner)
-        const signal = AbortSignal.timeout(joinTimeoutMs)
-        return await networkJoinProtocol.ask(mesh, owner, { violin: id, routes }, signal)
+        return await this.#ask(owner, { violin: id, routes: [...routes] })
       } catch (error: unknown) {
         if (errorData(error).code !== 'nobody-reachable') refusal ??= error
       }
@@ -137,6 +136,21 @@ export class NetworkAdmission {
         'start that host, or give its owner key to another one (docs/guides/keys.md)'
       )
     )
+  }
+
+  /** Asks again if the connection ended before the answer, because a second admission changes nothing. */
+  async #ask(owner: HostId, question: z.infer<typeof joinQuestion>): Promise<Admitted> {
+    const { mesh, peers } = this.#parts
+    for (let attempt = 1; ; attempt++) {
+      await peers.connect(owner)
+      try {
+        return await networkJoinProtocol.ask(mesh, owner, question, AbortSignal.timeout(joinTimeoutMs))
+      } catch (error: unknown) {
+        // A refusal by the owner has no cause here.
+        const isCutShort = (error as Error).cause !== undefined && errorData(error).code !== 'timeout'
+        if (!isCutShort || attempt === maxAttempts) throw error
+      }
+    }
   }
 
   /** Attaches a host to a network of this owner, or changes its routes there. Throws ViolinError. */
