@@ -96,6 +96,13 @@ const measures: readonly Measure[] = [
     prepare: warmUp,
     values: streams()
   },
+  {
+    name: 'TCP, 8 streams, pinned',
+    unit: 'Mb/s',
+    part: 'pinned',
+    tunnels: 'pinned',
+    values: streams('-P', '8')
+  },
   { name: 'TCP, 8 streams', unit: 'Mb/s', part: 'tcp', goal: { atLeast: 1.5 }, values: streams('-P', '8') },
   {
     name: 'TCP, both directions',
