@@ -26,8 +26,10 @@ export function actByzantine(world: World, member: Host, what: ByzantineAct): vo
     case 'foreign-claim':
       return claimForeignEntities(world, member)
     case 'foreign-ports':
-      for (const lan of member.slice.lans.values()) lan.claimAllPorts()
-      return
+      // A suspended host acts only when it runs again, and its clock has left out the pause.
+      return member.threads.worker.run('command', () => {
+        for (const lan of member.slice.lans.values()) lan.claimAllPorts()
+      })
     case 'replay':
       for (const record of world.replacedRecords) member.daemon.gossip.publish(record.bytes, null)
       return
