@@ -27,6 +27,7 @@ import type { Peers } from './peers/peers.ts'
 import type { NetworkAdmission } from './networks/network-admission.ts'
 import type { NetworkMemberships } from './networks/network-memberships.ts'
 import { listNetworks, showNetwork } from './networks/network-show.ts'
+import type { JoinedNetworks } from './networks/joined-networks.ts'
 import type { Networks } from './networks/networks.ts'
 import type { PathRates } from './trunks/path-rates.ts'
 import { framePaths } from './status/paths.ts'
@@ -66,6 +67,7 @@ export interface ServiceParts {
   readonly entityChanges: EntityChanges
   readonly attachments: Attachments
   readonly networks: Networks
+  readonly joined: JoinedNetworks
   readonly admission: NetworkAdmission
   readonly memberships: NetworkMemberships
   readonly offers: Offers

@@ -11,6 +11,7 @@ import type { Records } from '../records/records.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { Attachments } from './attachments.ts'
+import { JoinedNetworks } from './joined-networks.ts'
 import { NetworkAdmission } from './network-admission.ts'
 import { NetworkMemberships } from './network-memberships.ts'
 import { NetworkNames } from './network-names.ts'
@@ -38,6 +39,7 @@ export interface HostNetworks {
   readonly offers: Offers
   readonly attachments: Attachments
   readonly networks: Networks
+  readonly joined: JoinedNetworks
   readonly admission: NetworkAdmission
   readonly memberships: NetworkMemberships
   readonly upkeep: NetworkUpkeep
@@ -72,7 +74,8 @@ export function createNetworks(
   const upkeep = new NetworkUpkeep({ records, peers, violins, changes, memberships, eventLog })
   cleanup.defer(() => upkeep.close())
   const names = new NetworkNames(() => settings.hostsFile, dir)
-  const networks = new Networks({ ...attaching, attachments, admission, memberships, names, changes })
-  cleanup.defer(() => networks.close())
-  return { offers, attachments, networks, admission, memberships, upkeep }
+  const joined = new JoinedNetworks({ ...attaching, memberships, names })
+  cleanup.defer(() => joined.close())
+  const networks = new Networks({ ...attaching, attachments, admission, memberships, joined, changes })
+  return { offers, attachments, networks, joined, admission, memberships, upkeep }
 }

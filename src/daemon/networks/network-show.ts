@@ -18,7 +18,8 @@ import type { NetworkAdmission } from './network-admission.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
 import type { Host } from '../peers/host.ts'
 import type { Violins } from '../status/violins.ts'
-import { knownNetworks, type Networks } from './networks.ts'
+import { knownNetworks } from './find-network.ts'
+import type { JoinedNetworks } from './joined-networks.ts'
 import { type Detours, findDetours } from '../status/detours.ts'
 import { wayTo } from '../status/paths.ts'
 
@@ -31,7 +32,7 @@ interface Parts {
   readonly memberships: NetworkMemberships
   readonly admission: NetworkAdmission
   readonly slices: Slices
-  readonly networks: Pick<Networks, 'detachedReason'>
+  readonly joined: Pick<JoinedNetworks, 'detachedReason'>
 }
 
 /** Returns the networks of this host and of connected members. */
@@ -84,14 +85,14 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
   }
 }
 
-function rowOf(violin: ViolinView, { peers, networks, memberships, host }: Parts): NetworkRow {
+function rowOf(violin: ViolinView, { peers, joined, memberships, host }: Parts): NetworkRow {
   const entities = violin.spec?.entities ?? []
   const row = memberships.get(violin.id)
   const ownEntity = row?.entity === null ? undefined : entryOf(violin.spec, host.identity.id)
   const detachedReason = ({ name }: SpecEntity): string | null =>
     row === undefined
       ? `it has no settings for it, as after a restore; run \`violin network join ${violin.name}\``
-      : networks.detachedReason(violin.id, name)
+      : joined.detachedReason(violin.id, name)
   return {
     name: violin.name,
     id: violin.id,

@@ -1,0 +1,101 @@
+/** Finds a private network by its name: among the records of this host, or by asking the connected members. */
+import { setTimeout } from 'node:timers/promises'
+import { ViolinError } from '#core/base/errors.ts'
+import type { HostId } from '#core/base/ids.ts'
+import { entryOf } from '#core/layout/networks.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import type { AttachmentsParts } from './attachments.ts'
+import type { NetworkAdmission, OfferedNetwork } from './network-admission.ts'
+import type { NetworkMemberships } from './network-memberships.ts'
+
+/**
+ * Time limit for finding a network. It gives a daemon that has just started enough time to connect to other members.
+ */
+const findTimeoutMs = 15_000
+const findAgainMs = 500
+
+interface Parts extends Pick<AttachmentsParts, 'host' | 'records' | 'violins' | 'peers' | 'mesh'> {
+  readonly admission: NetworkAdmission
+  readonly memberships: NetworkMemberships
+}
+
+/**
+ * Returns a network that this host has joined or its owner has, given by name or id. Without a name, returns the
+ * network if there is only one. Any member can list this host in a network, so that alone does not count.
+ */
+export function joinedOrOwned(parts: Parts, name: string | undefined): ViolinView | null {
+  const { memberships, violins } = parts
+  const named = knownNetworks(parts)
+    .filter((violin) => memberships.get(violin.id) !== undefined || violins.isMine(violin))
+    .filter((violin) => name === undefined || violin.name === name || violin.id === name)
+  return named.length === 1 ? (named[0] as ViolinView) : null
+}
+
+/** Finds a network of a connected member, or one that lists this host. Throws `unknown-violin`, `ambiguous-name`. */
+export async function findNetwork(parts: Parts, wanted: string | undefined): Promise<OfferedNetwork> {
+  const { admission, peers, mesh } = parts
+  const [name, owner] = wanted?.split('@', 2) ?? []
+  const end = performance.now() + findTimeoutMs
+  for (;;) {
+    const offered = await admission.offered()
+    const listing = knownNetworks(parts)
+      .filter(({ id }) => !offered.some((one) => one.id === id) && joinedOrOwned(parts, id) === null)
+      .map(({ id, name, ownerHost, spec }) => ({
+        id,
+        name,
+        owner: ownerHost,
+        subnet: spec?.lans[0]?.subnet ?? null,
+        open: true
+      }))
+    const all = [...offered, ...listing]
+    const isLate = performance.now() > end
+    // A host that has just joined the mesh may not know the names of the other members yet.
+    if (!isLate && all.some(({ owner: host }) => peers.nameOf(host) === host)) {
+      await setTimeout(findAgainMs)
+      continue
+    }
+    const named = all.filter(
+      (one) =>
+        (name === undefined ? one.open : one.name === name) &&
+        (owner === undefined || peers.nameOf(one.owner) === owner)
+    )
+    if (named.length === 1) return named[0] as OfferedNetwork
+    if (named.length > 1) throw severalNetworks(named, (host) => peers.nameOf(host))
+    if (isLate || (all.length > 0 && mesh.members().length > 0)) {
+      const names = all.map((one) => one.name).join(', ')
+      throw new ViolinError(
+        'unknown-violin',
+        `no connected member has ${name === undefined ? 'a private network' : `the private network ${name}`}`,
+        names === ''
+          ? 'start a host of its owner, or create one: violin network create NAME'
+          : `choose one of ${names}`
+      )
+    }
+    await setTimeout(findAgainMs)
+  }
+}
+
+/** Returns the private networks that this host has joined, that its owner has, or whose record lists it. */
+export function knownNetworks({
+  records,
+  memberships,
+  violins,
+  host
+}: Pick<Parts, 'records' | 'memberships' | 'violins' | 'host'>): ViolinView[] {
+  return [...records.view.violins.values()].filter((violin) => {
+    const { id, spec } = violin
+    if (spec?.admit === undefined) return spec !== null && memberships.get(id) !== undefined
+    return violins.isMine(violin) || entryOf(spec, host.identity.id) !== undefined
+  })
+}
+
+/** Returns the error for several matching networks. Lists them with their owners if their names are not unique. */
+function severalNetworks(networks: readonly OfferedNetwork[], nameOf: (host: HostId) => string): ViolinError {
+  const isUnique = new Set(networks.map(({ name }) => name)).size === networks.length
+  const choices = networks.map(({ name, owner }) => (isUnique ? name : `${name}@${nameOf(owner)}`))
+  return new ViolinError(
+    'ambiguous-name',
+    `the members of this mesh have ${networks.length} such private networks`,
+    `name one, as in \`violin network join ${choices[0]}\`: ${choices.join(', ')}`
+  )
+}

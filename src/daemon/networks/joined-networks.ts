@@ -1,0 +1,175 @@
+/** Keeps this host attached to its private networks, and applies the names and routes from their records. */
+import { errorData } from '#core/base/errors.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { HostsRow } from '#core/doors/hosts-file.ts'
+import { acceptableRoutes, entryOf, withoutAttachedHosts } from '#core/layout/networks.ts'
+import { namesOf } from '#core/layout/addresses.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
+import type { Spec, SpecRoute } from '#core/spec/spec.ts'
+import { setAcceptedRoutes } from '../doors/accepted-routes.ts'
+import type { AttachmentsParts } from './attachments.ts'
+import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
+import type { NetworkNames } from './network-names.ts'
+import { type Joined, NetworkRepair } from './network-repair.ts'
+
+/** Interval at which a failed update of the names and routes is repeated, and routes leave a dead member. */
+export const updateAgainMs = 5_000
+/** Domain of the members' full names, HOST.NETWORK.violin. */
+const domain = 'violin'
+
+interface Parts extends Pick<
+  AttachmentsParts,
+  'host' | 'records' | 'doors' | 'peers' | 'reconciler' | 'eventLog'
+> {
+  readonly memberships: NetworkMemberships
+  readonly names: NetworkNames
+}
+
+interface Member extends Joined {
+  readonly row: NetworkMembership
+}
+
+export class JoinedNetworks {
+  readonly #parts: Parts
+  readonly #unlisten: readonly (() => void)[]
+  readonly #timer: NodeJS.Timeout
+  /** The last update from the records; never rejects. */
+  #updating: Promise<void> = Promise.resolve()
+  #isUpdateDue = false
+  /** Why the last update failed; null: it succeeded. */
+  failure: string | null = null
+  readonly #repair: NetworkRepair
+  /** The accepted routes of the last update, by network. */
+  #routes: readonly (readonly SpecRoute[])[] = []
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    const { memberships, doors, records, reconciler } = parts
+    for (const [id, { entity, routes }] of memberships.all())
+      if (entity !== null) doors.reserve(id, entity, { reach: routes, isLeased: true })
+    this.#repair = new NetworkRepair(parts, () => this.#joined())
+    this.#unlisten = [records.onChange(() => this.update()), reconciler.violins.watch(() => this.update())]
+    this.#timer = setInterval(() => {
+      this.#repair.check()
+      const routes = this.#joined().map((one) => this.#routesOf(one))
+      if (this.failure !== null || !isDeepEqual(routes, this.#routes)) void this.updateNow()
+    }, updateAgainMs)
+    // The last daemon of this host may have ended before it could remove the names of a network.
+    void this.updateNow()
+  }
+
+  close(): void {
+    clearInterval(this.#timer)
+    this.#repair.close()
+    for (const unlisten of this.#unlisten) unlisten()
+  }
+
+  /** Returns why this host is not attached to a network of which it is a member; null: it is attached. */
+  detachedReason(id: ViolinId, entity: string): string | null {
+    return this.#repair.detachedReason(id, entity)
+  }
+
+  /** Restores the interface of a network, or opens it again. Throws ViolinError while its subnet clashes. */
+  async repair(id: ViolinId): Promise<void> {
+    for (const joined of this.#joined()) if (joined.violin.id === id) await this.#repair.repair(joined)
+  }
+
+  /** Applies the current records: the members' names, the routes, and whether this host is still a member. */
+  update(): void {
+    this.#repair.check()
+    if (this.#isUpdateDue || this.#parts.memberships.all().length === 0) return
+    this.#isUpdateDue = true
+    void this.updateNow()
+  }
+
+  /** As {@link update}; resolves when that is done. Never rejects. */
+  updateNow(): Promise<void> {
+    this.#updating = this.#updating.then(async () => {
+      this.#isUpdateDue = false
+      try {
+        await this.#dropRemoved()
+        await this.#parts.names.write(this.#hostsRows())
+        await this.#updateRoutes()
+        this.failure = null
+      } catch (error: unknown) {
+        const { message } = errorData(error)
+        if (message !== this.failure) this.#parts.eventLog.add('network-failed', null, message)
+        this.failure = message
+      }
+    })
+    return this.#updating
+  }
+
+  /** Forgets networks that were deleted, or whose record no longer lists this host. */
+  async #dropRemoved(): Promise<void> {
+    const { memberships, records, doors, eventLog, host } = this.#parts
+    for (const [id, { entity, version, admits }] of memberships.all()) {
+      const violin = records.view.violins.get(id)
+      if (
+        entity === null &&
+        admits === null &&
+        entryOf(violin?.spec ?? null, host.identity.id) === undefined
+      ) {
+        await memberships.delete(id)
+        continue
+      }
+      // A missing or outdated record may still be on its way.
+      if (violin === undefined || violin.version < version) continue
+      const isIn = violin.spec?.entities.some(({ name }) => name === entity) === true
+      if (violin.spec !== null && (entity === null || isIn)) continue
+      if (entity !== null) doors.release(id, entity)
+      await memberships.delete(id)
+      const why = violin.spec === null ? 'it was deleted' : 'its owner removed this host'
+      eventLog.add('network-left', violin, `this host is no longer in the private network: ${why}`)
+    }
+  }
+
+  #hostsRows(): readonly HostsRow[] {
+    // Without the interface, packets to these addresses would take the default route.
+    if (this.#parts.records.set.isRevoked(this.#parts.host.chain)) return []
+    const reachable = this.#joined().filter(({ violin }) => !this.#repair.hasFailed(violin.id))
+    return reachable.flatMap(({ violin, entity }) =>
+      namesOf(this.#withoutFormerMembers(violin)).map(({ name, ip }) => ({
+        address: ip,
+        name: `${name}.${violin.name}.${domain}`,
+        // Do not redefine this host's own short name.
+        short: name === entity ? null : name
+      }))
+    )
+  }
+
+  async #updateRoutes(): Promise<void> {
+    const { doors } = this.#parts
+    const all = this.#joined()
+    this.#routes = all.map((one) => this.#routesOf(one))
+    for (const [index, { violin, entity }] of all.entries()) {
+      const device = doors.deviceOf(violin.id, entity)
+      // The kernel accepts no route through an interface without its address.
+      if (device !== null && doors.blockedReason(violin.id, entity) === '')
+        await setAcceptedRoutes(device, this.#routes[index] ?? [])
+    }
+  }
+
+  #routesOf({ violin, entity, row }: Member): readonly SpecRoute[] {
+    const isDead = (host: HostId): boolean => this.#parts.peers.stateOf(host) === 'dead'
+    return row.acceptsRoutes ? acceptableRoutes(this.#withoutFormerMembers(violin), entity, isDead) : []
+  }
+
+  /** The record lists a former member until its owner has signed the next version. */
+  #withoutFormerMembers({ spec }: ViolinView): Spec {
+    return withoutAttachedHosts(spec as Spec, (host) => this.#parts.peers.isFormerMember(host))
+  }
+
+  /** Returns the networks to which this host is attached, sorted by name. */
+  #joined(): Member[] {
+    const { memberships, records } = this.#parts
+    return memberships
+      .all()
+      .flatMap(([id, row]) => {
+        const violin = records.view.violins.get(id)
+        return violin?.spec == null || row.entity === null ? [] : [{ violin, entity: row.entity, row }]
+      })
+      .toSorted((a, b) => (a.violin.name < b.violin.name ? -1 : 1))
+  }
+}
