@@ -10,7 +10,7 @@ import { after, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { HostPing, Stats } from '#api/results.ts'
 import { Lab } from '#lab/lab.ts'
-import { apply, nearMs, remove, show, succeeded, until } from './world.ts'
+import { apply, inside, nearMs, remove, show, succeeded, until } from './world.ts'
 
 const lab = await Lab.create([
   { name: 'far', delayMs: 12 },
@@ -164,6 +164,8 @@ routers:
   await far.violin('lab', 'link', slow, '--delay', '40ms', '--lab', lab.plan.name)
   await pause(1.5 * adaptAfterMs)
   assert.deepEqual(await places(), [slow, slow])
+  // Pings that wait for ARP are answered at once, and the socket of busybox's ping holds only 20 answers.
+  for (const machine of ['d', 'f']) await inside(far, 'net/a', 'ping', '-c', '1', machine)
   await apply(far, topologyWith('adaptive'))
   const moved = until(
     'the move',
