@@ -35,7 +35,7 @@ export const entitiesUp: Invariant = {
           if (host.daemon.hasRevoked(one)) return false
           if (host.daemon.view.members.get(one.id)?.body.draining === true) return false
           const held = one.entityRunner?.stateOf(violin, name)
-          // Real owners append new hosts to the list (core/layout/placement.ts), simulated ones insert them
+          // Real owners append new hosts to the list (core/layout/placement/placement.ts), simulated ones insert them
           // anywhere.
           const isNew =
             world.clock.now - listedAt < stableMs && comesBefore(entity?.hosts ?? [], host.id, one.id)

@@ -25,7 +25,7 @@ import {
 } from '#core/spec/image.ts'
 import { isName } from '#core/base/name.ts'
 import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
-import type { ImageNeeds } from '#core/layout/image-needs.ts'
+import type { ImageNeeds } from '#core/layout/placement/image-needs.ts'
 import { imageArchitecture } from './architecture.ts'
 import { shareFiles } from './share.ts'
 import { sealTree } from './tree.ts'

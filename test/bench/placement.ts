@@ -5,9 +5,9 @@
  *
  * Run: `bin/run test/bench/placement.ts`.
  */
-import { distanceMs, moveTowards, origin } from '#core/layout/coordinate.ts'
-import { placeEntities, type PlacementHost } from '#core/layout/placement.ts'
-import { bySwitchDelay, type RoundTrip } from '#core/layout/shorten-paths.ts'
+import { distanceMs, moveTowards, origin } from '#core/layout/placement/coordinate.ts'
+import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
+import { bySwitchDelay, type RoundTrip } from '#core/layout/placement/shorten-paths.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { entity, host, id, lan, rank, router, topology } from '../core/topologies.ts'

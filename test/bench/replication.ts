@@ -7,7 +7,7 @@
  */
 import { fullMeshHosts } from '#core/layout/limits.ts'
 import { areNeighbours, groupBySite } from '#core/layout/replication.ts'
-import { bySwitchDelay } from '#core/layout/shorten-paths.ts'
+import { bySwitchDelay } from '#core/layout/placement/shorten-paths.ts'
 import type { HostId, HostKey } from '#core/base/ids.ts'
 import { randomNumbers, roundTripsOf, world } from '../core/cities.ts'
 import { json, numberOption, readOptions } from './usage.ts'

@@ -1,9 +1,9 @@
 /** vSwitches and routers follow paths that change, in two simulated days of a network over 16 cities. */
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { Adaptation, adaptAfter, type Move, type RunningPlaces } from '#core/layout/adapt.ts'
+import { Adaptation, adaptAfter, type Move, type RunningPlaces } from '#core/layout/placement/adapt.ts'
 import { withFirstCandidate, withMove } from '#core/layout/edits.ts'
-import { bySwitchDelay, type RoundTrip } from '#core/layout/shorten-paths.ts'
+import { bySwitchDelay, type RoundTrip } from '#core/layout/placement/shorten-paths.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { randomNumbers, roundTripsOf, world } from './cities.ts'

@@ -1,7 +1,7 @@
 /** Compares the places that are found with all possible ones. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { findBestPlaces } from '#core/layout/best-places.ts'
+import { findBestPlaces } from '#core/layout/placement/best-places.ts'
 import {
   bySwitchDelay,
   loadCostMs,
@@ -9,7 +9,7 @@ import {
   type Places,
   type RoundTrip,
   shortenPaths
-} from '#core/layout/shorten-paths.ts'
+} from '#core/layout/placement/shorten-paths.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { randomNumbers, roundTripsOf, world } from './cities.ts'
 

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { type Coordinate, distanceMs, maxError, moveTowards, origin } from '#core/layout/coordinate.ts'
+import {
+  type Coordinate,
+  distanceMs,
+  maxError,
+  moveTowards,
+  origin
+} from '#core/layout/placement/coordinate.ts'
 
 /** Returns numbers from 0 to 1 that are the same for the same seed. */
 function randomNumbers(seed: number) {

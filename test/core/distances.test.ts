@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId } from '#core/base/ids.ts'
-import { type Coordinate, origin, placedAfter, sameSiteMs } from '#core/layout/coordinate.ts'
-import { type Located, roundTripsBetween, unknownMs } from '#core/layout/distances.ts'
-import { nextToPing, pathRoundTripMs } from '#core/layout/pings.ts'
-import { placeEntities } from '#core/layout/placement.ts'
+import { type Coordinate, origin, placedAfter, sameSiteMs } from '#core/layout/placement/coordinate.ts'
+import { type Located, roundTripsBetween, unknownMs } from '#core/layout/placement/distances.ts'
+import { nextToPing, pathRoundTripMs } from '#core/layout/placement/pings.ts'
+import { placeEntities } from '#core/layout/placement/placement.ts'
 import { entity, host, id, lan, rank, router, topology } from './topologies.ts'
 
 const [a, b, c] = ['A', 'B', 'C'].map(id) as [HostId, HostId, HostId]

@@ -10,7 +10,7 @@ import {
   withoutOffer
 } from '#core/layout/doors.ts'
 import { withPower } from '#core/layout/edits.ts'
-import { placeEntities } from '#core/layout/placement.ts'
+import { placeEntities } from '#core/layout/placement/placement.ts'
 import { hostsNamedIn } from '#core/records/view.ts'
 import {
   attachedRules,

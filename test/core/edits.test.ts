@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import type { HostId } from '#core/base/ids.ts'
 import { withLink, withPower } from '#core/layout/edits.ts'
 import { planChanges } from '#core/run/plan.ts'
-import { placeEntities } from '#core/layout/placement.ts'
+import { placeEntities } from '#core/layout/placement/placement.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import { entity, host, id, lan, rank, settle, topology } from './topologies.ts'
 

@@ -1,9 +1,9 @@
 /** Entities are placed only on hosts that can run their images. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { announceArchitecture, type ImageNeeds, imageSupportOf } from '#core/layout/image-needs.ts'
+import { announceArchitecture, type ImageNeeds, imageSupportOf } from '#core/layout/placement/image-needs.ts'
 import { announcements } from '#core/spec/capabilities.ts'
-import { placeEntities } from '#core/layout/placement.ts'
+import { placeEntities } from '#core/layout/placement/placement.ts'
 import { entity, host, id, lan, rank, topology } from './topologies.ts'
 
 const records = {

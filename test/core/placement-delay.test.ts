@@ -1,9 +1,9 @@
 /** New machines run near the others of their vLANs, in a simulated network over 16 cities. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Coordinate, moveTowards, origin, placedAfter } from '#core/layout/coordinate.ts'
-import { placeEntities, type PlacementHost } from '#core/layout/placement.ts'
-import { bySwitchDelay, type RoundTrip } from '#core/layout/shorten-paths.ts'
+import { type Coordinate, moveTowards, origin, placedAfter } from '#core/layout/placement/coordinate.ts'
+import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
+import { bySwitchDelay, type RoundTrip } from '#core/layout/placement/shorten-paths.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { randomNumbers, roundTripsOf, world } from './cities.ts'
 import { entity, host, lan, rank, topology } from './topologies.ts'

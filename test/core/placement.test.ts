@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
-import { placedAfter } from '#core/layout/coordinate.ts'
-import { findHost, placeEntities } from '#core/layout/placement.ts'
+import { placedAfter } from '#core/layout/placement/coordinate.ts'
+import { findHost, placeEntities } from '#core/layout/placement/placement.ts'
 import {
   entity as namespace,
   host,
@@ -17,7 +17,7 @@ import {
   topology
 } from './topologies.ts'
 import type { HostId } from '#core/base/ids.ts'
-import type { PlacementHost } from '#core/layout/placement.ts'
+import type { PlacementHost } from '#core/layout/placement/placement.ts'
 import type { Spec, Topology } from '#core/spec/spec.ts'
 
 /** Virtual machines use all the memory that they are given. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import type { HostId } from '#core/base/ids.ts'
-import { type Coordinate, distanceMs } from '#core/layout/coordinate.ts'
+import { type Coordinate, distanceMs } from '#core/layout/placement/coordinate.ts'
 import { Coordinates } from '#daemon/peers/coordinates.ts'
 import { FakeNetwork } from './fake-mesh.ts'
 

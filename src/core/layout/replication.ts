@@ -3,7 +3,7 @@
  * where one host, the replicator, sends it on to its neighbours (assisted replication, as in RFC 9574).
  */
 import type { HostKey } from '../base/ids.ts'
-import { sameSiteMs } from './coordinate.ts'
+import { sameSiteMs } from './placement/coordinate.ts'
 
 /** Round trip above which two hosts are no longer neighbours. Higher than `sameSiteMs`, so that small changes have no effect. */
 const formerSiteMs = 1.5 * sameSiteMs

@@ -2,7 +2,7 @@
  * Resolves a topology to the spec that the record contains: free addresses, default routes of vHosts, and the routes of
  * all routers to every vLAN. Pure; placement.ts has chosen the hosts.
  */
-import type { Quality } from './best-places.ts'
+import type { Quality } from './placement/best-places.ts'
 import { fromFields } from '../base/fields.ts'
 import { findByName } from '../base/find-by-name.ts'
 import { driverTraits, isMachine } from '../spec/drivers.ts'

@@ -8,7 +8,7 @@ import {
   moveTowards,
   origin,
   placedAfter
-} from '#core/layout/coordinate.ts'
+} from '#core/layout/placement/coordinate.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { QuietRounds } from '#core/records/quiet.ts'
 import { jsonProtocol } from '../local/wire.ts'

@@ -1,12 +1,12 @@
 /**
  * Moves vSwitches and routers of this host's VIOLINs when other hosts have had shorter paths for some time.
- * core/layout/adapt.ts decides.
+ * core/layout/placement/adapt.ts decides.
  */
-import { Adaptation, checkIntervalMs, type Move } from '#core/layout/adapt.ts'
-import { roundTripsBetween } from '#core/layout/distances.ts'
+import { Adaptation, checkIntervalMs, type Move } from '#core/layout/placement/adapt.ts'
+import { roundTripsBetween } from '#core/layout/placement/distances.ts'
 import { hasUsualCandidates } from '#core/layout/editable-topology.ts'
 import { withFirstCandidate, withMove } from '#core/layout/edits.ts'
-import { hostUnsuitableReason } from '#core/layout/placement.ts'
+import { hostUnsuitableReason } from '#core/layout/placement/placement.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'

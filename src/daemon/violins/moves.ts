@@ -2,7 +2,7 @@
 import { entityOf, withMove } from '#core/layout/edits.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { findHost, hostUnsuitableReason, type PlacementHost } from '#core/layout/placement.ts'
+import { findHost, hostUnsuitableReason, type PlacementHost } from '#core/layout/placement/placement.ts'
 import { expectedRunner } from '#core/run/claims.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
 import type { ViolinView } from '#core/records/view.ts'

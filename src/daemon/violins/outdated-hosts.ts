@@ -1,6 +1,6 @@
 /** Finds hosts that cannot run a VIOLIN because their release does not read its record. */
 import type { HostId } from '#core/base/ids.ts'
-import type { PlacementHost } from '#core/layout/placement.ts'
+import type { PlacementHost } from '#core/layout/placement/placement.ts'
 import { recordVersionOf } from '#core/records/format/versions.ts'
 import type { Member } from '#core/records/view.ts'
 import { namedHosts } from '#core/run/reconcile.ts'

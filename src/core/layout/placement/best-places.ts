@@ -3,8 +3,8 @@
  * placements whose lower bound exceeds the best one found. Small topologies are solved exactly. For large ones the search
  * ends early, with a bound on how much better another placement can be.
  */
-import type { HostId } from '../base/ids.ts'
-import { defaultVms } from './limits.ts'
+import type { HostId } from '../../base/ids.ts'
+import { defaultVms } from '../limits.ts'
 import {
   loadCostMs,
   type Movable,

@@ -2,8 +2,8 @@
  * Decides when the vSwitches and routers of a running VIOLIN move because their paths became longer. Paths change for
  * minutes all the time, so a move needs a gain that lasts, and the next move of the same part has to wait.
  */
-import type { HostId } from '../base/ids.ts'
-import type { Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
+import type { HostId } from '../../base/ids.ts'
+import type { Spec, SpecEntity, SpecLan } from '../../spec/spec.ts'
 import { bySwitchDelay, type RoundTrip } from './shorten-paths.ts'
 
 /** Time for which a shorter path must be available before something moves to it: the default, and its range. */

@@ -1,6 +1,6 @@
 /** Decides whether a host can run an image, by the architecture and the formats that its record announces. */
-import { type Announcements, announces, readsFormat } from '../spec/capabilities.ts'
-import { type ImageFormat, imageFormats } from '../spec/image.ts'
+import { type Announcements, announces, readsFormat } from '../../spec/capabilities.ts'
+import { type ImageFormat, imageFormats } from '../../spec/image.ts'
 
 /** The properties of an image that limit its hosts. */
 export interface ImageNeeds {

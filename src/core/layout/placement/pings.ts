@@ -2,7 +2,7 @@
  * Decides which host to ping next before a placement, and what its answers mean. A busy host answers late but never
  * early: one short answer proves that a host is near, but only several equal ones that it is far.
  */
-import type { HostId } from '../base/ids.ts'
+import type { HostId } from '../../base/ids.ts'
 import { sameSiteMs } from './coordinate.ts'
 
 /** Number of round trips that must agree with the shortest one. */

@@ -1,5 +1,5 @@
 /** Combines what is known about the round trips between hosts. An unknown distance counts as far, never as near. */
-import type { HostId } from '../base/ids.ts'
+import type { HostId } from '../../base/ids.ts'
 import { type Coordinate, distanceMs, placedAfter, sameSiteMs } from './coordinate.ts'
 import type { RoundTrip } from './shorten-paths.ts'
 

@@ -1,6 +1,6 @@
 /** Moves entities of a new placement to hosts from which their vLANs, and the entities near them, are reached faster. */
-import type { HostId } from '../base/ids.ts'
-import { defaultVms } from './limits.ts'
+import type { HostId } from '../../base/ids.ts'
+import { defaultVms } from '../limits.ts'
 
 /** A host may run one entity more than another host for each of these ms that frames then save. */
 const entityCostMs = 1
