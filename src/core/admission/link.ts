@@ -20,7 +20,7 @@ export type Role = 'member' | 'admin'
 export interface FoundingLink {
   readonly kind: 'founding'
   readonly subject: PublicKey
-  /** Expiry of the membership, whole seconds. */
+  /** Only releases before 0.3.0 obey this date. They wrote one that was ten years ahead. */
   readonly notAfter: WallTime
   readonly signature: Uint8Array
 }
@@ -60,7 +60,7 @@ export interface JoinedLink {
   readonly signature: Uint8Array
 }
 
-/** An admin extends a membership with a new, shorter chain. */
+/** An admin confirms a membership with a new, shorter chain. */
 export interface RenewedLink {
   readonly kind: 'renewed'
   readonly issuer: PublicKey
@@ -95,6 +95,9 @@ export const maxChainLinks = 24
 const kinds = ['founding', 'token', 'joined', 'renewed', 'owner'] as const
 const roles: readonly Role[] = ['member', 'admin']
 const maxSeconds = 0xffff_ffff
+
+/** The end of whatever does not expire: the last date that a link can state, in 2106. */
+export const never: WallTime = (maxSeconds * 1000) as WallTime
 
 /** Returns the signed bytes of a link; they include the mesh root, so a link is valid in one mesh only. */
 export function signedLinkBytes(root: PublicKey, link: Unsigned<CertLink>): Uint8Array {
