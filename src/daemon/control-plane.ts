@@ -60,7 +60,7 @@ export function createControlPlane(parts: ControlPlaneParts, cleanup: AsyncDispo
       ...common,
       store: imageStore,
       database: store,
-      owner: host.identity.owner,
+      owners: () => host.ownerKeys.map(({ signer }) => signer.publicKey),
       settings,
       limits
     }),

@@ -17,6 +17,7 @@ import type { EventLog } from './events/event-log.ts'
 import type { EntityChanges } from './violins/entity-changes.ts'
 import type { Jetways } from './violins/jetways.ts'
 import type { ViolinEvents } from './status/violin-events.ts'
+import { ownerKeyFor } from './peers/owner-keys.ts'
 import { type Host, type HostState, hostBody, localMembership, softwareVersion } from './peers/host.ts'
 import type { Departure } from './violins/departure.ts'
 import type { Images } from './images/images.ts'
@@ -271,7 +272,7 @@ async function session(
     )
   }
   const runningHost = await violins.findRunningHost(violin, entity)
-  if (runningHost !== host.identity.id && !violin.founding.owners.includes(host.identity.owner.publicKey)) {
+  if (runningHost !== host.identity.id && ownerKeyFor(host.ownerKeys, violin) === null) {
     throw new ViolinError(
       'not-owner',
       `${violin.name} belongs to ${peers.nameOf(violin.ownerHost)}, and ${entity.name} runs on ${peers.nameOf(runningHost)}`,
@@ -288,7 +289,7 @@ async function capture(
   request: CaptureRequest
 ): Promise<Duplex> {
   const violin = violins.find(request.violin)
-  if (!violin.founding.owners.includes(host.identity.owner.publicKey))
+  if (ownerKeyFor(host.ownerKeys, violin) === null)
     throw new ViolinError(
       'not-owner',
       `${violin.name} belongs to ${peers.nameOf(violin.ownerHost)}`,

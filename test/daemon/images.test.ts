@@ -75,7 +75,7 @@ async function world(context: TestContext): Promise<World> {
     const images = new Images({
       store: own,
       database: memoryStore(),
-      owner: { publicKey: `${host} owner` as PublicKey },
+      owners: () => [`${host} owner` as PublicKey],
       mesh: network.join(host).asMesh,
       records: { view: { violins, members: new Map() }, onChange: () => undefined } as unknown as Records,
       peers: { connect: () => Promise.resolve(), nameOf: (one: HostId) => one } as unknown as Peers,

@@ -1,13 +1,13 @@
 /** The procedures of docs/guides/keys.md. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { chmod, chown, copyFile, cp, rename, rm, stat } from 'node:fs/promises'
+import { chmod, chown, copyFile, cp, readdir, readFile, rename, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { Departure } from '#daemon/violins/departure.ts'
 import { checkFolder } from '#daemon/checks/folder.ts'
-import { findReadableSecrets, rootKeyFile } from '#daemon/local/identity.ts'
+import { deleteIdentity, findReadableSecrets, rootKeyFile } from '#daemon/local/identity.ts'
 import { blockOwner } from '#daemon/violins/owner-policy.ts'
 import type { Slices } from '#daemon/slices/slices.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -419,4 +419,29 @@ test('only their user can read the secrets of a host', async () => {
   const [host] = (await meshOf(['princeton'], stack)) as [TestHost]
   for (const name of ['root.key', 'host.key', 'owner.key'])
     assert.equal((await stat(join(host.dir, 'identity', name))).mode & 0o777, 0o600, name)
+})
+
+test("a host with a further owner key changes that owner's VIOLINs and its own, also after a restart", async () => {
+  await using stack = new AsyncDisposableStack()
+  const [owner, other] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
+  await collect(owner.changes.apply(oneLan('theirs', ['princeton', 'purdue']), true, 20_000))
+  await other.host.addOwnerKey(
+    Buffer.from(await readFile(join(owner.dir, 'identity', 'owner.key'), 'utf8'), 'hex')
+  )
+  await other.close()
+  const back = await restart(other, stack)
+  await until([owner], () => onlyViolin(owner)?.ownerHosts.length === 2)
+  await collect(back.changes.apply(oneLan('theirs', ['princeton']), true, 20_000))
+  await collect(back.changes.apply(oneLan('own', ['princeton']), true, 20_000))
+  const signed = ['theirs', 'own'].map((name) => owner.violins.find(name))
+  assert.deepEqual(
+    signed.map(({ version, owner: key }) => [version, key]),
+    [
+      [2, owner.host.identity.owner.publicKey],
+      [1, back.host.identity.owner.publicKey]
+    ]
+  )
+  await back.close()
+  await deleteIdentity(back.dir)
+  assert.equal((await readdir(back.dir)).filter((name) => name.startsWith('owner-')).length, 2)
 })

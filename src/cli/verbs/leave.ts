@@ -11,7 +11,7 @@ export const leave: Command<Context> = buildCommand<Flags, [], Context>({
   docs: {
     brief: 'Move all entities to other hosts, then leave the mesh',
     fullDescription:
-      'Fails while entities run here that cannot move; --yes stops them. The owner key stays in the folder.'
+      'Fails while entities run here that cannot move; --yes stops them. The owner keys stay in the folder.'
   },
   parameters: { flags: { ...yesFlag, ...jsonFlag } },
   async func({ yes = false, json = false }) {

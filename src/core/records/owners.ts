@@ -1,9 +1,10 @@
 /**
- * Determines which hosts have an owner key. Each host names its owner key in its own record, with a signature by that
+ * Determines which hosts have an owner key. Each host names its owner keys in its own record, with a signature by each
  * key. So a host cannot learn about another owner's VIOLINs by naming that owner's key. All of these hosts can change
  * and delete what the key signed.
  */
 import type { HostId, PublicKey } from '../base/ids.ts'
+import { announcedOwners } from './format/bodies.ts'
 import type { Tree } from './tree.ts'
 
 /**
@@ -38,9 +39,9 @@ function ownersIn(leaf: Tree): ReadonlyMap<PublicKey, readonly HostId[]> {
   if (cached !== undefined) return cached
   const created = new Map<PublicKey, readonly HostId[]>()
   for (const record of leaf.records) {
-    if (record.kind !== 'host' || record.body.owner === null || record.body.left) continue
-    const { owner, host } = record.body
-    created.set(owner.key, [...(created.get(owner.key) ?? []), host])
+    if (record.kind !== 'host' || record.body.left) continue
+    for (const key of new Set(announcedOwners(record.body).map((owner) => owner.key)))
+      created.set(key, [...(created.get(key) ?? []), record.body.host])
   }
   leaves.set(leaf, created)
   return created

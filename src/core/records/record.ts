@@ -20,6 +20,7 @@ import {
 import {
   type Bodies,
   type RecordKind,
+  announcedOwners,
   bodyFromWire,
   bodyToWire,
   recordKinds,
@@ -354,8 +355,9 @@ function conditional(record: Signed<'revocation'>): RevocationRecord {
 }
 
 /** Only the owner key itself can prove that a host has it. */
-function checkOwner({ author, body: { owner } }: HostRecord, root: PublicKey, crypto: Crypto): void {
-  if (owner !== null && !crypto.verify(owner.key, ownerProofBytes(root, author), owner.proof))
+function checkOwner({ author, body }: HostRecord, root: PublicKey, crypto: Crypto): void {
+  const proven = ownerProofBytes(root, author)
+  if (!announcedOwners(body).every(({ key, proof }) => crypto.verify(key, proven, proof)))
     throw new MalformedDataError('the owner key did not sign that this host has it')
 }
 

@@ -16,8 +16,8 @@ const section = 'image-owners'
 const retryMs = 10_000
 
 export interface ImageOwnersParts {
-  /** The owner key of this host. */
-  readonly owner: PublicKey
+  /** Returns the owner keys of this host. */
+  readonly owners: () => readonly PublicKey[]
   readonly self: HostId
   readonly store: ImageStore
   readonly database: Store
@@ -60,11 +60,11 @@ export class ImageOwners {
 
   /** Returns whether a VIOLIN can use an image of this host now; otherwise asks its owner's hosts to show the image. */
   canUse(violin: ViolinView, image: ImageHash): boolean {
-    const { owner, store } = this.#parts
+    const { owners, store } = this.#parts
     if (!store.has(image) || this.#ownersOf(image).has(violin.owner)) return true
-    if (violin.owner === owner) {
+    if (owners().includes(violin.owner)) {
       // If writing fails, as on a full disk, the entry is still in memory.
-      this.#add(image, owner).catch(() => undefined)
+      this.#add(image, violin.owner).catch(() => undefined)
       return true
     }
     const key = `${image} ${violin.owner}`
@@ -92,7 +92,7 @@ export class ImageOwners {
 
   /** Stores that the operator of this host pulled an image. */
   async addOwn(image: ImageHash): Promise<void> {
-    await this.#add(image, this.#parts.owner)
+    for (const owner of this.#parts.owners()) await this.#add(image, owner)
   }
 
   async #check(key: string, violin: ViolinView, image: ImageHash): Promise<void> {
@@ -124,12 +124,12 @@ export class ImageOwners {
   }
 
   async #originOf(image: ImageHash): Promise<ImageOrigin> {
-    const { store, publicImages, owner } = this.#parts
+    const { store, publicImages } = this.#parts
     const matches = await Promise.all(publicImages().map((word) => store.match(word)))
     const isOwn = (await store.namesOf(image)).length > 0
     const owners = new Set(this.#ownersOf(image))
     // The image was built here, so the operator's own VIOLINs can use it.
-    if (isOwn) owners.add(owner)
+    if (isOwn) for (const owner of this.#parts.owners()) owners.add(owner)
     return {
       isPublic: matches.flat().some(({ hash }) => hash === image),
       isOwn,

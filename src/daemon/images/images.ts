@@ -1,6 +1,6 @@
 /** The guest images of this host: answers the commands about them, and provides those that entities need. */
 import { ViolinError, errorData } from '#core/base/errors.ts'
-import type { HostId, Signer } from '#core/base/ids.ts'
+import type { HostId, PublicKey } from '#core/base/ids.ts'
 import { type ImageHash, type ImageRef, tinyImage } from '#core/spec/image.ts'
 import { imageNameOf, isDigestName, parseReference } from '#core/spec/image-reference.ts'
 import type { ImageNeeds } from '#core/layout/placement/image-needs.ts'
@@ -34,7 +34,7 @@ export interface ImagesParts {
   readonly store: ImageStore
   readonly database: Store
   /** The owner key of this host. */
-  readonly owner: Pick<Signer, 'publicKey'>
+  readonly owners: () => readonly PublicKey[]
   readonly mesh: Mesh
   readonly records: Records
   readonly peers: Peers
@@ -68,7 +68,7 @@ export class Images {
     })
     this.#owners = new ImageOwners({
       ...{ store, database, records, onChange },
-      owner: parts.owner.publicKey,
+      owners: parts.owners,
       self: parts.mesh.self,
       publicImages: () => parts.limits().publicImages,
       showsImage: async (host, image) => {

@@ -17,6 +17,7 @@ import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type PublicKey, type Signer } from '#core/base/ids.ts'
 import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
 import { parseJson } from '#core/base/json.ts'
+import { bodyLimits } from '#core/records/format/bodies.ts'
 import { settingsCopyName } from './settings.ts'
 import { crypto, signerOf } from './crypto.ts'
 
@@ -43,7 +44,10 @@ export interface Identity {
   readonly id: HostId
   readonly hostSeed: Uint8Array
   readonly host: Signer
+  /** The host's own owner key. */
   readonly owner: Signer
+  /** The owner keys of other hosts at the time of loading. `Host.ownerKeys` has the current ones. */
+  readonly furtherOwners: readonly Signer[]
   /** The encoded chain from the root to this host. */
   readonly membership: Uint8Array
   /** The verified membership, which may have expired. */
@@ -95,6 +99,9 @@ const addressesName = 'addresses'
 const announceName = 'announce'
 /** Maximum number of addresses that are read: some eight members with a few addresses each. */
 const maxAddresses = 64
+
+/** Further owner keys have files of their own, which release 0.2.0 ignores. */
+const furtherOwnerName = /^owner-[\w-]+\.key$/
 
 const newHostCommands = '`violin init` or `violin join TOKEN`'
 
@@ -150,6 +157,22 @@ export async function loadRootSeed(dir: string): Promise<Uint8Array | null> {
 /** Replaces the stored membership. */
 export async function saveMembership(dir: string, membership: Uint8Array): Promise<void> {
   await replace(join(folderOf(dir), 'membership'), membership)
+}
+
+/** Stores a further owner key. */
+export async function saveOwnerKey(dir: string, seed: Uint8Array): Promise<void> {
+  await replace(join(folderOf(dir), `owner-${signerOf(seed).publicKey.slice(0, 16)}.key`), `${hex(seed)}\n`)
+}
+
+async function furtherOwnerNames(folder: string): Promise<string[]> {
+  return (await readdir(folder)).filter((name) => furtherOwnerName.test(name)).toSorted()
+}
+
+/** Returns the signers of further owner keys, without duplicates and without the host's own key. */
+function furtherSigners(seeds: readonly Uint8Array[], own: Signer): Signer[] {
+  const signers = new Map(seeds.map((seed) => signerOf(seed)).map((signer) => [signer.publicKey, signer]))
+  signers.delete(own.publicKey)
+  return [...signers.values()].slice(0, bodyLimits.furtherOwners)
 }
 
 /** Replaces the stored addresses of members. */
@@ -362,6 +385,7 @@ export async function loadIdentity(dir: string): Promise<Identity> {
     hostSeed,
     host,
     owner,
+    furtherOwners: furtherSigners(await Promise.all((await furtherOwnerNames(folder)).map(loadSeed)), owner),
     membership,
     chain,
     networkKey: existsSync(join(folder, networkKeyName)) ? await loadSeed(networkKeyName) : null,
@@ -370,11 +394,14 @@ export async function loadIdentity(dir: string): Promise<Identity> {
 }
 
 /**
- * Deletes the host and all its data except the owner's key, which VIOLINs elsewhere may need. Returns the key's path.
+ * Deletes the host and all its data except the owner keys, which VIOLINs elsewhere may need. Returns the path of its own
+ * key.
  */
 export async function deleteIdentity(dir: string): Promise<string> {
   const savedKey = join(dir, `owner-${Date.now()}.key`)
   await replace(savedKey, await readFile(join(folderOf(dir), 'owner.key')))
+  for (const name of await furtherOwnerNames(folderOf(dir)))
+    await replace(join(dir, name), await readFile(join(folderOf(dir), name)))
   // One rename ends the host, so that an interruption leaves no damaged identity.
   const left = await mkdtemp(join(dir, 'identity.left-'))
   await renameDurably(folderOf(dir), left)

@@ -42,7 +42,10 @@ export function watchOwnRevocation({ host, records, mesh, eventLog }: OwnRevocat
 /**
  * Returns the error if this host's owner can no longer create or change VIOLINs because of a revocation; null: it can.
  */
-export function ownerRevocationError({ ownerChain }: Host, records: Records): ViolinError | null {
+export function ownerRevocationError(
+  { ownerChain }: Pick<Host, 'ownerChain'>,
+  records: Records
+): ViolinError | null {
   const revocation = records.set.revocationOf(ownerChain)
   if (revocation === null) return null
   const revokedText = revocation.body.key === ownerChain.subject ? "this host's owner key" : 'this host'

@@ -28,6 +28,7 @@ import { crypto, signerOf } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { foundingMembershipMs } from './founding.ts'
 import { type Host, localMembership } from '../peers/host.ts'
+import { findOwnerKey, type OwnerKey } from '../peers/owner-keys.ts'
 import { loadRootSeed } from '../local/identity.ts'
 import type { Records } from '../records/records.ts'
 import { bootstrapAddresses, knownPeers } from '../peers/known-peers.ts'
@@ -137,22 +138,25 @@ export class Renewal {
 
   /** Signs this owner's VIOLINs again if they expire soon, have a date in the future, or depend on an invalid chain. */
   async renewViolins(): Promise<void> {
-    const { host, records, eventLog } = this.#parts
-    const { identity } = host
+    for (const key of this.#parts.host.ownerKeys) await this.#renewViolinsOf(key)
+  }
+
+  async #renewViolinsOf({ signer, chain }: OwnerKey): Promise<void> {
+    const { records, eventLog } = this.#parts
     for (const violin of records.set.violins()) {
-      const record = records.set.get('violin', identity.owner.publicKey, violin)
+      const record = records.set.get('violin', signer.publicKey, violin)
       if (record === null) continue
       const { now } = records
       const clockIsRight = records.clockAheadMs !== null && !records.clockIsWrong
-      const expiresAt = renewedViolinEnd(record, host.ownerChain, records.view.slotWinners, now, clockIsRight)
+      const expiresAt = renewedViolinEnd(record, chain, records.view.slotWinners, now, clockIsRight)
       const subject = { id: violin, name: record.body.spec?.name ?? violin }
       if (expiresAt !== null) {
-        const next = records.nextVersion('violin', identity.owner.publicKey, violin)
+        const next = records.nextVersion('violin', signer.publicKey, violin)
         // A deletion outranks every version.
         const version = record.body.ended === null ? next : Math.min(next, maxVersion)
         const body = { ...record.body, upon: nextLineage(record) }
         const draft = { kind: 'violin', version, issuedAt: now, expiresAt, body } as const
-        await records.publish({ ...draft, chain: host.ownerChain }, identity.owner)
+        await records.publish({ ...draft, chain }, signer)
         eventLog.add('signed-anew', subject, `renewed its record until ${new Date(expiresAt).toISOString()}`)
       } else if (record.body.ended === null) {
         this.#notify(violin, record.endsAt, (isOver) =>
@@ -205,20 +209,22 @@ export class Renewal {
    */
   async #reissueRevoked(record: ViolinRecord): Promise<void> {
     const { host, records, eventLog, log } = this.#parts
-    const { owner } = host.identity
+    const key = findOwnerKey(host.ownerKeys, record.author)
+    if (key === null) return
+    const { signer: owner, chain } = key
     const violin = record.key as ViolinId
     const needsReissue = (): boolean =>
       records.set.isRevoked(record.chain) && records.set.get('violin', owner.publicKey, violin) === null
-    if (record.author !== owner.publicKey || record.body.ended !== null || !needsReissue()) return
+    if (record.body.ended !== null || !needsReissue()) return
     const rank = hostsOfOwner(records.set.tree('hosts'), owner.publicKey).indexOf(host.identity.id)
     if (rank > 0) await setTimeout(rank * reissueDelayMs, null, { ref: false })
     if (!needsReissue() || localMembership(host, records) === 'revoked') return
     const { now } = records
     const body = { ...record.body, upon: nextLineage(record) }
     const draft = { kind: 'violin', version: record.version + 1, issuedAt: now, body } as const
-    const expiresAt = Math.min(now + maxLifetimeMs.violin, host.ownerChain.endsAt) as WallTime
+    const expiresAt = Math.min(now + maxLifetimeMs.violin, chain.endsAt) as WallTime
     try {
-      await records.publish({ ...draft, expiresAt, chain: host.ownerChain }, owner)
+      await records.publish({ ...draft, expiresAt, chain }, owner)
       const name = record.body.spec?.name ?? violin
       const text = `version ${record.version} was signed on a revoked host; signed again as version ${draft.version}`
       eventLog.add('signed-anew', { id: violin, name }, text)

@@ -1,19 +1,20 @@
 /** This host's keys, chains and properties, and the record in which it publishes them. */
 import { cpus, loadavg, totalmem } from 'node:os'
-import { type Chain, membershipLifetimeMs, issueOwnerChain } from '#core/admission/chain.ts'
+import type { Chain } from '#core/admission/chain.ts'
 import { ownerProofBytes } from '#core/admission/link.ts'
-import { type HostBody, maxClockAheadMs } from '#core/records/format/bodies.ts'
+import { type HostBody, type LocalOwnerKey, maxClockAheadMs } from '#core/records/format/bodies.ts'
 import { announceArchitecture } from '#core/layout/placement/image-needs.ts'
 import { hostArchitecture } from '#images/architecture.ts'
 import { maxLifetimeMs } from '#core/records/record.ts'
 import { isUpToDate } from '#core/records/republish.ts'
 import { announcements } from '#core/spec/capabilities.ts'
 import { isLoopback } from '#mesh/addresses.ts'
-import { crypto } from '../local/crypto.ts'
-import { type Identity, saveAddresses, saveMembership } from '../local/identity.ts'
+import { signerOf } from '../local/crypto.ts'
+import { type Identity, saveAddresses, saveMembership, saveOwnerKey } from '../local/identity.ts'
 import type { Records } from '../records/records.ts'
 import { criuProblem } from '../slices/frozen-machine.ts'
 import { driverProtocols, findMissingDrivers, type MissingDrivers, stillMissing } from './drivers.ts'
+import { findOwnerKey, issueOwnerKeys, type OwnerKey, type OwnerKeys } from './owner-keys.ts'
 import manifest from '../../../package.json' with { type: 'json' }
 
 export const softwareVersion: string = manifest.version
@@ -22,8 +23,11 @@ export interface Host {
   readonly identity: Identity
   /** The chain from the root to this host. */
   readonly chain: Chain
-  /** The chain from the root to this host's owner key. */
+  /** The chain from the root to this host's own owner key. */
   readonly ownerChain: Chain
+  readonly ownerKeys: OwnerKeys
+  /** Stores and uses a further owner key, unless this host has it. The caller publishes the host record. */
+  addOwnerKey(seed: Uint8Array): Promise<void>
   /** Replaces the membership after storing it. */
   setMembership(chain: Chain): Promise<void>
   /**
@@ -43,10 +47,21 @@ export interface Host {
 export async function loadHost(dir: string, identity: Identity): Promise<Host> {
   const { chain } = identity
   let missing = findMissingDrivers()
+  let further = identity.furtherOwners
   const host = {
     identity,
     chain,
-    ownerChain: ownerChainOf(identity, chain),
+    ownerKeys: issueOwnerKeys(identity, further, chain),
+    get ownerChain(): Chain {
+      return host.ownerKeys[0].chain
+    },
+    async addOwnerKey(seed: Uint8Array): Promise<void> {
+      const signer = signerOf(seed)
+      if (findOwnerKey(host.ownerKeys, signer.publicKey) !== null) return
+      await saveOwnerKey(dir, seed)
+      further = [...further, signer]
+      host.ownerKeys = issueOwnerKeys(identity, further, host.chain)
+    },
     missingDrivers: () => (missing = stillMissing(missing)),
     savesMemory: (await criuProblem()) === null,
     memoryMiB: Math.floor(totalmem() / 2 ** 20),
@@ -58,15 +73,10 @@ export async function loadHost(dir: string, identity: Identity): Promise<Host> {
     async setMembership(next: Chain): Promise<void> {
       await saveMembership(dir, next.bytes)
       host.chain = next
-      host.ownerChain = ownerChainOf(identity, next)
+      host.ownerKeys = issueOwnerKeys(identity, further, next)
     }
   }
   return host
-}
-
-function ownerChainOf(identity: Identity, chain: Chain): Chain {
-  const notAfter = Math.min(chain.endsAt, Date.now() + membershipLifetimeMs) as Chain['endsAt']
-  return issueOwnerChain(chain, identity.host, identity.owner.publicKey, notAfter, crypto)
 }
 
 /** Membership of this host according to its own records; `displaced`: another host won its slot of the invite. */
@@ -88,6 +98,11 @@ export interface HostState {
 
 /** Returns the body of this host's record. */
 export function hostBody({ identity, ...host }: Host, records: Records, state: HostState): HostBody {
+  const [own, ...further] = host.ownerKeys
+  const announce = ({ signer }: OwnerKey): LocalOwnerKey => ({
+    key: signer.publicKey,
+    proof: signer.sign(ownerProofBytes(identity.mesh, identity.host.publicKey))
+  })
   return {
     host: identity.id,
     name: identity.name,
@@ -106,10 +121,8 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
     draining: state.draining,
     left: state.left,
     clockAheadMs: publishedClock(records.clockAheadMs ?? 0),
-    owner: {
-      key: identity.owner.publicKey,
-      proof: identity.owner.sign(ownerProofBytes(identity.mesh, identity.host.publicKey))
-    }
+    owner: announce(own),
+    ...(further.length === 0 ? {} : { furtherOwners: further.map(announce) })
   }
 }
 

@@ -67,5 +67,5 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
   cleanup.defer(() => reconciler.close())
   images.onChange(() => reconciler.reconcile())
   mesh.on(() => reconciler.reconcile())
-  return { reconciler, handoffs: new Handoffs({ identity: host.identity, records, slices, peers, mesh }) }
+  return { reconciler, handoffs: new Handoffs({ host, records, slices, peers, mesh }) }
 }

@@ -6,7 +6,8 @@ import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import type { Identity } from '../local/identity.ts'
+import type { Host } from '../peers/host.ts'
+import { signingKeyFor } from '../peers/owner-keys.ts'
 import { RequestVerifier, signRequest, signedRequest } from '../peers/owner-request.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -27,7 +28,7 @@ export interface HandoffResult {
 }
 
 interface HandoffsParts {
-  readonly identity: Identity
+  readonly host: Host
   readonly records: Records
   readonly slices: Slices
   readonly peers: Peers
@@ -39,7 +40,7 @@ export class Handoffs {
 
   constructor(parts: HandoffsParts) {
     this.#parts = parts
-    const verifier = new RequestVerifier(parts.identity.id, parts.records)
+    const verifier = new RequestVerifier(parts.host.identity.id, parts.records)
     protocol.serve(parts.mesh, async (signed) => {
       const { violin, request } = verifier.verify('handoff', signed, handoffRequest)
       return this.handoffHere(violin, request.lan, request.to as HostId | null)
@@ -62,10 +63,12 @@ export class Handoffs {
    * ViolinError.
    */
   async handoffAt(active: HostId, violin: ViolinId, lan: string, to: HostId | null): Promise<HandoffResult> {
-    const { id, mesh, owner } = this.#parts.identity
+    const { host, records } = this.#parts
+    const { id, mesh } = host.identity
     if (active === id) return this.handoffHere(violin, lan, to)
     await this.#parts.peers.connect(active)
-    const signed = signRequest('handoff', active, violin, { lan, to }, mesh, owner)
+    const { signer } = signingKeyFor(host.ownerKeys, records.view.violins.get(violin))
+    const signed = signRequest('handoff', active, violin, { lan, to }, mesh, signer)
     const result = await protocol.ask(this.#parts.mesh, active, signed, AbortSignal.timeout(handoffTimeoutMs))
     return { active: result.active as HostId, term: result.term }
   }

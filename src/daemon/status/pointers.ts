@@ -24,6 +24,7 @@ import type { Mesh } from '#mesh/contract.ts'
 import type { DeepReadonly } from '#core/base/fields.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Host } from '../peers/host.ts'
+import { findOwnerKey, signingKeyFor } from '../peers/owner-keys.ts'
 import { type Peers, isHostKey, isValidHostRecord, newestHostRecord, findOwnerHost } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import { stateOf } from './show.ts'
@@ -86,9 +87,9 @@ export class Pointers {
     findProtocol.serve(mesh, ({ violin }) => this.#summarise(violin as ViolinId))
     pointerProtocol.serve(mesh, async ({ key }) => ({ pointer: this.#ownPointer(key) }))
     this.#unlisten = records.onChange((changed) => {
-      const ownerKey = parts.host.identity.owner.publicKey
       for (const record of changed)
-        if (record.kind === 'violin' && record.author === ownerKey) void this.#publish(record.key as ViolinId)
+        if (record.kind === 'violin' && findOwnerKey(parts.host.ownerKeys, record.author) !== null)
+          void this.#publish(record.key as ViolinId)
     })
     this.#timer = setInterval(() => void this.publishAll(), publishEveryMs)
   }
@@ -202,7 +203,7 @@ export class Pointers {
     const { records, host } = this.#parts
     for (const current of records.view.violins.values()) {
       const keys = [namePointerKey(current.name, host.identity.id), idPointerKey(current.id)]
-      if (!keys.includes(key) || current.owner !== host.identity.owner.publicKey) continue
+      if (!keys.includes(key) || findOwnerKey(host.ownerKeys, current.owner) === null) continue
       const value = this.#sign(current, records.now)
       return value === null ? null : Buffer.from(value).toString('base64')
     }
@@ -261,7 +262,7 @@ export class Pointers {
   async #publish(violin: ViolinId): Promise<void> {
     const { records, host, mesh, log } = this.#parts
     const current = records.view.violins.get(violin)
-    if (current === undefined || current.owner !== host.identity.owner.publicKey) return
+    if (current === undefined || findOwnerKey(host.ownerKeys, current.owner) === null) return
     const value = this.#sign(current, records.now)
     if (value === null) return log.debug('the membership chain is too long for a pointer', { violin })
     // Publish under the name first: a host that finds this pointer learns the id from it.
@@ -273,7 +274,8 @@ export class Pointers {
   }
 
   #sign(current: ViolinView, now: WallTime): Uint8Array | null {
-    const { identity, ownerChain } = this.#parts.host
+    const { identity, ownerKeys } = this.#parts.host
+    const { signer, chain } = signingKeyFor(ownerKeys, current)
     const others = [...current.holders].filter((holder) => holder !== identity.id)
     return signPointer(
       {
@@ -282,10 +284,10 @@ export class Pointers {
         hosts: current.spec === null ? null : [identity.id, ...others],
         version: current.version,
         issuedAt: now,
-        expiresAt: Math.min(now + pointerLifeMs, ownerChain.endsAt) as WallTime
+        expiresAt: Math.min(now + pointerLifeMs, chain.endsAt) as WallTime
       },
-      ownerChain,
-      identity.owner
+      chain,
+      signer
     )
   }
 

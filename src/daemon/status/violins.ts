@@ -243,12 +243,14 @@ export class Violins {
   }
 
   /**
-   * Returns whether this host's owner signed a version of a VIOLIN. Being listed as an owner is not enough, because the
+   * Returns whether an owner key of this host signed a version of a VIOLIN. Being listed as an owner is not enough, because the
    * founder of a VIOLIN can list any key.
    */
   isMine(violin: ViolinView): boolean {
-    const { publicKey } = this.#parts.host.identity.owner
-    return this.#parts.records.set.get('violin', publicKey, violin.id) !== null
+    const { host, records } = this.#parts
+    return host.ownerKeys.some(
+      ({ signer }) => records.set.get('violin', signer.publicKey, violin.id) !== null
+    )
   }
 
   /**

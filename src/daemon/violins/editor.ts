@@ -26,6 +26,7 @@ import { crypto } from '../local/crypto.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Host } from '../peers/host.ts'
+import { signingKeyFor } from '../peers/owner-keys.ts'
 import type { Images } from '../images/images.ts'
 import type { Loads } from '../peers/loads.ts'
 import type { RoundTrips } from '../peers/round-trips.ts'
@@ -108,7 +109,7 @@ export class ViolinEditor {
   async plan(topology: Topology, update: boolean = false): Promise<Plan> {
     const planned = await this.#resolve(topology, update)
     const { existing } = planned
-    const { owner } = this.#parts.host.identity
+    const owner = signingKeyFor(this.#parts.host.ownerKeys, existing).signer
     const spec = await this.#nextSpec(topology, planned)
     if (existing === null || !isDeepEqual(existing.spec, spec))
       this.#parts.records.sign(draftVersion(this.#draftParts, existing, { spec, ended: null }), owner)
@@ -348,14 +349,15 @@ export class ViolinEditor {
   }
 
   /** Throws ViolinError `revoked` if members reject records that this owner signs. */
-  #assertOwnerValid(): void {
-    const ownerError = ownerRevocationError(this.#parts.host, this.#parts.records)
+  #assertOwnerValid(violin: ViolinView | null): void {
+    const { chain } = signingKeyFor(this.#parts.host.ownerKeys, violin)
+    const ownerError = ownerRevocationError({ ownerChain: chain }, this.#parts.records)
     if (ownerError !== null) throw ownerError
   }
 
   async #resolve(topology: Topology, update: boolean): Promise<Planned> {
-    this.#assertOwnerValid()
     const existing = this.#findExisting(topology.name)
+    this.#assertOwnerValid(existing)
     await this.#parts.peers.connectNamed([
       ...topology.entities.flatMap(({ on }) => on ?? []),
       ...topology.lans.flatMap(({ vswitch }) => vswitch)
@@ -436,9 +438,10 @@ export class ViolinEditor {
 
   /** Signs and stores a version, or the deletion. Throws ViolinError `refused` if another version outranks it. */
   async #publish(before: ViolinView | null, content: Content): Promise<ViolinView> {
-    this.#assertOwnerValid()
+    this.#assertOwnerValid(before)
     const draft = draftVersion(this.#draftParts, before, content)
-    const record = await this.#parts.records.publish(draft, this.#parts.host.identity.owner)
+    const { signer } = signingKeyFor(this.#parts.host.ownerKeys, before)
+    const record = await this.#parts.records.publish(draft, signer)
     const violin = this.#parts.records.view.violins.get(record.key as ViolinId) as ViolinView
     if (violin.record.hash !== record.hash && content.spec !== null) throw conflictError(violin)
     this.#parts.eventLog.add(

@@ -49,8 +49,11 @@ export async function blockOwner(
       'use --undo without --everywhere'
     )
   if (request.undo) return unblockOwner(parts, owner)
-  const { identity } = parts.host
-  if (owner.hosts.includes(identity.id) || owner.keys.includes(identity.owner.publicKey))
+  const { identity, ownerKeys } = parts.host
+  if (
+    owner.hosts.includes(identity.id) ||
+    ownerKeys.some(({ signer }) => owner.keys.includes(signer.publicKey))
+  )
     throw new ViolinError(
       'refused',
       `${request.owner} belongs to the owner of this host, which it cannot block`,

@@ -12,7 +12,8 @@ import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { failSession } from '#process/fail-session.ts'
 import { firstLine } from '../local/first-line.ts'
-import type { Identity } from '../local/identity.ts'
+import type { Host } from '../peers/host.ts'
+import { signingKeyFor } from '../peers/owner-keys.ts'
 import { RequestVerifier, type SignedRequest, signRequest, signedRequest } from '../peers/owner-request.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
@@ -20,25 +21,28 @@ import type { Slices } from '../slices/slices.ts'
 const openTimeoutMs = 5_000
 
 export class Sessions {
-  readonly #identity: Identity
+  readonly #host: Host
+  readonly #records: Records
   readonly #slices: Slices
   readonly #mesh: Mesh
   readonly #verifier: RequestVerifier
 
-  constructor(identity: Identity, records: Records, slices: Slices, mesh: Mesh) {
-    this.#identity = identity
+  constructor(host: Host, records: Records, slices: Slices, mesh: Mesh) {
+    this.#host = host
+    this.#records = records
     this.#slices = slices
     this.#mesh = mesh
-    this.#verifier = new RequestVerifier(identity.id, records)
+    this.#verifier = new RequestVerifier(host.identity.id, records)
     mesh.serveStream('session', (stream) => void this.#serve(stream))
   }
 
   /** Opens a session on `host`; requests to other hosts are signed with this host's owner key. Throws ViolinError. */
   async open(violin: ViolinId, host: HostId, request: SessionRequest | CaptureRequest): Promise<Duplex> {
-    if (host === this.#identity.id) return this.#openLocal(violin, request)
+    if (host === this.#host.identity.id) return this.#openLocal(violin, request)
     const stream = await this.#mesh.openStream(host, 'session', answerTimeout(openTimeoutMs))
-    const { mesh, owner } = this.#identity
-    stream.write(`${JSON.stringify(signRequest('session', host, violin, request, mesh, owner))}\n`)
+    const { identity, ownerKeys } = this.#host
+    const { signer } = signingKeyFor(ownerKeys, this.#records.view.violins.get(violin))
+    stream.write(`${JSON.stringify(signRequest('session', host, violin, request, identity.mesh, signer))}\n`)
     return stream
   }
 

@@ -5,6 +5,7 @@ import type { WallTime } from '#core/base/ids.ts'
 import { type ViolinBody, violinIdOf } from '#core/records/format/bodies.ts'
 import { losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
 import { nextLineage } from '#core/records/lineage.ts'
+import { hostsOfOwner } from '#core/records/owners.ts'
 import { maxLifetimeMs, maxVersion, packedIfLarge, type ViolinDraft } from '#core/records/record.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withKeptPlaces } from '#core/run/kept-files.ts'
@@ -13,6 +14,7 @@ import { readsFormat } from '#core/spec/capabilities.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Host } from '../peers/host.ts'
+import { signingKeyFor } from '../peers/owner-keys.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 
@@ -42,11 +44,11 @@ export function draftVersion(
       `${before.name} has settings of a newer release, which would be lost`,
       'make the change on a host with that release, or upgrade this one'
     )
-  const { identity, ownerChain } = host
-  const founding = before?.founding ?? { nonce: randomBytes(16), owners: [identity.owner.publicKey] }
+  const { signer, chain: ownerChain } = signingKeyFor(host.ownerKeys, before)
+  const founding = before?.founding ?? { nonce: randomBytes(16), owners: [signer.publicKey] }
   const id = violinIdOf(founding, crypto)
   const { now } = records
-  const next = records.nextVersion('violin', identity.owner.publicKey, id)
+  const next = records.nextVersion('violin', signer.publicKey, id)
   const version = Math.max(before?.version ?? 0, next - 1) + 1
   if (version > maxVersion && content.spec !== null)
     throw new ViolinError(
@@ -68,7 +70,7 @@ export function draftVersion(
     } as ViolinBody,
     chain: ownerChain
   }
-  const packed = packedIfLarge(draft, identity.owner.publicKey, crypto)
+  const packed = packedIfLarge(draft, signer.publicKey, crypto)
   assertReadable({ host, records, peers }, packed.body, before)
   return packed
 }
@@ -85,10 +87,8 @@ function assertReadable(
   if (spec === null) return
   const { version, words } = recordVersionOf(spec, packed)
   const { members } = records.view
-  const owner = host.identity.owner.publicKey
-  const owners = [...members.values()]
-    .filter(({ body }) => body.owner?.key === owner)
-    .map((member) => member.host)
+  const { signer } = signingKeyFor(host.ownerKeys, existing)
+  const owners = hostsOfOwner(records.set.tree('hosts'), signer.publicKey)
   const holders = new Set([...namedHosts(spec), ...owners, ...(existing?.holders ?? [])])
   const outdated = [...holders].filter((holder) => {
     const body = members.get(holder)?.body

@@ -243,6 +243,12 @@ test("a host record lists an owner key only with that key's proof for the same h
   assert.deepEqual(hostRecord(member, { owner: here(member) }).body.owner, here(member))
   assert.equal(hostRecord(first, { owner: here(first) }).body.owner?.key, owner.publicKey)
   assert.throws(() => hostRecord(first, { owner: here(member) }), /did not sign that this host has it/)
+  assert.deepEqual(hostRecord(first, { furtherOwners: [here(first)] }).body.furtherOwners, [here(first)])
+  assert.throws(
+    () => hostRecord(first, { furtherOwners: [here(member)] }),
+    /did not sign that this host has it/
+  )
+  assert.ok(!Object.hasOwn(bodyToWire('host', hostBody(member)) as object, 'furtherOwners'))
 })
 
 test('the founding block determines the id of a VIOLIN', () => {

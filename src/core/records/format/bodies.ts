@@ -53,6 +53,8 @@ export interface HostBody {
   readonly clockAheadMs: number
   /** The owner key on this host; null: not published. */
   readonly owner: LocalOwnerKey | null
+  /** Owner keys that it took over from other hosts. Absent if there are none, because release 0.1.0 rejects the field. */
+  readonly furtherOwners?: readonly LocalOwnerKey[]
   readonly unknown?: UnknownFields
 }
 
@@ -64,6 +66,11 @@ export interface LocalOwnerKey {
   readonly key: PublicKey
   /** Signature of ownerProofBytes (admission/link.ts). */
   readonly proof: Uint8Array
+}
+
+/** Returns all owner keys that a host announces, its own first. */
+export function announcedOwners({ owner, furtherOwners = [] }: HostBody): readonly LocalOwnerKey[] {
+  return owner === null ? furtherOwners : [owner, ...furtherOwners]
 }
 
 /** The founding block of a VIOLIN; its hash is the VIOLIN's id. */
@@ -146,6 +153,8 @@ export const bodyLimits = {
   versions: 8,
   coordinate: 8,
   owners: 4,
+  /** Owner keys of a host besides its own. */
+  furtherOwners: 15,
   /** Hosts on which a VIOLIN's versions were signed, such as the laptops of its owner. */
   upon: 8,
   nonce: 16,
@@ -187,7 +196,8 @@ const toWire: { readonly [K in RecordKind]: (body: Bodies[K]) => unknown } = {
     draining: body.draining,
     left: body.left,
     clockAheadMs: body.clockAheadMs,
-    owner: body.owner === null ? null : [keyBytes(body.owner.key), body.owner.proof]
+    owner: body.owner === null ? null : ownerToWire(body.owner),
+    ...(body.furtherOwners === undefined ? {} : { furtherOwners: body.furtherOwners.map(ownerToWire) })
   }),
   revocation: (body) => ({
     key: keyBytes(body.key),
@@ -224,7 +234,7 @@ const fromWire: { readonly [K in RecordKind]: (value: unknown) => Bodies[K] } = 
 }
 
 function hostFromWire(value: unknown): HostBody {
-  const { fields: wire, ...more } = readExtensibleMap(value, 'host', [
+  const { fields: wire, unknown = {} } = readExtensibleMap(value, 'host', [
     'host',
     'name',
     'addresses',
@@ -237,6 +247,7 @@ function hostFromWire(value: unknown): HostBody {
     'clockAheadMs',
     'owner'
   ])
+  const { furtherOwners, ...others } = unknown
   const capacity = readMap(wire.capacity, 'capacity', ['memoryMiB', 'cpus'])
   return {
     host: hostIdOf(readKey(wire.host, 'host')),
@@ -257,8 +268,19 @@ function hostFromWire(value: unknown): HostBody {
     left: readBoolean(wire.left, 'left'),
     clockAheadMs: readInteger(wire.clockAheadMs, 'clock', -maxClockAheadMs, maxClockAheadMs),
     owner: wire.owner === null ? null : ownerFromWire(wire.owner),
-    ...more
+    ...(Object.hasOwn(unknown, 'furtherOwners')
+      ? { furtherOwners: furtherOwnersFromWire(furtherOwners) }
+      : {}),
+    ...(Object.keys(others).length > 0 ? { unknown: others } : {})
   }
+}
+
+function furtherOwnersFromWire(value: unknown): readonly LocalOwnerKey[] {
+  return readList(value, 'further owners', 1, bodyLimits.furtherOwners).map(ownerFromWire)
+}
+
+function ownerToWire({ key, proof }: LocalOwnerKey): unknown {
+  return [keyBytes(key), proof]
 }
 
 function ownerFromWire(value: unknown): LocalOwnerKey {
