@@ -10,6 +10,7 @@ import { type RecordDraft, type SignedRecord, maxLifetimeMs, signRecord } from '
 import type { RecordSet } from '#core/records/set.ts'
 import { isPostdated } from '#core/records/republish.ts'
 import { type MeshView, viewRecords } from '#core/records/view.ts'
+import { isRevoking } from '#core/records/revocation/revocations.ts'
 import type { Connections, Daemon, Gossip, Host, Joining, Repair, ViolinOwner, World } from './contract.ts'
 import { Disk } from './disk.ts'
 import { type VirtualSigner, virtualCrypto } from './keys.ts'
@@ -224,8 +225,7 @@ export class VirtualDaemon implements Daemon {
       if (record.kind === 'violin') this.#updateHolders(record.key as ViolinId)
     }
     for (const record of removed) if (record.kind === 'violin') this.#updateHolders(record.key as ViolinId)
-    if (records.some(({ kind }) => kind === 'revocation') && !this.#world.hasBug('shut-out-stays'))
-      this.#disconnectRevoked()
+    if (records.some(isRevoking) && !this.#world.hasBug('shut-out-stays')) this.#disconnectRevoked()
     this.#host.entityRunner?.reconcileSoon()
   }
 

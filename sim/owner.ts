@@ -153,11 +153,18 @@ export class VirtualViolinOwner implements ViolinOwner {
     const violins = daemon.set.violins()
     if (daemon.chain === null || violins.length === 0) return
     const chain = this.#chainOn(daemon.chain)
-    const isRight = Math.abs(clockAheadMs) <= maxClockErrorMs
+    const clockIsRight = Math.abs(clockAheadMs) <= maxClockErrorMs
+    const keeper = {
+      owner: chain,
+      slots: daemon.view.slotWinners,
+      clockIsRight,
+      hasOlderHolder: false,
+      mayBeOutdated: false
+    }
     for (const violin of violins) {
       const record = daemon.set.get('violin', this.#signer.publicKey, violin)
       if (record === null) continue
-      const expiresAt = renewedViolinEnd(record, chain, daemon.view.slotWinners, wallNow, isRight)
+      const expiresAt = renewedViolinEnd(record, keeper, wallNow)
       if (expiresAt === null) continue
       const { version, body } = record
       daemon.publishRecord(this.#signer, {

@@ -210,6 +210,37 @@ paths:
                     description: "`Record<string, never>`"
         4XX:
           $ref: "#/components/responses/Failed"
+  /admins:
+    post:
+      operationId: admins
+      summary: Lists the admins, the most senior first
+      description: Lists the admins, the most senior first. With `add`, first makes that member an admin.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                add:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    description: "`AdminRow[]`"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /revoke:
     post:
       operationId: revoke

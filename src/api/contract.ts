@@ -12,6 +12,7 @@ import type {
   About,
   HostRow,
   HostPing,
+  AdminRow,
   Revoked,
   Plan,
   Progress,
@@ -62,6 +63,8 @@ export interface Service {
   invite(request: InviteRequest): Promise<{ readonly token: string; readonly expiresAt: string }>
   /** Cancels an invite that this mesh created. */
   cancelInvite(request: { readonly token: string }): Promise<Record<string, never>>
+  /** Lists the admins, the most senior first. With `add`, first makes that member an admin. */
+  admins(request: { readonly add?: string }): Promise<readonly AdminRow[]>
   /**
    * Revokes a host in the whole mesh for good: a member by name or id, any other host by id.
    */

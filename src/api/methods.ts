@@ -22,6 +22,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   ping: 'value',
   invite: 'value',
   cancelInvite: 'value',
+  admins: 'value',
   revoke: 'value',
   refuse: 'value',
   plan: 'value',

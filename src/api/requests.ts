@@ -141,6 +141,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     withoutNetworkKey: z.boolean().exactOptional()
   } satisfies Shape<Request<'invite'>>),
   cancelInvite: z.strictObject({ token: z.string().max(65_536) } satisfies Shape<Request<'cancelInvite'>>),
+  admins: z.strictObject({ add: name.exactOptional() } satisfies Shape<Request<'admins'>>),
   revoke: z.strictObject({
     host: name,
     andBelow: z.boolean().exactOptional(),

@@ -40,9 +40,13 @@ export interface HostRow {
    * offset.
    */
   readonly clockAheadMs: number
-  /** ISO 8601. */
+  /** Absent in output of older daemons. */
+  readonly role?: 'member' | 'admin'
+  /** ISO 8601; a date in 2106 for a permanent membership. */
   readonly membershipEndsAt: string | null
 }
+
+export type AdminRow = Pick<HostRow, 'id' | 'name' | 'self' | 'state'>
 
 export interface HostPing {
   readonly id: string
@@ -72,6 +76,8 @@ export interface Revoked {
   readonly isKnown: boolean
   /** Members that are also revoked, because the revoked host admitted them or countersigned their joins. */
   readonly others: readonly { readonly id: string; readonly name: string }[]
+  /** What ends with the host, and what the revocation cannot achieve; absent in output of older daemons. */
+  readonly warnings?: readonly string[]
 }
 
 export interface PlanStep {

@@ -21,6 +21,7 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
   invite: async () => (await import('./verbs/invite.ts')).invite,
   hosts: async () => (await import('./verbs/hosts.ts')).hosts,
   ping: async () => (await import('./verbs/ping.ts')).ping,
+  admin: async () => (await import('./verbs/admin.ts')).admin,
   revoke: async () => (await import('./verbs/revoke.ts')).revoke,
   refuse: async () => (await import('./verbs/refuse.ts')).refuse,
   drain: async () => (await import('./verbs/drain.ts')).drain,

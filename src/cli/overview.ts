@@ -23,7 +23,7 @@ const groups: readonly { readonly title: string; readonly verbs: readonly string
     ]
   },
   { title: 'Private networks of hosts', verbs: ['network'] },
-  { title: 'Members', verbs: ['invite', 'revoke', 'refuse'] },
+  { title: 'Members', verbs: ['invite', 'admin', 'revoke', 'refuse'] },
   {
     title: 'VIOLINs',
     verbs: [

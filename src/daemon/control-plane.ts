@@ -107,7 +107,7 @@ export function createHostMesh(
       return isMember
     },
     refusalReason: (peer, presented) => records.membership.exclusionProof(peer, presented),
-    onRefused: (why) => records.learnExclusion(why, host.chain),
+    onRefused: (why, peer) => records.learnExclusion(why, host.chain, peer),
     knownPeers: () => (localMembership(host, records) === 'revoked' ? [] : knownPeers(host, records, store)),
     announce: options.announce ?? [],
     mdns: options.mdns,

@@ -26,7 +26,7 @@ export async function startMaintenance(
   const publish = (): Promise<boolean> => ownRecord.publish()
   await publish()
   const checkMembership = await keepMembership(parts, publish, cleanup)
-  cleanup.defer(watchOwnRevocation(parts))
+  cleanup.defer(watchOwnRevocation(parts, publish))
   const metrics = cleanup.adopt(new MetricsServer(parts), (one) => one.close())
   const updateMetrics = (): Promise<void> =>
     metrics.update().catch((error: unknown) => eventLog.add('settings', null, errorData(error).message))

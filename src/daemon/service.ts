@@ -7,8 +7,10 @@ import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import type { Service } from '#api/contract.ts'
 import type { About, HostRow, Progress, Show } from '#api/results.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import type { Chain } from '#core/admission/chain.ts'
 import type { Invites } from './membership/invites.ts'
 import type { Corrections } from './membership/duplicate-identity.ts'
+import type { Admins } from './membership/admins.ts'
 import type { Revocations } from './membership/revocations.ts'
 import type { Reconciler } from './runtime/reconciler.ts'
 import type { Settings } from './local/settings.ts'
@@ -57,6 +59,7 @@ export interface ServiceParts {
   readonly loads: Loads
   readonly reachability: Reachability
   readonly invites: Invites
+  readonly admins: Admins
   readonly revocations: Revocations
   readonly corrections: Corrections
   readonly violins: Violins
@@ -96,6 +99,7 @@ export function createService(parts: ServiceParts): Service {
       await invites.cancel(token)
       return {}
     },
+    admins: async ({ add }) => (add === undefined ? parts.admins.list() : parts.admins.promote(add)),
     revoke: ({ host, andBelow, dryRun }) => parts.revocations.revoke(host, andBelow, dryRun),
     refuse: ({ owner, undo = false, everywhere = false }) => blockOwner(parts, { owner, undo, everywhere }),
     plan: ({ topology, update }) => changes.plan(topology, update),
@@ -214,14 +218,11 @@ export async function hosts({
 }: Pick<ServiceParts, 'host' | 'mesh' | 'records' | 'peers' | 'loads'>): Promise<HostRow[]> {
   const self = host.identity.id
   const membership = localMembership(host, records)
-  const members = [...records.view.members.values()]
-  const listed = members.map((member) => ({
-    id: member.host,
-    body: member.body,
-    endsAt: member.membershipEndsAt
-  }))
+  const listed = records.membership
+    .hostRecords()
+    .map(({ body, chain }) => ({ id: body.host, body, chain: chain as Chain }))
   if (!records.view.members.has(self))
-    listed.push({ id: self, body: hostBody(host, records, unknownState), endsAt: host.chain.endsAt })
+    listed.push({ id: self, body: hostBody(host, records, unknownState), chain: host.chain })
   const live = await loads.ofAll(listed.map(({ id }) => id).filter((id) => peers.isConnected(id)))
   const visibleState = (id: HostId): HostRow['state'] => {
     if (id === self && membership !== 'member') return membership
@@ -229,7 +230,7 @@ export async function hosts({
     // disconnected hosts.
     return membership === 'member' || peers.isConnected(id) ? peers.stateOf(id) : 'unknown'
   }
-  const rows = listed.map(({ id, body, endsAt }): HostRow => {
+  const rows = listed.map(({ id, body, chain }): HostRow => {
     const isSelf = id === self
     const relay = mesh.relayOf(id)
     const load = live.get(id) ?? null
@@ -246,7 +247,8 @@ export async function hosts({
       version: body.software,
       draining: body.draining && !body.left,
       clockAheadMs: isSelf ? (records.clockAheadMs ?? 0) : body.clockAheadMs,
-      membershipEndsAt: new Date(endsAt).toISOString()
+      role: chain.role,
+      membershipEndsAt: new Date(chain.endsAt).toISOString()
     }
   })
   return rows.toSorted(

@@ -50,7 +50,7 @@ export interface MeshOptions {
   /** Returns the reason sent to a peer whose membership is refused, ≤ 16 KiB; null: none. Default: none. */
   readonly refusalReason?: (peer: HostId, presented: Uint8Array) => Uint8Array | null
   /** Called with the reason when a peer refuses this host's membership. */
-  readonly onRefused?: (reason: Uint8Array) => void
+  readonly onRefused?: (reason: Uint8Array, peer: HostId) => void
   /** Returns known peers. All are dialled at the start, then one at a time while there are too few connections. */
   readonly knownPeers: () => readonly { readonly id: HostId; readonly addresses: readonly string[] }[]
   readonly mdns: boolean
@@ -122,6 +122,8 @@ export interface Mesh {
   hangUp(peer: HostId): Promise<void>
   /** Stops dialling peers automatically. */
   stopDialling(): void
+  /** Reverses {@link stopDialling}. */
+  startDialling(): void
   /** Presents this host's membership on all connections that are not verified, after it has joined. */
   presentMembership(): Promise<void>
   /** Returns addresses at which a peer listens or was dialled; empty if unknown. */

@@ -146,25 +146,11 @@ class Libp2pMesh implements Mesh {
       throw error
     }
     this.#handleRelaying()
-    const redial = new Redial(
-      {
-        connections: () => this.membership.members().length,
-        knownPeers: this.#options.knownPeers,
-        connected: (peer) => peer === this.self || this.membership.isMember(peer),
-        relayed: (peer) => this.relayOf(peer) !== null,
-        addressesOf: (peer) => this.addressesOf(peer),
-        dial: (addresses, signal) => this.dial(addresses, signal),
-        connect: (peer, addresses, signal) => this.connect(peer, addresses, signal),
-        log: this.#options.log,
-        bounds: this.#bounds
-      },
-      this.#closing.signal
-    )
-    this.#redial = redial
+    this.startDialling()
     const { mdns } = node.services
     if (mdns === undefined) return
     mdns.addEventListener('peer', ({ detail: { id, multiaddrs } }) => {
-      redial.discovered({ id: hostIdOfPeer(id), addresses: multiaddrs.map(String) })
+      this.#redial?.discovered({ id: hostIdOfPeer(id), addresses: multiaddrs.map(String) })
     })
     queryOften(mdns, this.#options.meshId, () => this.#pingMonitor.isQuiet, this.#closing.signal)
   }
@@ -258,6 +244,24 @@ class Libp2pMesh implements Mesh {
   async hangUp(peer: HostId): Promise<void> {
     await this.#node.hangUp(peerIdOf(peer), { signal: AbortSignal.timeout(hangUpMs) })
     this.#redial?.forget(peer)
+  }
+
+  startDialling(): void {
+    this.stopDialling()
+    this.#redial = new Redial(
+      {
+        connections: () => this.membership.members().length,
+        knownPeers: this.#options.knownPeers,
+        connected: (peer) => peer === this.self || this.membership.isMember(peer),
+        relayed: (peer) => this.relayOf(peer) !== null,
+        addressesOf: (peer) => this.addressesOf(peer),
+        dial: (addresses, signal) => this.dial(addresses, signal),
+        connect: (peer, addresses, signal) => this.connect(peer, addresses, signal),
+        log: this.#options.log,
+        bounds: this.#bounds
+      },
+      this.#closing.signal
+    )
   }
 
   stopDialling(): void {

@@ -122,6 +122,15 @@ export function createMemoryService(): MemoryService {
       return Promise.reject(new ViolinError('token-malformed', 'that is not a token', 'copy all of it'))
     },
     refuse: ({ owner }) => Promise.resolve({ owner, text: `${owner} is blocked on this host` }),
+    admins: ({ add }) =>
+      Promise.resolve(
+        ['princeton', ...(add === undefined ? [] : [add])].map((name) => ({
+          id: `12D3KooW${name}`,
+          name,
+          self: name === 'princeton',
+          state: 'alive'
+        }))
+      ),
     revoke: ({ host }) =>
       host === 'purdue'
         ? Promise.resolve({ id: '12D3KooWpurdue', name: host, isKnown: true, others: [] })

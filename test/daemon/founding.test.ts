@@ -136,14 +136,14 @@ test('a join with an invalid, cancelled or unreachable invite leaves no files', 
   assert.ok(await missing(dir))
 })
 
-test('only its creator or a host above can cancel an invite, and others learn who that is', async () => {
+test('only an admin or the root key can cancel an invite, and others learn who that is', async () => {
   await using stack = new AsyncDisposableStack()
   const [inviter, member] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
   const { token } = await inviter.invites.create({ expiresMs: 60_000, uses: 5, role: 'member' })
   await assert.rejects(
     member.invites.cancel(token),
     (error) =>
-      error instanceof ViolinError && error.code === 'refused' && /invite of princeton/.test(error.message)
+      error instanceof ViolinError && error.code === 'refused' && /run this on princeton/.test(error.remedy)
   )
   await rename(rootKeyFile(inviter.dir), rootKeyFile(member.dir))
   await member.invites.cancel(token)

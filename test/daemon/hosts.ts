@@ -245,6 +245,7 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
   const say = (): Promise<boolean> =>
     publishHostRecord(host, records, { addresses: mesh.addresses(), draining: false, left: false })
   await say()
+  plane.admins.onPromoted(say)
   const renewal = new Renewal({
     dir,
     host,
@@ -256,7 +257,7 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
     log,
     onMembershipChanged: say
   })
-  undo.defer(watchOwnRevocation({ host, records, mesh, eventLog }))
+  undo.defer(watchOwnRevocation({ host, records, store, mesh, eventLog, log }, say))
   const seat = await SlotRecovery.load({
     dir,
     host,

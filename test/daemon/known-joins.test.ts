@@ -11,6 +11,7 @@ import {
   hostFrom,
   invite,
   join,
+  start,
   type TestHost,
   witnessOf,
   yearMs
@@ -52,11 +53,13 @@ test('finds the hosts that a revoked host admitted, as long as this admin renewe
   await new KnownJoins(store, setOf([]), self).add([joined.chain])
   const found = (present: TestHost, ...more: SignedRecord[]): number => {
     const set = setOf([hostRecord(admin), hostRecord(present), ...more])
-    return new KnownJoins(store, set, self).revokedJoins(set).length
+    return new KnownJoins(store, set, self).revokedJoins(set, start).length
   }
   const cut = revocation(witness.chain, admin)
   assert.equal(found(renewedBy(admin)), 0)
   assert.equal(found(renewedBy(admin), cut), 1)
   assert.equal(found(renewedBy(other), cut), 0)
+  const late = setOf([hostRecord(admin), hostRecord(renewedBy(admin)), cut])
+  assert.deepEqual(new KnownJoins(store, late, self).revokedJoins(late, after(yearMs)), [])
   assert.equal(found(renewedBy(admin), cut, revocation(renewedBy(admin).chain, admin)), 0)
 })

@@ -139,9 +139,9 @@ test('a host with a wrong clock reports it, keeps its records, and recovers once
 test('records that expired while a host was off are removed once its clock is known to be right', async () => {
   const network = new FakeNetwork()
   const store = memoryStore()
-  const before = new Node(first, network, store)
+  const before = new Node(others[1] as TestHost, network, store)
   await before.publish('short', { lifeMs: hourMs })
-  const node = new Node(first, network, store, 5 * hourMs)
+  const node = new Node(others[1] as TestHost, network, store, 5 * hourMs)
   assert.equal(node.records.set.size, 0)
   node.records.tick()
   assert.equal(store.entries('records').length, 1)

@@ -2,14 +2,16 @@ import assert from 'node:assert/strict'
 import { copyFile, readFile, rm, writeFile } from 'node:fs/promises'
 import { join as joinPath } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { type Chain, issueFoundingChain, issueRenewedChain, verifyChain } from '#core/admission/chain.ts'
+import { type Chain, issueOwnerChain, issueRenewedChain, verifyChain } from '#core/admission/chain.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'
-import { crypto, signerOf } from '#daemon/local/crypto.ts'
+import { crypto } from '#daemon/local/crypto.ts'
 import { joinMesh } from '#daemon/membership/founding.ts'
 import { publishHostRecord } from '#daemon/peers/host.ts'
-import { loadIdentity, loadRootSeed, rootKeyFile } from '#daemon/local/identity.ts'
-import { overdueRenewal } from '#core/records/renewal.ts'
+import { loadIdentity, rootKeyFile } from '#daemon/local/identity.ts'
+import { missingRenewal } from '#core/records/renewal.ts'
+import { never } from '#core/admission/link.ts'
+import type { ViolinView } from '#core/records/view.ts'
 import { collect, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
 
 type Three = [TestHost, TestHost, TestHost]
@@ -17,35 +19,32 @@ type Three = [TestHost, TestHost, TestHost]
 const dayMs = 24 * 3600 * 1000
 const inDays = (days: number): WallTime => (Date.now() + days * dayMs) as WallTime
 
-/** Replaces the membership of a stopped host, as if time had passed. */
 async function storeMembership(host: TestHost, chain: Chain): Promise<void> {
   await writeFile(joinPath(host.dir, 'identity', 'membership'), chain.bytes)
 }
 
-/** Makes the membership of a stopped member end in a number of days. */
+/** Gives a stopped host a membership that ends in a number of days, as releases before 0.3.0 do. */
 async function setMembershipEnd(days: number, member: TestHost, founder: TestHost): Promise<void> {
   const { chain, identity } = founder.host
-  const options = { role: 'member', notAfter: inDays(days) } as const
+  const options = { role: member.host.chain.role, notAfter: inDays(days) } as const
   await storeMembership(member, issueRenewedChain(chain, identity.host, member.host.chain, options, crypto))
 }
 
-test('an admin renews a member in its second half-year, without interrupting its VIOLINs', async () => {
+test('an admin makes a membership of an earlier release permanent, without interrupting its VIOLINs', async () => {
   await using stack = new AsyncDisposableStack()
   const [founder, member] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
   await collect(member.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   const { id } = await member.violins.show('net')
   await member.close()
-  await setMembershipEnd(100, member, founder)
+  await setMembershipEnd(300, member, founder)
   const back = await startHost(member.dir)
   stack.defer(() => back.close())
   await until([back, founder], () => back.mesh.members().length === 1 && founder.mesh.members().length === 1)
   const self = back.host.identity.id
   const ends = (at: TestHost): number => at.records.view.members.get(self)?.membershipEndsAt ?? 0
-  await until([founder], () => ends(founder) < inDays(101))
-  await back.renewal.check()
-  assert.ok(back.host.chain.endsAt > inDays(364))
+  back.renewal.watchAdmins()
+  await until([founder, back], () => back.host.chain.endsAt === never && ends(founder) === never)
   assert.equal(back.host.chain.path.length, 2)
-  await until([founder], () => ends(founder) > inDays(364))
   assert.ok(founder.records.view.violins.get(id as ViolinId)?.spec)
   // The new membership is stored for the next start.
   const stored = verifyChain((await loadIdentity(back.dir)).membership, back.host.identity.mesh, crypto)
@@ -111,9 +110,9 @@ test('a host that was off for over a year is renewed, even from a copy of its id
   const pass = shiftClock(t)
   await using stack = new AsyncDisposableStack()
   const [founder, member] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  const membership = member.host.chain
   await member.renewal.check()
   await member.close()
+  await setMembershipEnd(365, member, founder)
   pass(400)
   await publishAndRenew(founder)
   // All records that name an admin have expired.
@@ -122,7 +121,7 @@ test('a host that was off for over a year is renewed, even from a copy of its id
   await fullyConnected([founder, back])
   assert.ok(back.host.chain.endsAt > inDays(364))
   await back.close()
-  await storeMembership(member, membership)
+  await setMembershipEnd(-35, member, founder)
   await rm(joinPath(member.dir, 'store'), { recursive: true })
   const restored = await startHost(member.dir)
   stack.defer(() => restored.close())
@@ -159,11 +158,7 @@ test('a plain member forwards the renewal request of an expired host to an admin
   await using stack = new AsyncDisposableStack()
   const [founder, member, lapsed] = (await meshOf(['princeton', 'purdue', 'chicago'], stack)) as Three
   await lapsed.close()
-  pass(200)
-  await publishAndRenew(founder)
-  await until([member], () => member.records.view.members.has(founder.host.identity.id))
-  await member.renewal.check()
-  assert.ok(member.host.chain.endsAt > inDays(364))
+  await setMembershipEnd(365, lapsed, founder)
   pass(400)
   // The expired host does not know the new addresses of the founder.
   await founder.close()
@@ -188,6 +183,10 @@ test('a host that expired while alone is renewed when a known admin returns', as
   await keepAddresses(founder)
   await founder.close()
   await until([member], () => member.mesh.members().length === 0)
+  const yearly = { role: 'member', notAfter: inDays(365) } as const
+  await member.host.setMembership(
+    issueRenewedChain(founder.host.chain, founder.host.identity.host, member.host.chain, yearly, crypto)
+  )
   pass(400)
   await member.renewal.check()
   assert.ok(member.host.chain.endsAt < inDays(0))
@@ -197,142 +196,95 @@ test('a host that expired while alone is renewed when a known admin returns', as
   assert.ok(member.host.chain.endsAt > inDays(364))
 })
 
-test('a mesh that was off for over a year reconnects around its founder', async (t) => {
+test('members that were off for years reconnect without the founder, keep its VIOLIN, and still list it', async (t) => {
   const pass = shiftClock(t)
   await using stack = new AsyncDisposableStack()
-  const [founder, member] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  const dir = joinPath(founder.dir, '..', 'admin')
-  const { token } = await founder.invites.create({ expiresMs: 60_000, uses: 1, role: 'admin' })
-  await joinMesh(dir, token, { name: 'admin', listen: ['/ip4/127.0.0.1/tcp/0'] })
-  const admin = await startHost(dir)
-  stack.defer(() => admin.close())
-  const all = [founder, admin, member]
-  await fullyConnected(all)
+  const all = (await meshOf(['princeton', 'purdue', 'chicago'], stack)) as Three
+  const [founder, ...members] = all
+  await collect(founder.changes.apply(oneLan('net', ['purdue', 'chicago']), true, 20_000))
   for (const host of all) await keepAddresses(host)
   for (const host of all) await host.close()
-  pass(400)
-  const gone = (error: unknown): boolean => error instanceof ViolinError && error.code === 'not-a-member'
-  for (const host of [admin, member]) await assert.rejects(startHost(host.dir), gone)
-  const again: TestHost[] = []
-  for (const host of all) {
-    const started = await startHost(host.dir)
-    stack.defer(() => started.close())
-    again.push(started)
-  }
-  await fullyConnected(again)
-  assert.equal(again[1]?.host.chain.role, 'admin')
-  for (const { host } of again) assert.ok(host.chain.endsAt > inDays(364))
-})
-
-test('an admin with the root key and the owner key keeps mesh and VIOLINs for years without the founder', async (t) => {
-  const pass = shiftClock(t)
-  await using stack = new AsyncDisposableStack()
-  const [founder, member] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  const dir = joinPath(founder.dir, '..', 'admin')
-  const { token } = await founder.invites.create({ expiresMs: 60_000, uses: 1, role: 'admin' })
-  await joinMesh(dir, token, { name: 'admin', listen: ['/ip4/127.0.0.1/tcp/0'] })
-  for (const key of ['identity/root.key', 'identity/owner.key'])
-    await copyFile(joinPath(founder.dir, key), joinPath(dir, key))
-  const admin = await startHost(dir)
-  stack.defer(() => admin.close())
-  await fullyConnected([founder, admin, member])
-  await collect(founder.changes.apply(oneLan('net', ['purdue']), true, 20_000))
-  const { id } = await member.violins.show('net')
-  await admin.renewal.check()
-  assert.equal(admin.host.chain.path.length, 2)
-  await founder.close()
-  for (let day = 20; day <= 800; day += 20) {
+  for (const day of [400, 2_000]) {
     pass(day)
-    for (const host of [admin, member]) {
-      if (day === 200)
-        assert.match(overdueRenewal(host.host.chain, inDays(0))?.what ?? '', /renewal is overdue/)
-      await publishAndRenew(host)
-      await admin.records.sync.run(member.host.identity.id, [id as ViolinId], AbortSignal.timeout(20_000))
+    await using running = new AsyncDisposableStack()
+    const again: TestHost[] = []
+    for (const { dir } of members) again.push(running.adopt(await startHost(dir), (one) => one.close()))
+    await fullyConnected(again)
+    for (const host of again) {
+      await host.reconciled(() => host.slices.specs.size === 1)
+      host.records.tick()
+      assert.deepEqual(
+        host.admins.list().map(({ name, state }) => [name, state]),
+        [['princeton', 'dead']]
+      )
     }
   }
-  for (const { host, records } of [admin, member]) {
-    assert.equal(overdueRenewal(host.chain, inDays(0)), null)
-    assert.equal(records.view.violins.get(id as ViolinId)?.spec?.name, 'net')
-  }
 })
 
-test('the founder renews itself with a local root key, and warns once of its expiry without one', async (t) => {
+test('an owner signs its VIOLIN of an earlier release again, even after the record expired', async (t) => {
+  const pass = shiftClock(t)
   await using stack = new AsyncDisposableStack()
   const [founder] = (await meshOf(['princeton'], stack)) as [TestHost]
-  const root = signerOf((await loadRootSeed(founder.dir)) as Uint8Array)
-  const { publicKey } = founder.host.identity.host
-  await founder.close()
-  await storeMembership(founder, issueFoundingChain(root, publicKey, inDays(20), crypto))
-  const again = await startHost(founder.dir)
-  await again.renewal.check()
-  assert.ok(again.host.chain.endsAt > inDays(3_600))
-  await again.close()
-  await storeMembership(founder, issueFoundingChain(root, publicKey, inDays(20), crypto))
-  await rm(rootKeyFile(founder.dir))
-  const rootless = await startHost(founder.dir)
-  stack.defer(() => rootless.close())
-  t.mock.method(rootless.renewal, 'renewViolins', () =>
-    Promise.reject(new Error('no space left on the disk'))
+  const { identity } = founder.host
+  await collect(founder.changes.apply(oneLan('net', ['princeton']), true, 20_000))
+  const [{ record }] = [...founder.records.view.violins.values()] as [ViolinView]
+  const chain = issueOwnerChain(
+    founder.host.chain,
+    identity.host,
+    identity.owner.publicKey,
+    inDays(365),
+    crypto
   )
-  await rootless.renewal.check()
-  await rootless.renewal.check()
+  await founder.records.publish({ ...record, version: record.version + 1, chain }, identity.owner)
+  await founder.close()
+  pass(370)
+  const back = stack.adopt(await startHost(founder.dir), (one) => one.close())
+  assert.equal(back.records.view.violins.size, 0)
+  await back.renewal.check()
+  const renewed = back.records.view.violins.get(record.key as ViolinId)?.record
+  assert.deepEqual([renewed?.version, renewed?.endsAt], [record.version + 2, never])
+})
+
+test('an admin of an earlier release warns without the founder, until the root key renews it and its members', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [founder, admin, member] = (await meshOf(['princeton', 'purdue', 'chicago'], stack)) as Three
+  await founder.admins.promote('purdue')
+  for (const host of [founder, admin, member]) await keepAddresses(host)
+  for (const host of [founder, admin, member]) await host.close()
+  for (const host of [admin, member]) await setMembershipEnd(20, host, founder)
+  const again: TestHost[] = []
+  for (const { dir } of [admin, member]) again.push(stack.adopt(await startHost(dir), (one) => one.close()))
+  const [successor, other] = again as [TestHost, TestHost]
+  await successor.renewal.check()
+  await successor.renewal.check()
+  assert.match(missingRenewal(successor.host.chain, inDays(0))?.what ?? '', /ends in 20 days/)
   const kinds: string[] = []
-  for await (const { kind } of rootless.eventLog.read(false)) kinds.push(kind)
-  assert.deepEqual(kinds.filter((kind) => kind === 'membership-ends').length, 1)
+  for await (const { kind } of successor.eventLog.read(false)) kinds.push(kind)
+  assert.equal(kinds.filter((kind) => kind === 'membership-ends').length, 1)
+  other.renewal.watchAdmins()
+  await copyFile(rootKeyFile(founder.dir), rootKeyFile(admin.dir))
+  await successor.renewal.check()
+  await until(again, () => other.host.chain.endsAt === never)
+  assert.equal(missingRenewal(successor.host.chain, inDays(0)), null)
 })
 
-test('a revocation outlasts later memberships, and is renewed for years while its author runs', async (t) => {
+test('an admin revokes by name a host that has been off for years, and the revocation lasts without the admin', async (t) => {
   const pass = shiftClock(t)
   await using stack = new AsyncDisposableStack()
-  const [founder, host, owner] = (await meshOf(['princeton', 'purdue', 'washington'], stack)) as Three
-  await collect(owner.changes.apply(oneLan('net', ['washington']), true, 20_000))
-  pass(180)
-  for (const one of [founder, host, owner]) await publishAndRenew(one)
-  await until([founder], () => founder.records.view.members.size === 3)
-  const options = { role: 'member', notAfter: inDays(365) } as const
-  const { host: signer } = founder.host.identity
-  const hidden = issueRenewedChain(founder.host.chain, signer, host.host.chain, options, crypto)
-  await Promise.all([host, owner].map((one) => one.close()))
-  await founder.revocations.revoke('purdue')
-  // The revocation outlasts the membership even if nobody can renew it.
-  const lasts = founder.records.set.revocationOf(hidden)?.endsAt ?? 0
-  assert.ok(lasts >= hidden.endsAt + 90 * dayMs, `${(hidden.endsAt - lasts) / dayMs} days`)
-  const { owner: key } = owner.host.identity
-  await founder.revocations.revokeOwner(key.publicKey, [owner.host.identity.id], 'washington')
-  for (const day of [400, 600, 644, 800, 1_000, 1_200]) {
-    pass(day)
-    founder.records.tick()
-    const of = (chain: Chain): boolean => founder.records.set.revocationOf(chain) !== null
-    assert.deepEqual([of(hidden), of(owner.host.ownerChain)], [true, true], `on day ${day}`)
-    await publishAndRenew(founder)
-  }
-})
-
-test('warns once before a revocation by an absent root key expires, and renews it when the key is back', async (t) => {
-  const pass = shiftClock(t)
-  await using stack = new AsyncDisposableStack()
-  const [founder, host] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
-  const key = await readFile(rootKeyFile(founder.dir))
-  await host.close()
-  // The founder admitted the host and could revoke it with its own key, so this signs with the root key explicitly.
-  const root = signerOf((await loadRootSeed(founder.dir)) as Uint8Array)
-  const { set } = founder.records
-  const body = { key: host.host.identity.host.publicKey, andBelow: false, target: host.host.chain.links }
-  const draft = { kind: 'revocation', version: 1, issuedAt: inDays(0), expiresAt: inDays(400), body } as const
-  await founder.records.publish({ ...draft, chain: null }, root)
-  const expiryWarnings = async (): Promise<string[]> => {
-    const texts: string[] = []
-    for await (const { text } of founder.eventLog.read(false))
-      if (text.includes('by the root key')) texts.push(text)
-    return texts
-  }
-  await rm(rootKeyFile(founder.dir))
-  pass(385)
-  await publishAndRenew(founder)
-  await publishAndRenew(founder)
-  assert.equal((await expiryWarnings()).length, 1)
-  await writeFile(rootKeyFile(founder.dir), key)
-  await publishAndRenew(founder)
-  pass(420)
-  assert.notEqual(set.revocationOf(host.host.chain), null)
+  const [founder, lost, member] = (await meshOf(['princeton', 'purdue', 'chicago'], stack)) as Three
+  await lost.close()
+  pass(1_000)
+  for (const host of [founder, member]) await publishAndRenew(host)
+  founder.records.tick()
+  assert.equal(founder.records.set.get('host', lost.host.chain.subject, ''), null)
+  assert.equal((await founder.revocations.revoke('purdue')).isKnown, true)
+  await until([member], () => member.records.set.isRevoked(lost.host.chain))
+  for (const host of [founder, member]) await host.close()
+  pass(5_000)
+  const back = stack.adopt(await startHost(member.dir), (one) => one.close())
+  assert.ok(back.records.set.isRevoked(lost.host.chain))
+  assert.deepEqual(
+    back.records.membership.hostRecords().map(({ body }) => body.name),
+    ['chicago', 'princeton']
+  )
 })

@@ -108,7 +108,7 @@ test('a host that never published a record can be revoked by its id', async () =
   await rm(rootKeyFile(founder.dir))
   const quiet = await quietHost(founder, witness, stack)
   const out = await founder.revocations.revoke(quiet.id, true)
-  assert.deepEqual(out, { id: quiet.id, name: quiet.id, isKnown: false, others: [] })
+  assert.deepEqual(out, { id: quiet.id, name: quiet.id, isKnown: false, others: [], warnings: [] })
   await until([witness], () => hasRevocation(witness, quiet.id))
   for (const member of [founder, witness]) {
     await assert.rejects(quiet.meet(member), refusal('not-a-member'))
@@ -136,28 +136,6 @@ test('all members disconnect a revoked host that never published a record', asyn
   await until([founder, witness], () => !isIn(founder) && !isIn(witness))
   await quiet.parted
   await assert.rejects(quiet.meet(witness), refusal('not-a-member'))
-})
-
-test('a revocation of an unknown host has no effect if its author is not above that host', async () => {
-  await using stack = new AsyncDisposableStack()
-  const [first] = (await meshOf(['princeton'], stack)) as [TestHost]
-  const { token } = await first.invites.create({ expiresMs: 60_000, uses: 1, role: 'admin' })
-  const dir = joinPath(first.dir, '..', 'admin')
-  await joinMesh(dir, token, { name: 'admin', listen: ['/ip4/127.0.0.1/tcp/0'] })
-  await first.close()
-  const admin = await startHost(dir)
-  stack.defer(() => admin.close())
-  // The admin revokes the founder's key without ever having met it.
-  assert.equal((await admin.revocations.revoke(idOf(first), true)).isKnown, false)
-  const founder = await startHost(first.dir)
-  stack.defer(() => founder.close())
-  await admin.mesh.dial(founder.mesh.addresses(), AbortSignal.timeout(10_000))
-  await until(
-    [founder, admin],
-    () => hasRevocation(founder, idOf(founder)) && admin.records.view.members.size === 2
-  )
-  assert.ok(founder.mesh.isMember(idOf(admin)) && admin.mesh.isMember(idOf(founder)))
-  assert.equal(founder.records.view.members.size, 2)
 })
 
 /** Returns the kinds of all events that a host has logged. */
@@ -235,7 +213,7 @@ test('a revocation lists the hosts that the revoked one countersigned, before an
   await back.mesh.dial(witness.mesh.addresses(), AbortSignal.timeout(10_000))
   await until([back], () => back.records.view.members.size === 3)
   const others = [{ id: idOf(seen), name: 'washington' }]
-  const result = { id: idOf(witness), name: 'purdue', isKnown: true, others }
+  const result = { id: idOf(witness), name: 'purdue', isKnown: true, others, warnings: [] }
   assert.deepEqual(await back.revocations.revoke('purdue', false, true), result)
   assert.equal(back.records.view.members.size, 3)
   assert.deepEqual(await back.revocations.revoke('purdue'), result)

@@ -6,6 +6,7 @@ import type { ParseOptions } from '#topology/parse.ts'
 import { parseDuration } from '../base/duration.ts'
 import { pullPolicies, type PullPolicy } from '../input/lab-images.ts'
 import type { Show } from '#api/results.ts'
+import { never } from '#core/admission/link.ts'
 import type { Context } from '../base/context.ts'
 
 /** Flags of commands without flags. */
@@ -245,3 +246,8 @@ export const jetwayArgument: PartArgument = partArgument(
   'A jetway of a VIOLIN',
   ({ jetways }) => jetways
 )
+
+/** Returns the day on which a membership or a record ends; null: it does not expire. */
+export function endDay(endsAt: string): string | null {
+  return Date.parse(endsAt) >= never ? null : endsAt.slice(0, 10)
+}

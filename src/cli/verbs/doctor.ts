@@ -9,7 +9,7 @@ import { untilInterrupted } from '../base/interruption.ts'
 import type { Check } from '#api/tasks.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { describeBuild, version } from '../base/version.ts'
-import { type JsonFlag, jsonFlag } from './common.ts'
+import { endDay, type JsonFlag, jsonFlag } from './common.ts'
 
 /** Exit status of a program that SIGINT ends. */
 const interruptedStatus = 130
@@ -106,7 +106,12 @@ function membershipCheck({ state, membershipEndsAt }: HostRow): Check {
   const failed = { name: 'membership', ok: false, remedy }
   if (state === 'revoked') return { ...failed, detail: 'this host was revoked (see `violin events`)' }
   if (state === 'displaced') return { ...failed, detail: 'another host holds the invite slot of this host' }
-  return { name: 'membership', ok: true, detail: `until ${membershipEndsAt?.slice(0, 10) ?? ''}`, remedy: '' }
+  return {
+    name: 'membership',
+    ok: true,
+    detail: `until ${endDay(membershipEndsAt ?? '') ?? 'it is revoked'}`,
+    remedy: ''
+  }
 }
 
 /** Compares the clock with those of the neighbours. */

@@ -3,7 +3,7 @@ import type { HostRow } from '#api/results.ts'
 import { milliseconds, table } from '#terminal/table.ts'
 import { line, print, printJson, styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { type JsonFlag, jsonFlag, type WideFlag, wideFlag } from './common.ts'
+import { endDay, type JsonFlag, jsonFlag, type WideFlag, wideFlag } from './common.ts'
 
 type Flags = JsonFlag & WideFlag
 
@@ -29,7 +29,7 @@ export const hosts: Command<Context> = buildCommand<Flags, [], Context>({
     if (!wide) return
     const more = rows.map(({ name, membershipEndsAt, id }) => [
       name,
-      membershipEndsAt?.slice(0, 10) ?? null,
+      membershipEndsAt === null ? null : (endDay(membershipEndsAt) ?? 'revoked'),
       id
     ])
     print(styled(line(), table(['name', 'until', 'id'], more)))

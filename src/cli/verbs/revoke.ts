@@ -12,7 +12,7 @@ export const revoke: Command<Context> = buildCommand<Flags, [host: string], Cont
   docs: {
     brief: 'Remove a host from the mesh for good',
     fullDescription:
-      'Run it on a host that admitted the other one, directly or through others, or with the root key in the folder of this host. Hosts that the revoked one admitted to the mesh as a witness are revoked with it, and listed first. If `violin hosts` does not list the host, use its id.'
+      'Run it on any admin, or with the root key in the folder of this host. Known hosts that a revoked admin invited stay members. Hosts that the revoked one admitted to the mesh as a witness are revoked with it, and listed first. If `violin hosts` does not list the host, use its id.'
   },
   parameters: {
     flags: {
@@ -28,16 +28,17 @@ export const revoke: Command<Context> = buildCommand<Flags, [host: string], Cont
     positional: { kind: 'tuple', parameters: [{ parse: String, placeholder: 'HOST', brief: 'Name or id' }] }
   },
   async func({ yes = false, json, 'and-below': andBelow = false }, host) {
-    const { others } = await this.service.revoke({ host, andBelow, dryRun: true })
+    const { others, warnings = [] } = await this.service.revoke({ host, andBelow, dryRun: true })
     if (others.length > 0)
       reportLine(`revoking ${host} also revokes hosts that it admitted: ${others.map(nameAndId).join(', ')}`)
+    for (const warning of warnings) reportLine(warning)
     await confirm(`revoke ${host}${andBelow ? ' and all hosts that it admitted' : ''} for good?`, yes)
     const revoked = await this.service.revoke({ host, andBelow })
     if (json === true) return printJson(revoked)
     const alsoRevoked = revoked.others.length === 0 ? '' : ` and ${revoked.others.map(nameAndId).join(', ')}`
     const text = revoked.isKnown
       ? `revoked ${nameAndId(revoked)}${alsoRevoked}`
-      : `${nameAndId(revoked)} is unknown here; the revocation applies once it connects, if this host admitted it`
+      : `${nameAndId(revoked)} is unknown here; members refuse it if it connects`
     printLine(text)
   }
 })

@@ -7,7 +7,7 @@ import { emphasis, line, lines, print, printJson, printLine, styled, type Styled
 import type { Context } from '../base/context.ts'
 import { milliseconds, table } from '#terminal/table.ts'
 import { describePath, formatLoss } from '../base/path.ts'
-import { type JsonFlag, jsonFlag, violinArgument, type WideFlag, wideFlag } from './common.ts'
+import { endDay, type JsonFlag, jsonFlag, violinArgument, type WideFlag, wideFlag } from './common.ts'
 
 interface Flags extends JsonFlag, WideFlag {
   readonly config?: boolean
@@ -159,7 +159,7 @@ function showText(show: Show, wide: boolean): Styled {
           line()
         ]),
     ...reasonsOf(show).map((reason) => line(reason)),
-    line(`version ${version}, owned by ${owner}, signed until ${expiresAt.slice(0, 10)}`),
+    line(`version ${version}, owned by ${owner}, signed until ${endDay(expiresAt) ?? 'it is deleted'}`),
     line(`id ${id}`),
     line(`owner key ${ownerKey}`)
   )

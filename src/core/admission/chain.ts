@@ -23,6 +23,7 @@ import {
   linksFromWire,
   linksToWire,
   maxChainLinks,
+  never,
   slotProofBytes,
   wholeSeconds
 } from './link.ts'
@@ -31,7 +32,7 @@ import {
 export const maxPathLinks = 8
 /** Longest chain, bytes: {@link maxChainLinks} of the largest links. */
 export const maxChainBytes: number = 6 * 1024
-/** Duration of a membership, ms. */
+/** Longest membership by an invite, and duration of a renewal by a release before 0.3.0, ms. */
 export const membershipLifetimeMs: number = 365 * 24 * 3600 * 1000
 
 /** A chain whose signatures were all verified. Only created in this file. */
@@ -44,7 +45,7 @@ export interface Chain {
   readonly role: Role
   /** The host itself, or the owner key's host; null for a token. */
   readonly host: HostId | null
-  /** The earliest expiry on the path. */
+  /** The earliest expiry below the founding link; {@link never} for a permanent membership. */
   readonly endsAt: WallTime
   /** From the root down to the subject. */
   readonly path: readonly CertLink[]
@@ -165,11 +166,21 @@ function chainOf(links: readonly CertLink[], path: readonly CertLink[], root: Pu
     kind,
     role: roleIn(path),
     host: kind === 'token' ? null : hostIdOf(hostKey),
-    endsAt: Math.min(...path.map((link) => link.notAfter)) as WallTime,
+    endsAt: Math.min(never, ...path.slice(1).map((link) => link.notAfter)) as WallTime,
     path,
     links,
     bytes: encodeCbor(linksToWire(links))
   }
+}
+
+/** Returns whether a chain is valid until it is revoked. */
+export function isPermanent(chain: Chain): boolean {
+  return chain.endsAt === never
+}
+
+/** Returns when a chain ends for releases before 0.3.0, which also obey the date of the founding link. */
+export function earliestDate({ path }: Chain): WallTime {
+  return Math.min(...path.map((link) => link.notAfter)) as WallTime
 }
 
 /** Returns whether `key` is a strict ancestor in the chain: the root, or a host above the subject. */
@@ -236,8 +247,7 @@ export function issueOwnerChain(
 }
 
 /**
- * Issues a new chain for a member, directly below an admin. This extends the membership and shortens the chain. The
- * member keeps its slot.
+ * Issues a new chain for a member, directly below an admin. The member keeps its slot.
  */
 export function issueRenewedChain(
   admin: Chain,

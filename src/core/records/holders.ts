@@ -31,6 +31,7 @@ export function wantsRecord(set: RecordSet, self: HostId, record: SignedRecord):
   switch (record.kind) {
     case 'host':
     case 'revocation':
+    case 'handover':
       return true
     case 'violin':
       return (

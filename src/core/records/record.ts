@@ -4,9 +4,23 @@
  *
  *     [format, kind, author, key, version, issuedAt, expiresAt, chain, body, signature]
  */
-import { type Chain, hasAncestor, isInvalidChain, verifyChain } from '../admission/chain.ts'
+import {
+  type Chain,
+  earliestDate,
+  hasAncestor,
+  isPermanent,
+  isInvalidChain,
+  verifyChain
+} from '../admission/chain.ts'
 import { keyBytes } from '../admission/host-id.ts'
-import { type CertLink, linksFromWire, linksToWire, ownerProofBytes, readKey } from '../admission/link.ts'
+import {
+  type CertLink,
+  linksFromWire,
+  linksToWire,
+  never,
+  ownerProofBytes,
+  readKey
+} from '../admission/link.ts'
 import { ascii, hex } from '../base/derive.ts'
 import { ViolinError } from '../base/errors.ts'
 import {
@@ -46,15 +60,15 @@ export const maxVersion: number = 2 ** 31
 
 const dayMs = 24 * 3600 * 1000
 /**
- * Longest lifetime from issue to expiry, ms. That of a revocation begins at its issue or at the expiry of the revoked
- * chain, whichever is later. It covers a membership renewed on the same day (366 days), and the 90 days in which that
- * can be renewed again.
+ * Longest time from `issuedAt` to `expiresAt`, ms. That of a revocation begins at its issue or at the end of the revoked
+ * chain, whichever is later. Revocations and most VIOLINs outlast `expiresAt`, except on releases before 0.3.0.
  */
 export const maxLifetimeMs: { readonly [K in RecordKind]: number } = {
   host: 30 * dayMs,
   revocation: (366 + 90) * dayMs,
   violin: 400 * dayMs,
-  runs: dayMs
+  runs: dayMs,
+  handover: never
 }
 /** Longest life of a record whose kind this release does not know, ms. */
 const maxUnknownLifetimeMs = 400 * dayMs
@@ -67,7 +81,7 @@ interface Signed<K extends RecordKind> extends Frame {
 
 /** Fields of all kinds of records. */
 interface Frame {
-  /** The key that signed it: a host's, an owner's, or (revocations) the mesh root's. */
+  /** The key that signed it: a host's, an owner's, or (revocations and handovers) the mesh root's. */
   readonly author: PublicKey
   /** Identifies the record together with kind and author: '' (host), a VIOLIN's id, or the revoked key. */
   readonly key: string
@@ -80,10 +94,7 @@ interface Frame {
   readonly bytes: Uint8Array
   /** SHA-256 of the bytes, 64 hex digits. */
   readonly hash: string
-  /**
-   * When the record ends: at `expiresAt`, or earlier with its author's membership if it depends on that ({@link
-   * endOf}).
-   */
+  /** When the record ends ({@link endOf}). */
   readonly endsAt: WallTime
 }
 
@@ -94,6 +105,7 @@ export type RevocationRecord = Signed<'revocation'> & {
 }
 export type ViolinRecord = Signed<'violin'>
 export type RunsRecord = Signed<'runs'>
+export type HandoverRecord = Signed<'handover'>
 /**
  * A record of a kind that a newer release introduced. This release keeps it and passes it on. Its key is a VIOLIN's id,
  * or empty for a record that all of the mesh holds.
@@ -103,7 +115,13 @@ export interface UnknownRecord extends Frame {
   /** The number of its kind. */
   readonly kindNumber: number
 }
-export type SignedRecord = HostRecord | RevocationRecord | ViolinRecord | RunsRecord | UnknownRecord
+export type SignedRecord =
+  | HostRecord
+  | RevocationRecord
+  | ViolinRecord
+  | RunsRecord
+  | HandoverRecord
+  | UnknownRecord
 
 /** What all versions of a record share. */
 export type RecordName =
@@ -143,7 +161,7 @@ export function isInvalidRecord(result: object): result is InvalidRecord {
 
 /** Returns the scope of a record. */
 export function scopeOf(record: SignedRecord): Scope {
-  const isOfMesh = record.kind === 'host' || record.kind === 'revocation' || record.key === ''
+  const isOfMesh = record.kind === 'revocation' || record.kind === 'handover' || record.key === ''
   return isOfMesh ? 'mesh' : (record.key as ViolinId)
 }
 
@@ -311,7 +329,7 @@ function verified(links: readonly CertLink[], root: PublicKey, crypto: Crypto): 
 /** Returns the record. Throws {@link MalformedDataError} if its author may not sign it, or if its lifetime is too long. */
 function authorised(record: KnownRecord, root: PublicKey, crypto: Crypto): SignedRecord {
   const { chain } = record
-  if (chain === null && record.kind !== 'revocation')
+  if (chain === null && record.kind !== 'revocation' && record.kind !== 'handover')
     throw new MalformedDataError('the root key may sign only revocations')
   if (record.kind !== 'revocation') checkLife(record, record.issuedAt)
   switch (record.kind) {
@@ -329,6 +347,9 @@ function authorised(record: KnownRecord, root: PublicKey, crypto: Crypto): Signe
         throw new MalformedDataError('not signed by an owner')
       }
       return record
+    case 'handover':
+      if (!isByAdmin(record)) throw new MalformedDataError('only an admin may sign a handover')
+      return record
     case 'revocation': {
       if (record.body.target.length === 0) return conditional(record)
       const target = verified(record.body.target, root, crypto)
@@ -336,20 +357,19 @@ function authorised(record: KnownRecord, root: PublicKey, crypto: Crypto): Signe
         throw new MalformedDataError('the chain does not belong to the revoked key')
       if (!hasAncestor(target, record.author))
         throw new MalformedDataError('only an issuer above a key may revoke it')
-      checkLife(record, Math.max(record.issuedAt, target.endsAt))
+      checkLife(record, Math.max(record.issuedAt, earliestDate(target)))
       return { ...record, target }
     }
   }
 }
 
-/**
- * Checks a revocation without the chain of the revoked key. Only an admin may issue one. It applies to chains that show
- * the admin above the key.
- */
+function isByAdmin({ chain }: Frame): boolean {
+  return chain === null || (chain.kind === 'host' && chain.role === 'admin')
+}
+
+/** Checks a revocation without the chain of the revoked key. */
 function conditional(record: Signed<'revocation'>): RevocationRecord {
-  const { chain } = record
-  if (chain !== null && (chain.kind !== 'host' || chain.role !== 'admin'))
-    throw new MalformedDataError('only an admin may revoke a key without its chain')
+  if (!isByAdmin(record)) throw new MalformedDataError('only an admin may revoke a key without its chain')
   checkLife(record, record.issuedAt)
   return { ...record, target: null }
 }
@@ -366,15 +386,21 @@ function checkLife(record: Pick<KnownRecord, 'kind' | 'expiresAt'>, from: number
     throw new MalformedDataError(`the lifetime of a ${record.kind} record is too long`)
 }
 
-/** Records expire with their author's membership, except revocations and deletions of VIOLINs. */
+/**
+ * Returns when a record ends. The version of a VIOLIN lasts as long as a permanent membership of its owner. Revocations
+ * and deletions last for good, because what they end does not expire. A cancelled invite expires by itself.
+ */
 function endOf<K extends RecordKind>(
   kind: K,
   body: Bodies[K],
   expiresAt: WallTime,
   chain: Chain | null
 ): WallTime {
-  const lasting = kind === 'revocation' || (kind === 'violin' && (body as Bodies['violin']).ended !== null)
-  return lasting || chain === null ? expiresAt : (Math.min(expiresAt, chain.endsAt) as WallTime)
+  if (kind === 'revocation')
+    return (body as Bodies['revocation']).target.at(-1)?.kind === 'token' ? expiresAt : never
+  if (chain === null || kind === 'handover') return never
+  if (kind === 'violin' && (isPermanent(chain) || (body as Bodies['violin']).ended !== null)) return never
+  return Math.min(expiresAt, chain.endsAt) as WallTime
 }
 
 function keyOfBody<K extends RecordKind>(kind: K, body: Bodies[K], crypto: Crypto): string {
@@ -382,7 +408,8 @@ function keyOfBody<K extends RecordKind>(kind: K, body: Bodies[K], crypto: Crypt
     case 'host':
       return ''
     case 'revocation':
-      return (body as Bodies['revocation']).key
+    case 'handover':
+      return (body as Bodies['revocation' | 'handover']).key
     case 'violin':
       return violinIdOf((body as Bodies['violin']).founding, crypto)
     case 'runs':

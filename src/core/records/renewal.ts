@@ -1,8 +1,7 @@
 /**
- * Decides on renewals of memberships by admins, of VIOLINs by their owners, and of revocations. A host requests a
- * renewal right after joining, then from the middle of each year, and until 90 days after the expiry as a non-member. A
- * renewal attaches the host to the admin directly, which shortens chains; records signed under the old chain stay
- * valid.
+ * Decides when memberships and records are signed again. An admin makes a membership permanent when it renews it. The
+ * renewal attaches the host to the admin directly, which shortens chains; records signed under the old chain stay valid.
+ * Releases before 0.3.0 renew for a year at a time, and let every record expire.
  */
 import { type ErrorCode, ViolinError } from '../base/errors.ts'
 import type { Crypto, HostId, PublicKey, Signer, WallTime } from '../base/ids.ts'
@@ -11,6 +10,8 @@ import { type RevocationRecord, type ViolinRecord, maxLifetimeMs } from './recor
 import { isPostdated } from './republish.ts'
 import {
   type Chain,
+  earliestDate,
+  isPermanent,
   inviteOf,
   hasAncestor,
   isInvalidChain,
@@ -26,7 +27,7 @@ import { keepsSlot } from '../admission/slot.ts'
 import { inviteGraceMs } from '../admission/token.ts'
 
 const dayMs = 24 * 3600 * 1000
-/** A membership is renewed from this time before its expiry on: half of a year. */
+/** Admins of releases before 0.3.0 renew a membership from this time before its expiry on. */
 export const renewBeforeMs: number = membershipLifetimeMs / 2
 /** Time after its expiry in which a membership can still be renewed. */
 export const renewalGraceMs: number = 90 * dayMs
@@ -37,7 +38,7 @@ const format = 2
 
 /** Whether a membership should or can be renewed. */
 export type RenewalState =
-  /** No renewal is needed yet. */
+  /** The membership is permanent, or has more than half a year left. */
   | 'current'
   | 'due'
   /** The membership has expired, and can still be renewed. */
@@ -52,27 +53,22 @@ export function renewalState(chain: Chain, now: WallTime): RenewalState {
   return leftMs > -renewalGraceMs && !endsWithInvite(chain) ? 'grace' : 'ended'
 }
 
-/** Returns whether a membership should have been renewed a day ago, or earlier. */
-export function isRenewalOverdue(chain: Chain, now: WallTime): boolean {
-  return inviteOf(chain) === null && chain.endsAt - now < renewBeforeMs - dayMs
-}
-
-/** Returns the warning about an overdue membership, with its remedy; null: it is not overdue. */
-export function overdueRenewal(
+/** Returns the warning about a membership that no admin has made permanent, with its remedy; null: it is permanent. */
+export function missingRenewal(
   chain: Chain,
   now: WallTime
 ): { readonly what: string; readonly remedy: string } | null {
-  if (!isRenewalOverdue(chain, now)) return null
+  if (isPermanent(chain)) return null
   const days = Math.ceil((chain.endsAt - now) / dayMs)
   return {
     what:
       days > 0
-        ? `the membership of this host ends in ${days} days, and its renewal is overdue`
+        ? `the membership of this host ends in ${days} days, unless an admin renews it`
         : 'the membership of this host has expired',
     remedy:
       chain.role === 'admin'
-        ? 'start the founding host, or copy the root key to this host for a minute (docs/guides/keys.md)'
-        : 'start an admin of the mesh, and see `violin doctor` there'
+        ? 'start the founding host with release 0.3.0 or later, or copy the root key to this host for a minute'
+        : 'start an admin with release 0.3.0 or later, and see `violin doctor` there'
   }
 }
 
@@ -86,21 +82,17 @@ export function endsWithInvite(chain: Chain): boolean {
 }
 
 /**
- * Returns the expiry of a new revocation. It is later than the expiry of any membership that an admin has given to the
- * key, published or not, plus the time in which that membership can be renewed.
+ * Returns `expiresAt` of a new revocation, after which releases before 0.3.0 drop it. It is later than the end of the
+ * known membership and of any that such a release has given to the key, plus the time in which they can be renewed.
  */
 export function revocationEnd(target: Chain | null, now: WallTime): WallTime {
-  // Memberships from an invite do not outlast the invite's chain. The revocation lasts until none of them can be
-  // renewed.
-  if (target?.kind === 'token') return (target.endsAt + renewalGraceMs) as WallTime
-  return Math.max(now + maxLifetimeMs.revocation, (target?.endsAt ?? 0) + renewalGraceMs) as WallTime
+  const afterTarget = (target === null ? 0 : earliestDate(target)) + renewalGraceMs
+  // Memberships from an invite do not outlast the invite's chain.
+  if (target?.kind === 'token') return afterTarget as WallTime
+  return Math.max(now + maxLifetimeMs.revocation, afterTarget) as WallTime
 }
 
-/**
- * Returns the new expiry of a revocation that its author renews; null: it lasts long enough. While the author is a
- * member, the revocation stays in force. Otherwise an owner key could get a new chain after a year, or an admin that
- * has not received the revocation could renew the host.
- */
+/** Returns the new `expiresAt` of a revocation that its author signs again for older hosts; null: it lasts long enough. */
 export function extendedRevocationEnd(
   { expiresAt, target }: RevocationRecord,
   now: WallTime
@@ -185,9 +177,8 @@ function rejectionReason(member: Chain, from: HostId, renewer: Renewer, now: Wal
   if (endsWithInvite(member) && renewer.isCancelled(member))
     return refuse('token-revoked', 'the invite was cancelled')
   if (renewer.isLate(member)) return refuse('token-expired', 'the host joined after its invite had ended')
-  const state = renewalState(member, now)
-  if (state === 'current') return refuse('refused', 'a membership can be renewed only in its second half')
-  if (state === 'ended')
+  if (isPermanent(member)) return refuse('refused', 'the membership is permanent already')
+  if (renewalState(member, now) === 'ended')
     return endsWithInvite(member)
       ? refuse('not-a-member', 'the membership ended soon after its invite, before an admin renewed it')
       : refuse('not-a-member', 'the membership expired more than 90 days ago')
@@ -207,11 +198,11 @@ export function grantRenewal(member: Chain, admin: Renewer, now: WallTime, crypt
     return refuse('refused', 'the contacted host is not an admin')
   if (admin.isRevoked(chain)) return refuse('refused', 'the contacted host was revoked')
   if (chain.path.length + 2 > maxPathLinks) return refuse('refused', "the admin's chain is too long")
-  return extendMembership(member, admin, now, crypto)
+  return extendMembership(member, admin, crypto)
 }
 
-function extendMembership(member: Chain, admin: Renewer, now: WallTime, crypto: Crypto): JoinAnswer {
-  const notAfter = Math.min(now + membershipLifetimeMs, admin.chain.endsAt) as WallTime
+function extendMembership(member: Chain, admin: Renewer, crypto: Crypto): JoinAnswer {
+  const notAfter = admin.chain.endsAt
   if (notAfter < member.endsAt + minGainMs)
     return refuse('refused', "the admin's own membership does not expire later")
   try {
@@ -256,23 +247,31 @@ function sameSlot(a: Chain, b: Chain): boolean {
   return ofA?.token === ofB?.token && ofA?.slot === ofB?.slot
 }
 
-/**
- * Returns the new expiry if a VIOLIN's record must be signed again; null: it need not be. `clockIsRight`: neighbours
- * confirm this host's clock. A clock that was set back would give the record an expiry in the past.
- */
+/** What an owner's host knows when it decides whether to sign a VIOLIN again. */
+export interface RecordKeeper {
+  readonly owner: Chain
+  readonly slots: ReadonlyMap<string, PublicKey>
+  /** Whether neighbours confirm this host's clock. A clock that was set back would give the record an expiry in the past. */
+  readonly clockIsRight: boolean
+  /** Whether a holder of the VIOLIN has a release before 0.3.0, which drops the record at `expiresAt`. */
+  readonly hasOlderHolder: boolean
+  /** Whether another host with the owner key may have signed a version that has not arrived yet. */
+  readonly mayBeOutdated: boolean
+}
+
+/** Returns the new `expiresAt` if a VIOLIN's record must be signed again; null: it need not be. */
 export function renewedViolinEnd(
   record: ViolinRecord,
-  owner: Chain,
-  slots: ReadonlyMap<string, PublicKey>,
-  now: WallTime,
-  clockIsRight: boolean
+  { owner, slots, clockIsRight, hasOlderHolder, mayBeOutdated }: RecordKeeper,
+  now: WallTime
 ): WallTime | null {
   const until = Math.min(now + maxLifetimeMs.violin, owner.endsAt) as WallTime
   if (clockIsRight && isPostdated(record, now)) return until
   if (record.body.ended !== null) return null
-  const isVoid = record.chain !== null && !keepsSlot(record.chain, slots)
-  const isDue = record.endsAt - now < renewBeforeMs && until >= record.endsAt + minGainMs
-  return isVoid || isDue ? until : null
+  const chain = record.chain as Chain
+  if (!keepsSlot(chain, slots) || (isPermanent(owner) && !isPermanent(chain) && !mayBeOutdated)) return until
+  const endsAt = hasOlderHolder ? Math.min(record.expiresAt, record.endsAt) : record.endsAt
+  return endsAt - now < renewBeforeMs && until >= endsAt + minGainMs ? until : null
 }
 
 /** Returns how long a trunk may last without a new agreement of the daemons: not beyond either membership. */

@@ -3,14 +3,15 @@
  * copies received, so hosts with the same input have the same set. The clock has one effect: records dated more than
  * ten minutes ahead, or expired for more than ten minutes, are rejected. Quotas far above normal use limit the memory.
  *
- * Invariant: no record is stored whose author is revoked by a stored revocation.
+ * Invariant: no record is stored whose author is revoked, except revocations and handovers.
  */
-import { type Chain, inviteOf, isAncestorWithin } from '../admission/chain.ts'
+import { type Chain, inviteOf } from '../admission/chain.ts'
 import { withSignatureCache } from '../admission/signature-cache.ts'
 import type { Crypto, PublicKey, ViolinId, WallTime } from '../base/ids.ts'
 import type { RecordKind } from './format/bodies.ts'
 import { Quota } from './quota.ts'
 import {
+  type HandoverRecord,
   type InvalidRecord,
   type RecordName,
   type RevocationRecord,
@@ -21,6 +22,7 @@ import {
   maxRecordKinds,
   verifyRecord
 } from './record.ts'
+import { Revocations, isRevoking } from './revocation/revocations.ts'
 import { SlotClaims } from './slots.ts'
 import { type ShareNode, type Tree, expiringBy, find, insert, recordsOf, remove, subtree } from './tree.ts'
 
@@ -47,7 +49,14 @@ export type MergeResult =
   | { readonly verdict: 'rejected'; readonly reason: string; readonly record: null }
 
 /** Records that are synchronised together: revocations before the hosts that they may remove, then each VIOLIN. */
-export type Domain = 'revocations' | 'hosts' | ViolinId
+export type Domain = MeshDomain | ViolinId
+type MeshDomain = (typeof meshDomains)[number]
+/** In wire order: the index is the number. Releases before 0.3.0 know the first two. */
+export const meshDomains = ['revocations', 'hosts', 'handovers'] as const
+
+export function isMeshDomain(domain: Domain): domain is MeshDomain {
+  return (meshDomains as readonly string[]).includes(domain)
+}
 
 export interface RecordSetOptions {
   readonly root: PublicKey
@@ -70,7 +79,6 @@ export class RecordSet {
   readonly #trees: Map<Domain, Tree>
   readonly #claims: SlotClaims
   readonly #quota: Quota
-  /** The revocations of each key, one for each author. */
   #revocations: Revocations
   /**
    * Versions of VIOLINs that this host no longer holds, by domain and key, so that a host with old records cannot
@@ -88,7 +96,7 @@ export class RecordSet {
     this.#trees = new Map(from === undefined ? [] : from.#trees)
     this.#claims = new SlotClaims(crypto, this.#share, from === undefined ? undefined : from.#claims)
     this.#quota = new Quota(from === undefined ? undefined : from.#quota)
-    this.#revocations = from === undefined ? new Map() : from.#revocations
+    this.#revocations = from === undefined ? new Revocations() : from.#revocations
     this.#dropped = new Map(from === undefined ? [] : from.#dropped)
     if (open !== undefined) {
       this.#open = open
@@ -114,6 +122,10 @@ export class RecordSet {
     return this.#revision
   }
 
+  get revocations(): Revocations {
+    return this.#revocations
+  }
+
   /** Claims to slots of invites, and the hosts that keep them. */
   get slotClaims(): SlotClaims {
     return this.#claims
@@ -135,7 +147,7 @@ export class RecordSet {
     if (formerRecord !== null) this.#delete(formerRecord)
     if (record.kind === 'violin') this.#dropped.delete(nameOf(record))
     this.#store(record)
-    const revoked = record.kind === 'revocation' ? this.#revoke(record) : []
+    const revoked = isRevoking(record) ? this.#revoke(record) : []
     return {
       verdict: 'accepted',
       reason: '',
@@ -155,26 +167,35 @@ export class RecordSet {
       formerRecord ?? (record.kind === 'violin' ? this.#dropped.get(nameOf(record)) : undefined)
     const isKnown = knownRecord?.hash === record.hash
     if (isKnown && (formerRecord !== null || !again)) return 'known'
-    if (validFrom(record) > now + clockToleranceMs) return 'too-new'
+    // A revocation applies at once, because a date from a fast clock would delay it unnoticed.
+    if (!isRevoking(record) && record.issuedAt > now + clockToleranceMs) return 'too-new'
     if (hasEnded(record, now)) return 'expired'
-    if (record.kind !== 'revocation' && this.isRevoked(record.chain)) return 'revoked'
+    if (!isRevoking(record) && this.isRevoked(record.chain)) return 'revoked'
     if (knownRecord !== undefined && !isKnown && !supersedes(record, knownRecord)) return 'not-newer'
     return this.#quota.admits(record, formerRecord) ? null : 'quota'
   }
 
-  /** Removes records that expired longer ago than clocks may differ; returns them. */
+  /**
+   * Removes records that expired longer ago than clocks may differ; returns them. An old deletion moves to {@link
+   * dropped}, where it no longer counts for the quota of its owner.
+   */
   removeExpired(now: WallTime): readonly SignedRecord[] {
     const ended = [...this.#trees.values()].flatMap((tree) => [...expiringBy(tree, now - clockToleranceMs)])
-    for (const record of ended) this.#delete(record)
-    if (ended.some((record) => record.kind === 'revocation')) this.#recount()
+    for (const record of ended) {
+      this.#delete(record)
+      if (record.kind === 'revocation') this.#revocations = this.#revocations.without(record)
+    }
     const endedDropped = [...this.#dropped.values()].filter((record) => hasEnded(record, now))
     for (const record of endedDropped) this.#dropped.delete(nameOf(record))
-    return [...ended, ...endedDropped]
+    const isOldDeletion = (record: SignedRecord): boolean =>
+      record.kind === 'violin' && record.body.ended !== null && record.expiresAt <= now
+    const deleted = this.violins().filter((violin) => this.entries(violin).some(isOldDeletion))
+    return [...ended, ...endedDropped, ...deleted.flatMap((violin) => this.dropViolin(violin))]
   }
 
   /**
    * Removes all records of a VIOLIN that this host no longer holds; returns them. Their versions are remembered ({@link
-   * dropped}) until they expire, so that older ones are not accepted again.
+   * dropped}), so that older ones are not accepted again. The result includes the versions that this displaces.
    */
   dropViolin(violin: ViolinId): readonly SignedRecord[] {
     const records = this.entries(violin)
@@ -182,11 +203,9 @@ export class RecordSet {
       this.#delete(record)
       if (record.kind === 'violin') this.#dropped.set(nameOf(record), record)
     }
-    for (const name of this.#dropped.keys()) {
-      if (this.#dropped.size <= maxDropped) break
-      this.#dropped.delete(name)
-    }
-    return records
+    const excess = this.dropped.slice(0, -maxDropped)
+    for (const record of excess) this.#dropped.delete(nameOf(record))
+    return [...records, ...excess]
   }
 
   /** Returns the last versions of VIOLINs that this host no longer holds. */
@@ -210,15 +229,13 @@ export class RecordSet {
 
   /** Returns the records of a scope. Their order depends only on the records themselves. */
   entries(scope: Scope): readonly SignedRecord[] {
-    const domains: readonly Domain[] = scope === 'mesh' ? ['revocations', 'hosts'] : [scope]
+    const domains: readonly Domain[] = scope === 'mesh' ? meshDomains : [scope]
     return domains.flatMap((domain) => [...recordsOf(this.tree(domain))])
   }
 
   /** Returns the VIOLINs with any record. */
   violins(): readonly ViolinId[] {
-    return [...this.#trees.keys()].filter(
-      (domain) => domain !== 'revocations' && domain !== 'hosts'
-    ) as ViolinId[]
+    return [...this.#trees.keys()].filter((domain) => !isMeshDomain(domain)) as ViolinId[]
   }
 
   /** Returns whether there is any record of a VIOLIN. */
@@ -238,27 +255,7 @@ export class RecordSet {
 
   /** Returns a revocation that covers this chain; null: none does. */
   revocationOf(chain: Chain | null): RevocationRecord | null {
-    if (chain === null || this.#revocations.size === 0) return null
-    const ownLinks = chain.kind === 'owner' ? 2 : 1
-    const from = chain.kind === 'token' ? 0 : chain.path.length - ownLinks
-    // The revocation of a host also revokes the invites below it. A cancelled invite admits no more hosts, but hosts
-    // that joined before remain members, and their invites remain valid.
-    const counts = (index: number): boolean =>
-      index >= from && (chain.path[index]?.kind !== 'token' || index === chain.path.length - 1)
-    const revocationOfKey = (key: PublicKey, isOwn: boolean): RevocationRecord | undefined =>
-      this.#revocations
-        .get(key)
-        ?.find((revocation) => (isOwn || revocation.body.andBelow) && appliesTo(revocation, chain))
-    const isAbove = (key: PublicKey): boolean => chain.path.some(({ subject }) => subject === key)
-    for (const [index, link] of chain.path.entries()) {
-      const revocation = revocationOfKey(link.subject, counts(index))
-      if (revocation !== undefined) return revocation
-      // A revoked host could otherwise join again with a new key and another invite.
-      if (index < from || link.kind !== 'joined' || isAbove(link.witness)) continue
-      const ofWitness = revocationOfKey(link.witness, true)
-      if (ofWitness !== undefined) return ofWitness
-    }
-    return null
+    return chain === null ? null : this.#revocations.covering(chain)
   }
 
   /**
@@ -267,10 +264,7 @@ export class RecordSet {
    */
   isInviteCancelled(chain: Chain): boolean {
     const invite = inviteOf(chain)
-    return (
-      invite !== null &&
-      this.#revocations.get(invite.subject)?.some((revocation) => appliesTo(revocation, chain)) === true
-    )
+    return invite !== null && this.#revocations.ofKey(invite.subject, chain) !== null
   }
 
   /** Returns the chain of a host key from its record, or from the revocation that removed it; null: unknown. */
@@ -287,22 +281,17 @@ export class RecordSet {
     return this.#claims.usedSlots(token)
   }
 
-  #revoke(revocation: RevocationRecord): readonly SignedRecord[] {
-    this.#revocations = withRevocation(this.#revocations, revocation)
-    const revoked = [...this.all()].filter(
-      (record) => record.kind !== 'revocation' && this.isRevoked(record.chain)
-    )
-    for (const record of revoked) this.#delete(record)
+  #revoke(record: RevocationRecord | HandoverRecord): readonly SignedRecord[] {
+    const restored = this.#revocations
+      .overruled()
+      .filter((one) => this.get('revocation', one.author, one.key) === one)
+    this.#revocations = this.#revocations.with(record)
+    // A revoked admin could otherwise take the slots of members, with the chains in its revocations.
+    for (const one of restored) this.#claims.add(one)
+    for (const one of this.#revocations.overruled()) this.#claims.remove(one)
+    const revoked = [...this.all()].filter((one) => !isRevoking(one) && this.isRevoked(one.chain))
+    for (const one of revoked) this.#delete(one)
     return revoked
-  }
-
-  #recount(): void {
-    const revocationsByKey = new Map<PublicKey, RevocationRecord[]>()
-    for (const record of recordsOf(this.tree('revocations'))) {
-      if (record.kind !== 'revocation') continue
-      revocationsByKey.set(record.body.key, [...(revocationsByKey.get(record.body.key) ?? []), record])
-    }
-    this.#revocations = revocationsByKey
   }
 
   #store(record: SignedRecord): void {
@@ -324,25 +313,10 @@ export class RecordSet {
   }
 }
 
-/**
- * Returns whether a revocation applies to a chain that contains the revoked key. A revocation always applies if it
- * proves that its author is above that key.
- */
-function appliesTo(revocation: RevocationRecord, chain: Chain): boolean {
-  return revocation.target !== null || isAncestorWithin(chain, revocation.author, revocation.body.key)
-}
-
-type Revocations = ReadonlyMap<PublicKey, readonly RevocationRecord[]>
-
-function withRevocation(all: Revocations, revocation: RevocationRecord): Revocations {
-  const { key } = revocation.body
-  const others = (all.get(key) ?? []).filter(({ author }) => author !== revocation.author)
-  return new Map(all).set(key, [...others, revocation])
-}
-
 /** Returns the domain with which this record is synchronised. */
 export function domainOf({ kind, key }: Pick<RecordName, 'kind' | 'key'>): Domain {
   if (kind === 'revocation') return 'revocations'
+  if (kind === 'handover') return 'handovers'
   return kind === 'host' || key === '' ? 'hosts' : (key as ViolinId)
 }
 
@@ -353,6 +327,7 @@ export function treeKeyOf(record: RecordName): string {
     case 'host':
       return author
     case 'revocation':
+    case 'handover':
       return key + author
     case 'violin':
       return `${author}0`
@@ -389,22 +364,11 @@ function rankOf(record: SignedRecord): readonly number[] {
     case 'violin':
       return [record.body.ended === null ? 0 : 1, record.version]
     case 'revocation':
-      return [record.body.andBelow ? 1 : 0, record.target === null ? 0 : 1, record.endsAt, record.version]
+      return [record.body.andBelow ? 1 : 0, record.target === null ? 0 : 1, record.expiresAt, record.version]
     case 'host':
     case 'runs':
+    case 'handover':
     case 'unknown':
       return [record.version]
   }
-}
-
-/**
- * Returns the time from which a record applies: its date. Revocations apply at once while the revoked membership lasts,
- * because a date from a fast clock would delay them unnoticed. If the revoked chain is unknown, the membership of the
- * author counts.
- */
-function validFrom(record: SignedRecord): number {
-  const { issuedAt } = record
-  if (record.kind !== 'revocation') return issuedAt
-  const lasting = record.target ?? record.chain
-  return lasting !== null && issuedAt <= lasting.endsAt ? -Infinity : issuedAt
 }

@@ -24,7 +24,15 @@ import {
   readText
 } from '../base/cbor.ts'
 import { type Scope, type SignedRecord, maxRecordBytes, maxTime } from './record.ts'
-import { type Domain, type RecordSet, clockToleranceMs, domainOf, treeKeyOf } from './set.ts'
+import {
+  type Domain,
+  type RecordSet,
+  clockToleranceMs,
+  domainOf,
+  isMeshDomain,
+  meshDomains,
+  treeKeyOf
+} from './set.ts'
 import { type Tree, partsOf, recordsOf, summaryAfter, subtree } from './tree.ts'
 
 /** Maximum bytes of records in one message, which take some 40 ms to verify. A single record always fits. */
@@ -89,10 +97,23 @@ export interface SyncAccess {
   readonly provesHolder: (record: SignedRecord) => boolean
 }
 
-/** Creates the first request for these scopes. The caller only passes scopes that both sides hold. */
-export function syncRequest(set: RecordSet, scopes: readonly Scope[], now: WallTime): Uint8Array {
+/**
+ * Creates the first request for these scopes. The caller only passes scopes that both sides hold. `withHandovers`: the
+ * other side knows that domain.
+ */
+export function syncRequest(
+  set: RecordSet,
+  scopes: readonly Scope[],
+  now: WallTime,
+  withHandovers: boolean = true
+): Uint8Array {
   const digest = new Digest(set, now)
-  const items = scopes.flatMap(domainsOf).map((domain) => digest.range(domain, '', set.tree(domain)))
+  const hasHandovers = withHandovers && set.tree('revocations') !== null
+  const ofMesh: readonly Domain[] = hasHandovers
+    ? ['revocations', 'handovers', 'hosts']
+    : ['revocations', 'hosts']
+  const domains = scopes.flatMap((scope) => (scope === 'mesh' ? ofMesh : [scope]))
+  const items = domains.map((domain) => digest.range(domain, '', set.tree(domain)))
   return encodeMessage({ now, items: items.slice(0, maxItems), records: [] })
 }
 
@@ -132,8 +153,7 @@ function handleMessage(
   access: SyncAccess
 ): { synced: SyncResult; reply: Message } {
   const message = decodeMessage(bytes)
-  const allowed = (domain: Domain): boolean =>
-    access.allows(domain === 'revocations' || domain === 'hosts' ? 'mesh' : domain)
+  const allowed = (domain: Domain): boolean => access.allows(isMeshDomain(domain) ? 'mesh' : domain)
   const isAcceptable = (record: SignedRecord): boolean =>
     (allowed(domainOf(record)) || access.provesHolder(record)) && access.wants(record)
   const { outdated, beaten, ...taken } = mergeRecords(set, message.records, now, isAcceptable)
@@ -351,10 +371,6 @@ function countOf(records: Iterable<SignedRecord>): number {
   return count
 }
 
-function domainsOf(scope: Scope): readonly Domain[] {
-  return scope === 'mesh' ? ['revocations', 'hosts'] : [scope]
-}
-
 export const syncFormat = 2
 /** In wire order: the index is the number. */
 const itemKinds = ['range', 'parts', 'list', 'want'] as const
@@ -428,11 +444,10 @@ function readParts(value: unknown, each: number, min: number, max: number): read
 }
 
 function domainToWire(domain: Domain): unknown {
-  if (domain === 'revocations') return 0
-  return domain === 'hosts' ? 1 : violinToWire(domain)
+  return isMeshDomain(domain) ? meshDomains.indexOf(domain) : violinToWire(domain)
 }
 
 function domainFromWire(value: unknown): Domain {
   if (typeof value !== 'number') return readViolin(value)
-  return readInteger(value, 'domain', 0, 1) === 0 ? 'revocations' : 'hosts'
+  return meshDomains[readInteger(value, 'domain', 0, meshDomains.length - 1)] as Domain
 }

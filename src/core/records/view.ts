@@ -84,7 +84,7 @@ export function viewRecords(set: RecordSet, now: WallTime): MeshView {
     members: new Members(hosts, slots, now),
     displaced: displacedBy(set.slotClaims.losers(), slots, hosts, now),
     slotWinners: slots,
-    revoked: revokedBy(revocations, now),
+    revoked: set.revocations.keys,
     violins,
     runs,
     validUntil: until as WallTime
@@ -200,15 +200,6 @@ function displacedBy(
     displaced.add(record.chain?.host as HostId)
   }
   return displaced
-}
-
-function revokedBy(revocations: Tree | null, now: WallTime): ReadonlyMap<PublicKey, boolean> {
-  const revoked = new Map<PublicKey, boolean>()
-  for (const record of recordsOf(revocations)) {
-    if (record.kind !== 'revocation' || record.target === null || record.endsAt <= now) continue
-    revoked.set(record.body.key, record.body.andBelow || revoked.get(record.body.key) === true)
-  }
-  return revoked
 }
 
 /** The cached view of one VIOLIN. */

@@ -30,6 +30,8 @@ export const hostCapabilities = {
   storedCopies: { release: '0.3.0', name: 'snapshots', version: 1 },
   /** It expects one private network from several hosts with the same owner key. Older hosts take them for several. */
   sharedNetworks: { release: '0.3.0', name: 'networks', version: 2 },
+  /** Memberships, VIOLINs and revocations do not expire there, and it obeys the revocations of every admin. */
+  equalAdmins: { release: '0.3.0', name: 'admins', version: 1 },
   /** Rare signs of life are enough for it. A host announces this only while that is so (records/quiet.ts). */
   quiet: { release: '0.3.0', name: 'quiet', version: 1 }
 } as const

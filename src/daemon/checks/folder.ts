@@ -18,7 +18,7 @@ import { Settings } from '../local/settings.ts'
 import { failed, failedBy, limited, passed } from './check.ts'
 import type { Check } from '#api/tasks.ts'
 import type { WallTime } from '#core/base/ids.ts'
-import { overdueRenewal } from '#core/records/renewal.ts'
+import { missingRenewal } from '#core/records/renewal.ts'
 
 /** Minimum free disk space. A host writes little, but must not lose the records that it signs. */
 const minFreeMiB = 64
@@ -46,7 +46,7 @@ export function existingFolder(dir: string): string {
 async function readIdentity(dir: string): Promise<readonly [Identity | null, Check]> {
   try {
     const identity = await loadIdentity(dir)
-    const overdue = overdueRenewal(identity.chain, Date.now() as WallTime)
+    const overdue = missingRenewal(identity.chain, Date.now() as WallTime)
     if (overdue !== null) return [identity, limited('identity', overdue.what, overdue.remedy)]
     return [identity, passed('identity', `${identity.name}, in ${dir}`)]
   } catch (error: unknown) {

@@ -6,6 +6,7 @@ import type { EventLog } from '../events/event-log.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
+import { Admins } from './admins.ts'
 import { Corrections, watchDuplicateIdentity } from './duplicate-identity.ts'
 import { Invites } from './invites.ts'
 import { JoinServer } from './join-server.ts'
@@ -27,6 +28,7 @@ interface Needs {
 }
 
 export interface Membership {
+  readonly admins: Admins
   readonly invites: Invites
   readonly joinTimes: JoinTimes
   readonly revocations: Revocations
@@ -45,12 +47,35 @@ export function createMembership({
 }: Needs): Membership {
   const knownJoins = new KnownJoins(store, records.set, host.identity.host.publicKey)
   const joinTimes = new JoinTimes({ records, mesh, store, eventLog })
-  const joinServer = new JoinServer({ host, records, peers, mesh, knownJoins, joinTimes, eventLog, log })
+  const admins = new Admins({ host, records, mesh, peers, eventLog })
+  const joinServer = new JoinServer({
+    admins,
+    host,
+    records,
+    peers,
+    mesh,
+    knownJoins,
+    joinTimes,
+    eventLog,
+    log
+  })
+  const revocations = new Revocations({
+    dir,
+    host,
+    records,
+    store,
+    peers,
+    joinServer,
+    knownJoins,
+    eventLog,
+    log
+  })
   return {
+    admins,
     joinTimes,
     corrections: new Corrections(),
-    invites: new Invites({ dir, host, records, mesh, joinServer, eventLog, store }),
-    revocations: new Revocations({ dir, host, records, joinServer, knownJoins, eventLog, log })
+    invites: new Invites({ revocations, host, records, mesh, joinServer, eventLog, store }),
+    revocations
   }
 }
 
@@ -68,14 +93,17 @@ export async function keepMembership(
     peers,
     eventLog,
     log,
+    admins,
     corrections
-  }: Needs & Pick<Membership, 'corrections'>,
+  }: Needs & Pick<Membership, 'admins' | 'corrections'>,
   publish: () => Promise<boolean>,
   cleanup: AsyncDisposableStack
 ): Promise<() => void> {
   const common = { dir, host, records, mesh, peers, eventLog, log }
   const renewal = new Renewal({ ...common, store, onMembershipChanged: publish })
   const onMembershipChanged = (): Promise<unknown> => publish().then(() => renewal.renewViolins())
+  renewal.watchAdmins()
+  admins.onPromoted(onMembershipChanged)
   const slotRecovery = await SlotRecovery.load({ ...common, onMembershipChanged })
   const warn = (text: string): void => eventLog.add('key-twice', null, text)
   cleanup.defer(

@@ -1,17 +1,18 @@
 /** Creates a host that founds a mesh, or joins one with an invite. No daemon has to run for this. */
 import { hostname } from 'node:os'
 import type { FoundOptions, Founded, JoinOptions, Joined } from '#api/tasks.ts'
-import { type Chain, issueFoundingChain, membershipLifetimeMs } from '#core/admission/chain.ts'
+import { type Chain, issueFoundingChain } from '#core/admission/chain.ts'
 import { parseEndpoint } from '#core/admission/endpoint.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { hasOtherSlots } from '#core/admission/slot.ts'
 import { resolveNetworkKey, parseToken } from '#core/admission/token.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId, WallTime } from '#core/base/ids.ts'
+import type { HostId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
 import { encodeRenewRequest } from '#core/records/renewal.ts'
 import { clockToleranceMs } from '#core/records/set.ts'
 import { parseAddress } from '#mesh/addresses.ts'
+import { never } from '#core/admission/link.ts'
 import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '../local/crypto.ts'
 import {
   assertNotInitialised,
@@ -27,11 +28,6 @@ import {
 import { withPeerId, addressesWithPeerId } from '../peers/known-peers.ts'
 import { type JoinIdentity, redeemInvite, requestAsNonMember } from './join-client.ts'
 import { renewedChain } from './renewal-client.ts'
-
-/**
- * Lifetime of the founding host's link. All other chains depend on it, so it lasts ten times as long as a membership.
- */
-export const foundingMembershipMs: number = 10 * membershipLifetimeMs
 
 /** Creates the keys of a new mesh and of its first host, an admin. Throws `already-initialised`. */
 export async function foundMesh(dir: string, options: FoundOptions): Promise<Founded> {
@@ -49,7 +45,7 @@ export async function foundMesh(dir: string, options: FoundOptions): Promise<Fou
   const hostSeed = freshSeed()
   const root = signerOf(rootSeed)
   const host = signerOf(hostSeed).publicKey
-  const chain = issueFoundingChain(root, host, (Date.now() + foundingMembershipMs) as WallTime, crypto)
+  const chain = issueFoundingChain(root, host, never, crypto)
   await saveIdentity(dir, {
     name,
     mesh: root.publicKey,

@@ -1,20 +1,20 @@
 /** Creates and cancels invites, and reports invites that expire with unused slots. */
-import { type Chain, hasAncestor, isInvalidChain, verifyInviteChain } from '#core/admission/chain.ts'
-import { hostIdOf } from '#core/admission/host-id.ts'
+import { isInvalidChain, verifyInviteChain } from '#core/admission/chain.ts'
 import { inviteAddresses } from '#core/admission/endpoint.ts'
 import { maxTokenAddresses, mintToken, networkFingerprint, parseToken } from '#core/admission/token.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId, PublicKey, Signer, WallTime } from '#core/base/ids.ts'
+import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import type { SignedRecord } from '#core/records/record.ts'
-import { dueExpiryWarning, revocationEnd } from '#core/records/renewal.ts'
+import { dueExpiryWarning } from '#core/records/renewal.ts'
 import type { InviteRequest } from '#api/contract.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
 import * as z from 'zod'
+import { notAdminError } from './admins.ts'
+import type { Revocations } from './revocations.ts'
 import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
-import { loadRootSeed } from '../local/identity.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import type { Host } from '../peers/host.ts'
@@ -29,7 +29,7 @@ const invitesSection = 'invites'
 const storedInvite = z.strictObject({ slots: z.number(), redeemBy: z.number() })
 
 export interface InvitesParts {
-  readonly dir: string
+  readonly revocations: Revocations
   readonly host: Host
   readonly records: Records
   readonly mesh: Mesh
@@ -53,6 +53,7 @@ export class Invites {
    */
   async create(request: InviteRequest): Promise<{ token: string; expiresAt: string }> {
     const { host, records, eventLog, store } = this.#parts
+    if (host.chain.role !== 'admin') throw notAdminError(records, 'invite')
     const seed = freshSeed()
     const { now } = records
     const { text, token } = mintToken(
@@ -80,8 +81,8 @@ export class Invites {
 
   /** Cancels an invite in the whole mesh; hosts that joined with it stay members. Throws ViolinError. */
   async cancel(text: string): Promise<void> {
-    const { host, records, joinServer, eventLog } = this.#parts
-    const { identity, chain } = host
+    const { host, records, joinServer, revocations, eventLog } = this.#parts
+    const { identity } = host
     const token = parseToken(text, crypto, publicKeyOfSeed)
     if (token instanceof ViolinError) throw token
     if (token.root !== identity.mesh)
@@ -99,20 +100,7 @@ export class Invites {
         'this host does not know the host that created the invite',
         'run the command on the inviting host'
       )
-    const signer = await this.#signerToCancel(target, issuer)
-    const { now } = records
-    await joinServer.rememberJoins(subject)
-    await records.publish(
-      {
-        kind: 'revocation',
-        version: records.nextVersion('revocation', signer.publicKey, subject),
-        issuedAt: now,
-        expiresAt: revocationEnd(target, now),
-        body: { key: subject, andBelow: false, target: target.links },
-        chain: signer === identity.host ? chain : null
-      },
-      signer
-    )
+    await revocations.revokeInvite(target, () => joinServer.rememberJoins(subject))
     eventLog.add('invite-cancelled', null, 'an invite was cancelled')
   }
 
@@ -184,24 +172,6 @@ export class Invites {
       mesh.addresses(),
       others.map((address) => address.replace(/\/p2p\/[^/]+$/, '')),
       maxTokenAddresses
-    )
-  }
-
-  /**
-   * Returns the key that may cancel an invite: this host's key if this host, or a host that it admitted, created the
-   * invite; otherwise the root key.
-   */
-  async #signerToCancel(target: Chain, issuer: PublicKey): Promise<Signer> {
-    const { dir, host, records } = this.#parts
-    if (hasAncestor(target, host.identity.host.publicKey)) return host.identity.host
-    const seed = await loadRootSeed(dir)
-    if (seed !== null) return signerOf(seed)
-    const id = hostIdOf(issuer)
-    const inviter = records.view.members.get(id)?.body.name ?? id
-    throw new ViolinError(
-      'refused',
-      `this host cannot cancel an invite of ${inviter}`,
-      `run this on ${inviter}, or on the host that admitted it`
     )
   }
 }

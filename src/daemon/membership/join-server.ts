@@ -1,19 +1,24 @@
-/** Answers hosts that redeem an invite or request the renewal of a membership. */
+/** Answers the join protocol: invites, renewals, promotions, and appeals against a revocation. */
 import { type Chain, inviteOf, isInvalidChain, slotOf, verifyChain } from '#core/admission/chain.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { answerJoinRequest, encodeJoinAnswer, type JoinAnswer, maxJoinBytes } from '#core/admission/join.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
 import { checkRenewRequest, grantRenewal, isRenewRequest, unconfirmedJoin } from '#core/records/renewal.ts'
+import { decodePromotion } from '#core/admission/promotion.ts'
+import { type Appeal, decodeAppeal, isAppealValid, maxAppealBytes } from '#core/records/revocation/appeal.ts'
+import { isRevoking } from '#core/records/revocation/revocations.ts'
 import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Records } from '../records/records.ts'
 import type { Host } from '../peers/host.ts'
+import type { Admins } from './admins.ts'
 import type { KnownJoins } from './known-joins.ts'
 import { JoinConfirmation } from './join-confirmation.ts'
 import type { JoinTimes } from './join-times.ts'
 import { type RenewalClientParts, requestRenewal } from './renewal-client.ts'
 
 export interface JoinServerParts extends RenewalClientParts {
+  readonly admins: Admins
   readonly host: Host
   readonly eventLog: EventLog
   readonly knownJoins: KnownJoins
@@ -33,14 +38,32 @@ export class JoinServer {
   constructor(parts: JoinServerParts) {
     this.#parts = parts
     this.#confirmation = new JoinConfirmation(parts)
-    parts.mesh.serve(
-      'join',
-      { allowStrangers: true, maxRequestBytes: maxJoinBytes },
-      async (body, from, signal) =>
-        encodeJoinAnswer(
-          isRenewRequest(body) ? await this.#renew(body, from, signal) : this.#admit(body, from)
-        )
+    const limits = { allowStrangers: true, maxRequestBytes: Math.max(maxJoinBytes, maxAppealBytes) }
+    parts.mesh.serve('join', limits, async (body, from, signal) =>
+      encodeJoinAnswer(await this.#answer(body, from, signal))
     )
+  }
+
+  async #answer(body: Uint8Array, from: HostId, signal: AbortSignal): Promise<JoinAnswer> {
+    if (isRenewRequest(body)) return this.#renew(body, from, signal)
+    const promotion = decodePromotion(body)
+    if (promotion !== null) return this.#parts.admins.accept(promotion, from)
+    const appeal = decodeAppeal(body)
+    return appeal === null ? this.#admit(body, from) : this.#hearAppeal(appeal, from)
+  }
+
+  #hearAppeal(appeal: Appeal, from: HostId): JoinAnswer {
+    const { records } = this.#parts
+    if (!isAppealValid(appeal, from, records.set, records.now)) {
+      const error = {
+        code: 'revoked',
+        message: 'the revocation stands',
+        remedy: 'ask for a new invite'
+      } as const
+      return { kind: 'refused', error }
+    }
+    for (const record of appeal.records) records.receive(record, isRevoking)
+    return { kind: 'granted', chain: appeal.chain }
   }
 
   /** Returns the chain that this host granted to a joining host, which may not have published it yet; null: none. */

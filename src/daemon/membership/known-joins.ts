@@ -4,7 +4,8 @@
  * has the slot.
  */
 import { type Chain, inviteOf, isInvalidChain, slotOf, verifyChain } from '#core/admission/chain.ts'
-import type { PublicKey } from '#core/base/ids.ts'
+import type { PublicKey, WallTime } from '#core/base/ids.ts'
+import { renewBeforeMs } from '#core/records/renewal.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import type { Store } from '#store/contract.ts'
 import { crypto } from '../local/crypto.ts'
@@ -28,6 +29,10 @@ export class KnownJoins {
       const chain = verifyChain(value, set.root, crypto)
       if (!isInvalidChain(chain)) this.#keep(chain)
     }
+  }
+
+  get chains(): readonly Chain[] {
+    return [...this.#chains.values()]
   }
 
   has(host: PublicKey): boolean {
@@ -63,9 +68,11 @@ export class KnownJoins {
 
   /**
    * Returns the joins that `set` revokes, of hosts that are still members because this admin renewed their membership.
+   * After half a year, a host no longer depends on its witness.
    */
-  revokedJoins(set: RecordSet): readonly Chain[] {
-    return [...this.#chains.values()].filter((chain) => {
+  revokedJoins(set: RecordSet, now: WallTime): readonly Chain[] {
+    return this.chains.filter((chain) => {
+      if ((inviteOf(chain)?.redeemBy ?? 0) + renewBeforeMs <= now) return false
       const revocation = set.revocationOf(chain)
       if (revocation === null || revocation.body.key === chain.subject) return false
       const present = set.chainOf(chain.subject)

@@ -1,16 +1,14 @@
 /**
- * Renews records and memberships before they expire: this host's membership through any reachable admin, or with the
- * root key on an admin; the VIOLINs of this owner; and revocations. Warns if a renewal is not possible.
+ * Makes this host's membership permanent, through any reachable admin or with the root key on an admin. Signs this owner's
+ * VIOLINs and this host's revocations again where they would expire. Warns if a renewal is not possible.
  */
 import { setTimeout } from 'node:timers/promises'
-import { type Chain, issueFoundingChain } from '#core/admission/chain.ts'
+import { type Chain, isPermanent, issueFoundingChain } from '#core/admission/chain.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import {
   renewalGraceMs,
   dueExpiryWarning,
-  renewBeforeMs,
   encodeRenewRequest,
-  isRenewalOverdue,
   rankRenewers,
   renewedViolinEnd,
   extendedRevocationEnd,
@@ -24,9 +22,9 @@ import { recordsOf } from '#core/records/tree.ts'
 import { nextLineage } from '#core/records/lineage.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
 import type { Store } from '#store/contract.ts'
+import { never } from '#core/admission/link.ts'
 import { crypto, signerOf } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
-import { foundingMembershipMs } from './founding.ts'
 import { type Host, localMembership } from '../peers/host.ts'
 import { findOwnerKey, type OwnerKey } from '../peers/owner-keys.ts'
 import { loadRootSeed } from '../local/identity.ts'
@@ -71,6 +69,22 @@ export class Renewal {
     })
   }
 
+  /** Requests a renewal as soon as an admin appears or changes, instead of at the next regular check. */
+  watchAdmins(): void {
+    const { host, records, mesh } = this.#parts
+    const checkIfExpiring = (): void => {
+      // A running check may have begun before the admin appeared.
+      if (!isPermanent(host.chain)) void (this.#checking ?? Promise.resolve()).then(() => this.check())
+    }
+    records.onChange((changed) => {
+      if (changed.some(({ kind, chain }) => kind === 'host' && chain?.role === 'admin')) checkIfExpiring()
+    })
+    mesh.on(({ kind }) => {
+      if (kind === 'member-connected') checkIfExpiring()
+    })
+    checkIfExpiring()
+  }
+
   /** Renews everything that expires soon. Only one check runs at a time. */
   check(): Promise<void> {
     this.#checking ??= this.#check()
@@ -83,11 +97,7 @@ export class Renewal {
     const { host, records, eventLog } = this.#parts
     if (localMembership(host, records) === 'revoked') return
     await this.#saveBootstrapAddresses()
-    if (renewalState(host.chain, records.now) !== 'current') await this.#renewMembership()
-    const { ownerChain, chain } = host
-    // The owner's link was signed for a year when the daemon started, and the daemon may run longer than that.
-    if (ownerChain.endsAt < chain.endsAt && ownerChain.endsAt - records.now < renewBeforeMs)
-      await host.setMembership(chain)
+    if (!isPermanent(host.chain)) await this.#renewMembership()
     const ends = new Date(host.chain.endsAt).toISOString()
     this.#notify('', host.chain.endsAt, (isOver) =>
       eventLog.add(
@@ -95,7 +105,7 @@ export class Renewal {
         null,
         isOver
           ? `the membership of this host expired on ${ends}; an admin can renew it for 90 days`
-          : `the membership of this host expires on ${ends}: ${host.chain.path.length === 1 ? 'restore the root key for a minute' : 'no admin that can renew it is reachable'}`
+          : `the membership of this host expires on ${ends}: no admin that can renew it is reachable`
       )
     )
     // These steps come last, because both fail on a full disk, and this must not delay warnings of an expiry.
@@ -105,15 +115,12 @@ export class Renewal {
 
   async #renewMembership(): Promise<void> {
     const { dir, host, records, mesh, eventLog, log, onMembershipChanged } = this.#parts
-    const renewed = await renewByAdminOrRoot(dir, host.chain, records.now, () => this.#requestRenewal())
+    const renewed = await renewByAdminOrRoot(dir, host.chain, () => this.#requestRenewal())
     if (renewed === null) return
     await host.setMembership(renewed)
     log.debug('membership renewed', { links: renewed.path.length })
-    eventLog.add(
-      'renewed',
-      null,
-      `the membership of this host was renewed until ${new Date(renewed.endsAt).toISOString()}`
-    )
+    const until = isPermanent(renewed) ? 'it is revoked' : new Date(renewed.endsAt).toISOString()
+    eventLog.add('renewed', null, `the membership of this host was renewed until ${until}`)
     await onMembershipChanged()
     if (mesh.members().length === 0 && records.view.members.size > 1) await mesh.presentMembership()
   }
@@ -143,21 +150,36 @@ export class Renewal {
 
   async #renewViolinsOf({ signer, chain }: OwnerKey): Promise<void> {
     const { records, eventLog } = this.#parts
-    for (const violin of records.set.violins()) {
-      const record = records.set.get('violin', signer.publicKey, violin)
-      if (record === null) continue
+    const current = records.set
+      .violins()
+      .flatMap((violin) => records.set.get('violin', signer.publicKey, violin) ?? [])
+    const expired = records.expired.violins.filter(({ author }) => author === signer.publicKey)
+    const olderHosts = records.lackingCapability('equalAdmins')
+    const isAlone = records.clockAheadMs === null
+    for (const { key } of [...current, ...expired]) {
+      const violin = key as ViolinId
+      const record =
+        records.set.get('violin', signer.publicKey, violin) ?? expired.find((one) => one.key === key)
+      if (record === undefined) continue
       const { now } = records
-      const clockIsRight = records.clockAheadMs !== null && !records.clockIsWrong
-      const expiresAt = renewedViolinEnd(record, chain, records.view.slotWinners, now, clockIsRight)
+      const keeper = {
+        owner: chain,
+        slots: records.view.slotWinners,
+        clockIsRight: !isAlone && !records.clockIsWrong,
+        hasOlderHolder: olderHosts.some((one) => records.isHolder(violin, one)),
+        mayBeOutdated: isAlone && hostsOfOwner(records.set.tree('hosts'), signer.publicKey).length > 1
+      }
+      const expiresAt = renewedViolinEnd(record, keeper, now)
       const subject = { id: violin, name: record.body.spec?.name ?? violin }
       if (expiresAt !== null) {
-        const next = records.nextVersion('violin', signer.publicKey, violin)
+        const next = Math.max(record.version + 1, records.nextVersion('violin', signer.publicKey, violin))
         // A deletion outranks every version.
         const version = record.body.ended === null ? next : Math.min(next, maxVersion)
         const body = { ...record.body, upon: nextLineage(record) }
         const draft = { kind: 'violin', version, issuedAt: now, expiresAt, body } as const
         await records.publish({ ...draft, chain }, signer)
-        eventLog.add('signed-anew', subject, `renewed its record until ${new Date(expiresAt).toISOString()}`)
+        const until = isPermanent(chain) ? 'it is deleted' : new Date(expiresAt).toISOString()
+        eventLog.add('signed-anew', subject, `renewed its record until ${until}`)
       } else if (record.body.ended === null) {
         this.#notify(violin, record.endsAt, (isOver) =>
           eventLog.add(
@@ -170,35 +192,23 @@ export class Renewal {
     }
   }
 
-  /** Renews the revocations that this host signed, and those of the root key if this host has it. */
+  /** Signs the revocations of this host again before older hosts drop them, and those of the root key if it is here. */
   async #renewRevocations(): Promise<void> {
     const { dir, host, records, eventLog } = this.#parts
     const { identity, chain } = host
+    if (records.clockIsWrong || records.lackingCapability('equalAdmins').length === 0) return
     for (const record of recordsOf(records.set.tree('revocations'))) {
-      if (record.kind !== 'revocation' || records.clockIsWrong) continue
-      const { author, body, endsAt } = record
+      if (record.kind !== 'revocation') continue
+      const { author, body } = record
       const expiresAt = extendedRevocationEnd(record, records.now)
-      if (expiresAt === null || (author !== identity.host.publicKey && author !== records.set.root)) continue
+      if (expiresAt === null) continue
       const seed = author === records.set.root ? await loadRootSeed(dir) : null
       const signer = seed === null ? identity.host : signerOf(seed)
-      const targetName = describeTarget(record)
-      if (signer.publicKey === author) {
-        const version = records.nextVersion('revocation', author, body.key)
-        const draft = { kind: 'revocation', version, issuedAt: records.now, expiresAt, body } as const
-        await records.publish({ ...draft, chain: seed === null ? chain : null }, signer)
-        eventLog.add(
-          'signed-anew',
-          null,
-          `renewed the revocation of ${targetName} until ${new Date(expiresAt).toISOString()}`
-        )
-      } else if (chain.role === 'admin')
-        this.#notify(`revocation ${body.key}`, endsAt, (isOver) =>
-          eventLog.add(
-            isOver ? 'ended' : 'ends',
-            null,
-            `the revocation of ${targetName} by the root key ${isOver ? 'expired' : 'expires'} on ${new Date(endsAt).toISOString()}; restore the root key for a minute to renew it`
-          )
-        )
+      if (signer.publicKey !== author) continue
+      const version = records.nextVersion('revocation', author, body.key)
+      const draft = { kind: 'revocation', version, issuedAt: records.now, expiresAt, body } as const
+      await records.publish({ ...draft, chain: seed === null ? chain : null }, signer)
+      eventLog.add('signed-anew', null, `renewed the revocation of ${describeTarget(record)} for older hosts`)
     }
   }
 
@@ -249,24 +259,18 @@ function describeTarget({ target, body }: RevocationRecord): string {
 }
 
 /**
- * Returns the renewal that `request` gets, or else one by the root key if this host is an admin and has that key. Such a
- * host then depends on no other admin, as the founding host. Throws what `request` throws.
+ * Returns the renewal that `request` gets, or else one by the root key if this host is an admin and has that key. Throws
+ * what `request` throws.
  */
 async function renewByAdminOrRoot<Renewed extends Chain | null>(
   dir: string,
   ownChain: Chain,
-  now: WallTime,
   request: () => Promise<Renewed>
 ): Promise<Chain | Renewed> {
-  const isFounder = ownChain.path.length === 1
-  const mayUseRoot = isFounder || (ownChain.role === 'admin' && isRenewalOverdue(ownChain, now))
-  const seed = mayUseRoot ? await loadRootSeed(dir) : null
+  const seed = ownChain.role === 'admin' ? await loadRootSeed(dir) : null
   const root = seed === null ? null : signerOf(seed)
   if (root === null || root.publicKey !== ownChain.root) return request()
-  const byAdmin = isFounder ? null : await request().catch(() => null)
-  return (
-    byAdmin ?? issueFoundingChain(root, ownChain.subject, (now + foundingMembershipMs) as WallTime, crypto)
-  )
+  return (await request().catch(() => null)) ?? issueFoundingChain(root, ownChain.subject, never, crypto)
 }
 
 /**
@@ -290,7 +294,7 @@ export async function renewExpiredMembership(
   const request = (): Promise<Chain> =>
     status === 'ended' ? Promise.reject(forGood) : renewAsNonMember(host, records, store)
   try {
-    await host.setMembership(await renewByAdminOrRoot(dir, host.chain, records.now, request))
+    await host.setMembership(await renewByAdminOrRoot(dir, host.chain, request))
   } catch (error: unknown) {
     if (!(error instanceof ViolinError) || error === forGood) throw error
     const until = new Date(host.chain.endsAt + renewalGraceMs).toISOString()

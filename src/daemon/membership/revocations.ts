@@ -1,42 +1,39 @@
-/** Revokes hosts and owner keys permanently, in the whole mesh. */
+/** Revokes hosts, owner keys and invites permanently, in the whole mesh. */
 import { type Chain, hasAncestor } from '#core/admission/chain.ts'
-import { hostIdOf, publicKeyOf } from '#core/admission/host-id.ts'
+import { hostIdOf, isHostId, publicKeyOf } from '#core/admission/host-id.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
-import type { HostId, PublicKey, Signer } from '#core/base/ids.ts'
+import type { HostId, PublicKey } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
-import { type RecordDraft, signRecord } from '#core/records/record.ts'
-import { revocationEnd } from '#core/records/renewal.ts'
 import type { Revoked } from '#api/results.ts'
-import { crypto, signerOf } from '../local/crypto.ts'
+import { isRevoking } from '#core/records/revocation/revocations.ts'
+import { isPermanentAdmin } from '#core/admission/promotion.ts'
+import {
+  afterDrafts,
+  draftHostRevocation,
+  draftRevocation,
+  type KnownHosts,
+  type Revoker
+} from '#core/records/revocation/drafts.ts'
+import type { RecordSet } from '#core/records/set.ts'
+import type { Store } from '#store/contract.ts'
+import { signerOf } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { loadRootSeed } from '../local/identity.ts'
 import type { Records } from '../records/records.ts'
 import type { Host } from '../peers/host.ts'
+import { notAdminError } from './admins.ts'
+import { revocationWarnings } from './revocation-warnings.ts'
 import type { JoinServer } from './join-server.ts'
 import type { KnownJoins } from './known-joins.ts'
-import { findMember } from '../peers/peers.ts'
-
-interface Revocation {
-  readonly draft: RecordDraft
-  readonly signer: Signer
-}
-
-interface RevocationTarget {
-  readonly key: PublicKey
-  /** Null: this host does not know the chain. */
-  readonly chain: Chain | null
-  /** Name of the target in error messages. */
-  readonly name: string
-  /** Whether to revoke also every host that was admitted through this key. */
-  readonly andBelow: boolean
-  /** The chain that determines which hosts may revoke the key; default: `chain`. */
-  readonly authority?: Chain | null
-}
+import { knownPeers } from '../peers/known-peers.ts'
+import { findMember, type Peers } from '../peers/peers.ts'
 
 export interface RevocationsParts {
   readonly dir: string
   readonly host: Host
   readonly records: Records
+  readonly store: Store
+  readonly peers: Pick<Peers, 'nameOf'>
   readonly joinServer: Pick<JoinServer, 'grantedChain'>
   readonly knownJoins: KnownJoins
   readonly eventLog: EventLog
@@ -45,21 +42,23 @@ export interface RevocationsParts {
 
 export class Revocations {
   readonly #parts: RevocationsParts
+  /** Keys whose overruled revocation was reported, or was known at the start. */
+  readonly #overruled: Set<PublicKey>
 
   constructor(parts: RevocationsParts) {
     this.#parts = parts
+    this.#overruled = new Set(parts.records.set.revocations.overruled().map(({ body }) => body.key))
     parts.records.onChange((changed) => {
-      if (changed.some(({ kind }) => kind === 'revocation')) void this.#revokeRenewed()
+      if (!changed.some(isRevoking)) return
+      this.#reportOverruled()
+      void this.#revokeRenewed()
     })
   }
 
   /**
-   * Revokes a host. Signs with this host's key if this host admitted the other one, directly or through others, or
-   * renewed its membership. Otherwise signs with the root key if this host has it. An unknown host id can be revoked,
-   * too (`isKnown` is false): members reject that host once its chain shows that the signer admitted it. `andBelow`
-   * also revokes every host that was admitted through the revoked one. The result lists in `others` all members that
-   * are revoked with it: those admitted through it, and those whose join it countersigned. With `dryRun`, nothing is
-   * revoked. Throws ViolinError.
+   * Revokes a host, also an unknown one by its id (`isKnown` is false). `andBelow` also revokes every host that was
+   * admitted through it. The result lists in `others` all members that are revoked with it: those admitted through it,
+   * and those whose join it countersigned. With `dryRun`, nothing is revoked. Throws ViolinError.
    */
   async revoke(nameOrId: string, andBelow = false, dryRun = false): Promise<Revoked> {
     const { host, records, joinServer, eventLog } = this.#parts
@@ -68,19 +67,22 @@ export class Revocations {
       throw new ViolinError('refused', 'a host cannot revoke itself', 'use `violin leave`')
     const key = publicKeyOf(id) as PublicKey
     const chain = records.membership.chainOf(key) ?? joinServer.grantedChain(key)
-    const revocation = await this.#draft({ key, chain, name, andBelow })
-    const others = this.#revokedMembers(revocation).filter((one) => one.id !== id)
-    const revoked = { id, name, isKnown: chain !== null, others }
+    const revoker = await this.#revoker(chain, name)
+    const drafts = draftHostRevocation({ key, chain, andBelow }, revoker, this.#knownHosts())
+    const next = afterDrafts(drafts, revoker)
+    this.#assertEffective(next, key, name)
+    const others = this.#revokedMembers(next).filter((one) => one.id !== id)
+    const warnings = revocationWarnings(records, next, { key, chain, name }, drafts)
+    const revoked = { id, name, isKnown: chain !== null, others, warnings }
     if (dryRun) return revoked
-    await records.publish(revocation.draft, revocation.signer)
+    for (const draft of drafts) await records.publish(draft, revoker.signer)
     eventLog.add('revoked', null, describeRevocation(revoked, andBelow))
     return revoked
   }
 
   /**
-   * Revokes an owner key; `hosts` are the hosts that have the key. The signer is this host if it admitted one of them,
-   * or else the root key. Returns whether this host knows a VIOLIN of the owner; if not, members reject the key once
-   * they see its chain. Throws ViolinError.
+   * Revokes an owner key; `hosts` are the hosts that have the key. Returns whether this host knows a VIOLIN of the owner;
+   * if not, members reject the key once they see its chain. Throws ViolinError.
    */
   async revokeOwner(owner: PublicKey, hosts: readonly HostId[], name: string): Promise<boolean> {
     const { records, eventLog } = this.#parts
@@ -99,34 +101,80 @@ export class Revocations {
         `this host knows no host and no VIOLIN of ${owner}`,
         'run this on a host that runs one of them, or revoke its host: violin revoke HOST'
       )
-    const { draft, signer } = await this.#draft({
-      key: owner,
-      chain,
-      name: `the host of ${name}`,
-      andBelow: false,
-      authority: chain ?? hostChain ?? null
-    })
-    await records.publish(draft, signer)
+    const revoker = await this.#revoker(chain ?? hostChain ?? null, `the host of ${name}`)
+    await records.publish(draftRevocation({ key: owner, chain, andBelow: false }, revoker), revoker.signer)
     eventLog.add('owner-revoked', null, `${name} was revoked`)
     return chain !== null
   }
 
-  #find(nameOrId: string): { readonly id: HostId; readonly name: string } {
-    const { records } = this.#parts
-    const isUnlistedId = publicKeyOf(nameOrId) !== null && !records.view.members.has(nameOrId as HostId)
-    return isUnlistedId ? { id: nameOrId as HostId, name: nameOrId } : findMember(nameOrId, records)
+  /** Cancels an invite. `prepare` runs once it is clear that this host may do so. Throws ViolinError. */
+  async revokeInvite(invite: Chain, prepare: () => Promise<void>): Promise<void> {
+    const revoker = await this.#revoker(invite, 'this invite')
+    await prepare()
+    const draft = draftRevocation({ key: invite.subject, chain: invite, andBelow: false }, revoker)
+    await this.#parts.records.publish(draft, revoker.signer)
   }
 
-  /** Returns the members whose records a revocation removes. */
-  #revokedMembers({ draft, signer }: Revocation): { readonly id: HostId; readonly name: string }[] {
-    const { set, now } = this.#parts.records
-    const next = set.fork()
-    const merged = next.merge(signRecord(draft, set.root, signer, crypto).bytes, now)
-    const removed = merged.verdict === 'accepted' ? merged.removed : []
-    const renewed = this.#parts.knownJoins.revokedJoins(next)
-    return [...removed, ...renewed.map(({ subject }) => set.get('host', subject, ''))].flatMap((one) =>
-      one?.kind === 'host' ? [{ id: one.body.host, name: one.body.name }] : []
-    )
+  #find(nameOrId: string): { readonly id: HostId; readonly name: string } {
+    const { records, peers } = this.#parts
+    return isHostId(nameOrId) ? { id: nameOrId, name: peers.nameOf(nameOrId) } : findMember(nameOrId, records)
+  }
+
+  /** Returns every host of which this host has heard, because a handover ends the membership of all others. */
+  #knownHosts(): KnownHosts {
+    const { host, records, store, knownJoins } = this.#parts
+    const chains = [...records.membership.hostRecords(), ...records.set.all()]
+      .filter((record) => !isRevoking(record))
+      .map(({ chain }) => chain as Chain)
+    const named = [...records.view.violins.values()].flatMap(({ holders }) => [...holders])
+    const ids = [...named, ...knownPeers(host, records, store).map(({ id }) => id)]
+    return {
+      chains: [host.chain, ...chains, ...knownJoins.chains],
+      keys: ids.flatMap((id) => publicKeyOf(id) ?? [])
+    }
+  }
+
+  /** Throws ViolinError unless the records `next` revoke the key and spare this host. */
+  #assertEffective(next: RecordSet, key: PublicKey, name: string): void {
+    const { host, records } = this.#parts
+    const isRevoked = next.isRevoked(host.chain)
+    if (isRevoked && !records.set.isRevoked(host.chain))
+      throw new ViolinError(
+        'refused',
+        `${name} admitted this host, which would be revoked with it`,
+        'leave out --and-below: hosts that this host does not know are revoked anyway'
+      )
+    if (isRevoked && !next.revocations.keys.has(key))
+      throw new ViolinError(
+        'revoked',
+        'a senior admin has revoked this host, so its revocations do not count',
+        'only the root key overrules that admin (docs/guides/keys.md)'
+      )
+  }
+
+  /** Returns the members that are revoked in the records `next`. */
+  #revokedMembers(next: RecordSet): { readonly id: HostId; readonly name: string }[] {
+    const { records, knownJoins } = this.#parts
+    const renewed = new Set(knownJoins.revokedJoins(next, records.now).map(({ subject }) => subject))
+    return records.membership
+      .hostRecords()
+      .filter(({ author, chain }) => next.isRevoked(chain) || renewed.has(author))
+      .map(({ body }) => ({ id: body.host, name: body.name }))
+  }
+
+  /** Reports each key that only an overruled revocation names, so that an admin can revoke it again. */
+  #reportOverruled(): void {
+    const { host, records, peers, eventLog } = this.#parts
+    const { revocations } = records.set
+    for (const { author, body, target } of revocations.overruled()) {
+      const isMoot =
+        [author, body.key].includes(host.chain.subject) || (target !== null && target.kind !== 'host')
+      if (isMoot || revocations.keys.has(body.key) || this.#overruled.has(body.key)) continue
+      this.#overruled.add(body.key)
+      const [id, by] = [hostIdOf(body.key), peers.nameOf(hostIdOf(author))]
+      const text = `${by} revoked ${peers.nameOf(id)}, but is revoked itself; if that host should be out: violin revoke ${id}`
+      eventLog.add('overruled', null, text)
+    }
   }
 
   /**
@@ -135,7 +183,7 @@ export class Revocations {
    */
   async #revokeRenewed(): Promise<void> {
     const { records, knownJoins, log } = this.#parts
-    for (const chain of knownJoins.revokedJoins(records.set)) {
+    for (const chain of knownJoins.revokedJoins(records.set, records.now)) {
       const host = hostIdOf(chain.subject)
       const andBelow = records.set.revocationOf(chain)?.body.andBelow === true
       try {
@@ -150,38 +198,24 @@ export class Revocations {
     }
   }
 
-  async #draft({ key, chain, name, andBelow, authority = chain }: RevocationTarget): Promise<Revocation> {
-    const { host, records } = this.#parts
-    const signer = await this.#signer(authority, name)
-    const { now } = records
-    // If an earlier revocation included the hosts below, the new one includes them, too.
-    const existing = records.set.get('revocation', signer.publicKey, key)
-    const draft: RecordDraft = {
-      kind: 'revocation',
-      version: records.nextVersion('revocation', signer.publicKey, key),
-      issuedAt: now,
-      expiresAt: revocationEnd(chain, now),
-      body: { key, andBelow: andBelow || existing?.body.andBelow === true, target: chain?.links ?? [] },
-      chain: signer === host.identity.host ? host.chain : null
-    }
-    return { draft, signer }
-  }
-
   /**
-   * Returns the key that may sign a revocation: this host's key if it is in the chain above the target, otherwise the
-   * root key.
+   * Returns the key that signs a revocation: this host's key if it is above the target, otherwise the root key if it is
+   * here, otherwise this host's key if it is an admin.
    */
-  async #signer(chain: Chain | null, name: string): Promise<Signer> {
-    const { dir, host } = this.#parts
-    const hostSigner = host.identity.host
-    if (chain !== null && hasAncestor(chain, hostSigner.publicKey)) return hostSigner
+  async #revoker(target: Chain | null, name: string): Promise<Revoker> {
+    const { dir, host, records } = this.#parts
+    const { chain, identity } = host
+    const own = { set: records.set, signer: identity.host, chain, self: chain.subject, now: records.now }
+    if (target !== null && hasAncestor(target, chain.subject) && !records.set.isRevoked(chain)) return own
     const seed = await loadRootSeed(dir)
-    if (seed !== null) return signerOf(seed)
-    // This host may have admitted the unknown host.
-    if (chain === null && host.chain.role === 'admin') return hostSigner
+    const root = seed === null ? null : signerOf(seed)
+    if (root?.publicKey === chain.root) return { ...own, signer: root, chain: null }
+    // An admin whose membership expires may have admitted the unknown host.
+    if (isPermanentAdmin(chain) || (target === null && chain.role === 'admin')) return own
+    if (chain.role !== 'admin') throw notAdminError(records, `revoke ${name}`)
     throw new ViolinError(
       'refused',
-      `this host did not admit ${name}, and the root key is not here`,
+      `this host did not admit ${name}, and no admin has made its own membership permanent`,
       'run this on the host that invited it, or put the root key back for this command'
     )
   }
@@ -190,7 +224,7 @@ export class Revocations {
 function describeRevocation({ id, name, isKnown, others }: Revoked, andBelow: boolean): string {
   const host = name === id ? id : `${name} (${id})`
   const scope = andBelow ? ', with every host that it admitted' : ''
-  const unknown = isKnown ? '' : '; it is not known here: members reject it if this host admitted it'
+  const unknown = isKnown ? '' : '; it is not known here'
   const along =
     others.length === 0 ? '' : `; also revoked: ${others.map((one) => `${one.name} (${one.id})`).join(', ')}`
   return `${host} was revoked${scope}${unknown}${along}`

@@ -12,7 +12,7 @@ import { pingHost } from '../peers/ping.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { SliceStatus } from '#slice/status.ts'
-import { overdueRenewal } from '#core/records/renewal.ts'
+import { missingRenewal } from '#core/records/renewal.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { NetworkAdmission } from './network-admission.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
@@ -76,7 +76,7 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     trunks.some(({ peer, path }) => peer === host && path === 'direct')
   const detours = slice === null ? null : await findDetours(slice, parts.mesh.self, records.view, hasTrunk)
   const members = await Promise.all(attached.map((entity) => memberOf(parts, entity, detours)))
-  const overdue = overdueRenewal(parts.host.chain, records.now)
+  const overdue = missingRenewal(parts.host.chain, records.now)
   return {
     ...rowOf(violin, parts),
     ...(overdue === null ? {} : { warnings: [`${overdue.what}; ${overdue.remedy}`] }),

@@ -16,6 +16,7 @@ import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
 import { isQuiet, QuietRounds } from '#core/records/quiet.ts'
 import { isPrivate } from '#core/admission/endpoint.ts'
+import { isRevoking } from '#core/records/revocation/revocations.ts'
 import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { meshTopic } from '../records/record-gossip.ts'
@@ -130,7 +131,7 @@ export class LivenessMonitor {
 
   #membersChanged(changed: readonly SignedRecord[]): void {
     // A revocation may remove many members, and free slots for others.
-    if (changed.some(({ kind }) => kind === 'revocation')) return this.#updateAllMembers()
+    if (changed.some(isRevoking)) return this.#updateAllMembers()
     const hosts = changed.filter((record) => record.kind === 'host').map(({ body }) => body.host)
     const changedHosts = hosts.filter((host) => this.#updateRing(host))
     if (changedHosts.length > 0) this.#apply(this.#liveness.membersChanged(now()))

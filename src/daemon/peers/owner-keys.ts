@@ -2,8 +2,8 @@
  * The owner keys of this host. The first is the host's own, and signs new VIOLINs. Further keys come from the recovery
  * files of other hosts.
  */
-import { type Chain, issueOwnerChain, membershipLifetimeMs } from '#core/admission/chain.ts'
-import type { PublicKey, Signer, WallTime } from '#core/base/ids.ts'
+import { type Chain, issueOwnerChain } from '#core/admission/chain.ts'
+import type { PublicKey, Signer } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Identity } from '../local/identity.ts'
@@ -18,10 +18,9 @@ export type OwnerKeys = readonly [own: OwnerKey, ...further: OwnerKey[]]
 
 /** Issues the chains of the host's own key and of further keys below a membership. */
 export function issueOwnerKeys(identity: Identity, further: readonly Signer[], membership: Chain): OwnerKeys {
-  const notAfter = Math.min(membership.endsAt, Date.now() + membershipLifetimeMs) as WallTime
   const issue = (signer: Signer): OwnerKey => ({
     signer,
-    chain: issueOwnerChain(membership, identity.host, signer.publicKey, notAfter, crypto)
+    chain: issueOwnerChain(membership, identity.host, signer.publicKey, membership.endsAt, crypto)
   })
   return [issue(identity.owner), ...further.map(issue)]
 }

@@ -12,6 +12,7 @@ import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
 import type { HostRow } from '#api/results.ts'
+import { isRevoking } from '#core/records/revocation/revocations.ts'
 import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { type Host, localMembership } from './host.ts'
@@ -73,7 +74,7 @@ export class Peers {
     })
     options.records.onChange((changed) => {
       const hosts = changed.filter((record) => record.kind === 'host')
-      if (changed.some(({ kind }) => kind === 'revocation')) {
+      if (changed.some(isRevoking)) {
         for (const { body } of hosts) this.#saveFormerName(body.host, body.name)
         this.#disconnectNonMembers()
       }
@@ -134,8 +135,9 @@ export class Peers {
 
   /** Returns the display name of a host, also of a former member; its id if no name is known. */
   nameOf(host: HostId): string {
+    const { records } = this.#options
     const key = publicKeyOf(host)
-    const record = key === null ? null : this.#options.records.set.get('host', key, '')
+    const record = key === null ? null : (records.set.get('host', key, '') ?? records.expired.hostOf(key))
     return record?.body.name ?? this.#formerNames.get(host) ?? host
   }
 
@@ -154,7 +156,11 @@ export class Peers {
   }
 
   stateOf(host: HostId): HostRow['state'] {
-    if (this.#options.records.view.members.get(host)?.body.left === true) return 'left'
+    const { view, expired } = this.#options.records
+    const member = view.members.get(host)
+    if (member?.body.left === true) return 'left'
+    const key = member === undefined && !this.isConnected(host) ? publicKeyOf(host) : null
+    if (key !== null && expired.hostOf(key) !== null) return 'dead'
     return this.#liveness.stateOf(host)
   }
 
@@ -288,12 +294,11 @@ export class Peers {
 /** Finds a member by name or id. Throws ViolinError `unknown-host`, `ambiguous-name`. */
 export function findMember(
   nameOrId: string,
-  { view }: Records
+  { membership }: Records
 ): { readonly id: HostId; readonly name: string } {
-  const members = [...view.members.values()]
   return findHost(
     nameOrId,
-    members.map(({ host, body }) => ({ id: host, name: body.name, left: body.left }))
+    membership.hostRecords().map(({ body }) => ({ id: body.host, name: body.name, left: body.left }))
   )
 }
 
@@ -304,7 +309,7 @@ export function findMember(
  */
 export function findOwnerHost(nameOrId: string, records: Records): HostId | null {
   if (isHostId(nameOrId)) return nameOrId
-  const isNamed = [...records.view.members.values()].some(({ body }) => body.name === nameOrId)
+  const isNamed = records.membership.hostRecords().some(({ body }) => body.name === nameOrId)
   return isNamed ? findMember(nameOrId, records).id : null
 }
 

@@ -6,10 +6,11 @@ import { type Chain, isInvalidChain, verifyChain } from '#core/admission/chain.t
 import { hostIdOf, publicKeyOf } from '#core/admission/host-id.ts'
 import { keepsSlot, displacingHost } from '#core/admission/slot.ts'
 import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
-import type { SignedRecord } from '#core/records/record.ts'
+import type { HostRecord, SignedRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import type { MeshView } from '#core/records/view.ts'
 import { crypto } from '../local/crypto.ts'
+import type { ExpiredRecords } from './expired-records.ts'
 
 /** Number of remembered chains above which those of disconnected peers are dropped. */
 const maxPresentedChains = 1024
@@ -17,6 +18,7 @@ const maxPresentedChains = 1024
 /** The current records and their view, and the connected peers. */
 export interface MembershipStatusOptions {
   readonly set: RecordSet
+  readonly expired: ExpiredRecords
   readonly view: () => MeshView
   readonly now: () => WallTime
   readonly isConnected: (host: HostId) => boolean
@@ -25,8 +27,8 @@ export interface MembershipStatusOptions {
 export class MembershipStatus {
   readonly #set: RecordSet
   readonly #options: MembershipStatusOptions
-  /** Hosts whose records were removed by revocations; a host that joins again has another key. */
-  readonly #removed = new Set<HostId>()
+  /** Chains of the hosts whose records were removed by revocations. */
+  readonly #removed = new Map<HostId, Chain | null>()
   /** Chains that members presented. Some of these members have no record yet, or no longer have one. */
   readonly #presented = new Map<HostId, Chain>()
 
@@ -58,7 +60,14 @@ export class MembershipStatus {
 
   /** Returns the chain of a host from its record, a revocation or its connection; null: unknown. */
   chainOf(host: PublicKey): Chain | null {
-    return this.#set.chainOf(host) ?? this.#presented.get(hostIdOf(host)) ?? null
+    const last = this.#options.expired.hostOf(host)?.chain
+    return this.#set.chainOf(host) ?? this.#presented.get(hostIdOf(host)) ?? last ?? null
+  }
+
+  /** Returns the record of each member; for a member that has been off for long, its last one. */
+  hostRecords(): readonly HostRecord[] {
+    const { view, expired } = this.#options
+    return [...Array.from(view().members.values(), ({ record }) => record), ...expired.hosts]
   }
 
   /**
@@ -91,7 +100,8 @@ export class MembershipStatus {
 
   /** Notes the hosts whose records a revocation removed. */
   noteRemoved(removed: readonly SignedRecord[]): void {
-    for (const record of removed) if (record.kind === 'host') this.#removed.add(record.body.host)
+    for (const record of removed)
+      if (record.kind === 'host') this.#removed.set(record.body.host, record.chain)
   }
 
   /** Returns which of the given hosts are revoked, through their own key or a key higher in their chain. */
@@ -108,6 +118,9 @@ export class MembershipStatus {
 
   /** Returns whether a revocation removed a host's record, or covers the chain that it presented. */
   #isRemoved(host: HostId): boolean {
-    return this.#removed.has(host) || this.#set.isRevoked(this.#presented.get(host) ?? null)
+    const key = publicKeyOf(host)
+    const last = key === null ? null : this.#options.expired.hostOf(key)
+    const chains = [this.#removed.get(host), this.#presented.get(host), last?.chain]
+    return chains.some((chain) => this.#set.isRevoked(chain ?? null))
   }
 }

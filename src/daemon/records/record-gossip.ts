@@ -12,6 +12,8 @@ export const meshTopic = 'mesh'
 
 export interface RecordGossipOptions {
   readonly receive: (bytes: Uint8Array, from: HostId) => Verdict
+  /** Returns whether a member would reject a handover, and blame its sender. Such meshes only synchronise them. */
+  readonly hasOlderHosts: () => boolean
   readonly log: Log
 }
 
@@ -40,6 +42,7 @@ export class RecordGossip {
   }
 
   async publish(record: SignedRecord): Promise<void> {
+    if (record.kind === 'handover' && this.#options.hasOlderHosts()) return
     const scope = scopeOf(record)
     const topic = scope === 'mesh' ? meshTopic : topicOf(scope)
     await this.#mesh?.publish(topic, record.bytes).catch((error: unknown) => {

@@ -17,6 +17,7 @@ import {
 import type { MeshView } from '#core/records/view.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import { hasCapability } from '#core/spec/capabilities.ts'
 import { monotonicNow, type NeighbourClocks } from './neighbour-clocks.ts'
 
 /** Time limit of one synchronisation; the next round resumes it. */
@@ -106,7 +107,8 @@ export class RecordSync {
       provesHolder: (record) => provesHolder(record, peer)
     }
     const scopes: Scope[] = ['mesh', ...set.violins().filter(shares)]
-    let request: Uint8Array | null = syncRequest(set, scopes, this.#options.now())
+    const knowsHandovers = hasCapability(view().members.get(peer)?.body, 'equalAdmins')
+    let request: Uint8Array | null = syncRequest(set, scopes, this.#options.now(), knowsHandovers)
     for (let round = 0; request !== null && round < maxSyncRounds; round++) {
       const sentAt = monotonicNow()
       const answer: Uint8Array = await mesh.request(peer, 'sync', request, signal)

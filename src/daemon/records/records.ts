@@ -15,6 +15,7 @@ import { hostsOfOwner } from '#core/records/owners.ts'
 import { maxBytesPerAuthor, maxViolinsPerOwner } from '#core/records/quota.ts'
 import {
   type RecordDraft,
+  type RevocationRecord,
   type SignedRecord,
   maxRecordBytes,
   maxVersion,
@@ -28,8 +29,10 @@ import { hasCapability, type HostCapability } from '#core/spec/capabilities.ts'
 import type { Store } from '#store/contract.ts'
 import { isQuiet, QuietRounds, quietSyncMs } from '#core/records/quiet.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'
+import { isRevoking } from '#core/records/revocation/revocations.ts'
 import { crypto } from '../local/crypto.ts'
 import { monotonicNow, NeighbourClocks } from './neighbour-clocks.ts'
+import { ExpiredRecords } from './expired-records.ts'
 import { RecordGossip } from './record-gossip.ts'
 import { RecordSync } from './record-sync.ts'
 import { UnreadRecords } from './unread-records.ts'
@@ -62,6 +65,7 @@ export interface RecordsOptions {
 export class Records {
   readonly set: RecordSet
   readonly membership: MembershipStatus
+  readonly expired: ExpiredRecords
   readonly superseded: SupersededVersions
   readonly sync: RecordSync
   readonly unread: UnreadRecords = new UnreadRecords()
@@ -82,6 +86,7 @@ export class Records {
   readonly #budget = new AuthorRateLimit()
   readonly #listeners = new Set<RecordsListener>()
   #livenessListener: (bytes: Uint8Array, from: HostId) => Verdict = () => 'ignore'
+  #refusalListener: (peer: HostId, revocation: RevocationRecord) => void = () => undefined
   #mesh: Mesh | null = null
   #view: { readonly revision: number; readonly at: WallTime; readonly view: MeshView } | null = null
   #timer: NodeJS.Timeout | null = null
@@ -89,8 +94,10 @@ export class Records {
   /** Loads the store; merging drops records that expired meanwhile. */
   constructor(options: RecordsOptions) {
     this.set = new RecordSet({ root: options.root, crypto })
+    this.expired = new ExpiredRecords(this.set, options.self)
     this.membership = new MembershipStatus({
       set: this.set,
+      expired: this.expired,
       view: () => this.view,
       now: () => this.now,
       isConnected: (host) => this.#mesh?.isMember(host) === true
@@ -103,6 +110,7 @@ export class Records {
     this.#clocks = new NeighbourClocks(options.eventLog, () => this.now)
     this.#gossip = new RecordGossip({
       receive: (bytes, from) => this.#receiveGossip(bytes, from),
+      hasOlderHosts: () => this.lackingCapability('equalAdmins').length > 0,
       log: options.log
     })
     this.sync = new RecordSync({
@@ -182,6 +190,7 @@ export class Records {
 
   #mergeStored(value: Uint8Array): MergeResult {
     const merged = this.set.merge(value, this.now)
+    if (merged.reason === 'expired' && merged.record !== null) this.expired.keep(merged.record)
     if (merged.reason === 'revoked' && merged.record !== null) this.membership.noteRemoved([merged.record])
     if (merged.verdict === 'accepted')
       this.membership.noteRemoved(merged.removed.filter(({ chain }) => this.set.isRevoked(chain)))
@@ -208,15 +217,26 @@ export class Records {
    * Processes the proof that a peer sent when it refused this host: a revocation, or the record of the host that has
    * this host's slot. The proof is verified like any other record.
    */
-  learnExclusion(proof: Uint8Array, ownChain: Chain): void {
+  learnExclusion(proof: Uint8Array, ownChain: Chain, peer: HostId): void {
     if (proof.length > maxRecordBytes) return
-    const merged = this.set.merge(
+    const { record } = this.receive(
       proof,
-      this.now,
       ({ kind, chain }) =>
         kind === 'revocation' || (kind === 'host' && chain !== null && claimSameSlot(chain, ownChain))
     )
+    if (record?.kind === 'revocation') this.#refusalListener(peer, record)
+  }
+
+  /** Sets the listener for peers that refuse this host because of a revocation. */
+  onRefusal(listener: (peer: HostId, revocation: RevocationRecord) => void): void {
+    this.#refusalListener = listener
+  }
+
+  /** Merges and stores a record that arrived outside gossip and synchronisation. */
+  receive(bytes: Uint8Array, isWanted: (record: SignedRecord) => boolean): MergeResult {
+    const merged = this.set.merge(bytes, this.now, isWanted)
     if (merged.verdict === 'accepted') void this.#changed([merged.record], merged.removed, false)
+    return merged
   }
 
   /** Returns how long the missing record of a VIOLIN is still expected, ms; 0: no longer. */
@@ -263,7 +283,7 @@ export class Records {
     const record = signRecord(draft, this.set.root, signer, crypto)
     if (record.kind === 'violin')
       this.unread.assertNewestReadable(record, this.set.get(record.kind, record.author, record.key))
-    if (draft.kind === 'violin' || draft.kind === 'revocation')
+    if (record.kind === 'violin' || isRevoking(record))
       this.#assertAccepted(draft, this.set.fork().merge(record.bytes, this.now))
     return record
   }
@@ -275,7 +295,7 @@ export class Records {
   async publish(draft: RecordDraft, signer: Signer): Promise<SignedRecord> {
     const record = this.sign(draft, signer)
     // Records of owners and admins must be stored before they take effect. A host's own record can be signed again.
-    if (draft.kind === 'violin' || draft.kind === 'revocation') {
+    if (record.kind === 'violin' || isRevoking(record)) {
       const change = { key: storeKey(record), value: record.bytes }
       await this.#store.writeDurably(
         record.kind === 'violin' ? [change, this.superseded.changeFor(record)] : [change]
@@ -298,6 +318,12 @@ export class Records {
   /** Returns the result of merging a record of this host. Throws if it was rejected. */
   #assertAccepted({ kind }: RecordDraft, merged: MergeResult): Extract<MergeResult, { verdict: 'accepted' }> {
     if (merged.verdict === 'accepted') return merged
+    if (merged.reason === 'quota' && kind !== 'violin')
+      throw new ViolinError(
+        'refused',
+        `this host has signed ${maxBytesPerAuthor / 2 ** 20} MiB of revocations`,
+        'run the command on another admin (violin admin)'
+      )
     if (merged.reason === 'quota')
       throw new ViolinError(
         'refused',
@@ -339,7 +365,8 @@ export class Records {
 
   #forgetEnded(): void {
     const ended = this.set.removeExpired(this.now)
-    if (ended.length > 0) void this.#changed([], ended, false)
+    const kept = ended.filter((record) => record.endsAt <= this.now && this.expired.keep(record))
+    if (ended.length > 0) void this.#changed([], ended, false, kept)
     if (this.#postponed.length === 0 || this.clockAheadMs === null) return
     const postponed = this.#postponed
     this.#postponed = []
@@ -351,13 +378,21 @@ export class Records {
     const stored = this.#store.get(key)
     const merged = stored === null ? null : this.set.merge(stored, this.now)
     if (merged?.verdict === 'accepted') void this.#changed([merged.record], merged.removed, false)
-    else if (merged?.reason === 'expired') void this.#store.write([{ key, value: null }], false)
+    else if (merged?.reason === 'expired' && !this.expired.keep(merged.record as SignedRecord))
+      void this.#store.write([{ key, value: null }], false)
     else if (merged?.reason === 'too-new') this.#postponed = [...this.#postponed, key]
   }
 
   /** Returns whether the record of a member announces a capability. */
   hasCapability(host: HostId, capability: HostCapability): boolean {
     return hasCapability(this.view.members.get(host)?.body, capability)
+  }
+
+  /** Returns the members that have not left and whose records do not announce a capability. */
+  lackingCapability(capability: HostCapability): readonly HostId[] {
+    return [...this.view.members.values()]
+      .filter(({ body }) => !body.left && !hasCapability(body, capability))
+      .map(({ host }) => host)
   }
 
   /**
@@ -403,10 +438,9 @@ export class Records {
   #receiveGossip(bytes: Uint8Array, from: HostId): Verdict {
     if (isLivenessMessage(bytes)) return this.#livenessListener(bytes, from)
     if (bytes.length > maxRecordBytes) return 'reject'
-    const merged = this.set.merge(bytes, this.now, (record) => this.#wants(record))
+    const merged = this.receive(bytes, (record) => this.#wants(record))
     if (merged.verdict === 'rejected') return 'reject'
     if (merged.verdict === 'ignored') return 'ignore'
-    void this.#changed([merged.record], merged.removed, false)
     return this.#budget.take(merged.record.chain, performance.now()) ? 'accept' : 'ignore'
   }
 
@@ -417,9 +451,11 @@ export class Records {
   async #changed(
     accepted: readonly SignedRecord[],
     removed: readonly SignedRecord[],
-    durably: boolean
+    durably: boolean,
+    stayStored: readonly SignedRecord[] = []
   ): Promise<void> {
-    if (accepted.some(({ kind }) => kind === 'revocation')) this.membership.noteRemoved(removed)
+    for (const record of accepted) this.expired.replace(record)
+    if (accepted.some(isRevoking)) this.membership.noteRemoved(removed)
     for (const record of removed) {
       const cut = record.kind === 'violin' ? this.set.revocationOf(record.chain) : null
       if (cut === null) continue
@@ -435,7 +471,7 @@ export class Records {
       this.#checkSuperseded(violin)
     }
     // Keep dropped versions in the store, so that they do not count as new after a restart.
-    const keptKeys = new Set([...accepted, ...this.set.dropped].map(storeKey))
+    const keptKeys = new Set([...accepted, ...stayStored, ...this.set.dropped].map(storeKey))
     const writes = [
       ...removed
         .filter((record) => !keptKeys.has(storeKey(record)))

@@ -263,7 +263,7 @@ export class Membership {
       presentation: this.#options.presentation(),
       admit: (presented) => this.#options.admit(state.peer, presented),
       refusalReason: (presented) => this.#options.refusalReason?.(state.peer, presented) ?? new Uint8Array(),
-      onRefused: (reason) => this.#options.onRefused?.(reason)
+      onRefused: (reason) => this.#options.onRefused?.(reason, state.peer)
     }
   }
 

@@ -3,6 +3,8 @@ import { test } from 'node:test'
 import * as fc from 'fast-check'
 import {
   type Chain,
+  earliestDate,
+  isPermanent,
   issueFoundingChain,
   hasAncestor,
   isInvalidChain,
@@ -21,7 +23,6 @@ import {
   type TestHost,
   after,
   crypto,
-  dayMs,
   founder,
   hourMs,
   invite,
@@ -92,13 +93,9 @@ test('chains of hosts, invites and owner keys verify without other data', () => 
   assert.equal(good(admin.chain.bytes).role, 'admin')
 })
 
-test('a chain expires with the first of its links', () => {
+test('a chain expires with the first of its links, except the founding link', () => {
   const short = issueFoundingChain(root, first.signer.publicKey, after(hourMs), crypto)
-  assert.equal(short.endsAt, after(hourMs))
-  assert.equal(
-    issueOwnerChain(short, first.signer, signerFor('o').publicKey, after(yearMs), crypto).endsAt,
-    after(hourMs)
-  )
+  assert.deepEqual([isPermanent(short), earliestDate(short)], [true, after(hourMs)])
   assert.equal(
     issueOwnerChain(first.chain, first.signer, signerFor('o').publicKey, after(5000), crypto).endsAt,
     after(5000)
@@ -238,11 +235,4 @@ test('caches the signatures of valid links only, up to a limit', () => {
   const small = withSignatureCache(counting, 2)
   for (let i = 0; i < 2; i++) verifyChain(member.chain.bytes, root.publicKey, small)
   assert.equal(verifications, 24)
-})
-
-test('a membership can be limited to a few days', () => {
-  assert.equal(
-    issueFoundingChain(root, first.signer.publicKey, after(3 * dayMs), crypto).endsAt,
-    after(3 * dayMs)
-  )
 })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { type Chain, issueFoundingChain, verifyChain } from '#core/admission/chain.ts'
+import { type Chain, issueFoundingChain, issueRenewedChain, verifyChain } from '#core/admission/chain.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import {
   type JoinAnswer,
@@ -78,9 +78,10 @@ test('rejects cancelled, foreign, bound and expired invites with separate error 
   assert.equal(refusal(ask(token, 'one', { ...witnessOf(first), isRevoked: isOut })), 'revoked')
   const elsewhere = issueFoundingChain(signerFor('other root'), first.signer.publicKey, after(dayMs), crypto)
   assert.equal(refusal(ask(token, 'one', { ...witnessOf(first), chain: elsewhere })), 'token-other-mesh')
+  const { chain } = join(token, 'one', witnessOf(first))
   const lapsed = hostFrom(
-    'founder',
-    issueFoundingChain(signerFor('root'), first.signer.publicKey, after(1000), crypto)
+    'one',
+    issueRenewedChain(first.chain, first.signer, chain, { role: 'member', notAfter: after(1000) }, crypto)
   )
   assert.equal(refusal(ask(token, 'one', witnessOf(lapsed), 0, after(hourMs))), 'not-a-member')
 })

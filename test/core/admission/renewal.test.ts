@@ -4,6 +4,7 @@ import * as fc from 'fast-check'
 import {
   type Chain,
   issueFoundingChain,
+  issueOwnerChain,
   issueRenewedChain,
   issueTokenChain,
   slotOf,
@@ -12,6 +13,7 @@ import {
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { encodeJoinRequest, type JoinAnswer } from '#core/admission/join.ts'
 import {
+  type RecordKeeper,
   type Renewer,
   verifyRenewal,
   grantRenewal,
@@ -26,7 +28,7 @@ import {
   trunkLeaseMs
 } from '#core/records/renewal.ts'
 import { inviteGraceMs } from '#core/admission/token.ts'
-import type { TokenLink } from '#core/admission/link.ts'
+import { never, type TokenLink } from '#core/admission/link.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
 import { freshFounding, hostRecord, setOf, specOn, violinRecord } from '../records/records.ts'
@@ -46,7 +48,7 @@ import {
   yearMs
 } from './keys.ts'
 
-/** The founding host's link lasts ten years. */
+/** A founding host of an earlier release, whose link states ten years. */
 const first = hostFrom(
   'founder',
   issueFoundingChain(root, signerFor('founder').publicKey, after(10 * yearMs), crypto)
@@ -64,7 +66,7 @@ const joined = join(tokenOfMember, 'member', witness(admin))
 member = renewedBy(admin, 'member', joined)
 const [one, plain] = [admin, member]
 
-/** A host that was renewed right after it joined. */
+/** A host that an earlier release renewed for a year, right after it joined. */
 function renewedBy(by: TestHost, label: string, { chain }: TestHost): TestHost {
   const options = { role: chain.role, notAfter: after(yearMs) }
   return hostFrom(label, issueRenewedChain(by.chain, by.signer, chain, options, crypto))
@@ -128,7 +130,7 @@ test('an admin renews a new membership at once; otherwise it ends soon after the
     rankRenewers(chain, [first.chain, one.chain]).map(({ subject }) => subject),
     [one, first].map(({ signer }) => signer.publicKey)
   )
-  assert.equal(granted(ask(joined, renewer(first), after(0))).endsAt, after(yearMs))
+  assert.equal(granted(ask(joined, renewer(first), after(0))).endsAt, never)
   assert.equal(renewalState(chain, chain.endsAt), 'ended')
   assert.match(refusal(ask(joined, renewer(first), chain.endsAt)), /ended soon after its invite/)
 })
@@ -166,11 +168,11 @@ test('memberships by invites of earlier releases keep their year and their late 
   granted(ask(old, renewer(first, { isCancelled }), after(yearMs + renewalGraceMs - 1)))
 })
 
-test('any admin renews a membership for a year after half its term, with a shorter chain and the same slot', () => {
-  assert.match(refusal(ask(plain, renewer(first), after(yearMs / 3))), /only in its second half/)
-  const now = after(yearMs * 0.6)
+test('a permanent admin makes a membership permanent, with a shorter chain and the same slot', () => {
+  const now = after(dayMs)
   const chain = granted(ask(plain, renewer(first), now))
-  assert.equal(chain.endsAt, after(yearMs * 1.6))
+  assert.equal(chain.endsAt, never)
+  assert.match(refusal(ask(hostFrom('member', chain), renewer(first), now)), /permanent already/)
   assert.ok(chain.path.length < plain.chain.path.length)
   assert.deepEqual(slotOf(chain), slotOf(plain.chain))
   assert.equal(chain.role, 'member')
@@ -224,7 +226,6 @@ test('a member can forward the renewal request of another host under the same ch
   const request = encodeRenewRequest(plain.chain)
   assert.equal(granted(answerTo(request, carrier, by(), now)).subject, plain.signer.publicKey)
   assert.match(refusal(answerTo(request, carrier, by({ isRevoked: () => true }), now)), /revoked/)
-  assert.match(refusal(answerTo(request, carrier, by(), after(0))), /only in its second half/)
   assert.match(
     refusal(answerTo(encodeRenewRequest(plain.ownerChain), carrier, by(), now)),
     /does not match the key/
@@ -315,6 +316,27 @@ test('records signed under the former chain stay valid after a renewal', () => {
   assert.ok([...set.all()].every((record) => record.endsAt > now))
 })
 
+function keeper(change: Partial<RecordKeeper> & Pick<RecordKeeper, 'owner'>): RecordKeeper {
+  return { slots: new Map(), clockIsRight: true, hasOlderHolder: false, mayBeOutdated: false, ...change }
+}
+
+test('signs a VIOLIN once more under a permanent membership, and later only for older holders', () => {
+  const { chain, signer, owner: key } = hostFrom('member', granted(ask(plain, renewer(first), after(0))))
+  const owner = issueOwnerChain(chain, signer, key.publicKey, never, crypto)
+  const sign = (by: TestHost) =>
+    violinRecord(by, freshFounding(key.publicKey), specOn([chain.host as HostId]))
+  assert.equal(renewedViolinEnd(sign(plain), keeper({ owner }), after(0)), after(400 * dayMs))
+  assert.equal(renewedViolinEnd(sign(plain), keeper({ owner, mayBeOutdated: true }), after(0)), null)
+  const lasting = sign({ chain, signer, owner: key, ownerChain: owner })
+  assert.equal(lasting.endsAt, never)
+  assert.equal(renewedViolinEnd(lasting, keeper({ owner }), after(9 * yearMs)), null)
+  assert.equal(renewedViolinEnd(lasting, keeper({ owner, hasOlderHolder: true }), after(dayMs)), null)
+  assert.equal(
+    renewedViolinEnd(lasting, keeper({ owner, hasOlderHolder: true }), after(200 * dayMs)),
+    after(600 * dayMs)
+  )
+})
+
 test('signs a VIOLIN again in the last half-year if that extends it, or after its slot was lost', () => {
   const record = violinRecord(
     plain,
@@ -322,15 +344,17 @@ test('signs a VIOLIN again in the last half-year if that extends it, or after it
     specOn([plain.chain.host as HostId])
   )
   const longer = hostFrom('member', granted(ask(plain, renewer(first), after(yearMs * 0.6)))).ownerChain
-  const none = new Map()
-  assert.equal(renewedViolinEnd(record, plain.ownerChain, none, after(hourMs), true), null)
-  assert.equal(renewedViolinEnd(record, plain.ownerChain, none, after(0.7 * yearMs), true), after(yearMs))
-  assert.equal(renewedViolinEnd(record, longer, none, after(dayMs), true), null)
+  assert.equal(renewedViolinEnd(record, keeper({ owner: plain.ownerChain }), after(hourMs)), null)
+  assert.equal(
+    renewedViolinEnd(record, keeper({ owner: plain.ownerChain }), after(0.7 * yearMs)),
+    after(yearMs)
+  )
+  assert.equal(renewedViolinEnd(record, keeper({ owner: longer }), after(dayMs)), null)
   const claim = slotOf(plain.chain)
   const slots = new Map([[`${claim?.token} ${claim?.slot}`, one.signer.publicKey]])
-  assert.notEqual(renewedViolinEnd(record, longer, slots, after(dayMs), true), null)
+  assert.notEqual(renewedViolinEnd(record, keeper({ owner: longer, slots }), after(dayMs)), null)
   const ended = violinRecord(plain, freshFounding(plain.owner.publicKey), null)
-  assert.equal(renewedViolinEnd(ended, longer, slots, after(0.7 * yearMs), true), null)
+  assert.equal(renewedViolinEnd(ended, keeper({ owner: longer, slots }), after(0.7 * yearMs)), null)
 })
 
 test('signs a VIOLIN or its end again if a fast clock had dated it in the future', () => {
@@ -338,9 +362,12 @@ test('signs a VIOLIN or its end again if a fast clock had dated it in the future
   for (const spec of [specOn([plain.chain.host as HostId]), null]) {
     const record = violinRecord(plain, founding, spec)
     const until = plain.ownerChain.endsAt
-    assert.equal(renewedViolinEnd(record, plain.ownerChain, new Map(), after(-hourMs), true), until)
-    assert.equal(renewedViolinEnd(record, plain.ownerChain, new Map(), after(-hourMs), false), null)
-    assert.equal(renewedViolinEnd(record, plain.ownerChain, new Map(), after(0), true), null)
+    assert.equal(renewedViolinEnd(record, keeper({ owner: plain.ownerChain }), after(-hourMs)), until)
+    assert.equal(
+      renewedViolinEnd(record, keeper({ owner: plain.ownerChain, clockIsRight: false }), after(-hourMs)),
+      null
+    )
+    assert.equal(renewedViolinEnd(record, keeper({ owner: plain.ownerChain }), after(0)), null)
   }
 })
 

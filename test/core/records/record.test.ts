@@ -7,7 +7,7 @@ import { encodeCbor, decodeCbor } from '#core/base/cbor.ts'
 import { type LocalOwnerKey, bodyToWire } from '#core/records/format/bodies.ts'
 import { isName } from '#core/base/name.ts'
 import { keyBytes } from '#core/admission/host-id.ts'
-import { ownerProofBytes } from '#core/admission/link.ts'
+import { never, ownerProofBytes } from '#core/admission/link.ts'
 import { ascii } from '#core/base/derive.ts'
 import { isAddress, isPrefix } from '#core/ip/address.ts'
 import {
@@ -205,8 +205,8 @@ test('record versions range from 1 to 2^31', () => {
 test("a record expires with its author's membership, except revocations and ends of VIOLINs", () => {
   const brief = { expiresAt: after(390 * dayMs) }
   assert.equal(violinRecord(member, founding, specOn(hosts), brief).endsAt, member.chain.endsAt)
-  assert.equal(violinRecord(member, founding, null, brief).endsAt, brief.expiresAt)
-  assert.equal(revocation(member.chain, first, true).endsAt, after(400 * dayMs))
+  assert.equal(violinRecord(member, founding, null, brief).endsAt, never)
+  assert.equal(revocation(member.chain, first, true).endsAt, never)
 })
 
 test('a host cannot sign records for another', () => {

@@ -187,7 +187,7 @@ export interface UnknownDraft extends Times {
 
 /** Signs a record of a kind that this release does not know, as newer releases will. */
 export function unknownRecordBytes(by: TestHost, draft: UnknownDraft = {}): Uint8Array {
-  const { kindNumber = 4, violin = '', body = { colour: 'blue' } } = draft
+  const { kindNumber = 9, violin = '', body = { colour: 'blue' } } = draft
   const { version, issuedAt, expiresAt } = timed(draft, 30 * dayMs)
   const links = linksToWire(by.chain.links)
   const author = keyBytes(by.signer.publicKey)

@@ -5,7 +5,19 @@ import { issueFoundingChain } from '#core/admission/chain.ts'
 import type { WallTime } from '#core/base/ids.ts'
 import { maxLifetimeMs } from '#core/records/record.ts'
 import { isUpToDate } from '#core/records/republish.ts'
-import { after, crypto, dayMs, founder, hostFrom, hourMs, root, signerFor, start } from '../admission/keys.ts'
+import {
+  after,
+  crypto,
+  dayMs,
+  founder,
+  hostFrom,
+  hourMs,
+  invite,
+  join,
+  root,
+  start,
+  witnessOf
+} from '../admission/keys.ts'
 import { foundingOf, hostBody, hostRecord, runsRecord, violinId } from './records.ts'
 
 const first = founder()
@@ -66,8 +78,7 @@ test('signs a record again after a change of its content, chain, or future date'
 })
 
 test('a record that ends early with the membership is not signed repeatedly', () => {
-  const signer = signerFor('short')
-  const short = hostFrom('short', issueFoundingChain(root, signer.publicKey, after(5 * dayMs), crypto))
+  const short = join(invite(first, 'short token').token, 'short', witnessOf(first))
   const own = hostRecord(short, {}, { expiresAt: short.chain.endsAt })
   assert.ok(isUpToDate(own, 'host', hostBody(short), short.chain, after(dayMs)))
 })

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { issueRenewedChain } from '#core/admission/chain.ts'
-import type { HostId, WallTime } from '#core/base/ids.ts'
+import { issueOwnerChain, issueRenewedChain } from '#core/admission/chain.ts'
+import { never } from '#core/admission/link.ts'
+import type { HostId } from '#core/base/ids.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import { maxViolinsPerOwner } from '#core/records/quota.ts'
 import { clockToleranceMs } from '#core/records/set.ts'
@@ -122,19 +123,6 @@ test('accepts newer records, ignores known and older ones, and rejects forged on
   assert.equal(set.get('runs', first.signer.publicKey, id), null)
 })
 
-test('a revocation dated in the future applies at once, unless dated after the membership', () => {
-  const ends = member.chain.endsAt
-  const dated = (issuedAt: number): SignedRecord =>
-    revocation(member.chain, admin, false, {
-      issuedAt: issuedAt as WallTime,
-      expiresAt: (ends + dayMs) as WallTime
-    })
-  const set = setOf([hostRecord(member)], start)
-  assert.equal(set.merge(dated(start + dayMs).bytes, start).verdict, 'accepted')
-  assert.ok(set.isRevoked(member.chain))
-  assert.equal(emptySet().merge(dated(ends + 1).bytes, start).reason, 'too-new')
-})
-
 test('tolerates clock differences of up to ten minutes', () => {
   const record = hostRecord(member, {}, { issuedAt: after(hourMs), expiresAt: after(2 * hourMs) })
   const at = (ms: number): string => emptySet().merge(record.bytes, after(ms)).reason
@@ -246,10 +234,17 @@ test('the revocation of an admin spares hosts renewed by another', () => {
   assert.deepEqual([...viewRecords(set, start).members.keys()], [member.chain.host])
 })
 
-test('an expired revocation has no effect', () => {
-  const set = setOf([revocation(member.chain, admin, false, { expiresAt: after(hourMs) })])
-  assert.equal(set.removeExpired(after(2 * hourMs)).length, 1)
-  assert.ok(!set.isRevoked(member.chain))
+test('an old deletion leaves the quota of its owner, and still keeps older versions out', () => {
+  const founding = freshFounding(first.owner.publicKey)
+  const ownerChain = issueOwnerChain(first.chain, first.signer, first.owner.publicKey, never, crypto)
+  const version = violinRecord({ ...first, ownerChain }, founding, specOn(hosts))
+  const set = setOf([violinRecord(first, founding, null)])
+  set.removeExpired(after(299 * dayMs))
+  assert.equal(set.size, 1)
+  set.removeExpired(after(5 * yearMs))
+  assert.deepEqual([set.size, set.dropped.length], [0, 1])
+  assert.equal(set.merge(version.bytes, after(5 * yearMs)).reason, 'not-newer')
+  assert.equal(emptySet().merge(version.bytes, after(5 * yearMs)).verdict, 'accepted')
 })
 
 test('an owner with the maximum number of VIOLINs can still change and delete them', () => {

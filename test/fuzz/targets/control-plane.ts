@@ -45,7 +45,13 @@ import {
 } from '#core/records/pointer.ts'
 import { packSpec, unpackSpec } from '#core/records/format/packed-spec.ts'
 import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
-import { isInvalidRecord, maxRecordBytes, verifyRecord } from '#core/records/record.ts'
+import {
+  type HandoverRecord,
+  isInvalidRecord,
+  maxRecordBytes,
+  signRecord,
+  verifyRecord
+} from '#core/records/record.ts'
 import { RecordSet } from '#core/records/set.ts'
 import { answerSync, applySync, maxSyncBytes, syncRequest } from '#core/records/sync.ts'
 import { accessToScopes } from '../../core/records/access.ts'
@@ -64,6 +70,15 @@ import { knownPeers } from '#daemon/peers/known-peers.ts'
 import { createKeyShare } from '#slice/trunk-keys.ts'
 import { entityStatus, sliceAnswers, sliceEvent, switchStatus, keyShare } from '#slice/status.ts'
 import { decodeJson, encodeJson, maxJsonBytes } from '#daemon/local/wire.ts'
+import {
+  decodePromotion,
+  encodePromotion,
+  issueAdminChain,
+  verifyPromotion
+} from '#core/admission/promotion.ts'
+import { handoverFromWire, handoverToWire } from '#core/records/format/handover-body.ts'
+import { decodeAppeal, encodeAppeal, isAppealValid, maxAppealBytes } from '#core/records/revocation/appeal.ts'
+import { draftHostRevocation } from '#core/records/revocation/drafts.ts'
 import { memoryStore } from '../../store/memory-store.ts'
 import {
   after,
@@ -349,6 +364,61 @@ const renewals: Target = {
   }
 }
 
+const adminChain = issueAdminChain(first.chain, first.signer, second.chain, crypto)
+
+const promotions: Target = {
+  name: 'promotion',
+  enters: ['core/admission/promotion.ts decodePromotion', 'core/admission/promotion.ts verifyPromotion'],
+  form: 'cbor',
+  samples: [encodePromotion(adminChain)],
+  maxBytes: maxJoinBytes,
+  weight: 1,
+  decode(bytes) {
+    const offered = decodePromotion(bytes)
+    return offered !== null && verifyPromotion(second.chain, offered, gullible) !== null
+  }
+}
+
+const revoker = { set: setOf([]), signer: root, chain: null, self: second.chain.subject, now: start }
+const overruling = draftHostRevocation(
+  { key: first.chain.subject, chain: first.chain, andBelow: false },
+  revoker,
+  { chains: [second.chain], keys: [] }
+).map((draft) => signRecord(draft, root.publicKey, root, crypto))
+const disputed = setOf([revocation(second.chain, first)])
+
+const appeals: Target = {
+  name: 'appeal',
+  enters: ['core/records/revocation/appeal.ts decodeAppeal'],
+  form: 'cbor',
+  samples: [encodeAppeal(second.chain, overruling)],
+  maxBytes: maxAppealBytes,
+  weight: 1,
+  decode(bytes) {
+    const appeal = decodeAppeal(bytes)
+    return appeal !== null && isAppealValid(appeal, ids[1] as HostId, disputed, start)
+  }
+}
+
+const handovers: Target = {
+  name: 'handover',
+  enters: ['core/records/format/handover-body.ts handoverFromWire'],
+  form: 'cbor',
+  samples: overruling.flatMap(({ kind, ...record }) =>
+    kind === 'handover' ? [encodeCbor(handoverToWire((record as HandoverRecord).body))] : []
+  ),
+  maxBytes: maxRecordBytes,
+  weight: 1,
+  decode(bytes) {
+    try {
+      return handoverFromWire(decodeCbor(bytes, maxRecordBytes)).key.length === 64
+    } catch (error) {
+      if (error instanceof MalformedDataError) return false
+      throw error
+    }
+  }
+}
+
 const mesh = setOf(records.slice(0, 6))
 const behind = setOf(records.slice(0, 2))
 const scopes = ['mesh', violin] as const
@@ -623,6 +693,9 @@ export const controlPlane: readonly Target[] = [
   joinRequests,
   joinAnswers,
   renewals,
+  promotions,
+  appeals,
+  handovers,
   reconciliation,
   pointers,
   json,

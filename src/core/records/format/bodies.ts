@@ -23,6 +23,7 @@ import {
   readName,
   readOneOf
 } from '../../base/cbor.ts'
+import { type HandoverBody, handoverFromWire, handoverToWire } from './handover-body.ts'
 import { hostsFromWire, hostsToWire } from './host-list.ts'
 import { specFromWire, specToWire } from './spec-body.ts'
 import { packSpec, unpackSpec } from './packed-spec.ts'
@@ -126,8 +127,7 @@ export interface RevocationBody {
   /** Also revokes every host admitted through it. */
   readonly andBelow: boolean
   /**
-   * Links of a chain that ends with the key, which prove that the author is above it. Empty: the author does not know
-   * the chain, and the revocation only applies to chains in which the author is above the key.
+   * Links of a chain that ends with the key, and in which the author is above it. Empty: the author has no such chain.
    */
   readonly target: readonly CertLink[]
 }
@@ -137,12 +137,13 @@ export interface Bodies {
   readonly revocation: RevocationBody
   readonly violin: ViolinBody
   readonly runs: RunsBody
+  readonly handover: HandoverBody
 }
 
 export type RecordKind = keyof Bodies
 
 /** In wire order: the index is the number. */
-export const recordKinds: readonly RecordKind[] = ['host', 'revocation', 'violin', 'runs']
+export const recordKinds: readonly RecordKind[] = ['host', 'revocation', 'violin', 'runs', 'handover']
 
 /** Limits of record contents. */
 export const bodyLimits = {
@@ -223,14 +224,16 @@ const toWire: { readonly [K in RecordKind]: (body: Bodies[K]) => unknown } = {
     violin: violinToWire(body.violin),
     entities: body.entities.map(({ name, claim, state, reason }) => ({ name, claim, state, reason })),
     switches: body.switches
-  })
+  }),
+  handover: handoverToWire
 }
 
 const fromWire: { readonly [K in RecordKind]: (value: unknown) => Bodies[K] } = {
   host: hostFromWire,
   revocation: revocationFromWire,
   violin: violinFromWire,
-  runs: runsFromWire
+  runs: runsFromWire,
+  handover: handoverFromWire
 }
 
 function hostFromWire(value: unknown): HostBody {

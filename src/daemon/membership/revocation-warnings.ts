@@ -1,0 +1,69 @@
+/** Describes what the revocation of a host ends, and what it cannot achieve, before the admin confirms it. */
+import type { Chain } from '#core/admission/chain.ts'
+import type { PublicKey } from '#core/base/ids.ts'
+import { maxHandoverHosts } from '#core/records/format/handover-body.ts'
+import { hostsOfOwner } from '#core/records/owners.ts'
+import type { RecordDraft } from '#core/records/record.ts'
+import type { RecordSet } from '#core/records/set.ts'
+import { viewRecords } from '#core/records/view.ts'
+import type { Records } from '../records/records.ts'
+
+interface Target {
+  readonly key: PublicKey
+  readonly chain: Chain | null
+  readonly name: string
+}
+
+/** `next`: this host's records with the `drafts`. */
+export function revocationWarnings(
+  records: Records,
+  next: RecordSet,
+  target: Target,
+  drafts: readonly RecordDraft[]
+): readonly string[] {
+  return [
+    endedViolins(records, next, target),
+    olderHosts(records, target, drafts),
+    noHandover(target, drafts)
+  ].filter((warning) => warning !== null)
+}
+
+function endedViolins({ view, now }: Records, next: RecordSet, { name }: Target): string | null {
+  const { violins } = viewRecords(next, now)
+  const ended = [...view.violins.values()]
+    .filter(
+      ({ id, spec, owner }) =>
+        spec !== null && !violins.has(id) && hostsOfOwner(next.tree('hosts'), owner).length === 0
+    )
+    .map((violin) => violin.name)
+  if (ended.length === 0) return null
+  return `this ends ${ended.join(', ')} of ${name}; to keep ${ended.length === 1 ? 'it' : 'them'}, first run \`violin restore FILE\` with its recovery file`
+}
+
+/** Releases before 0.3.0 obey only a revocation that shows its author above the host. */
+function olderHosts(
+  records: Records,
+  { key, chain, name }: Target,
+  drafts: readonly RecordDraft[]
+): string | null {
+  const isProven = drafts.some(
+    (draft) =>
+      draft.kind === 'revocation' &&
+      draft.body.key === key &&
+      (draft.chain === null || draft.body.target.length > 0)
+  )
+  const older = records
+    .lackingCapability('equalAdmins')
+    .flatMap((host) => records.view.members.get(host) ?? [])
+    .filter((member) => member.key !== key)
+    .map(({ body }) => body.name)
+  if (isProven || chain === null || older.length === 0) return null
+  return `${older.join(', ')} will accept ${name} until upgraded to 0.3.0`
+}
+
+function noHandover({ key, chain, name }: Target, drafts: readonly RecordDraft[]): string | null {
+  if (chain?.role !== 'admin' || drafts.some(({ kind, body }) => kind === 'handover' && body.key === key))
+    return null
+  if (drafts.some((draft) => draft.kind === 'revocation' && draft.body.andBelow)) return null
+  return `the key of ${name} can still admit hosts: it admitted over ${maxHandoverHosts}, or this membership expires; if it was stolen, add --and-below`
+}
