@@ -4,6 +4,7 @@ import { listCommand } from './list.ts'
 import { runCommand } from './run.ts'
 import { reportCommand } from './report.ts'
 import { swarmCommand } from './swarm.ts'
+import { yearsCommand } from './years.ts'
 import { type Options, UsageError, help, parseOptions } from './options.ts'
 
 /** Returns the exit status. */
@@ -26,6 +27,8 @@ function run(options: Options): number | Promise<number> {
       return runCommand(options)
     case 'swarm':
       return swarmCommand(options)
+    case 'years':
+      return yearsCommand(options)
     case 'report':
       return reportCommand(options)
     case 'list':

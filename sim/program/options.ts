@@ -20,7 +20,7 @@ export class UsageError extends Error {
 }
 
 export interface Options {
-  readonly command: 'run' | 'swarm' | 'report' | 'list' | 'help'
+  readonly command: 'run' | 'swarm' | 'years' | 'report' | 'list' | 'help'
   /** Name or file of the scenario, for `run`. */
   readonly scenario: string
   /** Null: random. */
@@ -40,6 +40,7 @@ export interface Options {
 const allowedOptions: Record<Options['command'], readonly string[]> = {
   run: ['hosts', 'seed', 'runs', 'plant'],
   swarm: ['hosts', 'seed', 'seeds', 'seconds', 'plant'],
+  years: ['hosts', 'seed'],
   report: ['only', 'long', 'html'],
   list: [],
   help: []
@@ -49,7 +50,8 @@ const allowedOptions: Record<Options['command'], readonly string[]> = {
 export function parseOptions(args: readonly string[]): Options {
   const { positionals, values } = parseArguments(args)
   const [word, ...more] = positionals
-  const isCommand = word === 'swarm' || word === 'report' || word === 'list' || word === 'help'
+  const isCommand =
+    word === 'swarm' || word === 'years' || word === 'report' || word === 'list' || word === 'help'
   const command = values.help === true || word === undefined ? 'help' : isCommand ? word : 'run'
   if (word === undefined && values.help !== true) throw new UsageError('no scenario given')
   if (more.length > 0) throw new UsageError(`unexpected argument "${more[0]}"`)
@@ -109,7 +111,7 @@ function parseNumber(option: string, text: string, least = 1, most = maxNumber):
 
 function checkScenario(name: string): void {
   if (name.endsWith('.json') || families.some((one) => one.name === name)) return
-  const words = [...families.map((one) => one.name), 'swarm', 'report', 'list']
+  const words = [...families.map((one) => one.name), 'swarm', 'years', 'report', 'list']
   throw new UsageError(`unknown scenario "${name}"${suggestion(name, words)}`)
 }
 
@@ -135,6 +137,8 @@ export const help: string = `violin-sim: virtual meshes that run VIOLIN's own co
       Run a scenario, check all invariants and print its figures.
   violin-sim swarm [--seconds N | --seeds N] [--seed N|random] [--hosts N] [--plant BUG]... [--json]
       Run random scenarios with consecutive seeds until one violates an invariant (default: 100 seeds).
+  violin-sim years [--hosts N] [--seed N|random] [--json]
+      Play five years of a mesh that loses its founder, with partitions and hostile members.
   violin-sim report [--only SECTION]... [--long] [--html FILE] [--json]
       Measure the control plane; takes some minutes, and longer but more precisely with --long.
       Sections: ${sectionNames.join(', ')}

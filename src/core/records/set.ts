@@ -282,13 +282,11 @@ export class RecordSet {
   }
 
   #revoke(record: RevocationRecord | HandoverRecord): readonly SignedRecord[] {
-    const restored = this.#revocations
-      .overruled()
-      .filter((one) => this.get('revocation', one.author, one.key) === one)
+    const before = new Set(this.#revocations.overruled())
     this.#revocations = this.#revocations.with(record)
     // A revoked admin could otherwise take the slots of members, with the chains in its revocations.
-    for (const one of restored) this.#claims.add(one)
-    for (const one of this.#revocations.overruled()) this.#claims.remove(one)
+    for (const one of this.#revocations.overruled()) if (!before.delete(one)) this.#claims.remove(one)
+    for (const one of before) if (this.get('revocation', one.author, one.key) === one) this.#claims.add(one)
     const revoked = [...this.all()].filter((one) => !isRevoking(one) && this.isRevoked(one.chain))
     for (const one of revoked) this.#delete(one)
     return revoked
