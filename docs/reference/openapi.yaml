@@ -1431,6 +1431,94 @@ paths:
                   - $ref: "#/components/schemas/Error"
         4XX:
           $ref: "#/components/responses/Failed"
+  /share:
+    post:
+      operationId: share
+      summary: Gives a host a role in a VIOLIN; null withdraws its role
+      description: Gives a host a role in a VIOLIN; null withdraws its role.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                host:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                role:
+                  anyOf:
+                    - type: string
+                      enum:
+                        - viewer
+                        - operator
+                        - owner
+                    - type: "null"
+              required:
+                - name
+                - host
+                - role
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        description: "`Progress`"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /roles:
+    post:
+      operationId: roles
+      summary: Returns the hosts with a role in a VIOLIN
+      description: Returns the hosts with a role in a VIOLIN.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - name
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    description: "`RoleRow[]`"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /detach:
     post:
       operationId: detach

@@ -2,6 +2,7 @@
  * Requests of the command line and other local clients to the daemon of a host. The daemon implements
  * {@link Service}; client.ts implements the same interface over `api.sock`.
  */
+import type { ShareRole } from '#core/records/format/sharing-body.ts'
 import type { Duplex } from 'node:stream'
 import type { Finding } from '#core/run/nat.ts'
 import type { LinkField } from '#core/spec/link.ts'
@@ -16,6 +17,7 @@ import type {
   Revoked,
   Plan,
   Progress,
+  RoleRow,
   AttachRow,
   NetworkRow,
   NetworkShow,
@@ -179,6 +181,14 @@ export interface Service {
     readonly to: string
     readonly withdraw?: boolean
   }): AsyncIterable<Progress>
+  /** Gives a host a role in a VIOLIN; null withdraws its role. */
+  share(request: {
+    readonly name: string
+    readonly host: string
+    readonly role: ShareRole | null
+  }): AsyncIterable<Progress>
+  /** Returns the hosts with a role in a VIOLIN. */
+  roles(request: { readonly name: string }): Promise<readonly RoleRow[]>
   /** Detaches this host from one vLAN, or from all. */
   detach(request: {
     readonly violin?: string

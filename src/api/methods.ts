@@ -51,6 +51,8 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   joinNetwork: 'stream',
   leaveNetwork: 'stream',
   offer: 'stream',
+  share: 'stream',
+  roles: 'value',
   detach: 'value',
   power: 'value',
   link: 'value',

@@ -1,5 +1,6 @@
 /** The schema of each request of the API. The server checks requests with it. */
 import * as z from 'zod'
+import { shareRoles } from '#core/records/format/sharing-body.ts'
 import { drivers, machineDrivers } from '#core/spec/drivers.ts'
 import { maxPublishedPorts } from '#core/spec/published-port.ts'
 import type { Shape } from '#core/base/fields.ts'
@@ -217,6 +218,10 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     to: name,
     withdraw: z.boolean().exactOptional()
   } satisfies Shape<Request<'offer'>>),
+  share: z.strictObject({ name, host: name, role: z.enum(shareRoles).nullable() } satisfies Shape<
+    Request<'share'>
+  >),
+  roles: z.strictObject({ name } satisfies Shape<Request<'roles'>>),
   detach: z.strictObject({ violin: name.exactOptional(), lan: name.exactOptional() } satisfies Shape<
     Request<'detach'>
   >),

@@ -1,6 +1,7 @@
 /**
  * Results of the methods of the local API. Commands print them with `--json`, so their fields must stay.
  */
+import type { ShareRole } from '#core/records/format/sharing-body.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import type { Jetway } from '#core/spec/spec.ts'
 import type { RestartPolicy } from '#core/spec/words.ts'
@@ -190,6 +191,18 @@ export interface ListRow {
   readonly running: number
   /** The owner key of this host may change the VIOLIN. */
   readonly mine: boolean
+  /** The role of this host; null: none; absent in output of older daemons. */
+  readonly role?: ShareRole | null
+}
+
+/** A host with a role in a VIOLIN. */
+export interface RoleRow {
+  readonly host: string
+  readonly id: string
+  readonly role: ShareRole
+  /** The owner that gave the role; null: the host has the key that created the VIOLIN. */
+  readonly by: string | null
+  readonly state: 'reachable' | 'unreachable' | 'left' | 'revoked'
 }
 
 export type ViolinState = 'starting' | 'running' | 'degraded' | 'stopping' | 'gone'
@@ -283,6 +296,8 @@ export interface Show {
   readonly jetways: readonly ShowJetway[]
   /** vLANs offered to the owners of other hosts. */
   readonly offers: readonly { readonly lan: string; readonly to: string }[]
+  /** Absent in output of older daemons, and on hosts that do not store the records. */
+  readonly roles?: readonly RoleRow[]
   /** Hosts that did not answer; fields known only to them are null. */
   readonly stale: readonly string[]
   /** Frames dropped since the slices started; absent in output of older daemons. */

@@ -45,6 +45,7 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
   capture: async () => (await import('./verbs/capture.ts')).capture,
   migrate: async () => (await import('./verbs/migrate.ts')).migrate,
   jetway: async () => (await import('./verbs/jetway.ts')).jetway,
+  share: async () => (await import('./verbs/share.ts')).share,
   offer: async () => (await import('./verbs/offer.ts')).offer,
   attach: async () => (await import('./verbs/attach.ts')).attach,
   detach: async () => (await import('./verbs/attach.ts')).detach,

@@ -44,6 +44,7 @@ const groups: readonly { readonly title: string; readonly verbs: readonly string
       'reset',
       'link',
       'save',
+      'share',
       'delete'
     ]
   },

@@ -94,7 +94,7 @@ export function connectParts(
       handoffs,
       ...callbacks
     }),
-    sessions: new Sessions(host, records, slices, mesh)
+    sessions: new Sessions(host, records, slices, mesh, () => settings.limits)
   }
 }
 

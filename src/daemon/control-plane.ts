@@ -71,7 +71,7 @@ export function createControlPlane(parts: ControlPlaneParts, cleanup: AsyncDispo
   const status = createStatus({ ...common, slices, reconciler, pathRates }, cleanup)
   const roundTrips = new RoundTrips(mesh)
   const editing = createEditing(
-    { ...common, store, doors, loads, roundTrips, images, handoffs },
+    { ...common, store, doors, loads, roundTrips, images, handoffs, limits },
     status,
     cleanup
   )

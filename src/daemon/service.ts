@@ -19,7 +19,6 @@ import type { EventLog } from './events/event-log.ts'
 import type { EntityChanges } from './violins/entity-changes.ts'
 import type { Jetways } from './violins/jetways.ts'
 import type { ViolinEvents } from './status/violin-events.ts'
-import { ownerKeyFor } from './peers/owner-keys.ts'
 import { type Host, type HostState, hostBody, localMembership, softwareVersion } from './peers/host.ts'
 import type { Departure } from './violins/departure.ts'
 import type { Images } from './images/images.ts'
@@ -39,6 +38,7 @@ import type { Records } from './records/records.ts'
 import type { Pointers } from './status/pointers.ts'
 import { setJetwayPermission, blockOwner } from './violins/owner-policy.ts'
 import type { Sessions } from './violins/sessions.ts'
+import type { Sharing } from './violins/sharing.ts'
 import type { ViolinEditor } from './violins/editor.ts'
 import type { Moves } from './violins/moves.ts'
 import type { StateWaiter } from './status/state-waiter.ts'
@@ -75,6 +75,7 @@ export interface ServiceParts {
   readonly admission: NetworkAdmission
   readonly memberships: NetworkMemberships
   readonly offers: Offers
+  readonly sharing: Sharing
   readonly departure: Departure
   readonly eventLog: EventLog
   readonly violinEvents: ViolinEvents
@@ -129,6 +130,8 @@ export function createService(parts: ServiceParts): Service {
         ? parts.attachments.attach(request)
         : parts.attachments.attachVhost({ ...request, vhost, driver }),
     offer: ({ violin, lan, to, withdraw = false }) => parts.offers.offer(violin, lan, to, withdraw),
+    share: (request) => parts.sharing.share(request),
+    roles: ({ name }) => Promise.resolve(violins.roles(violins.find(name))),
     networks: () => listNetworks(parts),
     network: ({ name }) => showNetwork(parts, name),
     createNetwork: (request) => parts.networks.create(request),
@@ -274,29 +277,23 @@ async function session(
     )
   }
   const runningHost = await violins.findRunningHost(violin, entity)
-  if (runningHost !== host.identity.id && ownerKeyFor(host.ownerKeys, violin) === null) {
-    throw new ViolinError(
-      'not-owner',
-      `${violin.name} belongs to ${peers.nameOf(violin.ownerHost)}, and ${entity.name} runs on ${peers.nameOf(runningHost)}`,
-      `run the command on ${[...new Set([violin.ownerHost, runningHost])].map((one) => peers.nameOf(one)).join(' or on ')}`
+  if (runningHost !== host.identity.id)
+    violins.assertRole(
+      violin,
+      'operator',
+      `run it on ${peers.nameOf(runningHost)}, where ${entity.name} runs`
     )
-  }
   await peers.connect(runningHost)
   return sessions.open(violin.id, runningHost, request)
 }
 
-/** Captures traffic. Only the owner of the VIOLIN may do this, even on hosts of others. */
+/** Captures traffic. Only owners and operators of the VIOLIN may do this, even on hosts of others. */
 async function capture(
   { violins, sessions, peers, records, host }: ServiceParts,
   request: CaptureRequest
 ): Promise<Duplex> {
   const violin = violins.find(request.violin)
-  if (ownerKeyFor(host.ownerKeys, violin) === null)
-    throw new ViolinError(
-      'not-owner',
-      `${violin.name} belongs to ${peers.nameOf(violin.ownerHost)}`,
-      'run the command there'
-    )
+  violins.assertRole(violin, 'operator')
   const captureHost = request.host as HostId
   if (!records.view.members.has(captureHost))
     throw new ViolinError('unknown-host', `no member has the id ${request.host}`, 'see `violin hosts`')

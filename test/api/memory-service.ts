@@ -230,6 +230,10 @@ export function createMemoryService(): MemoryService {
     async *offer({ violin, lan, to }) {
       yield { kind: 'done', text: `${violin}/${lan} is offered to ${to}` } satisfies Progress
     },
+    async *share({ name, host, role }) {
+      yield { kind: 'done', text: `${host} is ${role} in ${name}` } satisfies Progress
+    },
+    roles: () => Promise.resolve([]),
     setJetwayPermission: ({ owner }) =>
       Promise.resolve({ owner, text: `${owner} may open jetways on this host` }),
     networks: () => Promise.resolve([networkRow]),

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { HostId, PublicKey } from '#core/base/ids.ts'
-import { canFetchImage, canUseImage, type ImageOrigin } from '#core/run/image-access.ts'
+import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
+import { canFetchImage, canUseImage, type ImageOrigin, imageOwnerOf } from '#core/run/image-access.ts'
+import type { SharedState } from '#core/records/sharing/shared-state.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { Spec } from '#core/spec/spec.ts'
 
@@ -35,4 +36,15 @@ test('a member that names the hash of an image in its own VIOLIN can neither fet
   // Once its host has shown the image, it can.
   const shown = { ...unknown, isOwn: true, owners: new Set([owner, thief]) }
   assert.equal(canFetchImage(stranger, used, [violin, own], shown), true)
+})
+
+test('a shared VIOLIN cannot use the other images of its creator', () => {
+  const shared = { ...violin, id: 'shared' as ViolinId, sharing: {} as SharedState }
+  const origin = { ...unknown, isOwn: true, owners: new Set([owner]) }
+  assert.equal(canFetchImage(runs, used, [violin], origin), true)
+  assert.equal(canFetchImage(runs, used, [shared], origin), false)
+  assert.equal(
+    canFetchImage(runs, used, [shared], { ...origin, owners: new Set([imageOwnerOf(shared)]) }),
+    true
+  )
 })

@@ -6,7 +6,9 @@ import {
   type ResourceClaim,
   type Limits,
   freeMemoryMiB,
+  jetwayPermissionOf,
   memoryOf,
+  newOwnerRefusal,
   ownerRefusal,
   refusals,
   defaultLimits
@@ -160,4 +162,26 @@ test('a namespace with routing daemons counts more memory than an idle one', () 
   assert.ok(memoryOf({ ...idle, image }) > memoryOf(idle))
   assert.equal(memoryOf({ ...idle, image }), memoryOf({ ...idle, image: 'router' }))
   assert.equal(memoryOf({ ...idle, driver: 'uml', image }), 64)
+})
+
+test('a shared VIOLIN gets only what the operator permits to every owner', () => {
+  const [a, b] = [claimOf('v', 'a', []), claimOf('v', 'b', [])]
+  const shared = { ...a, others: [b] }
+  assert.equal(ownerRefusal(shared, { allow: ['a', 'key of b'], refuse: [] }), null)
+  for (const allow of [['a'], ['b']])
+    assert.match(ownerRefusal(shared, { allow, refuse: [] }) ?? '', /not allow/)
+  for (const one of ['a', 'b', 'key of b'])
+    assert.match(ownerRefusal(shared, { allow: null, refuse: [one] }) ?? '', /blocks one of its owners/)
+  const ofA = { owner: a.ownerHost, bridges: ['br0', 'br1'], reach: ['host', '10.0.0.0/8'] }
+  const ofB = { owner: b.ownerHost, bridges: ['br1', 'br2'], reach: ['10.0.0.0/8'] }
+  assert.equal(jetwayPermissionOf(shared, { jetways: [ofA] }), null)
+  assert.deepEqual(jetwayPermissionOf(shared, { jetways: [ofA, ofB] }), {
+    bridges: ['br1'],
+    reach: ofB.reach
+  })
+  const refusal = (mode: 'nat' | 'ports', jetways: Limits['jetways']): string =>
+    newOwnerRefusal(a, [b], [{ mode, bridge: '', enabled: true }], { ...machine(1024), jetways }) ?? ''
+  assert.match(refusal('ports', []), /no jetway/)
+  assert.equal(refusal('ports', [ofB]), '')
+  assert.match(refusal('nat', [ofA, ofB]), /fewer networks/)
 })

@@ -349,7 +349,7 @@ test('`leave` deletes only VIOLINs whose owner key is on no other host', async (
   const progress = await collect(departure.leave(true))
   await left.promise
   assert.ok(
-    progress.some((row) => row.kind === 'step' && /net stays: .* is also on princeton/.test(row.text))
+    progress.some((row) => row.kind === 'step' && /net stays: it also belongs to princeton/.test(row.text))
   )
   await until([owner], () => owner.violins.listWithOneOwnerKey().every(({ others }) => others.length === 0))
   assert.deepEqual(owner.violins.listWithOneOwnerKey(), [{ name: 'net', others: [] }])

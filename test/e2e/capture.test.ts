@@ -181,11 +181,11 @@ test('only the owner can capture, also on hosts of others', async () => {
   )
   refused(
     await there.runViolin(['capture', 'mine/a:eth0', '-w', '/dev/null']),
-    /mine belongs to here; run the command there/
+    /needs the role operator and has none: mine belongs to here; run the command on here/
   )
   refused(
     await there.runViolin(['capture', 'mine/lan1', '-w', '/dev/null']),
-    /mine belongs to here; run the command there/
+    /needs the role operator and has none: mine belongs to here; run the command on here/
   )
   refused(await here.runViolin(['capture', 'mine/a']), /mine has no vNIC a; name one: mine\/a:eth0/)
   refused(await here.runViolin(['capture', 'mine/a:eth7']), /mine has no vNIC a:eth7/)

@@ -20,7 +20,7 @@ export const capture: Command<Context> = buildCommand<Flags, [target: string], C
     brief: 'Capture the frames of a vNIC or a vLAN',
     customUsage: ['NAME/ENTITY:NIC [-w FILE]', 'NAME/LAN [-w FILE]'],
     fullDescription:
-      'Writes pcapng until Ctrl-C: of a vNIC all frames that its entity sends and receives, of a vLAN each frame once. Only the owner of the VIOLIN may capture. To watch live: `violin capture NAME/LAN -w - | wireshark -k -i -`.'
+      'Writes pcapng until Ctrl-C: of a vNIC all frames that its entity sends and receives, of a vLAN each frame once. Only owners and operators of the VIOLIN may capture. To watch live: `violin capture NAME/LAN -w - | wireshark -k -i -`.'
   },
   parameters: {
     flags: {

@@ -160,8 +160,20 @@ function showText(show: Show, wide: boolean): Styled {
         ]),
     ...reasonsOf(show).map((reason) => line(reason)),
     line(`version ${version}, owned by ${owner}, signed until ${endDay(expiresAt) ?? 'it is deleted'}`),
+    ...roleLines(show),
     line(`id ${id}`),
     line(`owner key ${ownerKey}`)
+  )
+}
+
+/** Returns one line for the operators, and one for the viewers. */
+function roleLines({ roles = [] }: Show): readonly Styled[] {
+  const others = Map.groupBy(
+    roles.filter(({ role }) => role !== 'owner'),
+    ({ role }) => role
+  )
+  return Array.from(others, ([role, rows]) =>
+    line(`${role}${rows.length > 1 ? 's' : ''} ${rows.map(({ host }) => host).join(', ')}`)
   )
 }
 

@@ -69,13 +69,22 @@ export function defaultLimits(machine: { readonly memoryMiB: number; readonly cp
   }
 }
 
-/** The entities that a VIOLIN asks this host to run. */
-export interface ResourceClaim {
-  readonly violin: ViolinId
+interface Owner {
   /** Its owner keys. */
   readonly owners: readonly PublicKey[]
   /** The host of the owner's key. Limits apply to the host, because it can sign any number of owner keys. */
   readonly ownerHost: HostId
+}
+
+/** The creator of a VIOLIN, against whose quota it counts. */
+export interface Owners extends Owner {
+  /** If it is shared: all of its owners except this host. Each of them needs the operator's permission. */
+  readonly others?: readonly Owner[]
+}
+
+/** The entities that a VIOLIN asks this host to run. */
+export interface ResourceClaim extends Owners {
+  readonly violin: ViolinId
   readonly entities: readonly (EntitySize & Pick<SpecEntity, 'name' | 'jetway'>)[]
   /** Whether the entities already run here; absent: they do not. */
   readonly running?: boolean
@@ -102,31 +111,58 @@ export function memoryOf({ driver, image, memoryMiB }: EntitySize): number {
  * knowledge.
  */
 export function ownerRefusal(
-  { owners, ownerHost }: Pick<ResourceClaim, 'owners' | 'ownerHost'>,
+  claim: Owners,
   { allow, refuse }: { readonly allow: readonly string[] | null; readonly refuse: readonly string[] }
 ): string | null {
-  if (refuse.includes(ownerHost) || owners.some((owner) => refuse.includes(owner)))
-    return 'the operator of this host blocks its owner'
-  return allow === null || includesOwner(allow, { owners, ownerHost })
+  const all = [claim, ...(claim.others ?? [])]
+  if (all.some(({ owners, ownerHost }) => [ownerHost, ...owners].some((one) => refuse.includes(one))))
+    return `the operator of this host blocks ${describeOwner(claim)}`
+  return allow === null || all.every((owner) => includesOwner(allow, owner))
     ? null
-    : 'the operator of this host does not allow its owner'
+    : `the operator of this host does not allow ${describeOwner(claim)}`
+}
+
+function describeOwner({ others = [] }: Owners): string {
+  return others.length === 0 ? 'its owner' : 'one of its owners'
+}
+
+/** Returns why further owners would stop a VIOLIN here, or close or narrow one of its jetways; null: they would not. */
+export function newOwnerRefusal(
+  claim: Owners,
+  added: readonly Owner[],
+  jetways: readonly Jetway[],
+  limits: Limits
+): string | null {
+  if (ownerRefusal(claim, limits) !== null) return null
+  const next = { ...claim, others: [...(claim.others ?? []), ...added] }
+  const reachOf = (owners: Owners): number => jetwayPermissionOf(owners, limits)?.reach.length ?? 0
+  const narrowed =
+    reachOf(next) < reachOf(claim) ? 'the jetways of the new owner may reach fewer networks' : null
+  const reasons = jetways
+    .filter((jetway) => jetwayRefusal(claim, jetway, limits) === null)
+    .map((jetway) => jetwayRefusal(next, jetway, limits) ?? (jetway.mode === 'nat' ? narrowed : null))
+  return ownerRefusal(next, limits) ?? reasons.find((reason) => reason !== null) ?? null
 }
 
 /** Returns whether a list names the owner host of a VIOLIN, or all of its owner keys. */
-function includesOwner(
-  list: readonly string[],
-  { owners, ownerHost }: Pick<ResourceClaim, 'owners' | 'ownerHost'>
-): boolean {
+function includesOwner(list: readonly string[], { owners, ownerHost }: Owner): boolean {
   return list.includes(ownerHost) || (owners.length > 0 && owners.every((owner) => list.includes(owner)))
 }
 
-/**
- * Returns the bridges and networks that a VIOLIN's jetways can use, from all entries that name its owners; null: none.
- */
-export function jetwayPermissionOf(
-  claim: Pick<ResourceClaim, 'owners' | 'ownerHost'>,
-  { jetways }: Pick<Limits, 'jetways'>
-): Pick<JetwayPermission, 'bridges' | 'reach'> | null {
+type Permitted = Pick<JetwayPermission, 'bridges' | 'reach'>
+
+/** Returns the bridges and networks that a VIOLIN's jetways can use: those that every owner can; null: no jetways. */
+export function jetwayPermissionOf(claim: Owners, limits: Pick<Limits, 'jetways'>): Permitted | null {
+  const all = [claim, ...(claim.others ?? [])].map((owner) => permissionOf(owner, limits))
+  if (!all.every((one) => one !== null)) return null
+  return all.reduce((a, b) => ({
+    bridges: a.bridges.filter((bridge) => b.bridges.includes(bridge)),
+    reach: a.reach.filter((network) => b.reach.includes(network))
+  }))
+}
+
+/** Joins all entries that name one owner; null: there is none. */
+function permissionOf(claim: Owner, { jetways }: Pick<Limits, 'jetways'>): Permitted | null {
   if (
     !includesOwner(
       jetways.map(({ owner }) => owner),
@@ -145,18 +181,16 @@ export function jetwayPermissionOf(
 
 /**
  * Returns why a jetway stays closed on this host; null: it may be open. Published ports need no permission, because a
- * host opens only those of its own owner (src/daemon/doors/doors.ts).
+ * host opens only those of its own owner (src/daemon/doors/doors.ts). The other owners of a shared VIOLIN could choose
+ * the ports, so they need one.
  */
-function jetwayRefusal(
-  claim: Pick<ResourceClaim, 'owners' | 'ownerHost'>,
-  { mode, bridge }: Jetway,
-  limits: Limits
-): string | null {
-  if (mode === 'ports') return null
+function jetwayRefusal(claim: Owners, { mode, bridge }: Jetway, limits: Limits): string | null {
+  const refusal = `the operator of this host allows ${describeOwner(claim)} no jetway`
+  if (mode === 'ports')
+    return (claim.others ?? []).every((owner) => permissionOf(owner, limits) !== null) ? null : refusal
   const permission = jetwayPermissionOf(claim, limits)
-  if (permission === null) return 'the operator of this host allows its owner no jetway'
-  if (mode === 'bridge' && !permission.bridges.includes(bridge))
-    return `the operator of this host allows its owner no jetway to ${bridge}`
+  if (permission === null) return refusal
+  if (mode === 'bridge' && !permission.bridges.includes(bridge)) return `${refusal} to ${bridge}`
   return null
 }
 

@@ -1,13 +1,13 @@
 /**
- * Determines which hosts hold the records of a VIOLIN: all hosts of owners who signed it, and every host that the
- * current version names. Also determines which of these records two hosts may exchange, and which holders connect to
+ * Determines which hosts hold the records of a VIOLIN: all hosts of owners who signed it, hosts with a role, and
+ * every host that the current version names. Also determines which of these records two hosts may exchange, and which holders connect to
  * each other.
  */
 import type { HostId, ViolinId, WallTime } from '../base/ids.ts'
 import { hostsOfOwner } from './owners.ts'
 import type { SignedRecord, ViolinRecord } from './record.ts'
 import type { RecordSet } from './set.ts'
-import { hostsNamedIn, resolveViolin } from './view.ts'
+import { hostsNamedIn, hostsOfOwners, resolveViolin } from './view.ts'
 
 /** Up to this number of holders, every pair is connected. With more, each holder connects to six others. */
 export const fullyConnectedHolders = 7
@@ -18,9 +18,8 @@ export function holdersOf(set: RecordSet, violin: ViolinId, now: WallTime): Read
     .entries(violin)
     .filter((record): record is ViolinRecord => record.kind === 'violin' && record.endsAt > now)
   if (versions.length === 0) return new Set()
-  const hosts = set.tree('hosts')
-  const owners = new Map(versions.map(({ author }) => [author, hostsOfOwner(hosts, author)]))
-  return resolveViolin(violin, versions, owners, new Map()).holders
+  const owners = hostsOfOwners(set.tree('hosts'), versions)
+  return resolveViolin(violin, versions, owners, new Map())?.holders ?? new Set()
 }
 
 /**
@@ -44,16 +43,17 @@ export function wantsRecord(set: RecordSet, self: HostId, record: SignedRecord):
   }
 }
 
-/** Returns whether the owner key that signed a version is also on a host. */
+/** Returns whether the owner key that signed a version, or created a shared VIOLIN, is also on a host. */
 function isOwnersHost(set: RecordSet, record: ViolinRecord, host: HostId): boolean {
-  return hostsOfOwner(set.tree('hosts'), record.author).includes(host)
+  return [...hostsOfOwners(set.tree('hosts'), [record]).values()].some((hosts) => hosts.includes(host))
 }
 
 /** Returns whether a version of a VIOLIN, or its deletion, makes a host one of its holders. */
 export function namesHost(record: ViolinRecord, host: HostId): boolean {
-  const { spec, ended } = record.body
+  const { spec, ended, sharing } = record.body
   const named = ended === null ? hostsNamedIn(spec) : new Set(ended.hosts)
-  return named.has(host) || record.chain?.host === host
+  const hasRole = sharing?.grants.some(({ to, role }) => to === host && role !== null) === true
+  return named.has(host) || hasRole || record.chain?.host === host
 }
 
 /**

@@ -25,6 +25,7 @@ import { ascii, hex } from '../base/derive.ts'
 import { ViolinError } from '../base/errors.ts'
 import {
   type Crypto,
+  type HostId,
   type PublicKey,
   type Signer,
   type ViolinId,
@@ -50,6 +51,7 @@ import {
   readList,
   sameBytes
 } from '../base/cbor.ts'
+import { assertShared } from './sharing/grants.ts'
 
 /** Longest record, bytes. */
 export const maxRecordBytes: number = 64 * 1024
@@ -343,9 +345,7 @@ function authorised(record: KnownRecord, root: PublicKey, crypto: Crypto): Signe
       if (chain?.kind !== 'host') throw new MalformedDataError('a status record must be signed by a host')
       return record
     case 'violin':
-      if (chain?.kind !== 'owner' || !record.body.founding.owners.includes(record.author)) {
-        throw new MalformedDataError('not signed by an owner')
-      }
+      checkSigner(record, crypto)
       return record
     case 'handover':
       if (!isByAdmin(record)) throw new MalformedDataError('only an admin may sign a handover')
@@ -372,6 +372,16 @@ function conditional(record: Signed<'revocation'>): RevocationRecord {
   if (!isByAdmin(record)) throw new MalformedDataError('only an admin may revoke a key without its chain')
   checkLife(record, record.issuedAt)
   return { ...record, target: null }
+}
+
+function checkSigner(
+  { author, chain, key, body: { founding, sharing } }: ViolinRecord,
+  crypto: Crypto
+): void {
+  if (chain?.kind !== 'owner' || (sharing === undefined && !founding.owners.includes(author)))
+    throw new MalformedDataError('not signed by an owner')
+  if (sharing !== undefined)
+    assertShared(key as ViolinId, founding.owners, sharing, { author, host: chain.host as HostId }, crypto)
 }
 
 /** Only the owner key itself can prove that a host has it. */

@@ -12,6 +12,9 @@ import type { Tombstone, FoundingBlock, HostBody } from './format/bodies.ts'
 import { hostsOfOwner } from './owners.ts'
 import type { HostRecord, RunsRecord, SignedRecord, ViolinRecord } from './record.ts'
 import { type RecordSet, treeKeyOf } from './set.ts'
+import { grantedHosts } from './sharing/access.ts'
+import { countOf } from './sharing/merge.ts'
+import { type SharedState, resolveShared, signerOf } from './sharing/shared-state.ts'
 import { type Tree, find, recordsOf } from './tree.ts'
 
 /** A host with a valid record (it may have left, or be unreachable). */
@@ -30,17 +33,21 @@ export interface ViolinView {
   readonly id: ViolinId
   readonly name: string
   readonly founding: FoundingBlock
-  /** The current record. */
+  /** The current record. In a shared VIOLIN it is that of the most senior owner, and `spec` merges all records. */
   readonly record: ViolinRecord
+  /** Identifies the records in force. */
+  readonly hash: string
+  /** Null: it was never shared. */
+  readonly sharing: SharedState | null
   readonly version: number
   /** Null: it was deleted. */
   readonly spec: Spec | null
   /** Null: it exists. */
   readonly ended: Tombstone | null
-  /** The owner key that signed the current record, and the host to which the key belongs. */
+  /** The owner key that signed the current record, and the host to which the key belongs. If shared: the creator's. */
   readonly owner: PublicKey
   readonly ownerHost: HostId
-  /** The hosts with that owner key, in the same order on every host; only `ownerHost` if no host publishes the key. */
+  /** The hosts with that owner key, in the same order on every host; only `ownerHost` if no host publishes the key. Then the hosts with the role owner. */
   readonly ownerHosts: readonly HostId[]
   /** The hosts that hold its records: all hosts of owners who signed, and every host that the record names. */
   readonly holders: ReadonlySet<HostId>
@@ -206,7 +213,7 @@ function displacedBy(
 interface ViolinCache {
   readonly violin: ViolinView | null
   readonly runs: ReadonlyMap<HostId, RunsRecord>
-  /** The hosts that have each owner key that signed a version. */
+  /** As returned by {@link hostsOfOwners}. */
   readonly owners: Owners
 }
 
@@ -238,7 +245,7 @@ function cachedViolin(
     if (record.kind === 'violin') versions.push(record)
     else if (record.kind === 'runs') runs.set(chain.host as HostId, record)
   }
-  const owners = new Map(versions.map(({ author }) => [author, hostsOfOwner(hosts, author)]))
+  const owners = hostsOfOwners(hosts, versions)
   const computed = {
     violin: versions.length === 0 ? null : resolveViolin(id, versions, owners, runs),
     runs,
@@ -248,16 +255,25 @@ function cachedViolin(
   return computed
 }
 
+/** Returns the hosts that have each founding key that signed a version, or that shared the VIOLIN. */
+export function hostsOfOwners(hosts: Tree | null, versions: readonly ViolinRecord[]): Owners {
+  const keys = versions.flatMap(({ author, body: { founding } }) =>
+    founding.owners.includes(author) ? [author] : founding.owners
+  )
+  return new Map(keys.map((key) => [key, hostsOfOwner(hosts, key)]))
+}
+
 /**
- * Returns the view of one VIOLIN from the valid versions of its owners, at least one. `owners`: the hosts that have
- * each owner key.
+ * Returns the view of one VIOLIN from its valid versions, at least one; null: none is from a current owner. `owners`:
+ * the hosts that have each owner key.
  */
 export function resolveViolin(
   id: ViolinId,
   records: readonly ViolinRecord[],
   owners: Owners,
   runs: ReadonlyMap<HostId, RunsRecord>
-): ViolinView {
+): ViolinView | null {
+  if (records.some(({ body }) => body.sharing !== undefined)) return sharedView(id, records, owners, runs)
   const [record] = records.toSorted(byAuthority) as [ViolinRecord]
   const { founding, spec, ended } = record.body
   const holders = new Set(records.map((version) => version.chain?.host as HostId))
@@ -270,6 +286,8 @@ export function resolveViolin(
     name: ended?.name ?? spec?.name ?? '',
     founding,
     record,
+    hash: record.hash,
+    sharing: null,
     version: record.version,
     spec,
     ended,
@@ -277,6 +295,38 @@ export function resolveViolin(
     ownerHost,
     ownerHosts: ownerHosts.length === 0 ? [ownerHost] : ownerHosts,
     holders,
+    runs
+  }
+}
+
+function sharedView(
+  id: ViolinId,
+  records: readonly ViolinRecord[],
+  owners: Owners,
+  runs: ReadonlyMap<HostId, RunsRecord>
+): ViolinView | null {
+  const resolved = resolveShared(records)
+  if (resolved === null) return null
+  const { sharing, spec, ended, record } = resolved
+  const { founding } = record.body
+  const ofCreator = sharing.records.find(({ author }) => founding.owners.includes(author))
+  const owner = ofCreator?.author ?? (founding.owners[0] as PublicKey)
+  const ownerHost = ofCreator === undefined ? sharing.creator.host : signerOf(ofCreator)
+  const withKey = owners.get(owner) ?? []
+  const ownerHosts = [
+    ...new Set([...(withKey.length === 0 ? [ownerHost] : withKey), ...grantedHosts(sharing, 'owner')])
+  ]
+  const named = ended?.hosts ?? hostsNamedIn(spec as Spec)
+  return {
+    ...resolved,
+    id,
+    name: ended?.name ?? (spec as Spec).name,
+    founding,
+    version: countOf(sharing.history),
+    owner,
+    ownerHost,
+    ownerHosts,
+    holders: new Set([ownerHost, ...ownerHosts, ...grantedHosts(sharing), ...named]),
     runs
   }
 }

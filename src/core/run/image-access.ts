@@ -5,7 +5,15 @@ import type { HostId, PublicKey } from '../base/ids.ts'
 import type { ViolinView } from '../records/view.ts'
 import type { ImageHash } from '../spec/image.ts'
 
-type Use = Pick<ViolinView, 'spec' | 'holders' | 'owner'>
+type Use = Pick<ViolinView, 'spec' | 'holders' | 'owner'> & Partial<Pick<ViolinView, 'id' | 'sharing'>>
+
+/**
+ * Returns the owner as which a VIOLIN uses images. A shared VIOLIN is an owner of its own, with its id as the key.
+ * Otherwise its other owners could use every image of its creator.
+ */
+export function imageOwnerOf({ id, owner, sharing = null }: Use): PublicKey {
+  return sharing === null ? owner : (id as string as PublicKey)
+}
 
 /** What a host knows of one of its images. */
 export interface ImageOrigin {
@@ -30,7 +38,7 @@ export function canUseImage(
 ): boolean {
   if (origin.isPublic || origin.owners.has(owner)) return true
   if (origin.isOwn || origin.owners.size > 0) return false
-  for (const violin of violins) if (violin.owner !== owner && usesImage(violin, image)) return false
+  for (const violin of violins) if (imageOwnerOf(violin) !== owner && usesImage(violin, image)) return false
   return true
 }
 
@@ -47,7 +55,7 @@ export function canFetchImage(
       (violin) =>
         violin.holders.has(member) &&
         usesImage(violin, image) &&
-        canUseImage(violin.owner, image, violins, origin)
+        canUseImage(imageOwnerOf(violin), image, violins, origin)
     )
   )
 }

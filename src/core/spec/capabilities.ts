@@ -18,6 +18,8 @@ export const hostCapabilities = {
   threads: { release: '0.2.0', name: 'record', version: 6 },
   /** Older hosts would run a machine with `keep:` without keeping its files. */
   keptFiles: { release: '0.3.0', name: 'record', version: 7 },
+  /** Older hosts reject a record that only a grant entitles to be signed, and ignore roles. */
+  sharedViolins: { release: '0.3.0', name: 'record', version: 8 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Images have hard links, times and capabilities of files. */

@@ -14,6 +14,7 @@ import { jetwayPermissionOf, type Limits } from '#core/layout/limits.ts'
 import { addressOf } from '#core/layout/addresses.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { isSamePort } from '#core/spec/published-port.ts'
+import { ownersOf } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { SliceEvent } from '#slice/status.ts'
@@ -306,8 +307,9 @@ export class Doors {
     return isPermitted && lan !== undefined ? { entity, lan } : null
   }
 
-  #permissionOf({ founding, ownerHost }: ViolinView): ReturnType<typeof jetwayPermissionOf> {
-    return jetwayPermissionOf({ owners: founding.owners, ownerHost }, this.#parts.limits())
+  #permissionOf(violin: ViolinView): ReturnType<typeof jetwayPermissionOf> {
+    const { records, self, limits } = this.#parts
+    return jetwayPermissionOf(ownersOf(violin, records.view, self), limits())
   }
 
   #settingsOf(violin: ViolinId, entity: string): DoorSettings {

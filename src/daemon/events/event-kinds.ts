@@ -28,7 +28,8 @@ export const eventKinds = {
   'not-reached': 'A host did not answer `violin events NAME`; its events are missing from the output.',
   'not-detached': 'This host could not be removed from a vLAN; run `violin detach`.',
   'version-lost':
-    'Another host signed a version that lacks the changes of the one signed here; apply the file again.',
+    'Another host signed a version that lacks a change that was signed here; apply the file again, or repeat the change.',
+  role: 'The role of this host in a shared VIOLIN changed.',
   'signed-anew': 'A record that would have expired was signed again.',
   ends: 'A record expires soon; the text says what renews it.',
   ended: 'A record expired; the text says what renews it.',

@@ -2,9 +2,15 @@
  * Tracks which owners' VIOLINs can use the images of this host. Because an image hash is not secret, an owner must
  * prove access to an image that this host stores for another owner: one of the owner's hosts must show the manifest.
  */
-import type { HostId, PublicKey } from '#core/base/ids.ts'
+import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { canFetchImage, canUseImage, type ImageOrigin, usesImage } from '#core/run/image-access.ts'
+import {
+  canFetchImage,
+  canUseImage,
+  type ImageOrigin,
+  imageOwnerOf,
+  usesImage
+} from '#core/run/image-access.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { ImageStore } from '#images/store.ts'
 import type { Store } from '#store/contract.ts'
@@ -61,13 +67,13 @@ export class ImageOwners {
   /** Returns whether a VIOLIN can use an image of this host now; otherwise asks its owner's hosts to show the image. */
   canUse(violin: ViolinView, image: ImageHash): boolean {
     const { owners, store } = this.#parts
-    if (!store.has(image) || this.#ownersOf(image).has(violin.owner)) return true
-    if (owners().includes(violin.owner)) {
+    if (!store.has(image) || this.#ownersOf(image).has(imageOwnerOf(violin))) return true
+    if (owners().includes(imageOwnerOf(violin))) {
       // If writing fails, as on a full disk, the entry is still in memory.
-      this.#add(image, violin.owner).catch(() => undefined)
+      this.#add(image, imageOwnerOf(violin)).catch(() => undefined)
       return true
     }
-    const key = `${image} ${violin.owner}`
+    const key = `${image} ${imageOwnerOf(violin)}`
     if (!this.#checks.has(key)) {
       this.#checks.set(key, null)
       this.#check(key, violin, image).catch(() => this.#pause(key))
@@ -86,8 +92,8 @@ export class ImageOwners {
     const violins = [...this.#parts.records.view.violins.values()]
     const origin = await this.#originOf(image)
     for (const violin of violins)
-      if (usesImage(violin, image) && canUseImage(violin.owner, image, violins, origin))
-        await this.#add(image, violin.owner)
+      if (usesImage(violin, image) && canUseImage(imageOwnerOf(violin), image, violins, origin))
+        await this.#add(image, imageOwnerOf(violin))
   }
 
   /** Stores that the operator of this host pulled an image. */
@@ -95,10 +101,15 @@ export class ImageOwners {
     for (const owner of this.#parts.owners()) await this.#add(image, owner)
   }
 
+  /** Stores that this host's owner put an image into a shared VIOLIN. */
+  async addShared(image: ImageHash, violin: ViolinId): Promise<void> {
+    await this.#add(image, violin as string as PublicKey)
+  }
+
   async #check(key: string, violin: ViolinView, image: ImageHash): Promise<void> {
     const { records, showsImage, onChange } = this.#parts
     const canUse = canUseImage(
-      violin.owner,
+      imageOwnerOf(violin),
       image,
       records.view.violins.values(),
       await this.#originOf(image)
@@ -106,7 +117,7 @@ export class ImageOwners {
     let isShown = canUse
     for (const host of violin.ownerHosts) isShown ||= await showsImage(host, image)
     if (isShown && !this.#closed) {
-      await this.#add(image, violin.owner)
+      await this.#add(image, imageOwnerOf(violin))
       this.#checks.delete(key)
       return onChange()
     }

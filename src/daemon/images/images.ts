@@ -1,6 +1,6 @@
 /** The guest images of this host: answers the commands about them, and provides those that entities need. */
 import { ViolinError, errorData } from '#core/base/errors.ts'
-import type { HostId, PublicKey } from '#core/base/ids.ts'
+import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import { type ImageHash, type ImageRef, tinyImage } from '#core/spec/image.ts'
 import { imageNameOf, isDigestName, parseReference } from '#core/spec/image-reference.ts'
 import type { ImageNeeds } from '#core/layout/placement/image-needs.ts'
@@ -100,6 +100,11 @@ export class Images {
     this.#wanted.close()
     this.#owners.close()
     this.#pulls.close()
+  }
+
+  /** Permits a shared VIOLIN to use images that this host's owner put into it. */
+  async share(violin: ViolinId, images: Iterable<ImageHash>): Promise<void> {
+    for (const image of images) await this.#owners.addShared(image, violin)
   }
 
   /** Returns the images of this host that have one of these names or references. */

@@ -2,12 +2,14 @@
 import * as z from 'zod'
 import { expectedRunner } from '#core/run/claims.ts'
 import { expectedEntities } from '#core/layout/doors.ts'
-import { type ResourceClaim, type Limits, freeMemoryMiB, refusals } from '#core/layout/limits.ts'
+import { type ResourceClaim, type Limits, type Owners, freeMemoryMiB, refusals } from '#core/layout/limits.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { imageSupportOf } from '#core/layout/placement/image-needs.ts'
 import type { PlacementHost } from '#core/layout/placement/placement.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import type { HostBody } from '#core/records/format/bodies.ts'
+import { ownersOf } from '#core/records/sharing/access.ts'
+import type { ViolinView } from '#core/records/view.ts'
 import { drivers } from '#core/spec/drivers.ts'
 import { hostsPerEntity, jetwayModes, type Spec, type SpecEntity } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
@@ -149,15 +151,16 @@ export class Loads {
     from: HostId
   ): z.infer<typeof refusalResponse> {
     const { members, violins } = this.#records.view
-    const knownOwners = violins.get(violin as ViolinId)?.founding.owners
+    const known = violins.get(violin as ViolinId)
     const owner = members.get(from)?.body.owner?.key
     const id = (violin ?? '') as ViolinId
     const others = this.#localClaims().filter((claim) => claim.violin !== id)
     const theirs = entities.map(({ jetway, ...rest }) => (jetway === null ? rest : { ...rest, jetway }))
     const claim = {
       violin: id,
-      owners: knownOwners ?? (owner === undefined ? [] : [owner]),
+      owners: known?.founding.owners ?? (owner === undefined ? [] : [owner]),
       ownerHost: from,
+      ...(known?.sharing != null && known.ownerHosts.includes(from) ? this.#ownersOf(known) : {}),
       entities: theirs
     }
     const running = others.map((other) => ({ ...other, running: true }))
@@ -224,10 +227,15 @@ export class Loads {
 
   /** Returns the entities that run or will run on this host, according to its records. */
   #localClaims(): ResourceClaim[] {
-    return [...this.#records.view.violins.values()].flatMap(({ id, spec, founding, ownerHost }) => {
+    return [...this.#records.view.violins.values()].flatMap((violin) => {
+      const { id, spec } = violin
       const entities = spec?.entities.filter((entity) => this.#runsHere(id, entity)) ?? []
-      return entities.length === 0 ? [] : [{ violin: id, owners: founding.owners, ownerHost, entities }]
+      return entities.length === 0 ? [] : [{ violin: id, ...this.#ownersOf(violin), entities }]
     })
+  }
+
+  #ownersOf(violin: ViolinView): Owners {
+    return ownersOf(violin, this.#records.view, this.#host.identity.id)
   }
 
   #localLoad(asking: HostId): Load {

@@ -1,6 +1,6 @@
 /**
  * Signs and verifies requests of an owner to a host that runs a part of its VIOLIN. Each request is signed for one
- * host, with an owner key from the VIOLIN's founding block. It is valid only once, and only within the clock tolerance.
+ * host, with an owner key from the VIOLIN's founding block, or by a host with a role. It is valid only once, and only within the clock tolerance.
  */
 import { randomBytes } from 'node:crypto'
 import * as z from 'zod'
@@ -8,6 +8,9 @@ import { ascii, hex, unhex } from '#core/base/derive.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type PublicKey, type Signer, type ViolinId } from '#core/base/ids.ts'
 import { concatBytes } from '#core/base/cbor.ts'
+import type { ShareRole } from '#core/records/format/sharing-body.ts'
+import { grantedRole } from '#core/records/sharing/access.ts'
+import { includesRole } from '#core/records/sharing/grants.ts'
 import { clockToleranceMs } from '#core/records/set.ts'
 import { parseJson } from '#core/base/json.ts'
 import { crypto } from '../local/crypto.ts'
@@ -67,15 +70,23 @@ export function signRequest(
 export class RequestVerifier {
   readonly #self: HostId
   readonly #records: Records
-  readonly #nonces = new Map<PublicKey, Map<string, number>>()
+  readonly #nonces = new Map<PublicKey | HostId, Map<string, number>>()
 
   constructor(self: HostId, records: Records) {
     this.#self = self
     this.#records = records
   }
 
-  /** Returns the VIOLIN and the content of a request. Throws ViolinError `not-owner`, `unknown-violin`, `refused`. */
-  verify<T>(kind: string, signed: SignedRequest, schema: z.ZodType<T>): { violin: ViolinId; request: T } {
+  /**
+   * Returns the VIOLIN and the content of a request. `sender`: the host at the other end of the connection, and the role
+   * that it needs without a founding key. Throws ViolinError `not-owner`, `unknown-violin`, `refused`.
+   */
+  verify<T>(
+    kind: string,
+    signed: SignedRequest,
+    schema: z.ZodType<T>,
+    sender?: { readonly host: HostId; readonly needs: ShareRole }
+  ): { violin: ViolinId; request: T } {
     const owner = signed.owner as PublicKey
     const signature = unhex(signed.signature) as Uint8Array
     const parsed = envelope.safeParse(parseJson(signed.body))
@@ -94,7 +105,11 @@ export class RequestVerifier {
     if (current === undefined || current.spec === null) {
       throw new ViolinError('unknown-violin', 'the VIOLIN is unknown on this host', 'see `violin list` there')
     }
-    if (!current.founding.owners.includes(owner)) {
+    const isFounder = current.founding.owners.includes(owner)
+    if (
+      !isFounder &&
+      (sender === undefined || !includesRole(grantedRole(current, sender.host), sender.needs))
+    ) {
       throw new ViolinError(
         'not-owner',
         `${current.name} belongs to another owner`,
@@ -105,11 +120,12 @@ export class RequestVerifier {
     if (parsed.data.kind !== kind || to !== this.#self || !request.success) {
       throw new ViolinError('refused', 'the request is for another host or of another kind', 'try again')
     }
-    this.#rejectReplay(owner, nonce, at)
+    // A host can make any number of keys, so its requests count together.
+    this.#rejectReplay(isFounder ? owner : (sender?.host as HostId), nonce, at)
     return { violin: violin as ViolinId, request: request.data }
   }
 
-  #rejectReplay(owner: PublicKey, nonce: string, at: number): void {
+  #rejectReplay(owner: PublicKey | HostId, nonce: string, at: number): void {
     const now = Date.now()
     if (Math.abs(now - at) > clockToleranceMs) {
       throw new ViolinError(

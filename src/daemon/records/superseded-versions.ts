@@ -5,7 +5,13 @@
 import * as z from 'zod'
 import type { HostId, ViolinId, WallTime } from '#core/base/ids.ts'
 import type { ViolinRecord } from '#core/records/record.ts'
-import { type SupersededVersion, contentHash, supersededBy, signedVersionOf } from '#core/records/lineage.ts'
+import {
+  type SupersededVersion,
+  contentHash,
+  isBasedOn,
+  supersededBy,
+  signedVersionOf
+} from '#core/records/lineage.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { crypto } from '../local/crypto.ts'
 import type { RecordChange } from './record-store.ts'
@@ -94,7 +100,11 @@ export class SupersededVersions {
 
   #lostTo(violin: ViolinView): SupersededVersion | null {
     const stored = this.#signed.get(violin.id)
-    return stored === undefined ? null : supersededBy(violin.record, { ...stored, host: this.#parts.self })
+    if (stored === undefined) return null
+    const signed = { ...stored, host: this.#parts.self }
+    // In a shared VIOLIN, only a record of the same key replaces a whole version.
+    if (violin.sharing?.records.some((record) => isBasedOn(record, signed)) === true) return null
+    return supersededBy(violin.record, signed)
   }
 }
 

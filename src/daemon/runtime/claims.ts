@@ -7,6 +7,7 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { type ResourceClaim, type Limits, ownerRefusal, refusals } from '#core/layout/limits.ts'
 import { bodyLimits, type RunsBody } from '#core/records/format/bodies.ts'
+import { ownersOf } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { claimsByEntity, shouldRun } from '#core/run/claim-inputs.ts'
 import { ClaimLedger, type LedgerEntry, neverRestartsReason } from '#core/run/claim-ledger.ts'
@@ -153,8 +154,8 @@ export class Claims {
   }
 
   /** Returns whether this host's operator blocks the owner of a VIOLIN. */
-  refusesOwnerOf({ founding, ownerHost }: ViolinView): boolean {
-    return ownerRefusal({ owners: founding.owners, ownerHost }, this.#limits()) !== null
+  refusesOwnerOf(violin: ViolinView): boolean {
+    return ownerRefusal(ownersOf(violin, this.#records.view, this.#host.identity.id), this.#limits()) !== null
   }
 
   /** Returns the rows of this host's next `runs` record, and counts them as published. */
@@ -240,10 +241,9 @@ export class Claims {
         toRun.filter(({ isRunning }) => isRunning === running),
         ({ violin }) => violin
       )
-      return Array.from(byViolin, ([{ id, founding, ownerHost }, rows]): ResourceClaim => ({
-        violin: id,
-        owners: founding.owners,
-        ownerHost,
+      return Array.from(byViolin, ([violin, rows]): ResourceClaim => ({
+        violin: violin.id,
+        ...ownersOf(violin, this.#records.view, this.#host.identity.id),
         entities: rows.map(({ entity }) => entity),
         running
       }))

@@ -41,8 +41,11 @@ export class Handoffs {
   constructor(parts: HandoffsParts) {
     this.#parts = parts
     const verifier = new RequestVerifier(parts.host.identity.id, parts.records)
-    protocol.serve(parts.mesh, async (signed) => {
-      const { violin, request } = verifier.verify('handoff', signed, handoffRequest)
+    protocol.serve(parts.mesh, async (signed, from) => {
+      const { violin, request } = verifier.verify('handoff', signed, handoffRequest, {
+        host: from,
+        needs: 'owner'
+      })
       return this.handoffHere(violin, request.lan, request.to as HostId | null)
     })
   }

@@ -35,9 +35,8 @@ export class SliceSpecs {
 
   /** Returns the configuration for the entities that this host has claims for; null: nothing. */
   of(violin: ViolinView, claims: ReadonlyMap<string, number>): LocalPart | null {
-    const { record, spec } = violin
+    const { version, hash, spec } = violin
     const macs: MacOf = (entity, nic) => macOf(crypto, violin.id, entity, nic)
-    const { version, hash } = record
     const self = this.#self
     if (spec === null) return null
     let cached = this.#parts.get(spec)

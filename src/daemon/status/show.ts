@@ -8,6 +8,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import type { SupersededVersion } from '#core/records/lineage.ts'
+import { grantedHosts } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { MacOf } from '#core/routing/dnsmasq.ts'
 import { servicePaths } from '#core/routing/config-paths.ts'
@@ -303,12 +304,13 @@ function showEntity(
 
 /** Returns the remedy for a refused jetway: the command that permits it, and the host on which to run the command. */
 export function jetwayRemedy(
-  { owner }: Pick<ViolinView, 'owner'>,
+  { owner, sharing }: Pick<ViolinView, 'owner' | 'sharing'>,
   { bridge }: Pick<Jetway, 'bridge'>,
   host: string
 ): string {
   const flag = bridge === '' ? '' : ` --bridge ${bridge}`
-  return `ask its operator to run on ${host}: violin jetway allow ${owner}${flag} (docs/guides/jetway.md)`
+  const others = grantedHosts(sharing, 'owner').length === 0 ? '' : ', and the same for each other owner'
+  return `ask its operator to run on ${host}: violin jetway allow ${owner}${flag}${others} (docs/guides/jetway.md)`
 }
 
 function showJetway(

@@ -4,7 +4,7 @@ import { startGroups, waitingIn, withoutWaiting } from '#core/layout/start-order
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId, PublicKey } from '#core/base/ids.ts'
+import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Progress, ViolinState } from '#api/results.ts'
@@ -52,8 +52,7 @@ export class StateWaiter {
     let missing = describeMissing(violin, 'running', new Map(), nameOf)
     for await (const statuses of this.#parts.statuses.follow(hosts, violin.id, deadline)) {
       const now = this.#parts.records.view.violins.get(violin.id) ?? violin
-      if (now.record.hash !== violin.record.hash && continuesStart(now, original))
-        violin = withoutUnavailable(now, away)
+      if (now.hash !== violin.hash && continuesStart(now, original)) violin = withoutUnavailable(now, away)
       let running = 0
       for (const { name, waitsFor = [] } of expected) {
         const entity = findByName(violin.spec?.entities ?? [], name) as SpecEntity
@@ -87,13 +86,13 @@ export class StateWaiter {
         }
         if (state !== 'refused') continue
         yield* notStarted(violin)
-        throw refusalError(nameOf(host as HostId), entity, reason, violin.owner)
+        throw refusalError(nameOf(host as HostId), entity, reason, violin)
       }
       const warnings = await this.#waitForUplinks(violin, statuses, deadline)
       if (warnings !== null) return yield* warnings.map((text) => ({ kind: 'warning', text }) as const)
       missing = describeMissing(violin, 'running', statuses, nameOf)
       yield { kind: 'waiting', text: `${running} of ${expected.length} are running; ${missing}` }
-      if (now.record.hash !== violin.record.hash) throw conflictError(now)
+      if (now.hash !== violin.hash) throw conflictError(now)
     }
     throw new ViolinError(
       'timeout',
@@ -202,14 +201,14 @@ export function refusalError(
   host: string,
   { name, jetway }: Pick<SpecEntity, 'name' | 'jetway'>,
   reason: string,
-  owner: PublicKey
+  violin: Pick<ViolinView, 'owner' | 'sharing'>
 ): ViolinError {
   return new ViolinError(
     'refused',
     `${name} was refused by ${host}: ${reason}`,
     jetway === undefined
       ? 'place it on another host with `on:`, or reduce its memory'
-      : jetwayRemedy({ owner }, jetway, host)
+      : jetwayRemedy(violin, jetway, host)
   )
 }
 
@@ -233,9 +232,12 @@ function inStartOrder({ spec }: ViolinView): SpecEntity[] {
   return names.map((name) => findByName(entities, name) as SpecEntity)
 }
 
-/** Returns whether a later version differs only in the entities that wait because of `after:`. */
-function continuesStart(later: ViolinView, { spec }: ViolinView): boolean {
-  return later.spec !== null && spec !== null && isDeepEqual(withoutWaiting(later.spec), withoutWaiting(spec))
+/** Returns whether a later version differs only in the entities that wait because of `after:`. In a shared VIOLIN it is enough that all entities still exist. */
+function continuesStart({ spec: later, sharing }: ViolinView, { spec }: ViolinView): boolean {
+  if (later === null || spec === null) return false
+  return sharing === null
+    ? isDeepEqual(withoutWaiting(later), withoutWaiting(spec))
+    : spec.entities.every(({ name }) => findByName(later.entities, name) !== undefined)
 }
 
 function notStarted({ spec }: ViolinView): Progress[] {

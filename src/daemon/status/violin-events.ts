@@ -7,6 +7,7 @@ import * as z from 'zod'
 import { isGuestHost } from '#core/layout/doors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
+import { grantedRole } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { EventRow } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
@@ -92,7 +93,9 @@ export class ViolinEvents {
  * Returns whether a host may read the events. Guests may not. After a VIOLIN was deleted, only its owner may, because
  * the record no longer shows which hosts are guests.
  */
-function mayRead({ spec, ownerHosts, holders }: ViolinView, host: HostId): boolean {
+function mayRead(violin: ViolinView, host: HostId): boolean {
+  const { spec, ownerHosts, holders } = violin
+  if (grantedRole(violin, host) !== null) return true
   return ownerHosts.includes(host) || (spec !== null && holders.has(host) && !isGuestHost(spec, host))
 }
 

@@ -3,12 +3,17 @@ import { setTimeout } from 'node:timers/promises'
 import { expectedEntities, isGuestHost } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId } from '#core/base/ids.ts'
+import { hostIdOf } from '#core/admission/host-id.ts'
+import type { HostId, PublicKey } from '#core/base/ids.ts'
+import type { ShareRole } from '#core/records/format/sharing-body.ts'
+import { describeLostParts, grantedHosts, grantedRole, lostParts } from '#core/records/sharing/access.ts'
+import { includesRole } from '#core/records/sharing/grants.ts'
+import { missingRoleError } from '#core/records/sharing/missing-role.ts'
 import { describeMissingPaths, missingPaths } from '#core/run/paths.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
-import type { EntityConfig, ListRow, Show, ShowPath, Stats } from '#api/results.ts'
+import type { EntityConfig, ListRow, RoleRow, Show, ShowPath, Stats } from '#api/results.ts'
 import type { Host } from '../peers/host.ts'
 import { findOwnerHost, type Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -66,7 +71,7 @@ export class Violins {
     )
     const existing = named.filter(({ spec }) => spec !== null)
     const candidates = existing.length > 0 ? existing : named
-    const ownCandidates = candidates.filter((violin) => this.isMine(violin))
+    const ownCandidates = this.preferred(candidates)
     const match =
       candidates.length === 1 ? candidates[0] : ownCandidates.length === 1 ? ownCandidates[0] : undefined
     if (match !== undefined) return match
@@ -107,29 +112,55 @@ export class Violins {
 
   /** Finds a VIOLIN that this host's owner may change. Throws `not-owner` as well. */
   findOwned(nameOrId: string): ViolinView {
-    return this.assertOwned(this.find(nameOrId))
+    return this.assertRole(this.find(nameOrId), 'owner')
   }
 
-  /** Returns the VIOLIN if this host's owner may change it. Throws `not-owner`. */
-  assertOwned(violin: ViolinView): ViolinView {
-    if (this.isMine(violin)) return violin
-    const owner = this.#parts.peers.nameOf(violin.ownerHost)
-    const isGone = violin.ownerHosts.every((host) => this.#parts.peers.stateOf(host) === 'left')
-    throw new ViolinError(
-      'not-owner',
-      `${violin.name} belongs to ${owner}${isGone ? ', which left the mesh' : ''}; only its owner can change it`,
-      isGone
-        ? `stop its entities on this host: violin refuse ${violin.name}`
-        : `run the command on ${owner}, or choose another name`
-    )
+  /** Returns the VIOLIN if this host has the rights of a role. Throws `not-owner`, with `otherwise` as a further remedy. */
+  assertRole(violin: ViolinView, needed: ShareRole, otherwise?: string): ViolinView {
+    const role = this.roleIn(violin)
+    if (includesRole(role, needed)) return violin
+    const { host, peers } = this.#parts
+    const owners = violin.ownerHosts.map((one) => ({ name: peers.nameOf(one), state: this.#stateOf(one) }))
+    const missing = { violin: violin.name, host: host.identity.name, role, needed, owners }
+    throw missingRoleError(otherwise === undefined ? missing : { ...missing, otherwise })
   }
 
-  /** Returns the VIOLINs that only this host's owner key can change, each with the other hosts that have the key. */
+  /** Returns the role of this host; null: it has none. */
+  roleIn(violin: ViolinView): ShareRole | null {
+    return this.isCreator(violin) ? 'owner' : grantedRole(violin, this.#parts.host.identity.id)
+  }
+
+  /** Returns the hosts with a role, the owners first, by seniority. */
+  roles(violin: ViolinView): RoleRow[] {
+    const { peers } = this.#parts
+    const hosts = new Set([
+      ...violin.ownerHosts,
+      ...(this.#isGuest(violin) ? [] : grantedHosts(violin.sharing))
+    ])
+    return Array.from(hosts, (host) => {
+      const grant = violin.sharing?.roles.grants.get(host)
+      const row = { host: peers.nameOf(host), id: host, state: this.#stateOf(host) }
+      if (grant?.role == null) return { ...row, role: 'owner', by: null }
+      const issuer = violin.founding.owners.includes(grant.by) ? violin.ownerHost : hostIdOf(grant.by)
+      return { ...row, role: grant.role, by: peers.nameOf(issuer) }
+    })
+  }
+
+  #stateOf(host: HostId): RoleRow['state'] {
+    const { peers } = this.#parts
+    const state = peers.stateOf(host)
+    if (peers.isRevoked(host)) return 'revoked'
+    if (state === 'left') return state
+    return peers.isConnected(host) || state === 'alive' ? 'reachable' : 'unreachable'
+  }
+
+  /** Returns the VIOLINs that this host owns with one founding key, each with the other hosts that can change it. */
   listWithOneOwnerKey(): { readonly name: string; readonly others: readonly HostId[] }[] {
-    const self = this.#parts.host.identity.id
-    return [...this.#parts.records.view.violins.values()]
+    const { host: own, records, peers } = this.#parts
+    const isOther = (host: HostId): boolean => host !== own.identity.id && !peers.isFormerMember(host)
+    return [...records.view.violins.values()]
       .filter((violin) => violin.spec !== null && this.isMine(violin) && violin.founding.owners.length === 1)
-      .map(({ name, ownerHosts }) => ({ name, others: ownerHosts.filter((host) => host !== self) }))
+      .map(({ name, ownerHosts }) => ({ name, others: ownerHosts.filter(isOther) }))
   }
 
   async list(): Promise<ListRow[]> {
@@ -149,7 +180,8 @@ export class Violins {
             state: stateOf(violin, statuses),
             entities: entities.length,
             running: running.length,
-            mine: this.isMine(violin)
+            mine: this.isMine(violin),
+            role: this.roleIn(violin)
           }
         })
     )
@@ -206,10 +238,23 @@ export class Violins {
           ? 'revoked'
           : null
     const lost = this.#parts.records.superseded.lost(violin)
-    const show = buildShow(violin, statuses, (host) => this.#parts.peers.nameOf(host), missingHost, lost)
+    const built = buildShow(violin, statuses, (host) => this.#parts.peers.nameOf(host), missingHost, lost)
+    const show = { ...built, lost: built.lost ?? this.#lostChanges(violin), roles: this.roles(violin) }
     return this.#isGuest(violin)
       ? guestView(show, this.#parts.peers.nameOf(this.#parts.host.identity.id))
       : show
+  }
+
+  /** Describes the changes of a shared VIOLIN that are not in force; null: there are none. */
+  #lostChanges(violin: ViolinView): string | null {
+    const { sharing } = violin
+    if (sharing === null || this.#isGuest(violin)) return null
+    const hosts = new Set([this.#parts.host.identity.id, ...sharing.history.lost.map(({ host }) => host)])
+    const lines = [...hosts].flatMap((host) => {
+      const parts = lostParts(sharing, host)
+      return parts.length === 0 ? [] : [describeLostParts(this.#parts.peers.nameOf(host), parts)]
+    })
+    return lines.length === 0 ? null : lines.join('; ')
   }
 
   /** Returns the host that runs or will run an entity. Throws `not-running-here` if the entity has no host yet. */
@@ -242,15 +287,29 @@ export class Violins {
     return this.#parts.statuses.ofAll(hostsOf(violin), violin.id)
   }
 
-  /**
-   * Returns whether an owner key of this host signed a version of a VIOLIN. Being listed as an owner is not enough, because the
-   * founder of a VIOLIN can list any key.
-   */
+  /** Returns whether this host has the role owner. */
   isMine(violin: ViolinView): boolean {
+    return this.roleIn(violin) === 'owner'
+  }
+
+  /**
+   * Returns whether a founding key on this host signed a version of a VIOLIN, or shared it. Being listed is not enough,
+   * because the founder of a VIOLIN can list any key.
+   */
+  isCreator({ id, founding, sharing }: ViolinView): boolean {
     const { host, records } = this.#parts
+    const hasSigned = (key: PublicKey): boolean =>
+      records.set.get('violin', key, id) !== null ||
+      [...(sharing?.roles.grants.values() ?? [])].some(({ by }) => by === key)
     return host.ownerKeys.some(
-      ({ signer }) => records.set.get('violin', signer.publicKey, violin.id) !== null
+      ({ signer: { publicKey } }) => founding.owners.includes(publicKey) && hasSigned(publicKey)
     )
+  }
+
+  /** Returns the VIOLINs on which this host has the strongest claim: created here, or else with a role. */
+  preferred(all: readonly ViolinView[]): readonly ViolinView[] {
+    const created = all.filter((violin) => this.isCreator(violin))
+    return created.length > 0 ? created : all.filter((violin) => this.roleIn(violin) !== null)
   }
 
   /**
@@ -284,7 +343,9 @@ export class Violins {
 
   #isGuest(violin: ViolinView): boolean {
     return (
-      violin.spec !== null && !this.isMine(violin) && isGuestHost(violin.spec, this.#parts.host.identity.id)
+      violin.spec !== null &&
+      this.roleIn(violin) === null &&
+      isGuestHost(violin.spec, this.#parts.host.identity.id)
     )
   }
 }

@@ -1,4 +1,6 @@
 /** Creates the parts that carry out the changes of an owner. */
+import type { Limits } from '#core/layout/limits.ts'
+import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { Images } from '../images/images.ts'
@@ -14,6 +16,8 @@ import { EntityChanges } from './entity-changes.ts'
 import { Jetways } from './jetways.ts'
 import { Moves } from './moves.ts'
 import { OrderedStarts } from './ordered-starts.ts'
+import { SharedCopies } from './shared-copies.ts'
+import { Sharing } from './sharing.ts'
 import type { Status } from '../status/create.ts'
 
 interface Needs {
@@ -27,6 +31,8 @@ interface Needs {
   readonly images: Images
   readonly handoffs: Handoffs
   readonly eventLog: EventLog
+  readonly mesh: Mesh
+  readonly limits: () => Limits
 }
 
 export interface Editing {
@@ -34,6 +40,7 @@ export interface Editing {
   readonly moves: Moves
   readonly jetways: Jetways
   readonly entityChanges: EntityChanges
+  readonly sharing: Sharing
 }
 
 /** Creates the parts; `cleanup` closes them. */
@@ -59,8 +66,10 @@ export function createEditing(
   cleanup.adopt(new OrderedStarts({ self: host.identity.id, records, statuses, changes, eventLog }), (one) =>
     one.close()
   )
+  cleanup.adopt(new SharedCopies({ ...needs, violins, changes }), (one) => one.close())
   return {
     changes,
+    sharing: new Sharing({ ...needs, violins, changes }),
     moves: new Moves({ records, peers, violins, changes, statuses, loads, handoffs, images }),
     jetways: new Jetways({ changes, statuses, peers }),
     entityChanges: new EntityChanges({ changes, statuses })

@@ -180,7 +180,7 @@ export class Departure {
       const called = members.get(host)?.body.name ?? host
       return this.#parts.mesh.members().includes(host) ? called : `${called} (unreachable)`
     })
-    return `${name} stays: its owner key is also on ${names.join(', ')}`
+    return `${name} stays: it also belongs to ${names.join(', ')}`
   }
 
   async *#moveAway(stop: boolean): AsyncGenerator<Progress, void, void> {

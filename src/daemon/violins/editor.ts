@@ -2,13 +2,15 @@
 import { expectedRunner } from '#core/run/claims.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { withGuests } from '#core/layout/doors.ts'
-import { errorData } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { findInherited, withInherited } from '#core/layout/inherited.ts'
 import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
 import { type Change, planChanges, startedBy } from '#core/run/plan.ts'
 import { nameWarnings, planNotes } from '#core/run/plan-notes.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
+import type { Grant, ShareRole } from '#core/records/format/sharing-body.ts'
+import { describeLostParts, lostParts } from '#core/records/sharing/access.ts'
 import { isBasedOn, signedVersionOf } from '#core/records/lineage.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withoutWaiting, withStartOrder } from '#core/layout/start-order.ts'
@@ -17,6 +19,7 @@ import { type Placement, resolveTopology } from '#core/layout/resolve.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
+import type { ImageHash } from '#core/spec/image.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
@@ -37,7 +40,7 @@ import { DefinedMachines } from './defined-machines.ts'
 import { readersOf } from './outdated-hosts.ts'
 import { entityState } from '../status/show.ts'
 import { ownerRevocationError } from '../membership/own-revocation.ts'
-import { type Content, draftVersion, type DraftParts } from './version-draft.ts'
+import { type Content, draftCopy, draftVersion, type DraftParts } from './version-draft.ts'
 import type { Violins } from '../status/violins.ts'
 
 /** Time limit for sending a new version to a host. A host that takes longer is reported as unreachable. */
@@ -120,7 +123,12 @@ export class ViolinEditor {
     })
     if (refusal === null) return plan
     const { entity, host, reason } = refusal
-    const { message, remedy } = refusalError(this.#parts.peers.nameOf(host), entity, reason, owner.publicKey)
+    const { message, remedy } = refusalError(
+      this.#parts.peers.nameOf(host),
+      entity,
+      reason,
+      existing ?? { owner: owner.publicKey, sharing: null }
+    )
     return { ...plan, refused: { message, remedy } }
   }
 
@@ -164,6 +172,7 @@ export class ViolinEditor {
       yield { kind: 'warning', text: `${name} ${why}: ${later}` }
     }
     if (wait) yield* this.#parts.waiting.waitUntilRunning(violin, away, deadline, timeoutMs)
+    if (violin.sharing !== null) this.assertCurrent(violin)
     const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
     yield {
       kind: 'done',
@@ -177,10 +186,14 @@ export class ViolinEditor {
    * Changes a VIOLIN of this host's owner, one change at a time, and returns the result. Throws ViolinError
    * `not-owner`, `unknown-violin`, and what `edit` throws.
    */
-  change(name: string, edit: (spec: Spec, violin: ViolinView) => Spec | Promise<Spec>): Promise<ViolinView> {
+  change(
+    name: string,
+    edit: (spec: Spec, violin: ViolinView) => Spec | Promise<Spec>,
+    needed: ShareRole = 'owner'
+  ): Promise<ViolinView> {
     return this.#inTurn(async () => {
       for (;;) {
-        const current = this.#parts.violins.findOwned(name)
+        const current = this.#parts.violins.assertRole(this.#parts.violins.find(name), needed)
         const spec = await edit(current.spec as Spec, current)
         if (isDeepEqual(current.spec, spec)) return this.#acknowledge(current)
         if (this.#isCurrent(current)) return this.#publish(current, { spec, ended: null })
@@ -188,22 +201,57 @@ export class ViolinEditor {
     })
   }
 
-  /**
-   * Throws ViolinError `refused` if another host with this owner's key changed or deleted the VIOLIN after this
-   * version.
-   */
-  assertCurrent({ id, record }: ViolinView): void {
+  /** Signs a version with other grants. Throws ViolinError as {@link change}. */
+  grant(
+    id: ViolinId,
+    grantsOf: (violin: ViolinView) => readonly Grant[]
+  ): Promise<{ readonly before: ViolinView; readonly violin: ViolinView }> {
+    return this.#inTurn(async () => {
+      const before = this.#parts.violins.findOwned(id)
+      const violin = await this.#publish(before, { spec: before.spec as Spec, ended: null }, grantsOf(before))
+      return { before, violin }
+    })
+  }
+
+  /** Signs the current state of a shared VIOLIN again if `isNeeded`; returns whether it did. Throws ViolinError. */
+  copy(id: ViolinId, isNeeded: (violin: ViolinView) => boolean): Promise<boolean> {
+    return this.#inTurn(async () => {
+      const { host, records } = this.#parts
+      const violin = records.view.violins.get(id)
+      if (violin?.sharing == null || !isNeeded(violin)) return false
+      this.#assertOwnerValid(violin)
+      const { signer } = signingKeyFor(host.ownerKeys, violin)
+      await records.publish(draftCopy(this.#draftParts, violin, violin.sharing), signer)
+      return true
+    })
+  }
+
+  /** Throws ViolinError `refused` if another host replaced the change of this version, or deleted the VIOLIN. */
+  assertCurrent({ id, record, hash, sharing }: ViolinView): void {
     const now = this.#parts.records.view.violins.get(id)
-    if (now === undefined || now.record.hash === record.hash) return
-    if (now.spec === null || !isBasedOn(now.record, signedVersionOf(record))) throw conflictError(now)
+    if (now === undefined || now.hash === hash) return
+    if (now.spec === null) throw conflictError(now)
+    if (now.sharing === null) {
+      if (!isBasedOn(now.record, signedVersionOf(record))) throw conflictError(now)
+      return
+    }
+    const self = this.#parts.host.identity.id
+    const known = sharing === null ? [] : lostParts(sharing, self)
+    const lost = lostParts(now.sharing, self).filter((part) => !known.includes(part))
+    if (lost.length > 0)
+      throw new ViolinError(
+        'refused',
+        describeLostParts('this host', lost),
+        `see \`violin show ${now.name}\``
+      )
   }
 
   /**
    * Returns whether a version is still the current one. Another host with this owner's key may have signed a later
    * version meanwhile.
    */
-  #isCurrent({ id, record }: ViolinView): boolean {
-    return this.#parts.records.view.violins.get(id)?.record.hash === record.hash
+  #isCurrent({ id, hash }: ViolinView): boolean {
+    return this.#parts.records.view.violins.get(id)?.hash === hash
   }
 
   /** Accepts the current version: the loss of a version that was signed here is no longer reported. */
@@ -328,8 +376,11 @@ export class ViolinEditor {
       [...hosts]
         .filter((host) => host !== this.#parts.host.identity.id && this.#parts.peers.stateOf(host) !== 'left')
         .map(async (host) => {
+          // The creator of a shared VIOLIN stays a holder for ever.
           if (this.#parts.peers.isRevoked(host))
-            return `${this.#parts.peers.nameOf(host)} does not get the version: it was revoked`
+            return violin.sharing !== null && host === violin.ownerHost
+              ? null
+              : `${this.#parts.peers.nameOf(host)} does not get the version: it was revoked`
           try {
             await this.#parts.peers.connect(host)
             await this.#parts.records.sync.run(host, [violin.id], signal)
@@ -388,16 +439,25 @@ export class ViolinEditor {
       return place(candidates)
     }
     const first = place(hosts)
-    const readers = readersOf(first.spec, hosts, this.#parts.records.view.members)
+    const readers = readersOf(first.spec, hosts, this.#parts.records.view.members, existing?.sharing != null)
     const { placement, spec, changes } = readers.hosts === null ? first : place(readers.hosts)
     for (const { driver, image, files } of spec.entities)
       for (const file of files) fileChecks[driver]?.(file, image)
     await this.#parts.doors.assertPortsFree(existing?.id ?? null, spec)
     const away = new Map<string, string>()
     for (const [name, one] of placement.entities) if (one.away) away.set(name, one.why)
-    const notes = planNotes(topology, changes, inherited)
+    const notes = [...planNotes(topology, changes, inherited), ...this.#sharingNotes(existing)]
     const { quality = null } = placement
     return { existing, spec, changes, quality, skipped: readers.skipped, notes, away }
+  }
+
+  #sharingNotes(violin: ViolinView | null): string[] {
+    const { host, peers } = this.#parts
+    if (violin?.sharing == null) return []
+    const others = violin.ownerHosts.filter((one) => one !== host.identity.id).map((one) => peers.nameOf(one))
+    return others.length === 0
+      ? []
+      : [`${violin.name} also belongs to ${others.join(', ')}; the file replaces their earlier changes`]
   }
 
   /** Places the jetways that publish ports on this host. */
@@ -414,11 +474,14 @@ export class ViolinEditor {
     const named = [...this.#parts.records.view.violins.values()].filter(
       (violin) => violin.spec !== null && violin.name === name
     )
-    const mine = named.find((violin) => this.#parts.violins.isMine(violin))
-    const other = named[0]
-    if (mine === undefined && other !== undefined) return this.#parts.violins.assertOwned(other)
-    if (mine === undefined) this.#parts.records.unread.assertReadable(name)
-    return mine ?? null
+    const { violins, records } = this.#parts
+    const preferred = violins.preferred(named)
+    // Any member can share a VIOLIN of the same name with this host, and must not get the file in this way.
+    if (preferred.length > 1 && !preferred.some((one) => violins.isCreator(one))) violins.find(name)
+    const existing = preferred[0] ?? named[0]
+    if (existing !== undefined) return violins.assertRole(existing, 'owner', 'choose another name')
+    records.unread.assertReadable(name)
+    return null
   }
 
   #formatPlan(topology: Topology, planned: Planned): Plan {
@@ -436,14 +499,29 @@ export class ViolinEditor {
     }
   }
 
+  /** Permits a shared VIOLIN to use the images that this host puts into it: at first all, then those of each change. */
+  #shareImages({ id, spec: former, sharing }: ViolinView, spec: Spec | null): Promise<void> {
+    const imagesOf = (one: Spec | null): ImageHash[] =>
+      one?.entities.flatMap(({ image }) => image.hash ?? []) ?? []
+    const known = new Set(sharing === null ? [] : imagesOf(former))
+    return this.#parts.images.share(id, new Set(imagesOf(spec).filter((image) => !known.has(image))))
+  }
+
   /** Signs and stores a version, or the deletion. Throws ViolinError `refused` if another version outranks it. */
-  async #publish(before: ViolinView | null, content: Content): Promise<ViolinView> {
+  async #publish(
+    before: ViolinView | null,
+    content: Content,
+    grants?: readonly Grant[]
+  ): Promise<ViolinView> {
     this.#assertOwnerValid(before)
-    const draft = draftVersion(this.#draftParts, before, content)
+    const draft = draftVersion(this.#draftParts, before, content, grants)
+    if (before !== null && draft.body.sharing !== undefined) await this.#shareImages(before, content.spec)
     const { signer } = signingKeyFor(this.#parts.host.ownerKeys, before)
     const record = await this.#parts.records.publish(draft, signer)
     const violin = this.#parts.records.view.violins.get(record.key as ViolinId) as ViolinView
-    if (violin.record.hash !== record.hash && content.spec !== null) throw conflictError(violin)
+    const isInForce = (violin.sharing?.records ?? [violin.record]).some(({ hash }) => hash === record.hash)
+    if (!isInForce && content.spec !== null) throw conflictError(violin)
+    if (before !== null && violin.sharing !== null && content.spec !== null) this.assertCurrent(before)
     this.#parts.eventLog.add(
       content.spec === null ? 'deleted' : before === null ? 'created' : 'changed',
       violin,

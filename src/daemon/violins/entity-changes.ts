@@ -33,7 +33,7 @@ export class EntityChanges {
   async link(request: Parameters<Service['link']>[0]): ReturnType<Service['link']> {
     const { changes, statuses } = this.#parts
     const deadline = AbortSignal.timeout(request.timeoutMs)
-    const violin = await changes.change(request.violin, (spec) => withLink(spec, request))
+    const violin = await changes.change(request.violin, (spec) => withLink(spec, request), 'operator')
     const entity = entityOf(violin.spec as Spec, request.entity)
     void changes.distributeInBackground(violin)
     for await (const latest of statuses.follow(entity.hosts, violin.id, deadline)) {

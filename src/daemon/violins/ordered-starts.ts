@@ -6,6 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { withoutWaiting, waitingIn } from '#core/layout/start-order.ts'
+import { entityPart } from '#core/records/sharing/parts.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Records } from '../records/records.ts'
@@ -54,19 +56,25 @@ export class OrderedStarts {
   #update(): void {
     const { violins } = this.#parts.records.view
     for (const [id, { hash, abort }] of this.#watches) {
-      if (violins.get(id)?.record.hash === hash) continue
+      if (violins.get(id)?.hash === hash) continue
       abort.abort()
       this.#watches.delete(id)
     }
     for (const violin of violins.values()) {
-      // Several hosts can have the owner's key. Only the one that signed this version continues it.
-      if (violin.ownerHost !== this.#parts.self || this.#watches.has(violin.id)) continue
-      if (waitingIn(violin.spec).length === 0) continue
+      if (this.#watches.has(violin.id) || this.#waitingIn(violin).length === 0) continue
       const abort = new AbortController()
-      this.#watches.set(violin.id, { hash: violin.record.hash, abort })
+      this.#watches.set(violin.id, { hash: violin.hash, abort })
       const watch = this.#watch(violin, abort.signal).finally(() => this.#running.delete(watch))
       this.#running.add(watch)
     }
+  }
+
+  /** Returns the waiting entities that this host starts. Of several owners, only the one that signed an entity does. */
+  #waitingIn({ spec, sharing, ownerHost, ownerHosts }: ViolinView): readonly SpecEntity[] {
+    return waitingIn(spec).filter(({ name }) => {
+      const signer = sharing?.history.stamps.get(entityPart(name))?.host
+      return (ownerHosts.find((host) => host === signer) ?? ownerHost) === this.#parts.self
+    })
   }
 
   /** Runs until `signal` aborts, which the next version causes. Never rejects. */
@@ -88,12 +96,12 @@ export class OrderedStarts {
   async #startNext(violin: ViolinView, signal: AbortSignal): Promise<void> {
     const { statuses, changes } = this.#parts
     for await (const latest of statuses.follow(hostsOf(violin), violin.id, signal)) {
-      const ready = waitingIn(violin.spec).filter((entity) => awaitedBy(violin, entity, latest).length === 0)
+      const ready = this.#waitingIn(violin).filter((entity) => awaitedBy(violin, entity, latest).length === 0)
       if (ready.length === 0) continue
       const names = new Set(ready.map(({ name }) => name))
       // A later version may restart the awaited entities.
-      const changed = await changes.change(violin.id, (spec, { record }) =>
-        record.hash === violin.record.hash ? withoutWaiting(spec, names) : spec
+      const changed = await changes.change(violin.id, (spec, { hash }) =>
+        hash === violin.hash ? withoutWaiting(spec, names) : spec
       )
       return void changes.distributeInBackground(changed)
     }

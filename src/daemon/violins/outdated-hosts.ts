@@ -18,9 +18,10 @@ export interface Readers {
 export function readersOf(
   spec: Spec,
   hosts: readonly PlacementHost[],
-  members: ReadonlyMap<HostId, Member>
+  members: ReadonlyMap<HostId, Member>,
+  isShared = false
 ): Readers {
-  const { version, words } = recordVersionOf(spec)
+  const { version, words } = recordVersionOf(spec, undefined, isShared)
   const isOutdated = ({ id }: PlacementHost): boolean => {
     const body = members.get(id)?.body
     return body !== undefined && !readsFormat(body, 'record', version)

@@ -4,7 +4,11 @@
  */
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
+import { type Limits, ownerRefusal } from '#core/layout/limits.ts'
+import { grantedRole, hostAsOwner } from '#core/records/sharing/access.ts'
+import { includesRole } from '#core/records/sharing/grants.ts'
+import type { ViolinView } from '#core/records/view.ts'
 import { type CaptureRequest, type SessionRequest } from '#core/base/session.ts'
 import { sessionRequest } from '#api/requests.ts'
 import { splice } from '#api/splice.ts'
@@ -26,14 +30,16 @@ export class Sessions {
   readonly #slices: Slices
   readonly #mesh: Mesh
   readonly #verifier: RequestVerifier
+  readonly #limits: () => Limits
 
-  constructor(host: Host, records: Records, slices: Slices, mesh: Mesh) {
+  constructor(host: Host, records: Records, slices: Slices, mesh: Mesh, limits: () => Limits) {
+    this.#limits = limits
     this.#host = host
     this.#records = records
     this.#slices = slices
     this.#mesh = mesh
     this.#verifier = new RequestVerifier(host.identity.id, records)
-    mesh.serveStream('session', (stream) => void this.#serve(stream))
+    mesh.serveStream('session', (stream, from) => void this.#serve(stream, from))
   }
 
   /** Opens a session on `host`; requests to other hosts are signed with this host's owner key. Throws ViolinError. */
@@ -59,14 +65,33 @@ export class Sessions {
     return slice.session({ ...request, violin })
   }
 
-  async #serve(stream: Duplex): Promise<void> {
+  async #serve(stream: Duplex, from: HostId): Promise<void> {
     try {
       const line = await firstLine(stream, answerTimeout(openTimeoutMs))
-      const { violin, request } = this.#verifier.verify('session', parseHeader(line), sessionRequest)
+      const signed = parseHeader(line)
+      const sender = { host: from, needs: 'operator' } as const
+      const { violin, request } = this.#verifier.verify('session', signed, sessionRequest, sender)
+      const current = this.#records.view.violins.get(violin) as ViolinView
+      if (!current.founding.owners.includes(signed.owner as PublicKey)) this.#guard(stream, current, from)
       splice(stream, await this.#openLocal(violin, request))
     } catch (error: unknown) {
       failSession(stream, error)
     }
+  }
+
+  /** Ends the session of a host when it loses its role. Throws ViolinError if this host's settings exclude that host. */
+  #guard(stream: Duplex, violin: ViolinView, host: HostId): void {
+    if (ownerRefusal(hostAsOwner(violin, this.#records.view, host), this.#limits()) !== null)
+      throw new ViolinError(
+        'refused',
+        `the settings of ${this.#host.identity.name} do not permit this host`,
+        'ask its operator, or move the machine to another host'
+      )
+    const unlisten = this.#records.onChange(() => {
+      const current = this.#records.view.violins.get(violin.id)
+      if (current === undefined || !includesRole(grantedRole(current, host), 'operator')) stream.destroy()
+    })
+    stream.once('close', unlisten)
   }
 }
 

@@ -7,10 +7,14 @@ import { losesUnknownFields, recordVersionOf } from '#core/records/format/versio
 import { nextLineage } from '#core/records/lineage.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
 import { maxLifetimeMs, maxVersion, packedIfLarge, type ViolinDraft } from '#core/records/record.ts'
+import type { Grant, Sharing } from '#core/records/format/sharing-body.ts'
+import { currentSharing, nextSharing } from '#core/records/sharing/access.ts'
+import { signCreator } from '#core/records/sharing/grants.ts'
+import type { SharedState } from '#core/records/sharing/shared-state.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withKeptPlaces } from '#core/run/kept-files.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
-import { readsFormat } from '#core/spec/capabilities.ts'
+import { hostCapabilities, readsFormat } from '#core/spec/capabilities.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Host } from '../peers/host.ts'
@@ -31,12 +35,13 @@ export interface DraftParts {
 
 /**
  * Returns the next version, or the deletion, before it is signed. Throws ViolinError `refused` if no higher version
- * exists, or if the version would drop settings of a newer release.
+ * exists, or if the version would drop settings of a newer release. `grants` replace the current ones.
  */
 export function draftVersion(
   { host, records, peers }: DraftParts,
   before: ViolinView | null,
-  content: Content
+  content: Content,
+  grants?: readonly Grant[]
 ): ViolinDraft {
   if (before?.spec != null && content.spec !== null && losesUnknownFields(before.spec, content.spec))
     throw new ViolinError(
@@ -49,13 +54,18 @@ export function draftVersion(
   const id = violinIdOf(founding, crypto)
   const { now } = records
   const next = records.nextVersion('violin', signer.publicKey, id)
-  const version = Math.max(before?.version ?? 0, next - 1) + 1
+  // In a shared VIOLIN, the version of a record only orders the records of one key.
+  const version = before?.sharing == null ? Math.max(before?.version ?? 0, next - 1) + 1 : next
   if (version > maxVersion && content.spec !== null)
     throw new ViolinError(
       'refused',
       `${content.spec.name} already has the highest version, ${maxVersion}`,
       'delete it and apply it again; if you did not sign that many versions, your owner key was stolen (docs/guides/keys.md)'
     )
+  const shown = before?.sharing == null ? version : before.version + 1
+  const spec = content.spec === null ? null : withKeptPlaces(content.spec, shown, before)
+  const sharing = before === null ? null : sharingAfter(host, before, spec, grants)
+  const former = before?.sharing == null ? before?.record : records.set.get('violin', signer.publicKey, id)
   const draft: ViolinDraft = {
     kind: 'violin',
     // A deletion outranks every version.
@@ -65,8 +75,9 @@ export function draftVersion(
     body: {
       founding,
       ...content,
-      ...(content.spec === null ? {} : { spec: withKeptPlaces(content.spec, version, before) }),
-      ...(before === null ? {} : { upon: nextLineage(before.record) })
+      spec,
+      ...(former == null ? {} : { upon: nextLineage(former) }),
+      ...(sharing === null ? {} : { sharing })
     } as ViolinBody,
     chain: ownerChain
   }
@@ -75,27 +86,70 @@ export function draftVersion(
   return packed
 }
 
+/** Returns the field `sharing` of the next version; null: the VIOLIN is not shared. */
+function sharingAfter(
+  { identity }: Host,
+  before: ViolinView,
+  spec: Spec | null,
+  grants?: readonly Grant[]
+): Sharing | null {
+  const current = before.sharing === null ? null : currentSharing(before.sharing)
+  const next = grants ?? current?.grants
+  if (next === undefined) return null
+  const creator = current?.creator ?? signCreator(before.id, identity.host)
+  return nextSharing(before, identity.id, spec, { creator, grants: next })
+}
+
+/** Returns a record that repeats the state of a shared VIOLIN. It is no change, so the VIOLIN keeps its version. */
+export function draftCopy(
+  { host, records }: DraftParts,
+  violin: ViolinView,
+  sharing: SharedState
+): ViolinDraft {
+  const { id, founding, spec, ended } = violin
+  const { signer, chain } = signingKeyFor(host.ownerKeys, violin)
+  const former = records.set.get('violin', signer.publicKey, id)
+  const upon = former === null ? {} : { upon: nextLineage(former) }
+  const { now } = records
+  const draft: ViolinDraft = {
+    kind: 'violin',
+    version: records.nextVersion('violin', signer.publicKey, id),
+    issuedAt: now,
+    expiresAt: Math.min(now + maxLifetimeMs.violin, chain.endsAt) as WallTime,
+    body: { founding, spec, ended, ...upon, sharing: currentSharing(sharing) } as ViolinBody,
+    chain
+  }
+  return packedIfLarge(draft, signer.publicKey, crypto)
+}
+
 /**
  * Throws ViolinError `refused` if a host that keeps the VIOLIN's records, now or after the change, could not read the
  * new version.
  */
 function assertReadable(
   { host, records, peers }: DraftParts,
-  { spec, packed }: ViolinBody,
+  { spec, packed, sharing }: ViolinBody,
   existing: ViolinView | null
 ): void {
   if (spec === null) return
-  const { version, words } = recordVersionOf(spec, packed)
+  const { version, words } = recordVersionOf(spec, packed, sharing !== undefined)
   const { members } = records.view
   const { signer } = signingKeyFor(host.ownerKeys, existing)
   const owners = hostsOfOwner(records.set.tree('hosts'), signer.publicKey)
-  const holders = new Set([...namedHosts(spec), ...owners, ...(existing?.holders ?? [])])
+  const granted = (sharing?.grants ?? []).flatMap(({ to, role }) => (role === null ? [] : [to]))
+  const holders = new Set([...namedHosts(spec), ...owners, ...granted, ...(existing?.holders ?? [])])
   const outdated = [...holders].filter((holder) => {
     const body = members.get(holder)?.body
     return holder !== host.identity.id && body !== undefined && !readsFormat(body, 'record', version)
   })
   if (outdated.length === 0) return
   const names = outdated.map((holder) => peers.nameOf(holder)).join(', ')
+  if (sharing !== undefined)
+    throw new ViolinError(
+      'refused',
+      `${names} would not understand ${words[0]}`,
+      `upgrade violin there, or use only hosts of release ${hostCapabilities.sharedViolins.release} for ${spec.name}`
+    )
   throw new ViolinError(
     'refused',
     `${names} would not understand ${words.join(', ')}`,

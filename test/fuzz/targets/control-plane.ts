@@ -103,6 +103,7 @@ import {
   violinId,
   violinRecord
 } from '../../core/records/records.ts'
+import { Replica } from '../../core/records/shared.ts'
 import { type Target, bytesOf, same, text } from '../target.ts'
 
 const first = founder()
@@ -112,6 +113,10 @@ const third = join(token, 'third', witnessOf(second))
 const founding = foundingOf(first.owner.publicKey, second.owner.publicKey)
 const violin = violinId(founding)
 const ids = [first, second, third].map(({ chain }) => chain.host as HostId)
+const [creator, coOwner] = [new Replica(first), new Replica(third)]
+creator.sign({ founding, spec: specOn(ids), ended: null })
+/** Only hosts that announce `sharedViolins` get these. */
+const shared = [creator.share(coOwner, 'owner'), coOwner.pull(creator).change(specOn(ids.slice(1)))]
 const records = [
   hostRecord(first),
   hostRecord(second, { name: 'beta' }),
@@ -160,6 +165,7 @@ const record = (name: string, judge: Crypto, samples: readonly Uint8Array[], wei
     'core/records/set.ts merge',
     'core/records/format/bodies.ts bodyFromWire',
     'core/records/format/spec-body.ts specFromWire',
+    'core/records/format/sharing-body.ts sharingFromWire',
     'core/records/format/host-list.ts hostsFromWire'
   ],
   form: 'cbor',
@@ -682,7 +688,7 @@ export const controlPlane: readonly Target[] = [
   record(
     'record of a liar',
     gullible,
-    records.map(({ bytes }) => evened(bytes)),
+    [...records, ...shared].map(({ bytes }) => evened(bytes)),
     8
   ),
   packedSpec,

@@ -25,6 +25,7 @@ import {
 } from '../../base/cbor.ts'
 import { type HandoverBody, handoverFromWire, handoverToWire } from './handover-body.ts'
 import { hostsFromWire, hostsToWire } from './host-list.ts'
+import { type Sharing, sharingFromWire, sharingToWire } from './sharing-body.ts'
 import { specFromWire, specToWire } from './spec-body.ts'
 import { packSpec, unpackSpec } from './packed-spec.ts'
 import { specLimits } from '../../spec/limits.ts'
@@ -101,6 +102,8 @@ export type ViolinBody = {
   readonly upon?: readonly LineageEntry[]
   /** Whether the record lists only the differences between entities, to have space for more (packed-spec.ts). */
   readonly packed?: true
+  /** Absent: it was never shared. */
+  readonly sharing?: Sharing
   readonly unknown?: UnknownFields
 } & ({ readonly spec: Spec; readonly ended: null } | { readonly spec: null; readonly ended: Tombstone })
 
@@ -208,6 +211,7 @@ const toWire: { readonly [K in RecordKind]: (body: Bodies[K]) => unknown } = {
   violin: (body) => ({
     ...body.unknown,
     ...(body.packed === true ? { packed: true } : {}),
+    ...(body.sharing === undefined ? {} : { sharing: sharingToWire(body.sharing) }),
     founding: foundingToWire(body.founding),
     spec:
       body.spec === null
@@ -318,12 +322,13 @@ function violinFromWire(value: unknown): ViolinBody {
   const { fields: wire, unknown = {} } = readExtensibleMap(value, 'violin', ['founding', 'spec', 'ended'])
   const founding = foundingFromWire(wire.founding)
   // The first version of a VIOLIN is based on no other one, so it has no `upon` field.
-  const { upon: lineage, packed, ...others } = unknown
+  const { upon: lineage, packed, sharing, ...others } = unknown
   const isPacked = Object.hasOwn(unknown, 'packed')
   if (isPacked && (packed !== true || wire.spec === null)) throw new MalformedDataError('packed is not valid')
   const optionalFields = {
     ...(isPacked ? { packed: true as const } : {}),
     ...(Object.hasOwn(unknown, 'upon') ? { upon: uponFromWire(lineage) } : {}),
+    ...(Object.hasOwn(unknown, 'sharing') ? { sharing: sharingFromWire(sharing) } : {}),
     ...(Object.keys(others).length > 0 ? { unknown: others } : {})
   }
   if (wire.ended === null) {

@@ -13,12 +13,14 @@ import { containerWords, entityWords, lanWords, violinWords } from '../../spec/w
  */
 export function recordVersionOf(
   spec: Spec,
-  packed?: true
+  packed?: true,
+  isShared = false
 ): { readonly version: number; readonly words: readonly string[] } {
   const needs = [
     ...spec.lans.flatMap((lan) => needsOfWords(lanWords, lan, ` of ${lan.name}`)),
     ...spec.entities.flatMap(needsOfEntity),
     ...needsOfWords(violinWords, spec, ''),
+    ...(isShared ? [{ version: hostCapabilities.sharedViolins.version, word: 'a shared VIOLIN' }] : []),
     ...(packed === true
       ? [{ version: hostCapabilities.packedRecords.version, word: 'a record of this size' }]
       : [])

@@ -1,0 +1,167 @@
+/** Gives and withdraws the roles of hosts in a VIOLIN. */
+import * as z from 'zod'
+import { ViolinError } from '#core/base/errors.ts'
+import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
+import { isHostId } from '#core/admission/host-id.ts'
+import { type Limits, newOwnerRefusal } from '#core/layout/limits.ts'
+import { type Grant, maxSharedHosts, type ShareRole } from '#core/records/format/sharing-body.ts'
+import { hostsOfOwner } from '#core/records/owners.ts'
+import { grantedHosts, grantedRole, hostAsOwner, ownersOf } from '#core/records/sharing/access.ts'
+import { includesRole, resolveRoles, withRole } from '#core/records/sharing/grants.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { namedHosts } from '#core/run/reconcile.ts'
+import type { Spec } from '#core/spec/spec.ts'
+import type { Service } from '#api/contract.ts'
+import type { Progress } from '#api/results.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import { text } from '#slice/status.ts'
+import { jsonProtocol } from '../local/wire.ts'
+import type { Host } from '../peers/host.ts'
+import { ownerKeyFor } from '../peers/owner-keys.ts'
+import { findMember, type Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { Violins } from '../status/violins.ts'
+import type { ViolinEditor } from './editor.ts'
+
+const askTimeoutMs = 5_000
+
+/** Asks a host whether its settings would stop a part of a VIOLIN that has a further owner. */
+const ownerCheck = jsonProtocol(
+  'owner-check',
+  z.strictObject({ violin: z.string().regex(hex256), host: z.string().refine(isHostId) }),
+  z.strictObject({ refusal: text.nullable() })
+)
+
+export interface SharingParts {
+  readonly host: Host
+  readonly records: Records
+  readonly peers: Peers
+  readonly mesh: Mesh
+  readonly violins: Violins
+  readonly changes: ViolinEditor
+  readonly limits: () => Limits
+}
+
+export class Sharing {
+  readonly #parts: SharingParts
+
+  constructor(parts: SharingParts) {
+    this.#parts = parts
+    ownerCheck.serve(parts.mesh, ({ violin: id, host }, from) => {
+      const violin = parts.records.view.violins.get(id as ViolinId)
+      const isOwner = violin?.ownerHosts.includes(from) === true
+      return Promise.resolve({ refusal: isOwner ? this.#refusalHere(violin, host as HostId) : null })
+    })
+  }
+
+  /** Sets the role of a host; null withdraws it. Throws ViolinError. */
+  async *share({
+    name,
+    host: hostName,
+    role
+  }: Parameters<Service['share']>[0]): AsyncGenerator<Progress, void, void> {
+    const { violins, changes, peers } = this.#parts
+    const known = violins.findOwned(name)
+    const to = this.#findHost(known, hostName, role)
+    const called = peers.nameOf(to)
+    if (grantedRole(known, to) === role)
+      return yield {
+        kind: 'done',
+        text: `${called} ${role === null ? 'has no role' : `is already ${role}`} in ${known.name}`
+      }
+    if (role === 'owner') await this.#assertPermitted(known, to)
+    // A change that arrives after the new grant is discarded, so fetch the changes first.
+    if (includesRole(grantedRole(known, to), 'operator')) {
+      for await (const _ of changes.distribute(known)) continue
+      if (!peers.isConnected(to) && !peers.isFormerMember(to))
+        yield { kind: 'warning', text: `${called} is unreachable: changes that only it has are discarded` }
+    }
+    const { before, violin } = await changes.grant(known.id, (current) => this.#grants(current, to, role))
+    yield* changes.distribute(violin, before)
+    for (const host of grantedHosts(before.sharing))
+      if (host !== to && grantedRole(violin, host) === null)
+        yield {
+          kind: 'warning',
+          text: `${peers.nameOf(host)} loses its role, too, because it came from ${called}`
+        }
+    yield {
+      kind: 'done',
+      text: `${called} ${role === null ? 'has no role' : `is ${role}`} in ${violin.name}`
+    }
+  }
+
+  /** Finds a member, or a former member that still has a role. */
+  #findHost(violin: ViolinView, nameOrId: string, role: ShareRole | null): HostId {
+    const { peers, records } = this.#parts
+    const former = grantedHosts(violin.sharing).find(
+      (host) => peers.isFormerMember(host) && [host, peers.nameOf(host)].includes(nameOrId)
+    )
+    const to = (role === null ? former : undefined) ?? findMember(nameOrId, records).id
+    const hasKey = hostsOfOwner(records.set.tree('hosts'), violin.owner).includes(to)
+    if ((hasKey || to === violin.ownerHost) && (role !== null || grantedRole(violin, to) === null))
+      throw new ViolinError(
+        'refused',
+        `${peers.nameOf(to)} has the key that created ${violin.name}, and stays its owner`,
+        'choose another host; only `violin revoke` removes that one'
+      )
+    if (role !== null && peers.isFormerMember(to))
+      throw new ViolinError('unknown-host', `${peers.nameOf(to)} is no longer a member`, 'see `violin hosts`')
+    return to
+  }
+
+  #grants(violin: ViolinView, to: HostId, role: ShareRole | null): readonly Grant[] {
+    const { host, peers } = this.#parts
+    const founders = violin.founding.owners
+    const roles = violin.sharing?.roles ?? resolveRoles(founders, [])
+    if (!roles.grants.has(to) && roles.grants.size >= maxSharedHosts)
+      throw new ViolinError(
+        'refused',
+        `${violin.name} was already shared with ${maxSharedHosts} hosts`,
+        'create the VIOLIN again, which forgets withdrawn roles (docs/reference/limits.md)'
+      )
+    const issuer = ownerKeyFor(host.ownerKeys, violin)?.signer ?? host.identity.host
+    const grants = withRole({ id: violin.id, founders, roles }, issuer, to, role)
+    if (grants !== null) return grants
+    const seniors = violin.ownerHosts.slice(0, violin.ownerHosts.indexOf(to))
+    throw new ViolinError(
+      'not-owner',
+      `only an earlier owner of ${violin.name} can change the role of ${peers.nameOf(to)}`,
+      `run the command on ${seniors.map((one) => peers.nameOf(one)).join(' or ')}`
+    )
+  }
+
+  /** Throws ViolinError `refused` if a reachable host would stop its part of the VIOLIN because of a new owner. */
+  async #assertPermitted(violin: ViolinView, owner: HostId): Promise<void> {
+    const { host: own, mesh, peers } = this.#parts
+    const hosts = namedHosts(violin.spec as Spec)
+    await peers.connectNamed(hosts)
+    const question = { violin: violin.id, host: owner }
+    const signal = answerTimeout(askTimeoutMs)
+    const refusals = await Promise.all(
+      hosts.map(async (host) =>
+        host === own.identity.id
+          ? this.#refusalHere(violin, owner)
+          : ((await ownerCheck.ask(mesh, host, question, signal).catch(() => null))?.refusal ?? null)
+      )
+    )
+    const index = refusals.findIndex((refusal) => refusal !== null)
+    if (index < 0) return
+    const [where, who] = [peers.nameOf(hosts[index] as HostId), peers.nameOf(owner)]
+    throw new ViolinError(
+      'refused',
+      `with ${who} as an owner, ${where} would stop a part of ${violin.name}: ${refusals[index]}`,
+      `permit ${who} on ${where} (docs/guides/sharing.md), or give it the role operator`
+    )
+  }
+
+  #refusalHere(violin: ViolinView, owner: HostId): string | null {
+    const { host, records, limits } = this.#parts
+    const self = host.identity.id
+    const jetways = (violin.spec?.entities ?? []).flatMap(({ hosts, jetway }) =>
+      hosts.includes(self) && jetway?.enabled === true ? [jetway] : []
+    )
+    const added = owner === self ? [] : [hostAsOwner(violin, records.view, owner)]
+    return newOwnerRefusal(ownersOf(violin, records.view, self), added, jetways, limits())
+  }
+}
