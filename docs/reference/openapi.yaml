@@ -317,6 +317,160 @@ paths:
                     description: "`{ owner: string; text: string }`"
         4XX:
           $ref: "#/components/responses/Failed"
+  /storedState:
+    post:
+      operationId: storedState
+      summary: Returns the part of the store that belongs into a recovery file
+      description: Returns the part of the store that belongs into a recovery file. It contains no keys.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties: {}
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    description: "`StoredState`"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /succeed:
+    post:
+      operationId: succeed
+      summary: Makes this host the successor of the host in a recovery file
+      description: Makes this host the successor of the host in a recovery file. `file` names it in errors.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                file:
+                  type: string
+                  maxLength: 4096
+                content:
+                  type: object
+                  properties:
+                    writtenAt:
+                      type: string
+                      format: date-time
+                      pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
+                    identity:
+                      type: object
+                      propertyNames:
+                        type: string
+                        pattern: ^[a-z][\w.-]{0,99}$
+                      additionalProperties:
+                        type: string
+                        format: base64
+                        contentEncoding: base64
+                        pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                    settings:
+                      type: object
+                      propertyNames:
+                        type: string
+                      additionalProperties: {}
+                    entries:
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          section:
+                            type: string
+                            minLength: 1
+                            maxLength: 256
+                          key:
+                            type: string
+                            pattern: ^[ -~]{1,512}$
+                          value:
+                            type: string
+                            format: base64
+                            contentEncoding: base64
+                            pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                        required:
+                          - section
+                          - key
+                          - value
+                    violins:
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          id:
+                            type: string
+                            pattern: ^[0-9a-f]{64}$
+                          records:
+                            type: array
+                            items:
+                              type: string
+                              format: base64
+                              contentEncoding: base64
+                              pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                        required:
+                          - id
+                          - records
+                  required:
+                    - writtenAt
+                    - identity
+                    - settings
+                    - entries
+                    - violins
+              required:
+                - file
+                - content
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    description: "`Succession`"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /restoredViolins:
+    post:
+      operationId: restoredViolins
+      summary: Asks members to confirm the VIOLINs of a recovery file, and returns which of them still wait
+      description: Asks members to confirm the VIOLINs of a recovery file, and returns which of them still wait.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties: {}
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    description: "`RestoredViolins`"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /plan:
     post:
       operationId: plan

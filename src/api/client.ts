@@ -17,7 +17,7 @@ import { cancellable } from './cancellable.ts'
 import {
   type Method,
   encodeBody,
-  maxBodyBytes,
+  bodyLimitOf,
   methods,
   methodPath,
   sessionUpgrade,
@@ -128,7 +128,7 @@ function post(daemon: Daemon, method: Method, request: unknown): Promise<Incomin
   return new Promise((resolve, reject) => {
     const { path } = daemon
     const body = encodeBody(request)
-    if (Buffer.byteLength(body) > maxBodyBytes) throw errorFrom(tooLarge())
+    if (Buffer.byteLength(body) > bodyLimitOf(method)) throw errorFrom(tooLarge())
     const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }
     const outgoing = httpRequest(
       { ...ownConnection, socketPath: path, path: methodPath(method), method: 'POST', headers },

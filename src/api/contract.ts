@@ -9,6 +9,7 @@ import type { LinkField } from '#core/spec/link.ts'
 import type { CaptureTarget, CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
+import type { Recovery, RestoredViolins, StoredState, Succession } from './recovery.ts'
 import type {
   About,
   HostRow,
@@ -83,6 +84,12 @@ export interface Service {
     readonly undo?: boolean
     readonly everywhere?: boolean
   }): Promise<{ readonly owner: string; readonly text: string }>
+  /** Returns the part of the store that belongs into a recovery file. It contains no keys. */
+  storedState(request: Record<string, never>): Promise<StoredState>
+  /** Makes this host the successor of the host in a recovery file. `file` names it in errors. */
+  succeed(request: { readonly file: string; readonly content: Recovery }): Promise<Succession>
+  /** Asks members to confirm the VIOLINs of a recovery file, and returns which of them still wait. */
+  restoredViolins(request: Record<string, never>): Promise<RestoredViolins>
   /** Returns what `apply` would change. */
   plan(request: { readonly topology: Topology; readonly update?: boolean }): Promise<Plan>
   /**

@@ -14,6 +14,14 @@ type AnswerKind<M extends Method> = ReturnType<Service[M]> extends AsyncIterable
 /** Longest request body, bytes: a topology with all of its files, in JSON. */
 export const maxBodyBytes: number = 1024 * 1024
 
+/** Largest content of a recovery file, as JSON. */
+export const maxRecoveryBytes: number = 64 * 1024 * 1024
+
+/** Returns the longest request body of a method, bytes. */
+export function bodyLimitOf(method: Method): number {
+  return method === 'succeed' ? maxRecoveryBytes + maxBodyBytes : maxBodyBytes
+}
+
 /** Whether each method answers with a single value or with a stream of rows. */
 export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   about: 'value',
@@ -25,6 +33,9 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   admins: 'value',
   revoke: 'value',
   refuse: 'value',
+  storedState: 'value',
+  succeed: 'value',
+  restoredViolins: 'value',
   plan: 'value',
   apply: 'stream',
   topology: 'value',

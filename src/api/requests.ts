@@ -4,6 +4,7 @@ import { shareRoles } from '#core/records/format/sharing-body.ts'
 import { drivers, machineDrivers } from '#core/spec/drivers.ts'
 import { maxPublishedPorts } from '#core/spec/published-port.ts'
 import type { Shape } from '#core/base/fields.ts'
+import { hex256 } from '#core/base/ids.ts'
 import { type LinkParameter, linkParameters, type LinkSettings } from '#core/spec/link.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import {
@@ -18,6 +19,7 @@ import {
 import { containerWords, entityWords, lanWords, placementWords, violinWords } from '#core/spec/words.ts'
 import type { NetworkOptions } from './contract.ts'
 import { maxBodyBytes, type Method, type Request } from './methods.ts'
+import type { Recovery, StoredState } from './recovery.ts'
 import { wordSchemas } from './words.ts'
 
 /**
@@ -41,6 +43,24 @@ const bytes = z
   .base64()
   .max(maxBodyBytes)
   .transform((text) => new Uint8Array(Buffer.from(text, 'base64')))
+
+/** Names of the files of `identity/` in a recovery file. None can lead out of the folder. */
+export const identityFileName: RegExp = /^[a-z][\w.-]{0,99}$/
+
+const storedStateFields = {
+  entries: z.array(z.object({ section: name, key: z.string().regex(/^[ -~]{1,512}$/), value: z.base64() })),
+  violins: z.array(z.object({ id: z.string().regex(hex256), records: z.array(z.base64()) }))
+} satisfies Shape<StoredState>
+
+export const storedState: z.ZodType<StoredState> = z.object(storedStateFields)
+
+/** The content of a recovery file. Fields of newer releases are ignored. */
+export const recovery: z.ZodType<Recovery> = z.object({
+  writtenAt: z.iso.datetime(),
+  identity: z.record(z.string().regex(identityFileName), z.base64()),
+  settings: z.record(z.string(), z.unknown()),
+  ...storedStateFields
+} satisfies Shape<Recovery>)
 
 const linkNumber = (parameter: LinkParameter): z.ZodExactOptional<z.ZodInt> =>
   z.int().min(0).max(linkParameters[parameter].max).exactOptional()
@@ -143,6 +163,11 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   } satisfies Shape<Request<'invite'>>),
   cancelInvite: z.strictObject({ token: z.string().max(65_536) } satisfies Shape<Request<'cancelInvite'>>),
   admins: z.strictObject({ add: name.exactOptional() } satisfies Shape<Request<'admins'>>),
+  storedState: noFields,
+  succeed: z.strictObject({ file: z.string().max(4_096), content: recovery } satisfies Shape<
+    Request<'succeed'>
+  >),
+  restoredViolins: noFields,
   revoke: z.strictObject({
     host: name,
     andBelow: z.boolean().exactOptional(),

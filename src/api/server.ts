@@ -17,6 +17,7 @@ import type { Service } from './contract.ts'
 import {
   type Method,
   encodeBody,
+  bodyLimitOf,
   maxBodyBytes,
   methods,
   methodPath,
@@ -118,7 +119,7 @@ async function isServed(path: string): Promise<boolean> {
 
 function route(app: FastifyInstance, method: Method, service: Service, streams: Set<Readable>): void {
   const stream = methods[method] === 'stream'
-  app.post(methodPath(method), async (request, reply) => {
+  app.post(methodPath(method), { bodyLimit: bodyLimitOf(method) }, async (request, reply) => {
     const parsed = requests[method].safeParse(request.body)
     if (!parsed.success) {
       const where = parsed.error.issues[0]

@@ -1,6 +1,7 @@
 /** The tasks that the daemon's program does without a running daemon: their options and their results. */
 import type { HostId, PublicKey } from '#core/base/ids.ts'
 import type { ImageHash } from '#core/spec/image.ts'
+import type { BackupResult, Recovery, RecoverySummary, StoredState } from './recovery.ts'
 
 export interface Tasks {
   init: [FoundOptions, Founded]
@@ -14,6 +15,10 @@ export interface Tasks {
   pull: [{ readonly image: string }, string]
   /** Returns the images that cannot be pulled, with the reasons. */
   'pull-lab': [{ readonly images: readonly string[] }, Readonly<Record<string, string>>]
+  backup: [BackupOptions, BackupResult]
+  /** Returns null if the file needs a passphrase. */
+  'read-backup': [{ readonly file: string; readonly passphrase: string | null }, Recovery | null]
+  restore: [RestoreOptions, RecoverySummary]
   doctor: [object, { readonly checks: readonly Check[] }]
 }
 
@@ -46,6 +51,21 @@ export interface Joined {
   /** The member that admitted this host. */
   readonly through: HostId
   readonly listen: readonly string[]
+}
+
+export interface BackupOptions {
+  readonly file: string
+  readonly passphrase: string | null
+  /** Replaces an existing file. */
+  readonly force: boolean
+  /** The answer of the daemon; null: none runs, and the task reads the store. */
+  readonly state: StoredState | null
+}
+
+/** `listen` and `announce` replace the addresses of the lost machine. */
+export interface RestoreOptions extends Pick<FoundOptions, 'listen' | 'announce'> {
+  readonly file: string
+  readonly content: Recovery
 }
 
 export interface BuiltImage {

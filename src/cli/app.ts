@@ -24,6 +24,8 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
   admin: async () => (await import('./verbs/admin.ts')).admin,
   revoke: async () => (await import('./verbs/revoke.ts')).revoke,
   refuse: async () => (await import('./verbs/refuse.ts')).refuse,
+  backup: async () => (await import('./verbs/backup.ts')).backup,
+  restore: async () => (await import('./verbs/backup.ts')).restore,
   drain: async () => (await import('./verbs/drain.ts')).drain,
   leave: async () => (await import('./verbs/leave.ts')).leave,
   doctor: async () => (await import('./verbs/doctor.ts')).doctor,

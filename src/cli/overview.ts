@@ -17,6 +17,8 @@ const groups: readonly { readonly title: string; readonly verbs: readonly string
       'image',
       'kernel',
       'upgrade',
+      'backup',
+      'restore',
       'drain',
       'leave',
       'bugreport'

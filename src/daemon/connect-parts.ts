@@ -13,6 +13,7 @@ import { Reachability } from './nat/reachability.ts'
 import type { OpenHost } from './open-host.ts'
 import { PathRates } from './trunks/path-rates.ts'
 import { createTrunks } from './trunks/create.ts'
+import { Confirmation } from './recovery/confirmation.ts'
 import type { ServiceParts } from './service.ts'
 import { ControlGroups } from './slices/control-groups.ts'
 import { Slices, type SlicesOptions } from './slices/slices.ts'
@@ -81,6 +82,7 @@ export function connectParts(
     ...plane,
     ...networks,
     ...{ mesh, doors, slices, pathRates },
+    confirmation: new Confirmation({ ...open, ...plane, ...networks, mesh }),
     reachability: new Reachability({ mesh, peers }),
     departure: new Departure({
       eventLog,

@@ -77,6 +77,7 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
   storing.defer(() => open.eventLog.add('daemon-stopped', null, 'the daemon stopped'))
   parts.reconciler.reconcile()
   parts.upkeep.check()
+  parts.confirmation.start(running)
   void parts.attachments.removeStale((violin) => parts.memberships.get(violin)?.entity === null)
   void parts.images.sweep(Date.now())
   void parts.pointers.publishAll()

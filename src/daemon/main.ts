@@ -6,6 +6,7 @@
 import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 import * as z from 'zod'
+import { recovery, storedState } from '#api/requests.ts'
 import type { Tasks } from '#api/tasks.ts'
 import { ViolinError, errorCodes, errorData } from '#core/base/errors.ts'
 import { runProgram } from '#process/program.ts'
@@ -15,6 +16,8 @@ import { builtInImages } from '#images/container/import.ts'
 import { buildImage, buildKernelImage, importContainer, pullContainer, pullLabImages } from './local/build.ts'
 import { doctor } from './doctor.ts'
 import { foundMesh, parseEndpoints, prepareJoin, joinMesh } from './membership/founding.ts'
+import { writeBackup } from './recovery/backup.ts'
+import { readRecoveryFile, restoreHost } from './recovery/restore.ts'
 import { logsToJournal, openDaemonLog } from './local/daemon-log.ts'
 
 /** `RestartPreventExitStatus=` of violin.service: another start would fail as well. */
@@ -40,6 +43,11 @@ const importing = z.strictObject({ file: z.string(), path: z.string(), name: z.s
 const pulling = z.strictObject({ image: z.string() })
 const pullingLab = z.strictObject({ images: z.array(z.string()) })
 const joining = founding.extend({ token: z.string().max(64 * 1024), via: z.array(z.string()).optional() })
+const readingBackup = z.strictObject({ file: z.string(), passphrase: z.string().nullable() })
+const backingUp = readingBackup.extend({ force: z.boolean(), state: storedState.nullable() })
+const restoring = founding
+  .pick({ listen: true, announce: true })
+  .extend({ file: z.string(), content: recovery })
 
 const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]> } = {
   init: async (dir) => foundMesh(dir, await options(founding)),
@@ -50,6 +58,9 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
   import: async (dir) => importContainer(dir, await options(importing)),
   pull: async (dir) => pullContainer(dir, await options(pulling)),
   'pull-lab': async (dir) => pullLabImages(dir, await options(pullingLab)),
+  backup: async (dir) => writeBackup(dir, await options(backingUp)),
+  'read-backup': async () => readRecoveryFile(await options(readingBackup)),
+  restore: async (dir) => restoreHost(dir, await options(restoring)),
   doctor: async (dir) => ({ checks: await doctor(dir) })
 }
 

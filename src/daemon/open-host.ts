@@ -14,6 +14,7 @@ import { nextGeneration } from './local/start-counter.ts'
 import { type Host, loadHost } from './peers/host.ts'
 import { renewExpiredMembership } from './membership/renewal.ts'
 import { Records } from './records/records.ts'
+import { finishRestore } from './recovery/restore.ts'
 import { copyPrograms, type Programs } from './slices/program-copy.ts'
 
 export interface OpenHost {
@@ -44,6 +45,7 @@ export async function openHost(
   const host = await loadHost(dir, identity)
   const { store, repair } = await openOrRepair(join(dir, 'store'))
   cleanup.adopt(store, (one) => one.close())
+  await finishRestore(dir, identity, store)
   const generation = await nextGeneration(store, repair !== null)
   const imageStore = await openImageStore(dir)
   const programs = await copyPrograms(join(dir, 'programs'))

@@ -35,6 +35,9 @@ import type { PathRates } from './trunks/path-rates.ts'
 import { framePaths } from './status/paths.ts'
 import type { Offers } from './networks/offers.ts'
 import type { Records } from './records/records.ts'
+import type { Confirmation, ConfirmationParts } from './recovery/confirmation.ts'
+import { readStoredState } from './recovery/stored-state.ts'
+import { succeed } from './recovery/succession.ts'
 import type { Pointers } from './status/pointers.ts'
 import { setJetwayPermission, blockOwner } from './violins/owner-policy.ts'
 import type { Sessions } from './violins/sessions.ts'
@@ -48,7 +51,9 @@ import type { Violins } from './status/violins.ts'
 import { watchViolin } from './status/watch.ts'
 import { captureHosts } from './status/capture-hosts.ts'
 
-export interface ServiceParts {
+export interface ServiceParts extends ConfirmationParts {
+  readonly dir: string
+  readonly confirmation: Confirmation
   readonly pointers: Pointers
   readonly settings: Settings
   readonly reconciler: Reconciler
@@ -103,6 +108,7 @@ export function createService(parts: ServiceParts): Service {
     admins: async ({ add }) => (add === undefined ? parts.admins.list() : parts.admins.promote(add)),
     revoke: ({ host, andBelow, dryRun }) => parts.revocations.revoke(host, andBelow, dryRun),
     refuse: ({ owner, undo = false, everywhere = false }) => blockOwner(parts, { owner, undo, everywhere }),
+    ...recoveryMethods(parts),
     plan: ({ topology, update }) => changes.plan(topology, update),
     apply: ({ topology, wait, timeoutMs, update }) => changes.apply(topology, wait, timeoutMs, update),
     topology: ({ name }) => Promise.resolve(violins.topology(name)),
@@ -149,6 +155,14 @@ export function createService(parts: ServiceParts): Service {
     leave: ({ stop }) => leaveMesh(parts, stop),
     captureHosts: ({ violin, what }) => captureHosts(parts, violin, what),
     session: (request) => ('capture' in request ? capture(parts, request) : session(parts, request))
+  }
+}
+
+function recoveryMethods(parts: ServiceParts): Pick<Service, 'storedState' | 'succeed' | 'restoredViolins'> {
+  return {
+    storedState: () => Promise.resolve(readStoredState(parts.store, parts.records.set, parts.host.ownerKeys)),
+    succeed: ({ file, content }) => succeed(parts, content, file),
+    restoredViolins: () => parts.confirmation.settle()
   }
 }
 

@@ -13,6 +13,7 @@ export interface Protocols {
   liveness: 'suspicions and refutations'
   coordinate: 'the network coordinate of a host'
   sync: 'anti-entropy of records'
+  'sync-back': 'asks a member to start anti-entropy now'
   // Placement
   load: 'the load of a host, and its free memory for an owner'
   'round-trips': 'the round trips from a host to others, measured now'

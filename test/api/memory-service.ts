@@ -117,6 +117,10 @@ export function createMemoryService(): MemoryService {
       }),
     invite: ({ uses, role }) =>
       Promise.resolve({ token: `token-${uses}-${role}`, expiresAt: '2030-01-01T00:00:00.000Z' }),
+    storedState: () => Promise.resolve({ entries: [], violins: [] }),
+    succeed: ({ file }) =>
+      Promise.reject(new ViolinError('refused', `${file} is of another mesh`, 'choose another')),
+    restoredViolins: () => Promise.resolve({ violins: [], waiting: [] }),
     cancelInvite: ({ token }) => {
       if (token.startsWith('token-')) return Promise.resolve({})
       return Promise.reject(new ViolinError('token-malformed', 'that is not a token', 'copy all of it'))

@@ -60,7 +60,8 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'status',
       'violins'
     ],
-    checks: ['slices', 'local', 'events', 'doors', 'peers']
+    checks: ['slices', 'local', 'events', 'doors', 'peers'],
+    recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks']
   }
 }
 

@@ -21,7 +21,6 @@ export async function ensureHost(context: Context, options: NewHost): Promise<vo
     assertRoot()
     const created = await runDaemonTask('init', context.dir, options)
     reportLine(`created a mesh with its first host ${created.name}`)
-    reportLine(`keep its root key in a safe place, away from this host: ${created.rootKeyFile}`)
   }
   await ensureDaemon(context)
   await assertNamed(context, options)
@@ -64,6 +63,11 @@ export async function startNewHost(dir: string): Promise<void> {
 async function ensureDaemon({ dir }: Context): Promise<void> {
   if (await isServing(dir)) return
   assertRoot()
+  await startDaemon(dir)
+}
+
+/** Starts the service of a host, or else its daemon in the background. Throws ViolinError `not-running`. */
+export async function startDaemon(dir: string): Promise<void> {
   if (isStartedBySystemd(dir)) return startService(dir)
   await withProgressLine(
     'starting the daemon',

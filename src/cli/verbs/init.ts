@@ -17,7 +17,7 @@ export const init: Command<Context> = buildCommand<NewHostFlags, [], Context>({
       return startNewHost(this.dir)
     }
     printLine(`created a mesh with its first host ${founded.name} (${founded.id})`)
-    printLine(`move the root key to offline storage: ${founded.rootKeyFile}; only it can revoke an admin`)
+    printLine('so that the mesh survives the loss of this host: violin backup FILE')
     await startNewHost(this.dir)
     const start = isStartedBySystemd(this.dir) ? '' : 'run `violin daemon`, then '
     printLine(`next: ${start}\`violin invite\``)

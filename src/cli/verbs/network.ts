@@ -96,9 +96,7 @@ const create: Command<Context> = buildCommand<CreateFlags, [name: string], Conte
     })
     await showProgress(creating, flags.json === true, `creating ${name}`)
     if (flags.json !== true)
-      reportLine(
-        `copy ${this.dir}/identity to a safe place: without it, the private network ends within a year after this host is lost`
-      )
+      reportLine('so that the private network survives the loss of this host: violin backup FILE')
     await printInvite(this, name, flags.json === true)
   }
 })

@@ -78,6 +78,8 @@ export const eventKinds = {
   'another-slot': 'Another host kept the invite slot of this host, which took a free one instead.',
   left: 'This host left the mesh.',
   // This host
+  restored: 'A VIOLIN of a recovery file is in use, or this host became the successor of another.',
+  'not-restored': 'A part of `violin restore` failed; correct the cause in the text.',
   'daemon-started': 'The daemon started; the text says if the previous one was killed or lost power.',
   'daemon-stopped': 'The daemon was stopped; VIOLINs keep running.',
   settings: 'The settings changed, or settings.json is not valid; the text names the mistake.',

@@ -101,7 +101,7 @@ const announceName = 'announce'
 const maxAddresses = 64
 
 /** Further owner keys have files of their own, which release 0.2.0 ignores. */
-const furtherOwnerName = /^owner-[\w-]+\.key$/
+export const furtherOwnerName: RegExp = /^owner-[\w-]+\.key$/
 
 const newHostCommands = '`violin init` or `violin join TOKEN`'
 
@@ -157,6 +157,11 @@ export async function loadRootSeed(dir: string): Promise<Uint8Array | null> {
 /** Replaces the stored membership. */
 export async function saveMembership(dir: string, membership: Uint8Array): Promise<void> {
   await replace(join(folderOf(dir), 'membership'), membership)
+}
+
+/** Stores the root key of the mesh. */
+export async function saveRootKey(dir: string, seed: Uint8Array): Promise<void> {
+  await replace(rootKeyFile(dir), `${hex(seed)}\n`)
 }
 
 /** Stores a further owner key. */
@@ -301,16 +306,8 @@ function asideOf(dir: string): string {
 }
 
 /** Writes a new identity completely or not at all, even if the power fails. */
-export async function saveIdentity(dir: string, identity: NewIdentity): Promise<void> {
-  await assertNotInitialised(dir)
-  let staging: string
-  try {
-    await makeFolder(dir, 0o755)
-    staging = await mkdtemp(join(dir, 'identity.new-'))
-  } catch (error: unknown) {
-    throw unwritable(dir, error)
-  }
-  try {
+export function saveIdentity(dir: string, identity: NewIdentity): Promise<void> {
+  return placeIdentity(dir, async (staging) => {
     const secret = async (name: string, seed: Uint8Array): Promise<void> => {
       await writeFile(join(staging, name), `${hex(seed)}\n`, { mode: 0o600 })
     }
@@ -326,6 +323,27 @@ export async function saveIdentity(dir: string, identity: NewIdentity): Promise<
     await writeFile(join(staging, addressesName), addressText(addresses), { mode: 0o600 })
     await writeFile(join(staging, announceName), addressText(announce), { mode: 0o600 })
     await writeFile(join(staging, 'host.json'), hostFileText({ name, mesh, listen, ports }))
+  })
+}
+
+/** As {@link saveIdentity}, with the files of a backup by their names. */
+export function saveIdentityFiles(dir: string, files: ReadonlyMap<string, Uint8Array>): Promise<void> {
+  return placeIdentity(dir, async (staging) => {
+    for (const [name, bytes] of files) await writeFile(join(staging, name), bytes, { mode: 0o600 })
+  })
+}
+
+async function placeIdentity(dir: string, write: (staging: string) => Promise<void>): Promise<void> {
+  await assertNotInitialised(dir)
+  let staging: string
+  try {
+    await makeFolder(dir, 0o755)
+    staging = await mkdtemp(join(dir, 'identity.new-'))
+  } catch (error: unknown) {
+    throw unwritable(dir, error)
+  }
+  try {
+    await write(staging)
     if (await hasLostAllKeys(folderOf(dir))) await rename(folderOf(dir), asideOf(dir))
     // Fails if another command has created an identity meanwhile.
     await placeFolder(staging, folderOf(dir))

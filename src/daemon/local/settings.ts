@@ -69,6 +69,11 @@ export class Settings {
       : `${this.error.message}; the last valid settings stay in force until it is corrected`
   }
 
+  /** Returns the settings in force, as the file states them. */
+  get file(): SettingsFile {
+    return this.#file
+  }
+
   get limits(): Limits {
     return this.#limits
   }
@@ -175,6 +180,16 @@ export class Settings {
     } catch {
       this.#savedCopy = null
     }
+  }
+
+  /** Adds the settings of a recovery file. Those of this folder win, and blocked owners of both stay blocked. */
+  async addRestored(saved: Readonly<Record<string, unknown>>): Promise<void> {
+    if (Object.keys(saved).length === 0) return
+    const restored = this.#parse(JSON.stringify(saved))
+    await this.#edit((file) => {
+      const refuse = [...new Set([...(restored.refuse ?? []), ...(file.refuse ?? [])])]
+      return { ...restored, ...file, ...(refuse.length === 0 ? {} : { refuse }) }
+    })
   }
 
   /** Blocks an owner. The file is written before the block applies. */

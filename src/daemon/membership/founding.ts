@@ -166,7 +166,8 @@ export function parseEndpoints(texts: readonly string[] = []): readonly string[]
   })
 }
 
-function listenOf(addresses: readonly string[] | undefined): readonly string[] {
+/** Returns the addresses of `--listen`, or the default ones. Throws ViolinError `usage`. */
+export function listenOf(addresses: readonly string[] | undefined): readonly string[] {
   if (addresses === undefined || addresses.length === 0) return defaultListen
   for (const address of addresses) {
     parseAddress(address)

@@ -11,6 +11,7 @@ import { announcements } from '#core/spec/capabilities.ts'
 import { isLoopback } from '#mesh/addresses.ts'
 import { signerOf } from '../local/crypto.ts'
 import { type Identity, saveAddresses, saveMembership, saveOwnerKey } from '../local/identity.ts'
+import { type LastBackup, loadLastBackup } from '../local/last-backup.ts'
 import type { Records } from '../records/records.ts'
 import { criuProblem } from '../slices/frozen-machine.ts'
 import { driverProtocols, findMissingDrivers, type MissingDrivers, stillMissing } from './drivers.ts'
@@ -36,6 +37,8 @@ export interface Host {
    */
   readonly addresses: readonly string[]
   saveAddresses(addresses: readonly string[]): Promise<void>
+  /** Returns the note of the last `violin backup`; null: there was none. */
+  lastBackup(): Promise<LastBackup | null>
   /** Returns the drivers that this host lacks now. */
   missingDrivers(): MissingDrivers
   /** Whether criu can save and continue the programs of machines. */
@@ -62,6 +65,7 @@ export async function loadHost(dir: string, identity: Identity): Promise<Host> {
       further = [...further, signer]
       host.ownerKeys = issueOwnerKeys(identity, further, host.chain)
     },
+    lastBackup: () => loadLastBackup(dir),
     missingDrivers: () => (missing = stillMissing(missing)),
     savesMemory: (await criuProblem()) === null,
     memoryMiB: Math.floor(totalmem() / 2 ** 20),

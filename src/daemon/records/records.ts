@@ -239,6 +239,19 @@ export class Records {
     return merged
   }
 
+  /** Verifies, merges and stores records that came neither by gossip nor by the regular synchronisation. */
+  async add(records: readonly Uint8Array[]): Promise<void> {
+    const merged = records
+      .map((bytes) => this.set.merge(bytes, this.now))
+      .filter((one) => one.verdict === 'accepted')
+    if (merged.length === 0) return
+    await this.#changed(
+      merged.map(({ record }) => record),
+      merged.flatMap(({ removed }) => removed),
+      true
+    )
+  }
+
   /** Returns how long the missing record of a VIOLIN is still expected, ms; 0: no longer. */
   missingRecordGraceMs(violin: ViolinId): number {
     return this.#grace.remainingMs(violin, monotonicNow())

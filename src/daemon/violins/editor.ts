@@ -201,6 +201,14 @@ export class ViolinEditor {
     })
   }
 
+  /** Signs the current version of a VIOLIN again, on this host. Throws as {@link change}. */
+  signAgain(id: ViolinId): Promise<ViolinView> {
+    return this.#inTurn(() => {
+      const current = this.#parts.violins.findOwned(id)
+      return this.#publish(current, { spec: current.spec as Spec, ended: null })
+    })
+  }
+
   /** Signs a version with other grants. Throws ViolinError as {@link change}. */
   grant(
     id: ViolinId,
@@ -330,9 +338,13 @@ export class ViolinEditor {
     const deadline = AbortSignal.timeout(timeoutMs)
     // Runs in turn with changes, because a simultaneous change would sign another body for the same version.
     const { violin, deletionHolders, end } = await this.#inTurn(async () => {
+      const backup = await this.#parts.host.lastBackup()
       const violin = this.#parts.violins.findOwned(name)
       const hosts = namedHosts(violin.spec as Spec)
-      const deletionHolders = isLeaving ? this.#deletionHolders(hosts) : []
+      // If no other host knew of the deletion, the recovery file would bring the VIOLIN back.
+      const isOnlyHere = violin.holders.size === 1 && backup?.violins.includes(violin.id) === true
+      const deletionHolders =
+        isOnlyHere || (isLeaving && this.#isAnyAway(hosts)) ? this.#deletionHolders(hosts) : []
       const ended = { name: violin.name, hosts: [...new Set([...hosts, ...deletionHolders])] }
       const end = await this.#publish(violin, { spec: null, ended })
       await this.#defined.update(end, () => false)
@@ -349,14 +361,13 @@ export class ViolinEditor {
     yield* this.#parts.waiting.waitUntilGone(violin, deadline, timeoutMs)
   }
 
-  /**
-   * Returns members that keep a deletion, the VIOLIN's own hosts first. Returns none if all hosts of the VIOLIN are
-   * connected.
-   */
+  #isAnyAway(hosts: readonly HostId[]): boolean {
+    const { peers } = this.#parts
+    return hosts.some((host) => !peers.isConnected(host) && !peers.isFormerMember(host))
+  }
+
+  /** Returns members that keep a deletion, the VIOLIN's own hosts first. */
   #deletionHolders(hosts: readonly HostId[]): readonly HostId[] {
-    const isAway = (host: HostId): boolean =>
-      !this.#parts.peers.isConnected(host) && !this.#parts.peers.isFormerMember(host)
-    if (!hosts.some(isAway)) return []
     const others = [...this.#parts.records.view.members.keys()].filter(
       (host) => host !== this.#parts.host.identity.id && this.#parts.peers.isConnected(host)
     )

@@ -1,6 +1,7 @@
 /** Decoders of local data: sessions, control lines, agents, terminals, the API, YAML. */
 import assert from 'node:assert/strict'
 import { Duplex, PassThrough, Writable } from 'node:stream'
+import { gzipSync } from 'node:zlib'
 import type * as z from 'zod'
 import { parseEndpoint } from '#core/admission/endpoint.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -17,6 +18,7 @@ import { encodeBody } from '#api/methods.ts'
 import { requests, sessionRequest } from '#api/requests.ts'
 import { maxLineBytes } from '#slice/contract.ts'
 import { parseLease } from '#daemon/doors/dhcp-client.ts'
+import { decodeEnvelope, decodeRecovery, encodeRecoveryFile } from '#daemon/recovery/file.ts'
 import { LineSplitter, decodeLine, encodeLine } from '#slice/json-lines.ts'
 import { Agent } from '#slice/machines/uml/agent.ts'
 import { TelnetDecoder, encodeSize, encodeTelnet } from '#slice/machines/uml/telnet.ts'
@@ -413,9 +415,51 @@ const leases: Target = {
   }
 }
 
+const recoveryContent = {
+  writtenAt: '2030-01-01T00:00:00.000Z',
+  identity: { 'host.key': 'YWJj' },
+  settings: { vms: 3 },
+  entries: [{ section: 'peers', key: 'a', value: 'YWJj' }],
+  violins: [{ id: 'ab'.repeat(32), records: ['YWJj'] }]
+}
+
+function isAccepted(decode: () => unknown): boolean {
+  try {
+    decode()
+    return true
+  } catch (error: unknown) {
+    if (error instanceof ViolinError && error.code === 'refused') return false
+    throw error
+  }
+}
+
+const recoveryFiles: Target = {
+  name: 'recovery file',
+  enters: ['daemon/recovery/file.ts decodeEnvelope'],
+  form: 'text',
+  samples: [bytesOf(encodeRecoveryFile(recoveryContent, null))],
+  maxBytes: 4_096,
+  weight: 1,
+  decode: (bytes) => isAccepted(() => decodeEnvelope(bytes, 'file'))
+}
+
+/** Mutations of a whole file would all end at its checksum. */
+const recoveryContents: Target = {
+  name: 'content of a recovery file',
+  enters: ['daemon/recovery/file.ts decodeRecovery'],
+  form: 'json',
+  samples: [bytesOf(JSON.stringify(recoveryContent))],
+  maxBytes: 4_096,
+  weight: 1,
+  decode: (bytes) =>
+    isAccepted(() => decodeRecovery({ isEncrypted: false, payload: gzipSync(bytes) }, '', 'file'))
+}
+
 export const local: readonly Target[] = [
   endpoints,
   leases,
+  recoveryFiles,
+  recoveryContents,
   sessions,
   sessionEnds,
   lines,
