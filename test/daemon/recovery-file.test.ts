@@ -41,7 +41,7 @@ test('the host notes its last backup', async () => {
 })
 
 test('a file survives editors and mail, and damage is detected', () => {
-  for (const changed of [text.replaceAll('\n', '\r\n'), `\ufeff\n${text.replaceAll('\n', ' ')}`])
+  for (const changed of [text.replaceAll('\n', '\r\n'), `\ufeff\n${text.replaceAll(/\s/g, '\u00a0')}`])
     assert.deepEqual(decode(Buffer.from(changed)), content)
   assert.deepEqual(decode(Buffer.from(`\ufeff${text}`, 'utf16le')), content)
   const flipped = `${text.slice(0, 99)}${text[99] === 'A' ? 'B' : 'A'}${text.slice(100)}`

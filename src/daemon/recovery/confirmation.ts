@@ -41,8 +41,8 @@ import {
 /** Maximum number of members to ask in one round, besides the holders. */
 const maxAsked = 64
 const answerTimeoutMs = 10_000
-/** Interval of further rounds, if no member connects meanwhile. */
-const retryMs = 60_000
+/** Pauses between rounds, which double. The first is short, because a daemon that has just connected may not answer yet. */
+const retryMs = { first: 1_000, longest: 60_000 }
 
 const nothing = z.strictObject({})
 /** Only the host that starts a synchronisation names VIOLINs, so a host cannot fetch those that it does not know. */
@@ -72,6 +72,8 @@ export class Confirmation {
   #lastRound: Promise<unknown> = this.#started.promise
   #isRoundDue = false
   #isClosed = false
+  #pauseMs = retryMs.first
+  #timer: NodeJS.Timeout | undefined
 
   constructor(parts: ConfirmationParts) {
     this.#parts = parts
@@ -84,14 +86,17 @@ export class Confirmation {
   /** Starts the rounds, which run until `cleanup` is disposed. This host's record must be published. */
   start(cleanup: AsyncDisposableStack): void {
     const { mesh, records } = this.#parts
-    const timer = setInterval(() => this.#schedule(), retryMs)
-    mesh.on(({ kind }) => kind === 'member-connected' && this.#schedule())
+    const restart = (): void => {
+      this.#pauseMs = retryMs.first
+      this.#schedule()
+    }
+    mesh.on(({ kind }) => kind === 'member-connected' && restart())
     const unlisten = records.onChange((changed) => {
-      if (changed.some(({ kind }) => kind === 'revocation')) this.#schedule()
+      if (changed.some(({ kind }) => kind === 'revocation')) restart()
     })
     cleanup.defer(() => {
       this.#isClosed = true
-      clearInterval(timer)
+      clearTimeout(this.#timer)
       unlisten()
     })
     this.#started.resolve()
@@ -114,8 +119,15 @@ export class Confirmation {
 
   #inTurn(work: () => Promise<void>): Promise<void> {
     const turn = this.#lastRound.then(work)
-    this.#lastRound = turn.catch(() => undefined)
+    this.#lastRound = turn.catch(() => undefined).then(() => this.#retryLater())
     return turn
+  }
+
+  #retryLater(): void {
+    if (this.#isClosed) return
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(() => this.#schedule(), this.#pauseMs)
+    this.#pauseMs = Math.min(2 * this.#pauseMs, retryMs.longest)
   }
 
   #schedule(): void {

@@ -43,7 +43,7 @@ export function encodeRecoveryFile(content: Recovery, passphrase: string | null)
 /** Checks the format and the checksum of a file; `path` names it in errors. Throws ViolinError `refused`. */
 export function decodeEnvelope(bytes: Uint8Array, path: string): Envelope {
   const text = textOf(bytes, path).trimStart()
-  const [title, number] = /^VIOLIN recovery file, format (\d{1,6})(?=\s|$)/.exec(text) ?? []
+  const [title, number] = /^VIOLIN\srecovery\sfile,\sformat\s(\d{1,6})(?=\s|$)/.exec(text) ?? []
   if (title === undefined)
     throw new ViolinError(
       'refused',
