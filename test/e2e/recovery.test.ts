@@ -149,6 +149,7 @@ test('a file without the root key, written without a daemon, passes on all owner
   await wipe(h2)
   assert.match(await h3.violin('restore', secondFile), /an admin without its root key/)
   assert.deepEqual(await owned(h3), ['far', 'home', 'later', 'own', 'solo', 'unseen'])
+  await h3.violin('revoke', 'h2', '--yes')
   const { token: invite } = (await h3.json('invite')) as { token: string }
   await wipe(h1)
   await h1.violin('network', 'join', invite, '--name', 'h5', '--via', h3.address)

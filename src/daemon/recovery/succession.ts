@@ -1,7 +1,7 @@
 /** Makes this running host the successor of the host in a recovery file. Can be repeated after an interruption. */
 import * as z from 'zod'
 import type { Recovery, Succession } from '#api/recovery.ts'
-import { type Chain, issueFoundingChain, issueRenewedChain } from '#core/admission/chain.ts'
+import { type Chain, isPermanent, issueFoundingChain, issueRenewedChain } from '#core/admission/chain.ts'
 import { never } from '#core/admission/link.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { PublicKey, ViolinId } from '#core/base/ids.ts'
@@ -106,9 +106,9 @@ function inheritedMembership(
     .filter((chain): chain is Chain => chain?.role === 'admin')
     .toSorted((a, b) => b.endsAt - a.endsAt)
   if (admin === undefined || own.role === 'admin') return { chain: null, warnings: [] }
-  if (admin.endsAt <= records.now || (own.endsAt === never && admin.endsAt !== never)) {
+  if (admin.endsAt <= records.now || (isPermanent(own) && !isPermanent(admin))) {
     const end = new Date(admin.endsAt).toISOString().slice(0, 10)
-    const warning = `this host is no admin, because its membership would end with that of ${saved.summary.name} on ${end}; ask an admin to promote it`
+    const warning = `this host is no admin, because its membership would end with that of ${saved.summary.name} on ${end}; on an admin: violin admin ${host.identity.name}`
     return { chain: null, warnings: [warning] }
   }
   const renewal = { role: 'admin', notAfter: never } as const
