@@ -43,6 +43,8 @@ export interface HostRow {
   readonly clockAheadMs: number
   /** Absent in output of older daemons. */
   readonly role?: 'member' | 'admin'
+  /** Whether the host has written a recovery file; absent in output of older daemons. */
+  readonly hasBackup?: boolean
   /** ISO 8601; a date in 2106 for a permanent membership. */
   readonly membershipEndsAt: string | null
 }
@@ -178,7 +180,7 @@ export interface NetworkShow extends Omit<NetworkRow, 'members'> {
   readonly members: readonly NetworkMember[]
   /** Whether this host uses the routes that other members offer. */
   readonly acceptsRoutes: boolean
-  /** What will end this host's part in it, each with its remedy; absent: nothing. */
+  /** What threatens it or this host's part in it, each with its remedy; absent: nothing. */
   readonly warnings?: readonly string[]
 }
 
@@ -287,7 +289,7 @@ export interface Show {
   readonly ownerKey: string
   readonly state: ViolinState
   readonly version: number
-  /** Expiry of the record (ISO 8601); the owner's daemon renews it. */
+  /** End of the record (ISO 8601); a date in 2106 if its owner is a permanent member. */
   readonly expiresAt: string
   /** Describes a version from this host that a concurrent change replaced, and the remedy; null: none. */
   readonly lost: string | null
@@ -304,6 +306,8 @@ export interface Show {
   readonly drops?: readonly ShowDrops[]
   /** Absent in output of older daemons. */
   readonly paths?: readonly ShowPath[]
+  /** What threatens this host's membership or its mesh, each with its remedy; absent in output of older daemons. */
+  readonly warnings?: readonly string[]
   /** Why the VIOLIN is degraded although its entities run; otherwise absent. */
   readonly trouble?: string
 }

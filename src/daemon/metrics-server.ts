@@ -4,6 +4,7 @@ import { createServer, type Server } from 'node:http'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import type { DaemonParts } from './connect-parts.ts'
 import { softwareVersion } from './peers/host.ts'
+import { adminWarning } from './status/mesh-warnings.ts'
 import { formatMetrics, type HostMetrics, type ViolinMetrics } from './metrics.ts'
 
 type Parts = Pick<DaemonParts, 'host' | 'records' | 'mesh' | 'peers' | 'reconciler' | 'slices' | 'settings'>
@@ -78,6 +79,7 @@ async function readMetrics(parts: Parts): Promise<HostMetrics> {
     members,
     connections: mesh.members().length,
     membershipEndsAt: host.chain.endsAt,
+    dependsOnOneHost: adminWarning(parts) !== null,
     traffic: mesh.traffic(),
     cpuSeconds: (user + system) / 1e6,
     memoryBytes: process.memoryUsage.rss(),

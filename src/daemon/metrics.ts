@@ -20,6 +20,7 @@ export interface HostMetrics {
   readonly members: ReadonlyMap<string, number>
   readonly connections: number
   readonly membershipEndsAt: number
+  readonly dependsOnOneHost: boolean
   readonly traffic: ReturnType<Mesh['traffic']>
   readonly cpuSeconds: number
   readonly memoryBytes: number
@@ -37,7 +38,11 @@ const families = {
   violin_connected_members: ['gauge', 'Members that this host is connected to'],
   violin_membership_end_seconds: [
     'gauge',
-    'Unix time at which the membership of this host ends; it is renewed half a year before'
+    'Unix time at which the membership of this host ends; in 2106 once an admin has made it permanent'
+  ],
+  violin_mesh_depends_on_one_host: [
+    'gauge',
+    '1 while the mesh has neither a second admin nor a recovery file of its admin, else 0'
   ],
   violin_entities: ['gauge', 'Entities on this host by state'],
   violin_vswitch_active: ['gauge', '1 if this host is the active vSwitch of the vLAN, else 0'],
@@ -107,6 +112,7 @@ function samplesOf(host: HostMetrics): Readonly<Record<Family, readonly Sample[]
     violin_members: Array.from(host.members, ([state, count]) => [{ state }, count]),
     violin_connected_members: [[{}, host.connections]],
     violin_membership_end_seconds: [[{}, host.membershipEndsAt / 1_000]],
+    violin_mesh_depends_on_one_host: [[{}, Number(host.dependsOnOneHost)]],
     violin_entities: ofViolins(({ entities }) => countStates(entities)),
     violin_vswitch_active: ofViolins(({ switches }) =>
       switches.map(({ lan, active }) => [{ lan }, Number(active === self)])

@@ -10,6 +10,7 @@ import type { Mesh } from '#mesh/contract.ts'
 import type { Chain } from '#core/admission/chain.ts'
 import type { Invites } from './membership/invites.ts'
 import type { Corrections } from './membership/duplicate-identity.ts'
+import { hasBackup } from './status/mesh-warnings.ts'
 import type { Admins } from './membership/admins.ts'
 import type { Revocations } from './membership/revocations.ts'
 import type { Reconciler } from './runtime/reconciler.ts'
@@ -265,6 +266,7 @@ export async function hosts({
       draining: body.draining && !body.left,
       clockAheadMs: isSelf ? (records.clockAheadMs ?? 0) : body.clockAheadMs,
       role: chain.role,
+      hasBackup: hasBackup({ host }, body),
       membershipEndsAt: new Date(chain.endsAt).toISOString()
     }
   })

@@ -23,7 +23,6 @@ import { configureInterface, openTap } from '#syscalls/tap.ts'
 import {
   checkLabsFolder,
   type HostPlan,
-  labsFolder,
   type LabPlan,
   type LabState,
   processScopeOf,
@@ -33,6 +32,7 @@ import {
 import { controlGroupsOf, removeControlGroup } from './control-groups.ts'
 import { killAllIn } from './processes.ts'
 import { findProcess, type ProcessId } from '#process/process-id.ts'
+import { labsFolder } from '#process/labs-folder.ts'
 
 /** Time for the underlay to start: its only switch elects itself within a second. */
 const readyTimeoutMs = 15_000

@@ -1,6 +1,5 @@
 /** The names, addresses and folders of a lab: all data that is needed to remove it. */
 import { lstatSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
@@ -8,6 +7,7 @@ import { isName } from '#core/base/name.ts'
 import { linkParameters, type LinkSettings } from '#core/spec/link.ts'
 import type { ProcessScope } from './processes.ts'
 import type { ProcessId } from '#process/process-id.ts'
+import { labsFolder } from '#process/labs-folder.ts'
 
 /** A host and the one-way delay of its link to the underlay. */
 export interface HostSite {
@@ -42,8 +42,6 @@ export interface LabState extends LabPlan {
 /** Maximum number of hosts in a lab: the underlay is one /24. */
 export const maxHosts = 200
 
-/** Folder of all labs on this machine; only root can write to it. */
-export const labsFolder: string = join(tmpdir(), 'violin-labs')
 const stateName = 'lab.json'
 /** The fields read from `lab.json`; folders and namespaces are derived from the names. */
 const storedState = z.object({

@@ -178,7 +178,7 @@ describe('the output', () => {
     assert.match(build ?? '', /^build \w+; formats: record \d+, exchange \d+, image \d+, invite \d+$/)
     assert.deepEqual(releases.slice(0, 2), [
       'since 0.2.0: record 6, trunk 2, moved-files 1, machine-memory 1',
-      'since 0.3.0: record 8, image 2, snapshots 1, networks 2, admins 1, quiet 1'
+      'since 0.3.0: record 8, image 2, snapshots 1, networks 2, admins 1, backup 1, quiet 1'
     ])
   })
 

@@ -20,6 +20,7 @@ const host: HostMetrics = {
   version: '0.1.0',
   members: new Map([['alive', 2]]),
   membershipEndsAt: 1_800_000_000_000,
+  dependsOnOneHost: true,
   connections: 1,
   traffic: {
     inbound: 1,

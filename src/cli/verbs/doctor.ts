@@ -7,6 +7,7 @@ import type { HostRow } from '#api/results.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'
 import { untilInterrupted } from '../base/interruption.ts'
 import type { Check } from '#api/tasks.ts'
+import { soleAdminWarning } from '#core/admission/sole-host.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { describeBuild, version } from '../base/version.ts'
 import { endDay, type JsonFlag, jsonFlag } from './common.ts'
@@ -84,7 +85,11 @@ function meshChecks(rows: readonly HostRow[]): readonly Check[] {
   const selfRow = rows.find(({ self }) => self)
   if (selfRow === undefined) return []
   const hasNeighbours = rows.some(({ self, state }) => !self && state === 'alive')
-  return [membershipCheck(selfRow), ...(hasNeighbours ? [clockCheck(selfRow.clockAheadMs)] : [])]
+  return [
+    membershipCheck(selfRow),
+    ...adminChecks(rows),
+    ...(hasNeighbours ? [clockCheck(selfRow.clockAheadMs)] : [])
+  ]
 }
 
 /** Returns a failed check if members rejected the network key and no member is connected. */
@@ -112,6 +117,21 @@ function membershipCheck({ state, membershipEndsAt }: HostRow): Check {
     detail: `until ${endDay(membershipEndsAt ?? '') ?? 'it is revoked'}`,
     remedy: ''
   }
+}
+
+/** Returns a limited check while the mesh depends on one host. */
+function adminChecks(rows: readonly HostRow[]): readonly Check[] {
+  const members = rows.filter(({ state }) => state !== 'left')
+  // An older daemon reports no roles.
+  if (members.length < 2 || members.some(({ role }) => role === undefined)) return []
+  const admins = members
+    .filter(({ role }) => role === 'admin')
+    .map(({ name, hasBackup = false }) => ({ name, hasBackup }))
+  const warning = soleAdminWarning(admins, members.length)
+  if (warning !== null)
+    return [{ name: 'admins', ok: true, limited: true, detail: warning.what, remedy: warning.remedy }]
+  const names = admins.map(({ name, hasBackup }) => (hasBackup ? `${name} (with a recovery file)` : name))
+  return [{ name: 'admins', ok: true, detail: names.join(', '), remedy: '' }]
 }
 
 /** Compares the clock with those of the neighbours. */

@@ -3,9 +3,20 @@ import { describeChange } from '#api/changes.ts'
 import type { DroppedFrames, EntityConfig, Show, Stats, Traffic } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { formatRate } from '#picture/rates.ts'
-import { emphasis, line, lines, print, printJson, printLine, styled, type Styled } from '#terminal/print.ts'
+import {
+  emphasis,
+  line,
+  lines,
+  print,
+  printJson,
+  reportLine,
+  printLine,
+  styled,
+  type Styled
+} from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { milliseconds, table } from '#terminal/table.ts'
+import { labsFolder } from '#process/labs-folder.ts'
 import { describePath, formatLoss } from '../base/path.ts'
 import { endDay, type JsonFlag, jsonFlag, violinArgument, type WideFlag, wideFlag } from './common.ts'
 
@@ -63,6 +74,8 @@ export const show: Command<Context> = buildCommand<Flags, [name: string], Contex
     const show = await this.service.show({ name })
     if (json === true) return printJson(show)
     print(drops === true ? dropTable(show) : showText(show, wide))
+    // The hosts of a lab are lost together, and nobody keeps it for long.
+    if (!this.dir.startsWith(labsFolder)) for (const warning of show.warnings ?? []) reportLine(warning)
   }
 })
 

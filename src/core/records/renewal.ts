@@ -23,6 +23,7 @@ import {
   verifyChain
 } from '../admission/chain.ts'
 import type { JoinAnswer } from '../admission/join.ts'
+import type { Warning } from '../admission/sole-host.ts'
 import { keepsSlot } from '../admission/slot.ts'
 import { inviteGraceMs } from '../admission/token.ts'
 
@@ -54,10 +55,7 @@ export function renewalState(chain: Chain, now: WallTime): RenewalState {
 }
 
 /** Returns the warning about a membership that no admin has made permanent, with its remedy; null: it is permanent. */
-export function missingRenewal(
-  chain: Chain,
-  now: WallTime
-): { readonly what: string; readonly remedy: string } | null {
+export function missingRenewal(chain: Chain, now: WallTime): Warning | null {
   if (isPermanent(chain)) return null
   const days = Math.ceil((chain.endsAt - now) / dayMs)
   return {

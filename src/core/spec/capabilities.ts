@@ -34,6 +34,8 @@ export const hostCapabilities = {
   sharedNetworks: { release: '0.3.0', name: 'networks', version: 2 },
   /** Memberships, VIOLINs and revocations do not expire there, and it obeys the revocations of every admin. */
   equalAdmins: { release: '0.3.0', name: 'admins', version: 1 },
+  /** It has written a recovery file. Only such a host announces this. */
+  backedUp: { release: '0.3.0', name: 'backup', version: 1 },
   /** Rare signs of life are enough for it. A host announces this only while that is so (records/quiet.ts). */
   quiet: { release: '0.3.0', name: 'quiet', version: 1 }
 } as const

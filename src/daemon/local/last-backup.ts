@@ -1,4 +1,5 @@
 /** Notes when a recovery file of this host was last written, and what it contains. */
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
@@ -28,6 +29,10 @@ const note: z.ZodType<LastBackup> = z.object({
 export async function loadLastBackup(dir: string): Promise<LastBackup | null> {
   const text = await readFile(join(dir, 'identity', lastBackupName), 'utf8').catch(() => '')
   return note.safeParse(parseJson(text)).data ?? null
+}
+
+export function hasLastBackup(dir: string): boolean {
+  return existsSync(join(dir, 'identity', lastBackupName))
 }
 
 export async function saveLastBackup(dir: string, backup: LastBackup): Promise<void> {

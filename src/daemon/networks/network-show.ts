@@ -12,7 +12,6 @@ import { pingHost } from '../peers/ping.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { SliceStatus } from '#slice/status.ts'
-import { missingRenewal } from '#core/records/renewal.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { NetworkAdmission } from './network-admission.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
@@ -21,6 +20,7 @@ import type { Violins } from '../status/violins.ts'
 import { knownNetworks } from './find-network.ts'
 import type { JoinedNetworks } from './joined-networks.ts'
 import { type Detours, findDetours } from '../status/detours.ts'
+import { meshWarnings } from '../status/mesh-warnings.ts'
 import { wayTo } from '../status/paths.ts'
 
 interface Parts {
@@ -76,10 +76,10 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     trunks.some(({ peer, path }) => peer === host && path === 'direct')
   const detours = slice === null ? null : await findDetours(slice, parts.mesh.self, records.view, hasTrunk)
   const members = await Promise.all(attached.map((entity) => memberOf(parts, entity, detours)))
-  const overdue = missingRenewal(parts.host.chain, records.now)
+  const warnings = meshWarnings(parts, violin)
   return {
     ...rowOf(violin, parts),
-    ...(overdue === null ? {} : { warnings: [`${overdue.what}; ${overdue.remedy}`] }),
+    ...(warnings.length === 0 ? {} : { warnings }),
     members,
     acceptsRoutes: memberships.get(violin.id)?.acceptsRoutes === true
   }

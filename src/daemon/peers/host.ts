@@ -11,7 +11,7 @@ import { announcements } from '#core/spec/capabilities.ts'
 import { isLoopback } from '#mesh/addresses.ts'
 import { signerOf } from '../local/crypto.ts'
 import { type Identity, saveAddresses, saveMembership, saveOwnerKey } from '../local/identity.ts'
-import { type LastBackup, loadLastBackup } from '../local/last-backup.ts'
+import { hasLastBackup, type LastBackup, loadLastBackup } from '../local/last-backup.ts'
 import type { Records } from '../records/records.ts'
 import { criuProblem } from '../slices/frozen-machine.ts'
 import { driverProtocols, findMissingDrivers, type MissingDrivers, stillMissing } from './drivers.ts'
@@ -39,6 +39,7 @@ export interface Host {
   saveAddresses(addresses: readonly string[]): Promise<void>
   /** Returns the note of the last `violin backup`; null: there was none. */
   lastBackup(): Promise<LastBackup | null>
+  hasBackup(): boolean
   /** Returns the drivers that this host lacks now. */
   missingDrivers(): MissingDrivers
   /** Whether criu can save and continue the programs of machines. */
@@ -66,6 +67,7 @@ export async function loadHost(dir: string, identity: Identity): Promise<Host> {
       host.ownerKeys = issueOwnerKeys(identity, further, host.chain)
     },
     lastBackup: () => loadLastBackup(dir),
+    hasBackup: () => hasLastBackup(dir),
     missingDrivers: () => (missing = stillMissing(missing)),
     savesMemory: (await criuProblem()) === null,
     memoryMiB: Math.floor(totalmem() / 2 ** 20),
@@ -117,6 +119,7 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
     protocols: [
       ...announcements([
         ...(host.savesMemory ? [] : (['movedMemory'] as const)),
+        ...(host.hasBackup() ? [] : (['backedUp'] as const)),
         ...(state.isQuiet === true ? [] : (['quiet'] as const))
       ]),
       announceArchitecture(hostArchitecture),

@@ -30,6 +30,7 @@ import {
 import type { DropStatus, SliceCounters, TrunkStatus } from '#slice/status.ts'
 import { mergeCounters } from './counters.ts'
 import type { SliceReports } from './slice-reports.ts'
+import { meshWarnings } from './mesh-warnings.ts'
 import { showPaths } from './paths.ts'
 import type { Statuses } from './statuses.ts'
 
@@ -202,7 +203,8 @@ export class Violins {
     const rows = [...drops].flatMap(([host, counts]) =>
       counts.map(({ reason, frames }) => ({ host: this.#parts.peers.nameOf(host), reason, frames }))
     )
-    return { ...(await this.#withPaths(violin, shown, trunks)), drops: rows }
+    const warnings = meshWarnings(this.#parts)
+    return { ...(await this.#withPaths(violin, shown, trunks)), drops: rows, warnings }
   }
 
   /** Adds the paths of frames between hosts. A running VIOLIN whose hosts find no path to each other is degraded. */

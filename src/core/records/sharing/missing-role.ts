@@ -38,7 +38,7 @@ export function missingRoleError({
     owners.flatMap(({ name, state }) => (state === wanted ? [name] : [])).join(' or ')
   const [reachable, unreachable] = [namesIn('reachable'), namesIn('unreachable')]
   const command = `violin share ${violin} --with ${host} --role ${needed}`
-  const restore = "restore the creator's owner key on another host (docs/guides/keys.md)"
+  const restore = 'run `violin restore FILE` here with the recovery file of its creator'
   const remedies =
     reachable !== ''
       ? [`run the command on ${reachable}`, `get the role: \`${command}\` on ${reachable}`]
