@@ -6,18 +6,24 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Recovery } from '#api/recovery.ts'
+import { maxLifetimeMs } from '#core/records/record.ts'
 import { loadIdentity, rootKeyFile } from '#daemon/local/identity.ts'
 import { loadLastBackup } from '#daemon/local/last-backup.ts'
 import { foundMesh } from '#daemon/membership/founding.ts'
 import { writeBackup } from '#daemon/recovery/backup.ts'
 import { decodeEnvelope, decodeRecovery, encodeRecoveryFile } from '#daemon/recovery/file.ts'
 import { readRecoveryFile, restoreHost } from '#daemon/recovery/restore.ts'
+import { startHost } from './hosts.ts'
 
 const folder = await mkdtemp(join(tmpdir(), 'violin-recovery-'))
 after(() => rm(folder, { recursive: true }))
 const [dir, file] = [join(folder, 'host'), join(folder, 'file')]
 const options = { file, passphrase: null, force: false, state: null }
-const founded = await foundMesh(dir, { name: 'princeton', networkKey: 'new' })
+const founded = await foundMesh(dir, {
+  name: 'princeton',
+  networkKey: 'new',
+  listen: ['/ip4/127.0.0.1/tcp/0']
+})
 await writeFile(
   join(dir, 'settings.json'),
   JSON.stringify({ vms: 3, relay: false, refuse: ['ab'.repeat(32)] })
@@ -106,4 +112,12 @@ test('only --force replaces a file, which then is secret', async () => {
     (await readdir(folder)).filter((name) => name.startsWith('.')),
     []
   )
+})
+
+test('a file has the expired record of a host', async (t) => {
+  const { host } = await loadIdentity(dir)
+  await (await startHost(dir)).close()
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 2 * maxLifetimeMs.host })
+  await writeBackup(dir, { ...options, force: true })
+  assert.ok(decode(await readFile(file)).entries.some(({ key }) => key === `host ${host.publicKey} `))
 })

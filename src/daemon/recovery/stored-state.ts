@@ -56,11 +56,15 @@ export function readStoredState(store: Store, records: RecordSet, keys: OwnerKey
   const owned = [...viewRecords(set, now).violins.values()].filter(
     (violin) => ownerKeyFor(keys, violin) !== null
   )
+  // Only the store has the expired records of members that are off, and no other host sends those.
+  const stored = store.entries('records').filter(({ key }) => key.startsWith('host '))
+  const meshRecords = new Map([
+    ...stored.map(({ key, value }) => [key, value] as const),
+    ...set.entries('mesh').map((record) => [storeKey(record), record.bytes] as const)
+  ])
   const entries = [
     ...copiedSections.flatMap((section) => store.entries(section).map((entry) => ({ section, ...entry }))),
-    ...set
-      .entries('mesh')
-      .map((record) => ({ section: 'records', key: storeKey(record), value: record.bytes }))
+    ...Array.from(meshRecords, ([key, value]) => ({ section: 'records', key, value }))
   ]
   return {
     entries: entries.map(({ section, key, value }) => ({ section, key, value: toBase64(value) })),
