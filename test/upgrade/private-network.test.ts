@@ -53,13 +53,13 @@ test('a private network works after an upgrade from 0.2.0, and after the way bac
     2 * doorLeaseMs
   )
   await reachesOwner(h2)
-  // The upgraded creator writes into the record who may join. The older member still leaves and joins.
+  // The upgraded creator makes the record permanent, and writes into it who may join. The older member still leaves and joins.
   const version = async (): Promise<number> => (await show(h2, 'home')).version
   const before = await version()
   await h1.stopDaemon()
   h1.program = violinProgram()
   await h1.startDaemon()
-  await until('the next version', version, (now) => now === before + 1)
+  await until('the next version', version, (now) => now === before + 2)
   await h2.violin('network', 'leave', 'home')
   await h2.violin('network', 'join', 'home')
   await reachesOwner(h2)

@@ -1,4 +1,5 @@
 /** Hosts are upgraded from an earlier release, go back to it, and are upgraded again. */
+import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -23,15 +24,18 @@ hosts: { a: { lan: lan1, on: h1, ip: 10.0.0.1 }, b: { lan: lan1, on: h2, ip: 10.
 jetways: { out: { lan: lan1, on: h1, mode: nat } }
 `
 
-/** Returns what a host knows of its mesh, its images and the network, as both releases print it. */
+/**
+ * Returns what a host knows of its mesh, its images and the network, as both releases print it. An upgrade changes the
+ * ends of memberships, and signs the network again.
+ */
 async function contentOf(host: LabHost): Promise<object> {
   const hosts = (await host.json('hosts')) as HostRow[]
   const images = (await host.json('image', 'list')) as ImageRow[]
-  const { id, state, version, entities, jetways, offers } = await show(host, 'net')
+  const { id, state, entities, jetways, offers } = await show(host, 'net')
   return {
-    hosts: hosts.map((row) => [row.name, row.id, row.state, row.membershipEndsAt]),
+    hosts: hosts.map((row) => [row.name, row.id, row.state]),
     image: images.filter(({ names }) => names.includes('small')).map(({ hash, files }) => [hash, files]),
-    net: { id, state, version, offers },
+    net: { id, state, offers },
     entities: entities.map(({ name, host: on, state: its, nics }) => [
       name,
       on,
@@ -75,6 +79,7 @@ for (const version of versions)
     await inside(h1, 'net/a', 'touch', '/tmp/mark')
     await h1.violin('wait', 'net', '--for', 'running')
     const before = await contentOf(h1)
+    const first = (await show(h1, 'net')).version
 
     for (const programs of [
       [today, release.program],
@@ -94,6 +99,7 @@ for (const version of versions)
       await inside(h1, 'net/a', 'ping', '-c', '2', '10.0.0.2')
       await inside(h1, 'net/a', 'cat', '/tmp/mark')
     }
+    assert.equal((await show(h1, 'net')).version, first + 1)
     await joinMesh(late, token)
     await h1.violin('link', 'set', 'net/a:eth0', '--delay', '1ms')
     await h1.violin('delete', 'net', '--yes')
