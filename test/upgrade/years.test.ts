@@ -31,7 +31,7 @@ for (const version of versions)
     await apply(founder, topology)
     await out.killAll()
     await founder.violin('revoke', 'out', '--yes')
-    for (const host of [bob, founder, ada]) await restartOn(1, [host])
+    for (const host of [bob, founder, ada]) await restartOn(0, [host])
     const isPermanent = (date: string | null): boolean => date?.startsWith('2106') === true
     await until(
       'permanent memberships',
