@@ -181,6 +181,8 @@ export interface Service {
    * Detaches this host from a network. Deletes the network if it belongs to this host's owner and has no other member.
    */
   leaveNetwork(request: { readonly name: string }): AsyncIterable<Progress>
+  /** Renames this host, also in its private networks. */
+  rename(request: { readonly name: string }): AsyncIterable<Progress>
   /** Offers a vLAN to the owner of another host, or withdraws the offer and detaches its entities. */
   offer(request: {
     readonly violin: string

@@ -61,6 +61,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   createNetwork: 'stream',
   joinNetwork: 'stream',
   leaveNetwork: 'stream',
+  rename: 'stream',
   offer: 'stream',
   share: 'stream',
   roles: 'value',

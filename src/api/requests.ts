@@ -237,6 +237,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     Request<'joinNetwork'>
   >),
   leaveNetwork: z.strictObject({ name } satisfies Shape<Request<'leaveNetwork'>>),
+  rename: z.strictObject({ name } satisfies Shape<Request<'rename'>>),
   offer: z.strictObject({
     violin: name,
     lan: name,

@@ -8,6 +8,8 @@ export interface Tasks {
   /** Returns the id that this host will have after `join`. */
   id: [object, { readonly id: HostId }]
   join: [JoinOptions & { readonly token: string }, Joined]
+  /** Replaces the identity of a clone. */
+  rejoin: [JoinOptions & { readonly token: string }, Rejoined]
   build: [{ readonly image: string; readonly own: object | null }, BuiltImage]
   kernel: [object, BuiltKernel]
   import: [{ readonly file: string; readonly path: string; readonly name: string | null }, ImportedContainer]
@@ -66,6 +68,11 @@ export interface BackupOptions {
 export interface RestoreOptions extends Pick<FoundOptions, 'listen' | 'announce'> {
   readonly file: string
   readonly content: Recovery
+}
+
+export interface Rejoined extends Joined {
+  /** The folder to which the former identity was moved. */
+  readonly formerKeys: string
 }
 
 export interface BuiltImage {

@@ -28,6 +28,8 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
   restore: async () => (await import('./verbs/backup.ts')).restore,
   drain: async () => (await import('./verbs/drain.ts')).drain,
   leave: async () => (await import('./verbs/leave.ts')).leave,
+  rename: async () => (await import('./verbs/rename.ts')).rename,
+  rejoin: async () => (await import('./verbs/rejoin.ts')).rejoin,
   doctor: async () => (await import('./verbs/doctor.ts')).doctor,
   bugreport: async () => (await import('./verbs/bugreport.ts')).bugreport,
   network: async () => (await import('./verbs/network.ts')).network,

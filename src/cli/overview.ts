@@ -21,6 +21,8 @@ const groups: readonly { readonly title: string; readonly verbs: readonly string
       'restore',
       'drain',
       'leave',
+      'rename',
+      'rejoin',
       'bugreport'
     ]
   },

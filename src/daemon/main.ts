@@ -18,6 +18,7 @@ import { doctor } from './doctor.ts'
 import { foundMesh, parseEndpoints, prepareJoin, joinMesh } from './membership/founding.ts'
 import { writeBackup } from './recovery/backup.ts'
 import { readRecoveryFile, restoreHost } from './recovery/restore.ts'
+import { replaceIdentity } from './membership/new-identity.ts'
 import { logsToJournal, openDaemonLog } from './local/daemon-log.ts'
 
 /** `RestartPreventExitStatus=` of violin.service: another start would fail as well. */
@@ -53,6 +54,7 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
   init: async (dir) => foundMesh(dir, await options(founding)),
   id: prepareJoin,
   join: (dir) => options(joining).then(({ token, ...rest }) => joinMesh(dir, token, rest)),
+  rejoin: (dir) => options(joining).then(({ token, ...rest }) => replaceIdentity(dir, token, rest)),
   build: (dir) => options(building).then(({ image, own }) => buildImage(dir, image, own)),
   kernel: buildKernelImage,
   import: async (dir) => importContainer(dir, await options(importing)),

@@ -9,9 +9,9 @@ import type { About, HostRow, Progress, Show } from '#api/results.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Chain } from '#core/admission/chain.ts'
 import type { Invites } from './membership/invites.ts'
-import type { Corrections } from './membership/duplicate-identity.ts'
 import { hasBackup } from './status/mesh-warnings.ts'
 import type { Admins } from './membership/admins.ts'
+import type { CloneCheck } from './membership/clone-check.ts'
 import type { Revocations } from './membership/revocations.ts'
 import type { Reconciler } from './runtime/reconciler.ts'
 import type { Settings } from './local/settings.ts'
@@ -32,6 +32,8 @@ import type { NetworkMemberships } from './networks/network-memberships.ts'
 import { listNetworks, showNetwork } from './networks/network-show.ts'
 import type { JoinedNetworks } from './networks/joined-networks.ts'
 import type { Networks } from './networks/networks.ts'
+import type { OwnEntries } from './networks/own-entries.ts'
+import { renameHost } from './networks/rename.ts'
 import type { PathRates } from './trunks/path-rates.ts'
 import { framePaths } from './status/paths.ts'
 import type { Offers } from './networks/offers.ts'
@@ -67,7 +69,8 @@ export interface ServiceParts extends ConfirmationParts {
   readonly invites: Invites
   readonly admins: Admins
   readonly revocations: Revocations
-  readonly corrections: Corrections
+  readonly cloneCheck: CloneCheck
+  readonly entries: OwnEntries
   readonly violins: Violins
   readonly waiting: StateWaiter
   readonly changes: ViolinEditor
@@ -143,17 +146,15 @@ export function createService(parts: ServiceParts): Service {
     network: ({ name }) => showNetwork(parts, name),
     createNetwork: (request) => parts.networks.create(request),
     joinNetwork: (request) => parts.networks.join(request),
-    async *leaveNetwork({ name }) {
-      parts.corrections.assertUnique()
-      yield* parts.networks.leave(name)
-    },
+    leaveNetwork: ({ name }) => unlessCloned(parts, parts.networks.leave(name)),
+    rename: ({ name }) => unlessCloned(parts, renameHost(parts, name)),
     detach: async ({ violin, lan }) => ({ from: await parts.attachments.detach(violin, lan) }),
     link: (request) => parts.entityChanges.link(request),
     power: (request) => parts.entityChanges.power(request),
     drain: ({ off, timeoutMs }) => (off ? parts.departure.undrain() : parts.departure.drain(timeoutMs)),
     events: ({ follow, violin }) =>
       violin === undefined ? eventLog.read(follow) : parts.violinEvents.read(violins.find(violin, true)),
-    leave: ({ stop }) => leaveMesh(parts, stop),
+    leave: ({ stop }) => unlessCloned(parts, leaveMesh(parts, stop)),
     captureHosts: ({ violin, what }) => captureHosts(parts, violin, what),
     session: (request) => ('capture' in request ? capture(parts, request) : session(parts, request))
   }
@@ -167,11 +168,19 @@ function recoveryMethods(parts: ServiceParts): Pick<Service, 'storedState' | 'su
   }
 }
 
+/** Makes a change, unless it would also apply to another daemon with this host's key. */
+async function* unlessCloned(
+  { cloneCheck }: ServiceParts,
+  change: AsyncIterable<Progress>
+): AsyncGenerator<Progress, void, void> {
+  await cloneCheck.assertUnique()
+  yield* change
+}
+
 async function* leaveMesh(
-  { networks, departure, corrections }: ServiceParts,
+  { networks, departure }: ServiceParts,
   stop: boolean
 ): AsyncGenerator<Progress, void, void> {
-  corrections.assertUnique()
   if (stop) yield* networks.leaveAll()
   yield* departure.leave(stop)
 }

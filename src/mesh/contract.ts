@@ -136,6 +136,8 @@ export interface Mesh {
    * Sends a request and returns the answer. Throws ViolinError.
    */
   request(peer: HostId, protocol: Protocol, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array>
+  /** Sends a request on each verified connection to a member. */
+  requestEach(peer: HostId, protocol: Protocol, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array>[]
   serve(
     protocol: Protocol,
     options: ServeOptions,

@@ -306,6 +306,16 @@ class Libp2pMesh implements Mesh {
     return this.#requests.send(this.#connectionTo(peer), this.#protocol(protocol), body, signal)
   }
 
+  requestEach(
+    peer: HostId,
+    protocol: Protocol,
+    body: Uint8Array,
+    signal: AbortSignal
+  ): Promise<Uint8Array>[] {
+    const name = this.#protocol(protocol)
+    return this.membership.connectionsOf(peer).map((one) => this.#requests.send(one, name, body, signal))
+  }
+
   serve(protocol: Protocol, options: ServeOptions, answer: Answer): void {
     this.#handle(protocol, (stream, connection) => this.#requests.serve(stream, connection, options, answer))
   }

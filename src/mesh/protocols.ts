@@ -10,6 +10,8 @@ export interface Protocols {
   // Members
   join: 'redeems an invite, or renews a membership; the only protocol for strangers'
   'join-time': 'whether a host joined while its invite was valid'
+  'clone-check': 'whether a second daemon is connected with the key of the asking host'
+  'daemon-id': 'the random id of a running daemon'
   liveness: 'suspicions and refutations'
   coordinate: 'the network coordinate of a host'
   sync: 'anti-entropy of records'
@@ -48,6 +50,7 @@ export interface Protocols {
   // Private networks and offers
   networks: 'the networks that a host can join'
   'network-join': 'joins one'
+  'network-confirm': 'confirms that a name and an address are free in one'
   offered: 'adds or removes an entity on an offered vLAN'
 }
 

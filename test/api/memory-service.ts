@@ -248,6 +248,9 @@ export function createMemoryService(): MemoryService {
     async *joinNetwork({ name = 'home' }) {
       yield { kind: 'done', text: `this host is princeton in the network ${name}` } satisfies Progress
     },
+    async *rename({ name }) {
+      yield { kind: 'done', text: `this host is named ${name}` } satisfies Progress
+    },
     async *leaveNetwork({ name }) {
       yield { kind: 'done', text: `this host left the network ${name}` } satisfies Progress
     },

@@ -17,7 +17,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     layout: ['base', 'ip', 'spec'],
     doors: ['base', 'spec', 'layout'],
     liveness: ['base', 'admission'],
-    records: ['base', 'ip', 'spec', 'admission'],
+    records: ['base', 'ip', 'spec', 'admission', 'layout'],
     routing: ['base', 'ip', 'spec', 'layout'],
     run: ['base', 'spec', 'layout', 'records', 'routing']
   },

@@ -1,12 +1,12 @@
 /** The interface of a private network comes back when daemon and slice are of different releases. */
 import assert from 'node:assert/strict'
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { doorLeaseMs } from '#daemon/doors/lease.ts'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
-import { killSlices, nearMs, show, until } from '../e2e/world.ts'
+import { killSlices, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
 import { buildRelease } from './release.ts'
 
 const reachesOwner = (host: LabHost): Promise<unknown> =>
@@ -62,5 +62,47 @@ test('a private network works after an upgrade from 0.2.0, and after the way bac
   await until('the next version', version, (now) => now === before + 2)
   await h2.violin('network', 'leave', 'home')
   await h2.violin('network', 'join', 'home')
+  await reachesOwner(h2)
+})
+
+test('a member of release 0.2.0 makes a join and a new name depend on the owner', async () => {
+  using release = buildRelease('0.2.0')
+  await using lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))
+  const [h1, h2, h3, h4] = [lab.host('h1'), lab.host('h2'), lab.host('h3'), lab.host('h4')]
+  h2.program = release.program
+  for (const { folder } of lab.hosts) {
+    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    writeFileSync(join(folder, 'settings.json'), JSON.stringify({ hostsFile: join(folder, 'hosts') }))
+  }
+  const created = await h1.violin('network', 'create', 'home', '--name', 'h1', '--subnet', '10.84.3.0/24')
+  const [, token = ''] = /^violin network join (\S+)$/m.exec(created) ?? []
+  const joining = ({ name }: LabHost, via: LabHost): string[] => [
+    'network',
+    'join',
+    token,
+    '--name',
+    name,
+    '--via',
+    via.address
+  ]
+  for (const host of [h2, h3]) await host.violin(...joining(host, h1))
+  await h3.violin('rename', 'cafe')
+  await until(
+    'the new name on the older host',
+    () => Promise.resolve(readFileSync(join(h2.folder, 'hosts'), 'utf8')),
+    (text) => text.includes('10.84.3.3 cafe.home.violin')
+  )
+  await reachesOwner(h3)
+  await h1.killAll()
+  refused(await h4.runViolin(joining(h4, h3)), /until violin is upgraded on h2, .* h1 cannot be reached/)
+  refused(await h3.runViolin(['rename', 'h3']), /the older release on h2 would keep the name cafe/)
+  const { stdout, stderr } = succeeded(await h3.runViolin(['network', 'leave', 'home']))
+  assert.match(stdout + stderr, /the older release on h2 lists this host until an owner signs/)
+  await h1.startDaemon()
+  await until(
+    'no name on the older host',
+    () => Promise.resolve(readFileSync(join(h2.folder, 'hosts'), 'utf8')),
+    (text) => !text.includes('cafe')
+  )
   await reachesOwner(h2)
 })

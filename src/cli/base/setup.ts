@@ -1,12 +1,15 @@
 /** Makes this machine a running host of a mesh, for commands that need one and are often the first that a user runs. */
 import { isServing } from '#api/client.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { findProcess, kill, waitForExit } from '#process/process-id.ts'
 import { reportLine } from '#terminal/print.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { startInBackground } from './background.ts'
 import type { Context } from './context.ts'
 import { runDaemonTask, programCommand } from './program.ts'
-import { isMember, isStartedBySystemd, startService, sudoHint } from './systemd.ts'
+import { isMember, isStartedBySystemd, startService, stopService, sudoHint } from './systemd.ts'
+
+const stopTimeoutMs = 30_000
 
 /** Options of a new host. */
 export interface NewHost {
@@ -33,7 +36,7 @@ export async function assertNamed({ service }: Context, { name }: NewHost): Prom
     throw new ViolinError(
       'refused',
       `this host is named ${current}, and --name names only a new host`,
-      'omit --name'
+      `omit --name, or rename it: violin rename ${name}`
     )
 }
 
@@ -43,7 +46,7 @@ export async function joinMesh(context: Context, token: string, options: NewHost
     throw new ViolinError(
       'already-initialised',
       'this host is already a member of a mesh',
-      'join by the name of the private network: violin network join NAME'
+      'join by the name of the private network: violin network join NAME; a clone first needs `violin rejoin TOKEN --name NAME`'
     )
   assertRoot()
   const joining = runDaemonTask('join', context.dir, { token, ...options })
@@ -64,6 +67,16 @@ async function ensureDaemon({ dir }: Context): Promise<void> {
   if (await isServing(dir)) return
   assertRoot()
   await startDaemon(dir)
+}
+
+/** Stops the daemon; returns whether it ran. Throws ViolinError `timeout`. */
+export async function stopDaemon({ dir, service }: Context): Promise<boolean> {
+  const daemon = (await isServing(dir)) ? findProcess((await service.about({})).pid) : null
+  if (isStartedBySystemd(dir)) await stopService()
+  if (daemon === null) return false
+  kill(daemon, 'SIGTERM')
+  if (await waitForExit([daemon], stopTimeoutMs)) return true
+  throw new ViolinError('timeout', 'the daemon does not stop', `end process ${daemon.pid}, and try again`)
 }
 
 /** Starts the service of a host, or else its daemon in the background. Throws ViolinError `not-running`. */

@@ -65,6 +65,11 @@ export function startService(dir: string): Promise<void> {
   return withProgressLine('starting the service', start(dir))
 }
 
+/** Stops the service. Slices keep running. */
+export async function stopService(): Promise<void> {
+  await run(programPath('systemctl'), ['stop', unit])
+}
+
 async function start(dir: string): Promise<void> {
   // A failure shows below, with its cause.
   await run(programPath('systemctl'), ['start', unit]).catch(() => undefined)

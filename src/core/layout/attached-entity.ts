@@ -3,6 +3,7 @@ import { type DriverName, isMachine } from '../spec/drivers.ts'
 import { topologyOf } from './doors.ts'
 import { ViolinError } from '../base/errors.ts'
 import type { HostId } from '../base/ids.ts'
+import { isName, maxNameLength } from '../base/name.ts'
 import { type ImageHash, type ImageRef, tinyImage } from '../spec/image.ts'
 import { standardMemory } from '../spec/memory.ts'
 import { byDhcp, type Spec, type SpecEntity, type Topology, type TopologyEntity } from '../spec/spec.ts'
@@ -20,6 +21,8 @@ export interface AttachedHost {
   readonly lan: string
   /** An address of the vLAN, with or without its prefix length, or {@link byDhcp}; absent: the next free one. */
   readonly ip?: string
+  /** Without its prefix length; absent: the next free one. */
+  readonly ipv6?: string
   /**
    * Hash of the image `router`, if the host that runs the entity or the host that signs the record has it. The former
    * takes precedence.
@@ -33,7 +36,7 @@ export interface AttachedHost {
  * address by DHCP, and `image-missing` if it needs an image that this host does not have.
  */
 export function attachedEntity(spec: Spec, attaching: AttachedHost): SpecEntity {
-  const { name, host, driver = 'tap', by, lan, ip } = attaching
+  const { name, host, driver = 'tap', by, lan, ip, ipv6: ip6 } = attaching
   if (ip === byDhcp) checkDhcp(spec, lan, driver)
   const image = attachedImage(spec, attaching)
   const memoryMiB = standardMemory(image.name)
@@ -45,7 +48,14 @@ export function attachedEntity(spec: Spec, attaching: AttachedHost): SpecEntity 
     memoryMiB,
     on: host,
     restart: 'on-failure',
-    nics: [{ name: 'eth0', lan, ...(ip === undefined ? {} : { ip: withoutPrefix(spec, lan, ip) }) }],
+    nics: [
+      {
+        name: 'eth0',
+        lan,
+        ...(ip === undefined ? {} : { ip: withoutPrefix(spec, lan, ip) }),
+        ...(ip6 === undefined ? {} : { ipv6: ip6 })
+      }
+    ],
     env: {},
     files: []
   }
@@ -122,4 +132,18 @@ function checkDhcp(spec: Spec, lan: string, driver: DriverName): void {
     `${lan} has no DHCP server`,
     'omit `--ip dhcp`, or add `dhcp: true` to the vLAN and apply its file'
   )
+}
+
+/** Returns the host's name as an entity name, with a number if it is taken. */
+export function freeName(spec: Spec, host: string): string {
+  const usedNames = new Set([...spec.entities, ...spec.lans].map(({ name }) => name))
+  const plain = host
+    .toLowerCase()
+    .replaceAll(/[^a-z0-9-]/g, '-')
+    .replace(/^-+/, '')
+    .slice(0, maxNameLength)
+  const base = isName(plain) ? plain : 'host'
+  let name = base
+  for (let n = 2; usedNames.has(name); n++) name = `${base.slice(0, 32)}-${n}`
+  return name
 }

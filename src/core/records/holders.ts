@@ -4,6 +4,7 @@
  * each other.
  */
 import type { HostId, ViolinId, WallTime } from '../base/ids.ts'
+import { entriesAmong } from './entries.ts'
 import { hostsOfOwner } from './owners.ts'
 import type { SignedRecord, ViolinRecord } from './record.ts'
 import type { RecordSet } from './set.ts'
@@ -19,7 +20,10 @@ export function holdersOf(set: RecordSet, violin: ViolinId, now: WallTime): Read
     .filter((record): record is ViolinRecord => record.kind === 'violin' && record.endsAt > now)
   if (versions.length === 0) return new Set()
   const owners = hostsOfOwners(set.tree('hosts'), versions)
-  return resolveViolin(violin, versions, owners, new Map())?.holders ?? new Set()
+  return (
+    resolveViolin(violin, versions, owners, new Map(), entriesAmong(set.entries(violin)))?.holders ??
+    new Set()
+  )
 }
 
 /**
@@ -38,6 +42,8 @@ export function wantsRecord(set: RecordSet, self: HostId, record: SignedRecord):
       )
     case 'runs':
       return set.hasViolin(record.body.violin)
+    case 'entry':
+      return set.hasViolin(record.body.violin) || record.chain?.host === self
     case 'unknown':
       return record.key === '' || set.hasViolin(record.key as ViolinId)
   }
@@ -87,9 +93,9 @@ export function ownerHosts(set: RecordSet, violin: ViolinId): ReadonlySet<HostId
   )
 }
 
-/** Returns whether a record itself shows that a host holds its VIOLIN, or once held it. */
+/** Returns whether a record itself shows that a host holds its VIOLIN, or once held it. Every member may hold an open private network. */
 export function provesHolder(record: SignedRecord, host: HostId): boolean {
-  return record.kind === 'violin' && namesHost(record, host)
+  return record.kind === 'violin' && (namesHost(record, host) || record.body.spec?.admit === 'members')
 }
 
 /**

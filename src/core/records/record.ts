@@ -69,6 +69,7 @@ export const maxLifetimeMs: { readonly [K in RecordKind]: number } = {
   host: 30 * dayMs,
   revocation: (366 + 90) * dayMs,
   violin: 400 * dayMs,
+  entry: 400 * dayMs,
   runs: dayMs,
   handover: never
 }
@@ -108,6 +109,7 @@ export type RevocationRecord = Signed<'revocation'> & {
 export type ViolinRecord = Signed<'violin'>
 export type RunsRecord = Signed<'runs'>
 export type HandoverRecord = Signed<'handover'>
+export type EntryRecord = Signed<'entry'>
 /**
  * A record of a kind that a newer release introduced. This release keeps it and passes it on. Its key is a VIOLIN's id,
  * or empty for a record that all of the mesh holds.
@@ -123,6 +125,7 @@ export type SignedRecord =
   | ViolinRecord
   | RunsRecord
   | HandoverRecord
+  | EntryRecord
   | UnknownRecord
 
 /** What all versions of a record share. */
@@ -344,6 +347,9 @@ function authorised(record: KnownRecord, root: PublicKey, crypto: Crypto): Signe
     case 'runs':
       if (chain?.kind !== 'host') throw new MalformedDataError('a status record must be signed by a host')
       return record
+    case 'entry':
+      if (chain?.kind !== 'host') throw new MalformedDataError('an entry must be signed by a host')
+      return record
     case 'violin':
       checkSigner(record, crypto)
       return record
@@ -409,6 +415,7 @@ function endOf<K extends RecordKind>(
   if (kind === 'revocation')
     return (body as Bodies['revocation']).target.at(-1)?.kind === 'token' ? expiresAt : never
   if (chain === null || kind === 'handover') return never
+  if (kind === 'entry' && isPermanent(chain)) return never
   if (kind === 'violin' && (isPermanent(chain) || (body as Bodies['violin']).ended !== null)) return never
   return Math.min(expiresAt, chain.endsAt) as WallTime
 }
@@ -423,7 +430,8 @@ function keyOfBody<K extends RecordKind>(kind: K, body: Bodies[K], crypto: Crypt
     case 'violin':
       return violinIdOf((body as Bodies['violin']).founding, crypto)
     case 'runs':
-      return (body as Bodies['runs']).violin
+    case 'entry':
+      return (body as Bodies['runs' | 'entry']).violin
     default:
       return unreachable(kind)
   }

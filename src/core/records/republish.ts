@@ -10,7 +10,7 @@ import { clockToleranceMs } from './set.ts'
  * Returns whether a record has this content and chain, and need not be signed again. A record is signed again in the
  * second half of its lifetime, or if a fast clock gave it a date that other hosts reject.
  */
-export function isUpToDate<K extends 'host' | 'runs'>(
+export function isUpToDate<K extends 'host' | 'runs' | 'entry'>(
   published: SignedRecord | null,
   kind: K,
   body: Bodies[K],

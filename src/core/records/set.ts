@@ -331,6 +331,8 @@ export function treeKeyOf(record: RecordName): string {
       return `${author}0`
     case 'runs':
       return `${author}1`
+    case 'entry':
+      return `${author}5`
     case 'unknown':
       return author + record.kindNumber.toString(maxRecordKinds)
   }
@@ -366,6 +368,7 @@ function rankOf(record: SignedRecord): readonly number[] {
     case 'host':
     case 'runs':
     case 'handover':
+    case 'entry':
     case 'unknown':
       return [record.version]
   }

@@ -6,8 +6,9 @@ import type { Chain } from '../admission/chain.ts'
 import { publicKeyOf } from '../admission/host-id.ts'
 import type { Role } from '../admission/link.ts'
 import { keepsSlot } from '../admission/slot.ts'
-import type { HostId, PublicKey, ViolinId, WallTime } from '../base/ids.ts'
+import type { Crypto, HostId, PublicKey, ViolinId, WallTime } from '../base/ids.ts'
 import type { Spec } from '../spec/spec.ts'
+import { type Entries, entriesAmong, type NetworkView, statingHosts, viewNetwork } from './entries.ts'
 import type { Tombstone, FoundingBlock, HostBody } from './format/bodies.ts'
 import { hostsOfOwner } from './owners.ts'
 import type { HostRecord, RunsRecord, SignedRecord, ViolinRecord } from './record.ts'
@@ -40,8 +41,14 @@ export interface ViolinView {
   /** Null: it was never shared. */
   readonly sharing: SharedState | null
   readonly version: number
-  /** Null: it was deleted. */
+  /** For a private network, the effective spec, with the entries of hosts. Null: it was deleted. */
   readonly spec: Spec | null
+  /** The spec as its owners signed it; the same object as `spec` unless entries or revocations change that. */
+  readonly signedSpec: Spec | null
+  /** Null: it is no private network. */
+  readonly network: NetworkView | null
+  /** The entries that hosts state themselves. */
+  readonly entries: Entries
   /** Null: it exists. */
   readonly ended: Tombstone | null
   /** The owner key that signed the current record, and the host to which the key belongs. If shared: the creator's. */
@@ -79,11 +86,12 @@ export function viewRecords(set: RecordSet, now: WallTime): MeshView {
   const slots = set.slotClaims.winners
   const violins = new Map<ViolinId, ViolinView>()
   const runs = new Map<ViolinId, ReadonlyMap<HostId, RunsRecord>>()
+  const revoked = set.revocations.keys
   let until = Math.min(nextEnd(hosts, now), nextEnd(revocations, now))
   for (const id of set.violins()) {
     const tree = set.tree(id) as Tree
     const cached = cachedViolin(id, tree, slots, hosts, now)
-    if (cached.violin !== null) violins.set(id, cached.violin)
+    if (cached.violin !== null) violins.set(id, withNetwork(cached.violin, revoked, set.crypto))
     if (cached.runs.size > 0) runs.set(id, cached.runs)
     until = Math.min(until, nextEnd(tree, now))
   }
@@ -91,11 +99,24 @@ export function viewRecords(set: RecordSet, now: WallTime): MeshView {
     members: new Members(hosts, slots, now),
     displaced: displacedBy(set.slotClaims.losers(), slots, hosts, now),
     slotWinners: slots,
-    revoked: set.revocations.keys,
+    revoked,
     violins,
     runs,
     validUntil: until as WallTime
   }
+}
+
+/** Private networks by the view of their owners' records, with the revocations that were applied. */
+const networks = new WeakMap<ViolinView, readonly [MeshView['revoked'], ViolinView]>()
+
+function withNetwork(violin: ViolinView, revoked: MeshView['revoked'], crypto: Crypto): ViolinView {
+  const cached = networks.get(violin)
+  if (cached?.[0] === revoked) return cached[1]
+  const network = viewNetwork(violin.spec, violin.entries, revoked, crypto)
+  if (network === null) return violin
+  const effective = { ...violin, network, spec: network.effective }
+  networks.set(violin, [revoked, effective])
+  return effective
 }
 
 /** Returns when the next valid record expires. */
@@ -239,15 +260,17 @@ function cachedViolin(
   if (cached !== undefined && [...cached.owners].every(isSame)) return cached
   const versions: ViolinRecord[] = []
   const runs = new Map<HostId, RunsRecord>()
-  for (const record of recordsOf(tree)) {
+  const valid = [...recordsOf(tree)].filter(
+    ({ endsAt, chain }) => endsAt > now && keepsSlot(chain as Chain, slots)
+  )
+  for (const record of valid) {
     const chain = record.chain as Chain
-    if (record.endsAt <= now || !keepsSlot(chain, slots)) continue
     if (record.kind === 'violin') versions.push(record)
     else if (record.kind === 'runs') runs.set(chain.host as HostId, record)
   }
   const owners = hostsOfOwners(hosts, versions)
   const computed = {
-    violin: versions.length === 0 ? null : resolveViolin(id, versions, owners, runs),
+    violin: versions.length === 0 ? null : resolveViolin(id, versions, owners, runs, entriesAmong(valid)),
     runs,
     owners
   }
@@ -271,9 +294,25 @@ export function resolveViolin(
   id: ViolinId,
   records: readonly ViolinRecord[],
   owners: Owners,
-  runs: ReadonlyMap<HostId, RunsRecord>
+  runs: ReadonlyMap<HostId, RunsRecord>,
+  entries: Entries
 ): ViolinView | null {
-  if (records.some(({ body }) => body.sharing !== undefined)) return sharedView(id, records, owners, runs)
+  const isShared = records.some(({ body }) => body.sharing !== undefined)
+  const view = isShared ? sharedView(id, records, owners, runs) : unsharedView(id, records, owners, runs)
+  if (view === null) return null
+  const holders = new Set([...view.holders, ...statingHosts(view.spec, entries)])
+  return { ...view, signedSpec: view.spec, network: null, entries, holders }
+}
+
+/** A VIOLIN without the entries of hosts. */
+type OwnersView = Omit<ViolinView, 'signedSpec' | 'network' | 'entries'>
+
+function unsharedView(
+  id: ViolinId,
+  records: readonly ViolinRecord[],
+  owners: Owners,
+  runs: ReadonlyMap<HostId, RunsRecord>
+): OwnersView {
   const [record] = records.toSorted(byAuthority) as [ViolinRecord]
   const { founding, spec, ended } = record.body
   const holders = new Set(records.map((version) => version.chain?.host as HostId))
@@ -304,7 +343,7 @@ function sharedView(
   records: readonly ViolinRecord[],
   owners: Owners,
   runs: ReadonlyMap<HostId, RunsRecord>
-): ViolinView | null {
+): OwnersView | null {
   const resolved = resolveShared(records)
   if (resolved === null) return null
   const { sharing, spec, ended, record } = resolved

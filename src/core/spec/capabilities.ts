@@ -32,6 +32,10 @@ export const hostCapabilities = {
   storedCopies: { release: '0.3.0', name: 'snapshots', version: 1 },
   /** It expects one private network from several hosts with the same owner key. Older hosts take them for several. */
   sharedNetworks: { release: '0.3.0', name: 'networks', version: 2 },
+  /** It applies the entries that hosts state in a private network. Older hosts know only the owner's version. */
+  statedEntries: { release: '0.3.0', name: 'networks', version: 3 },
+  /** It compares the daemons behind its connections to one host, to find a clone. */
+  cloneCheck: { release: '0.3.0', name: 'networks', version: 4 },
   /** Memberships, VIOLINs and revocations do not expire there, and it obeys the revocations of every admin. */
   equalAdmins: { release: '0.3.0', name: 'admins', version: 1 },
   /** It has written a recovery file. Only such a host announces this. */

@@ -40,6 +40,8 @@ export const eventKinds = {
   'door-failed': 'A jetway or an attachment could not be opened or shut; run `violin doctor`.',
   'network-left':
     'This host is no longer in a private network, because it was deleted or the owner removed the host.',
+  'network-conflict':
+    'Two hosts took one name or address in a private network without an owner, and this host has chosen another.',
   'network-failed':
     'The names or routes of a private network could not be set on this host; correct the cause in the text. The daemon tries again.',
   // Images
@@ -90,7 +92,8 @@ export const eventKinds = {
   'secrets-open':
     'Other users can read key files of this host, or write a folder that root reads; run the command in the text.',
   'network-key': 'Members use another network key than this host; the text says which file to copy.',
-  'key-twice': 'Another daemon uses the key of this host; stop one of the two.',
+  'key-twice': 'Another daemon uses the key of this host; run `violin rejoin` on the clone.',
+  renamed: 'This host was renamed.',
   'clock-wrong': 'The clock of this host differs from those of its neighbours; set it.',
   'clock-right': 'The clock of this host agrees with those of its neighbours again.',
   'store-failed': 'The store cannot be written; correct the cause in the text, such as a full disk.',
@@ -116,6 +119,7 @@ export const faultKinds: ReadonlySet<EventKind> = new Set<EventKind>([
   'ended',
   'door-broke',
   'door-failed',
+  'network-conflict',
   'network-failed',
   'image-not-dropped',
   'host-lost',

@@ -180,6 +180,12 @@ function furtherSigners(seeds: readonly Uint8Array[], own: Signer): Signer[] {
   return [...signers.values()].slice(0, bodyLimits.furtherOwners)
 }
 
+/** Replaces the stored name, and keeps all other fields. */
+export async function saveName(dir: string, name: string): Promise<void> {
+  const path = join(folderOf(dir), 'host.json')
+  await replace(path, hostFileText({ ...(JSON.parse(await readFile(path, 'utf8')) as object), name }))
+}
+
 /** Replaces the stored addresses of members. */
 export async function saveAddresses(dir: string, addresses: readonly string[]): Promise<void> {
   await replace(join(folderOf(dir), addressesName), addressText(addresses))

@@ -7,6 +7,7 @@ import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import { Admins } from './admins.ts'
+import { CloneCheck } from './clone-check.ts'
 import { Corrections, watchDuplicateIdentity } from './duplicate-identity.ts'
 import { Invites } from './invites.ts'
 import { JoinServer } from './join-server.ts'
@@ -33,6 +34,7 @@ export interface Membership {
   readonly joinTimes: JoinTimes
   readonly revocations: Revocations
   readonly corrections: Corrections
+  readonly cloneCheck: CloneCheck
 }
 
 export function createMembership({
@@ -70,10 +72,12 @@ export function createMembership({
     eventLog,
     log
   })
+  const corrections = new Corrections()
   return {
     admins,
     joinTimes,
-    corrections: new Corrections(),
+    corrections,
+    cloneCheck: new CloneCheck({ mesh, records, peers, corrections }),
     invites: new Invites({ revocations, host, records, mesh, joinServer, eventLog, store }),
     revocations
   }

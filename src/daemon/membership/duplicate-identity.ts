@@ -15,7 +15,11 @@ const maxCorrections = 4
 const correctionWindowMs = 120_000
 
 const remedy =
-  'stop one of the two; to make a clone a new host, stop its daemon, delete identity/ and store/ in its folder, and join with an invite; if the other is not yours, the key was stolen (docs/guides/keys.md)'
+  'on the clone, run `violin rejoin TOKEN --name NAME` with a new invite; if the other is not yours, the key was stolen (docs/guides/keys.md)'
+
+export function duplicateIdentityError(): ViolinError {
+  return new ViolinError('refused', 'another daemon uses the key of this host', remedy)
+}
 
 /** Counts how often this host had to supersede a record with its own signature. */
 export class Corrections {
@@ -29,8 +33,7 @@ export class Corrections {
 
   /** Throws ViolinError `refused` if another daemon seems to use this host's key, for which a change would apply too. */
   assertUnique(): void {
-    if (this.#recent().length > 1)
-      throw new ViolinError('refused', 'another daemon uses the key of this host', remedy)
+    if (this.#recent().length > 1) throw duplicateIdentityError()
   }
 
   #recent(): number[] {

@@ -135,7 +135,8 @@ async function confirmedMembership(identity: JoinIdentity, joined: Chain, addres
   }
 }
 
-function nameOf(requestedName: string | undefined): string {
+/** Returns the name of a new host; default: the machine's. Throws ViolinError `usage`. */
+export function nameOf(requestedName: string | undefined): string {
   if (requestedName !== undefined) {
     if (isName(requestedName)) return requestedName
     throw new ViolinError(

@@ -6,9 +6,8 @@ import type { MachineDriver } from '#core/spec/drivers.ts'
 import { isAttached } from '#core/layout/doors.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import { isName } from '#core/base/name.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { attachedEntity } from '#core/layout/attached-entity.ts'
+import { attachedEntity, freeName } from '#core/layout/attached-entity.ts'
 import type { Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import type { AttachedRow, AttachRow } from '#api/results.ts'
 import { cancellable } from '#api/cancellable.ts'
@@ -359,18 +358,4 @@ function isSwitched(status: HostStatus | null | undefined, lan: string): boolean
 
 function guestOf({ lan, ip }: AttachRequest): Pick<AddedEntity, 'lan' | 'ip'> {
   return { lan, ...(ip === undefined ? {} : { ip }) }
-}
-
-/** Returns the host's name as an entity name, with a number if it is taken. */
-export function freeName(spec: Spec, host: string): string {
-  const usedNames = new Set([...spec.entities, ...spec.lans].map(({ name }) => name))
-  const plain = host
-    .toLowerCase()
-    .replaceAll(/[^a-z0-9-]/g, '-')
-    .replace(/^-+/, '')
-    .slice(0, 32)
-  const base = isName(plain) ? plain : 'host'
-  let name = base
-  for (let n = 2; usedNames.has(name); n++) name = `${base}-${n}`
-  return name
 }

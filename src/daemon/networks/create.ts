@@ -18,6 +18,7 @@ import { NetworkNames } from './network-names.ts'
 import { NetworkUpkeep } from './network-upkeep.ts'
 import { Networks } from './networks.ts'
 import { Offers } from './offers.ts'
+import { OwnEntries } from './own-entries.ts'
 import type { Status } from '../status/create.ts'
 
 interface Needs {
@@ -43,6 +44,7 @@ export interface HostNetworks {
   readonly admission: NetworkAdmission
   readonly memberships: NetworkMemberships
   readonly upkeep: NetworkUpkeep
+  readonly entries: OwnEntries
 }
 
 /** Must run before the first reconciliation, because it reserves the attachments of this host's private networks. */
@@ -74,8 +76,17 @@ export function createNetworks(
   const upkeep = new NetworkUpkeep({ records, peers, violins, changes, memberships, eventLog })
   cleanup.defer(() => upkeep.close())
   const names = new NetworkNames(() => settings.hostsFile, dir)
-  const joined = new JoinedNetworks({ ...attaching, memberships, names })
+  const entries = cleanup.adopt(new OwnEntries(attaching), (one) => one.close())
+  const joined = new JoinedNetworks({ ...attaching, memberships, names, entries })
   cleanup.defer(() => joined.close())
-  const networks = new Networks({ ...attaching, attachments, admission, memberships, joined, changes })
-  return { offers, attachments, networks, joined, admission, memberships, upkeep }
+  const networks = new Networks({
+    ...attaching,
+    attachments,
+    admission,
+    memberships,
+    joined,
+    changes,
+    entries
+  })
+  return { offers, attachments, networks, joined, admission, memberships, upkeep, entries }
 }

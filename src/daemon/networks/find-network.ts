@@ -1,9 +1,9 @@
 /** Finds a private network by its name: among the records of this host, or by asking the connected members. */
 import { setTimeout } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId } from '#core/base/ids.ts'
-import { entryOf } from '#core/layout/networks.ts'
+import { entryOf, mayJoin } from '#core/layout/networks.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { memberName } from './absent-owner.ts'
 import type { AttachmentsParts } from './attachments.ts'
 import type { NetworkAdmission, OfferedNetwork } from './network-admission.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
@@ -31,44 +31,50 @@ export function joinedOrOwned(parts: Parts, name: string | undefined): ViolinVie
   return named.length === 1 ? (named[0] as ViolinView) : null
 }
 
-/** Finds a network of a connected member, or one that lists this host. Throws `unknown-violin`, `ambiguous-name`. */
+/** Finds a network of a connected member, or one whose records are here. Throws `unknown-violin`, `ambiguous-name`. */
 export async function findNetwork(parts: Parts, wanted: string | undefined): Promise<OfferedNetwork> {
-  const { admission, peers, mesh } = parts
+  const { admission, peers, mesh, records } = parts
   const [name, owner] = wanted?.split('@', 2) ?? []
   const end = performance.now() + findTimeoutMs
   for (;;) {
     const offered = await admission.offered()
-    const listing = knownNetworks(parts)
+    const listing = [...records.view.violins.values()]
+      .filter(
+        ({ spec }) =>
+          spec?.admit !== undefined && (mayJoin(spec, mesh.self) || entryOf(spec, mesh.self) !== undefined)
+      )
       .filter(({ id }) => !offered.some((one) => one.id === id) && joinedOrOwned(parts, id) === null)
-      .map(({ id, name, ownerHost, spec }) => ({
-        id,
-        name,
-        owner: ownerHost,
-        subnet: spec?.lans[0]?.subnet ?? null,
+      .map((violin) => ({
+        id: violin.id,
+        name: violin.name,
+        owner: violin.ownerHost,
+        ownerName: memberName(peers, violin, violin.ownerHost),
+        holder: mesh.self,
+        subnet: violin.spec?.lans[0]?.subnet ?? null,
         open: true
       }))
     const all = [...offered, ...listing]
     const isLate = performance.now() > end
     // A host that has just joined the mesh may not know the names of the other members yet.
-    if (!isLate && all.some(({ owner: host }) => peers.nameOf(host) === host)) {
+    if (!isLate && all.some(({ holder }) => peers.nameOf(holder) === holder)) {
       await setTimeout(findAgainMs)
       continue
     }
     const named = all.filter(
       (one) =>
         (name === undefined ? one.open : one.name === name) &&
-        (owner === undefined || peers.nameOf(one.owner) === owner)
+        (owner === undefined || one.ownerName === owner)
     )
     if (named.length === 1) return named[0] as OfferedNetwork
-    if (named.length > 1) throw severalNetworks(named, (host) => peers.nameOf(host))
+    if (named.length > 1) throw severalNetworks(named)
     if (isLate || (all.length > 0 && mesh.members().length > 0)) {
       const names = all.map((one) => one.name).join(', ')
       throw new ViolinError(
         'unknown-violin',
         `no connected member has ${name === undefined ? 'a private network' : `the private network ${name}`}`,
         names === ''
-          ? 'start a host of its owner, or create one: violin network create NAME'
-          : `choose one of ${names}`
+          ? 'start a host of its owner or of a member, or create one: violin network create NAME'
+          : `choose one of ${names}, or start a host of its owner`
       )
     }
     await setTimeout(findAgainMs)
@@ -90,9 +96,9 @@ export function knownNetworks({
 }
 
 /** Returns the error for several matching networks. Lists them with their owners if their names are not unique. */
-function severalNetworks(networks: readonly OfferedNetwork[], nameOf: (host: HostId) => string): ViolinError {
+function severalNetworks(networks: readonly OfferedNetwork[]): ViolinError {
   const isUnique = new Set(networks.map(({ name }) => name)).size === networks.length
-  const choices = networks.map(({ name, owner }) => (isUnique ? name : `${name}@${nameOf(owner)}`))
+  const choices = networks.map(({ name, ownerName }) => (isUnique ? name : `${name}@${ownerName}`))
   return new ViolinError(
     'ambiguous-name',
     `the members of this mesh have ${networks.length} such private networks`,

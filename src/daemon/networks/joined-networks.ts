@@ -8,9 +8,11 @@ import type { ViolinView } from '#core/records/view.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec, SpecRoute } from '#core/spec/spec.ts'
 import { setAcceptedRoutes } from '../doors/accepted-routes.ts'
+import { ip } from '../doors/tools.ts'
 import type { AttachmentsParts } from './attachments.ts'
 import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
 import type { NetworkNames } from './network-names.ts'
+import type { OwnEntries } from './own-entries.ts'
 import { type Joined, NetworkRepair } from './network-repair.ts'
 
 /** Interval at which a failed update of the names and routes is repeated, and routes leave a dead member. */
@@ -24,6 +26,7 @@ interface Parts extends Pick<
 > {
   readonly memberships: NetworkMemberships
   readonly names: NetworkNames
+  readonly entries: Pick<OwnEntries, 'pending'>
 }
 
 interface Member extends Joined {
@@ -40,6 +43,8 @@ export class JoinedNetworks {
   /** Why the last update failed; null: it succeeded. */
   failure: string | null = null
   readonly #repair: NetworkRepair
+  /** The last name of each address, by network. */
+  readonly #namesByAddress = new Map<ViolinId, Map<string, string>>()
   /** The accepted routes of the last update, by network. */
   #routes: readonly (readonly SpecRoute[])[] = []
 
@@ -88,9 +93,11 @@ export class JoinedNetworks {
     this.#updating = this.#updating.then(async () => {
       this.#isUpdateDue = false
       try {
+        await this.#followRenames()
         await this.#dropRemoved()
         await this.#parts.names.write(this.#hostsRows())
         await this.#updateRoutes()
+        await this.#forgetNeighbours()
         this.failure = null
       } catch (error: unknown) {
         const { message } = errorData(error)
@@ -101,9 +108,36 @@ export class JoinedNetworks {
     return this.#updating
   }
 
+  /** Attaches this host under the name that the records give it. */
+  async #followRenames(): Promise<void> {
+    const { memberships, doors, reconciler, host } = this.#parts
+    for (const { violin, entity, row } of this.#joined()) {
+      const name = entryOf(violin.spec, host.identity.id)?.name ?? entity
+      if (name === entity || violin.version < row.version) continue
+      doors.release(violin.id, entity)
+      doors.reserve(violin.id, name, { reach: row.routes, isLeased: true })
+      await memberships.set(violin.id, { ...row, entity: name })
+      reconciler.reconcile()
+    }
+  }
+
+  /** Clears the neighbour cache for addresses whose member has another name, from which its MAC is derived. */
+  async #forgetNeighbours(): Promise<void> {
+    for (const { violin, entity } of this.#joined()) {
+      const device = this.#parts.doors.deviceOf(violin.id, entity)
+      const known = this.#namesByAddress.get(violin.id) ?? new Map<string, string>()
+      this.#namesByAddress.set(violin.id, known)
+      for (const { name, ip: address } of namesOf(violin.spec as Spec)) {
+        if (device !== null && (known.get(address) ?? name) !== name)
+          await ip([`neighbour flush to ${address} dev ${device}`])
+        known.set(address, name)
+      }
+    }
+  }
+
   /** Forgets networks that were deleted, or whose record no longer lists this host. */
   async #dropRemoved(): Promise<void> {
-    const { memberships, records, doors, eventLog, host } = this.#parts
+    const { memberships, records, doors, eventLog, host, entries } = this.#parts
     for (const [id, { entity, version, admits }] of memberships.all()) {
       const violin = records.view.violins.get(id)
       if (
@@ -116,11 +150,17 @@ export class JoinedNetworks {
       }
       // A missing or outdated record may still be on its way.
       if (violin === undefined || violin.version < version) continue
-      const isIn = violin.spec?.entities.some(({ name }) => name === entity) === true
+      // After a conflict, this host is about to state another entry.
+      const isIn =
+        entryOf(violin.spec, host.identity.id) !== undefined || (entries.pending(id) ?? 'left') !== 'left'
       if (violin.spec !== null && (entity === null || isIn)) continue
       if (entity !== null) doors.release(id, entity)
       await memberships.delete(id)
-      const why = violin.spec === null ? 'it was deleted' : 'its owner removed this host'
+      this.#namesByAddress.delete(id)
+      const removal = records.set.isRevoked(host.chain)
+        ? 'this host was revoked'
+        : 'its owner removed this host'
+      const why = violin.spec === null ? 'it was deleted' : removal
       eventLog.add('network-left', violin, `this host is no longer in the private network: ${why}`)
     }
   }

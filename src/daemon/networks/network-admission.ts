@@ -1,8 +1,9 @@
 /**
- * Admits hosts to the networks of this host's owner. A member sends its request to a host with the owner's key, because
- * only that can sign the change. The mesh connection authenticates the member.
+ * Lists the networks that a member can join, and admits hosts to those of this host's owner. The mesh connection
+ * authenticates the member. Without an owner, a member states its entry itself (own-entries.ts).
  */
 import * as z from 'zod'
+import { isHostId } from '#core/admission/host-id.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Shape } from '#core/base/fields.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
@@ -14,7 +15,7 @@ import {
   mayJoin,
   withOfferedRoutes
 } from '#core/layout/networks.ts'
-import { attachedEntity } from '#core/layout/attached-entity.ts'
+import { attachedEntity, freeName } from '#core/layout/attached-entity.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
@@ -24,7 +25,7 @@ import { jsonProtocol } from '../local/wire.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
-import { freeName } from './attachments.ts'
+import { memberName, ownerAway } from './absent-owner.ts'
 import type { Violins } from '../status/violins.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
 
@@ -47,7 +48,9 @@ const offeredNetworks = z.object({
         id: violinId,
         name: z.string().max(64),
         subnet: z.string().max(64).nullable(),
-        open: z.boolean()
+        open: z.boolean(),
+        /** Present if the answering host is only a member. */
+        ownedBy: z.object({ id: z.string().refine(isHostId), name: z.string().max(64) }).optional()
       })
     )
     .max(1_024)
@@ -74,6 +77,9 @@ export interface OfferedNetwork {
   readonly id: ViolinId
   readonly name: string
   readonly owner: HostId
+  readonly ownerName: string
+  /** The host that has its records: the owner, or another member. */
+  readonly holder: HostId
   readonly subnet: string | null
   /** Whether this host can join by itself. */
   readonly open: boolean
@@ -102,25 +108,41 @@ export class NetworkAdmission {
 
   /** Returns the networks of connected members. */
   async offered(): Promise<readonly OfferedNetwork[]> {
-    const { mesh } = this.#parts
+    const { mesh, peers } = this.#parts
     const signal = answerTimeout(listTimeoutMs)
     const answers = await Promise.all(
       mesh
         .members()
         .slice(0, maxAsked)
-        .map(async (owner) => {
+        .map(async (holder) => {
           // Hosts of earlier releases do not support this request.
-          const answer = await networksProtocol.ask(mesh, owner, {}, signal).catch(() => null)
-          return (answer?.networks ?? []).map((one) => ({ ...one, id: one.id as ViolinId, owner }))
+          const answer = await networksProtocol.ask(mesh, holder, {}, signal).catch(() => null)
+          return (answer?.networks ?? []).map(({ ownedBy, ...one }) => ({
+            ...one,
+            id: one.id as ViolinId,
+            holder,
+            owner: (ownedBy?.id ?? holder) as HostId,
+            ownerName: ownedBy?.name ?? peers.nameOf(holder)
+          }))
         })
     )
-    // Each host with the owner's key answers.
-    return [...new Map(answers.flat().map((one) => [one.id, one])).values()]
+    // Several hosts answer for one network; the answer of an owner counts.
+    const isOwners = ({ owner, holder }: OfferedNetwork): number => Number(owner === holder)
+    const all = answers.flat().toSorted((a, b) => isOwners(a) - isOwners(b))
+    return [...new Map(all.map((one) => [one.id, one])).values()]
   }
 
-  /** Joins a network through the first of its owner's hosts that admits this one. Throws ViolinError. */
-  async request(id: ViolinId, owners: readonly HostId[], routes: readonly string[]): Promise<Admitted> {
-    const { mesh, peers } = this.#parts
+  /**
+   * Joins a network through the first of its owner's hosts that admits this one. `reason`: why this needs an owner. Throws
+   * ViolinError.
+   */
+  async request(
+    id: ViolinId,
+    owners: readonly HostId[],
+    routes: readonly string[],
+    reason: string
+  ): Promise<Admitted> {
+    const { mesh, peers, records } = this.#parts
     let refusal: unknown = null
     for (const owner of owners.toSorted((a, b) => Number(mesh.isMember(b)) - Number(mesh.isMember(a))))
       try {
@@ -128,14 +150,8 @@ export class NetworkAdmission {
       } catch (error: unknown) {
         if (errorData(error).code !== 'nobody-reachable') refusal ??= error
       }
-    throw (
-      refusal ??
-      new ViolinError(
-        'nobody-reachable',
-        `only the owner of the private network can sign this, and ${owners.map((host) => peers.nameOf(host)).join(' and ')} cannot be reached`,
-        'start that host, or give its owner key to another one (docs/guides/keys.md)'
-      )
-    )
+    const names = owners.map((host) => memberName(peers, records.view.violins.get(id), host))
+    throw refusal ?? ownerAway(reason, names)
   }
 
   /** Asks again if the connection ended before the answer, because a second admission changes nothing. */
@@ -175,17 +191,27 @@ export class NetworkAdmission {
     return { entity, version: violin.version }
   }
 
-  /** Returns the networks of this owner that a member may see. */
+  /** Returns the networks that a member may see: those of this owner, and those that it can join without one. */
   #networksFor(from: HostId): z.infer<typeof offeredNetworks> {
-    const { records, memberships } = this.#parts
+    const { records, memberships, peers } = this.#parts
     const asksAllOwners = hasCapability(records.view.members.get(from)?.body, 'sharedNetworks')
     const networks = [...records.view.violins.values()].flatMap((violin) => {
+      const { id, name, ownerHost } = violin
+      const subnet = violin.spec?.lans[0]?.subnet ?? null
       const spec = this.#ownNetwork(violin)
+      if (spec === null && violin.spec?.admit === 'members' && records.hasCapability(from, 'statedEntries'))
+        return [
+          {
+            id,
+            name,
+            subnet,
+            open: true,
+            ownedBy: { id: ownerHost, name: memberName(peers, violin, ownerHost) }
+          }
+        ]
       const isCreator = memberships.get(violin.id)?.admits != null || violin.ownerHosts.length === 1
       if (spec === null || !(isCreator || asksAllOwners)) return []
-      return [
-        { id: violin.id, name: violin.name, subnet: spec.lans[0]?.subnet ?? null, open: mayJoin(spec, from) }
-      ]
+      return [{ id, name, subnet, open: mayJoin(spec, from) }]
     })
     return { networks }
   }

@@ -13,6 +13,7 @@ import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { SliceStatus } from '#slice/status.ts'
 import type { Slices } from '../slices/slices.ts'
+import { memberName } from './absent-owner.ts'
 import type { NetworkAdmission } from './network-admission.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
 import type { Host } from '../peers/host.ts'
@@ -37,15 +38,15 @@ interface Parts {
 
 /** Returns the networks of this host and of connected members. */
 export async function listNetworks(parts: Parts): Promise<readonly NetworkRow[]> {
-  const { peers, admission } = parts
+  const { admission } = parts
   const ownNetworks = knownNetworks(parts).map((violin) => rowOf(violin, parts))
   const others = (await admission.offered()).filter(({ id }) => !ownNetworks.some((one) => one.id === id))
   const rows = [
     ...ownNetworks,
-    ...others.map(({ id, name, owner, subnet, open }) => ({
+    ...others.map(({ id, name, ownerName, subnet, open }) => ({
       name,
       id,
-      owner: peers.nameOf(owner),
+      owner: ownerName,
       subnet,
       address: null,
       detached: null,
@@ -96,7 +97,7 @@ function rowOf(violin: ViolinView, { peers, joined, memberships, host }: Parts):
   return {
     name: violin.name,
     id: violin.id,
-    owner: peers.nameOf(violin.ownerHost),
+    owner: memberName(peers, violin, violin.ownerHost),
     subnet: violin.spec?.lans[0]?.subnet ?? null,
     address: ownEntity === undefined ? null : addressOf(ownEntity),
     detached: ownEntity === undefined ? null : detachedReason(ownEntity),

@@ -49,7 +49,8 @@ export class NetworkUpkeep {
     for (const violin of records.view.violins.values()) {
       const { id, spec } = violin
       if (spec === null || !violins.isMine(violin) || this.#busy.has(id)) continue
-      if (this.#corrected(id, spec) === spec || this.#backoff.isWaiting(id)) continue
+      // The effective spec also has the entries that members stated themselves.
+      if (this.#corrected(id, spec) === violin.signedSpec || this.#backoff.isWaiting(id)) continue
       // Another host with the owner's key may have signed a later version while this one was off.
       const isCurrent =
         violin.ownerHosts.length === 1 ||

@@ -4,28 +4,22 @@
  */
 import { randomInt } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { errorData, ViolinError } from '#core/base/errors.ts'
+import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
 import { overlaps, parseNetwork } from '#core/ip/networks.ts'
-import {
-  checkOfferedRoutes,
-  checkSubnet,
-  entryOf,
-  networkTopology,
-  offeredRoutes,
-  subnetOf
-} from '#core/layout/networks.ts'
+import { checkOfferedRoutes, checkSubnet, entryOf, networkTopology, subnetOf } from '#core/layout/networks.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { isDeepEqual } from '#core/spec/equality.ts'
 import type { NetworkOptions } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 import { assertNoOverlap, ownRoutes } from '../doors/attached.ts'
 import { assertHasDriver } from '../peers/drivers.ts'
 import type { AttachmentsParts, Attachments } from './attachments.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
-import { type Admitted, needsOffer, type NetworkAdmission } from './network-admission.ts'
+import { needsOffer, type NetworkAdmission } from './network-admission.ts'
 import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
+import { enterNetwork, exitNetwork, fetchNetwork } from './entry-changes.ts'
+import type { OwnEntries } from './own-entries.ts'
 import { findNetwork, joinedOrOwned, knownNetworks } from './find-network.ts'
 import { type JoinedNetworks, updateAgainMs } from './joined-networks.ts'
 
@@ -39,6 +33,7 @@ export interface NetworksParts extends AttachmentsParts {
   readonly memberships: NetworkMemberships
   readonly joined: JoinedNetworks
   readonly changes: ViolinEditor
+  readonly entries: OwnEntries
 }
 
 /** Options of this host in a network. */
@@ -87,7 +82,7 @@ export class Networks {
 
   /** Attaches this host to a network, or changes its options there. Throws ViolinError. */
   async *join(request: NetworkOptions & { readonly name?: string }): AsyncGenerator<Progress, void, void> {
-    const { memberships, host, peers, violins } = this.#parts
+    const { memberships, host, violins, records } = this.#parts
     assertHasDriver(host, 'tap')
     const known = joinedOrOwned(this.#parts, request.name)
     if (known !== null) {
@@ -96,7 +91,7 @@ export class Networks {
     }
     const options = this.#optionsOf(request, null)
     const network = await findNetwork(this.#parts, request.name)
-    if (!network.open) throw needsOffer(network.name, peers.nameOf(network.owner), host.identity.name)
+    if (!network.open) throw needsOffer(network.name, network.ownerName, host.identity.name)
     await assertNoOverlap(
       {
         name: network.name,
@@ -106,9 +101,11 @@ export class Networks {
     )
     yield {
       kind: 'step',
-      text: `found the private network ${network.name} of ${peers.nameOf(network.owner)}`
+      text: `found the private network ${network.name} of ${network.ownerName}`
     }
-    yield* this.#enter(network.id, network.name, options, [network.owner])
+    await using _held = records.hold(network.id)
+    const fetched = await fetchNetwork(this.#parts, network)
+    yield* this.#enter(network.id, network.name, options, fetched?.ownerHosts ?? [network.owner])
   }
 
   /**
@@ -116,7 +113,7 @@ export class Networks {
    * Throws ViolinError.
    */
   async *leave(name: string): AsyncGenerator<Progress, void, void> {
-    const { memberships, doors, attachments, changes, violins } = this.#parts
+    const { memberships, doors, changes, violins } = this.#parts
     const violin =
       joinedOrOwned(this.#parts, name) ?? knownNetworks(this.#parts).find((one) => one.name === name) ?? null
     const row = violin === null ? undefined : (memberships.get(violin.id) ?? this.#restoredRow(violin))
@@ -134,14 +131,8 @@ export class Networks {
       await memberships.delete(violin.id)
     } else {
       await memberships.set(violin.id, { ...row, ...noOptions, entity: null })
-      if (row.entity !== null) {
-        const failure = await attachments.remove(violin.id, row.entity).then(
-          () => null,
-          (error: unknown) => errorData(error).message
-        )
-        // The daemon removes the stale entry at its next start.
-        if (failure !== null) yield { kind: 'warning', text: `the others still list this host: ${failure}` }
-      }
+      const warning = row.entity === null ? null : await exitNetwork(this.#parts, violin, row.entity)
+      if (warning !== null) yield { kind: 'warning', text: warning }
     }
     await this.#parts.joined.updateNow()
     if (this.#parts.joined.failure !== null)
@@ -180,7 +171,7 @@ export class Networks {
   ): AsyncGenerator<Progress, void, void> {
     const { memberships, doors, reconciler, attachments } = this.#parts
     const formerMembership = memberships.get(id)
-    const { entity, version } = await this.#admit(id, options.routes, owners)
+    const { entity, version } = await enterNetwork(this.#parts, id, options.routes, owners)
     const admits = formerMembership?.admits ?? null
     await memberships.set(id, { entity, version, admits, ...options })
     doors.reserve(id, entity, { reach: options.routes, isLeased: true })
@@ -192,18 +183,6 @@ export class Networks {
     await this.#parts.joined.updateNow()
     const place = attached === null ? '' : `: ${attached.ips.join(', ')} on ${attached.device}`
     yield { kind: 'done', text: `this host is ${entity} in the private network ${name}${place}` }
-  }
-
-  /** Returns this host's entry with these routes. Needs no owner if the record has it already. */
-  #admit(id: ViolinId, routes: readonly string[], owners: readonly HostId[]): Promise<Admitted> | Admitted {
-    const { admission, records, host } = this.#parts
-    const violin = records.view.violins.get(id)
-    const entry = entryOf(violin?.spec ?? null, host.identity.id)
-    if (violin !== undefined && entry !== undefined && isDeepEqual(offeredRoutes(entry), routes))
-      return { entity: entry.name, version: violin.version }
-    return owners.length === 0
-      ? admission.admit(id, host.identity.id, routes)
-      : admission.request(id, owners, routes)
   }
 
   #optionsOf({ routes, acceptRoutes }: NetworkOptions, formerOptions: Options | null): Options {

@@ -36,7 +36,9 @@ export class HolderConnections {
       if (rounds.take(options.records.isQuiet, performance.now())) this.#syncSome()
     }, syncEveryMs)
     this.#unlisten = options.records.onChange((changed) => {
-      const violins = changed.filter(({ kind }) => kind === 'violin').map(({ key }) => key as ViolinId)
+      const violins = changed
+        .filter(({ kind }) => kind === 'violin' || kind === 'entry')
+        .map(({ key }) => key as ViolinId)
       for (const violin of new Set(violins)) this.#connectNeighbours(violin)
     })
   }

@@ -10,7 +10,7 @@ import { isUpToDate } from '#core/records/republish.ts'
 import { announcements } from '#core/spec/capabilities.ts'
 import { isLoopback } from '#mesh/addresses.ts'
 import { signerOf } from '../local/crypto.ts'
-import { type Identity, saveAddresses, saveMembership, saveOwnerKey } from '../local/identity.ts'
+import { type Identity, saveAddresses, saveMembership, saveName, saveOwnerKey } from '../local/identity.ts'
 import { hasLastBackup, type LastBackup, loadLastBackup } from '../local/last-backup.ts'
 import type { Records } from '../records/records.ts'
 import { criuProblem } from '../slices/frozen-machine.ts'
@@ -29,6 +29,8 @@ export interface Host {
   readonly ownerKeys: OwnerKeys
   /** Stores and uses a further owner key, unless this host has it. The caller publishes the host record. */
   addOwnerKey(seed: Uint8Array): Promise<void>
+  /** Stores and uses another name. The caller publishes the host record. */
+  rename(name: string): Promise<void>
   /** Replaces the membership after storing it. */
   setMembership(chain: Chain): Promise<void>
   /**
@@ -75,6 +77,10 @@ export async function loadHost(dir: string, identity: Identity): Promise<Host> {
     async saveAddresses(addresses: readonly string[]): Promise<void> {
       await saveAddresses(dir, addresses)
       host.addresses = addresses
+    },
+    async rename(name: string): Promise<void> {
+      await saveName(dir, name)
+      host.identity = { ...host.identity, name }
     },
     async setMembership(next: Chain): Promise<void> {
       await saveMembership(dir, next.bytes)

@@ -28,7 +28,7 @@ export interface RecordSyncOptions {
   readonly clocks: NeighbourClocks
   readonly now: () => WallTime
   readonly view: () => MeshView
-  /** Returns whether a host has to keep a VIOLIN's records; true for unknown VIOLINs. */
+  /** Returns whether a host may read a VIOLIN's records; true for unknown VIOLINs. */
   readonly isHolder: (violin: ViolinId, host: HostId) => boolean
   /** Returns whether this host keeps a record. */
   readonly wants: (record: SignedRecord) => boolean
@@ -106,7 +106,7 @@ export class RecordSync {
       wants,
       provesHolder: (record) => provesHolder(record, peer)
     }
-    const scopes: Scope[] = ['mesh', ...set.violins().filter(shares)]
+    const scopes: Scope[] = ['mesh', ...new Set([...set.violins().filter(shares), ...also])]
     const knowsHandovers = hasCapability(view().members.get(peer)?.body, 'equalAdmins')
     let request: Uint8Array | null = syncRequest(set, scopes, this.#options.now(), knowsHandovers)
     for (let round = 0; request !== null && round < maxSyncRounds; round++) {

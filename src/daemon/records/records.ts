@@ -83,6 +83,8 @@ export class Records {
    * confirm the clock. Others exceed a quota.
    */
   #postponed: string[] = []
+  /** See {@link hold}. */
+  readonly #held = new Set<string>()
   readonly #budget = new AuthorRateLimit()
   readonly #listeners = new Set<RecordsListener>()
   #livenessListener: (bytes: Uint8Array, from: HostId) => Verdict = () => 'ignore'
@@ -118,7 +120,8 @@ export class Records {
       clocks: this.#clocks,
       now: () => this.now,
       view: () => this.view,
-      isHolder: (violin, host) => this.isHolder(violin, host),
+      isHolder: (violin, host) =>
+        this.isHolder(violin, host) || this.view.violins.get(violin)?.spec?.admit === 'members',
       wants: (record) => this.#wants(record),
       onRecords: (synced) => this.#synced(synced),
       onSynced: (isFirst) => {
@@ -358,6 +361,19 @@ export class Records {
     )
   }
 
+  /**
+   * Makes this host a holder of a private network that it is about to join. After the disposal, the records stay only if
+   * they name this host.
+   */
+  hold(violin: ViolinId): AsyncDisposable {
+    this.#held.add(violin)
+    const release = async (): Promise<void> => {
+      this.#held.delete(violin)
+      if (!this.isHolder(violin, this.#self)) await this.forget(violin)
+    }
+    return { [Symbol.asyncDispose]: release }
+  }
+
   /** Removes all records of a VIOLIN that was deleted or no longer concerns this host. */
   async forget(violin: ViolinId): Promise<void> {
     this.superseded.forget(violin)
@@ -414,7 +430,9 @@ export class Records {
    */
   isHolder(violin: ViolinId, host: HostId): boolean {
     const current = this.view.violins.get(violin)
-    return current === undefined || current.holders.has(host)
+    return (
+      current === undefined || current.holders.has(host) || (host === this.#self && this.#held.has(violin))
+    )
   }
 
   /**
@@ -430,7 +448,7 @@ export class Records {
   }
 
   #wants(record: SignedRecord): boolean {
-    return wantsRecord(this.set, this.#self, record)
+    return wantsRecord(this.set, this.#self, record) || this.#held.has(record.key)
   }
 
   /** Reports once if a version signed here was superseded. */

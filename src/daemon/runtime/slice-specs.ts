@@ -1,5 +1,5 @@
 /** Generates the configuration of slices from the records. */
-import { macOf } from '#core/base/derive.ts'
+import { ascii, hex, macOf } from '#core/base/derive.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { MacOf } from '#core/routing/dnsmasq.ts'
@@ -35,13 +35,14 @@ export class SliceSpecs {
 
   /** Returns the configuration for the entities that this host has claims for; null: nothing. */
   of(violin: ViolinView, claims: ReadonlyMap<string, number>): LocalPart | null {
-    const { version, hash, spec } = violin
+    const { version, spec } = violin
     const macs: MacOf = (entity, nic) => macOf(crypto, violin.id, entity, nic)
     const self = this.#self
     if (spec === null) return null
     let cached = this.#parts.get(spec)
-    if (cached?.hash !== hash || !areSameClaims(cached.claims, claims)) {
-      cached = { hash, claims, part: localPart(self, { version, hash }, spec, claims, macs) }
+    if (cached?.hash !== violin.hash || !areSameClaims(cached.claims, claims)) {
+      const hash = spec === violin.signedSpec ? violin.hash : effectiveHash(violin.hash, spec)
+      cached = { hash: violin.hash, claims, part: localPart(self, { version, hash }, spec, claims, macs) }
       this.#parts.set(spec, cached)
     }
     const { part } = cached
@@ -52,6 +53,17 @@ export class SliceSpecs {
     const current = withoutHosts(part, this.#records.membership.revokedAmong(hosts))
     return this.#relays() ? current : { ...current, relays: false }
   }
+}
+
+/** Returns a hash for a private network whose members differ from those of its record. */
+function effectiveHash(recordHash: string, { entities }: Spec): string {
+  const members = entities.map(({ name, hosts, nics, routes }) => [
+    name,
+    hosts,
+    nics.map(({ ips }) => ips),
+    routes
+  ])
+  return hex(crypto.sha256(ascii(JSON.stringify([recordHash, members]))))
 }
 
 function areSameClaims(claims: ReadonlyMap<string, number>, others: ReadonlyMap<string, number>): boolean {

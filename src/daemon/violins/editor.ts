@@ -195,7 +195,7 @@ export class ViolinEditor {
       for (;;) {
         const current = this.#parts.violins.assertRole(this.#parts.violins.find(name), needed)
         const spec = await edit(current.spec as Spec, current)
-        if (isDeepEqual(current.spec, spec)) return this.#acknowledge(current)
+        if (isDeepEqual(current.signedSpec, spec)) return this.#acknowledge(current)
         if (this.#isCurrent(current)) return this.#publish(current, { spec, ended: null })
       }
     })

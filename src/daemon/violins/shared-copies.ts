@@ -77,7 +77,7 @@ export class SharedCopies {
       const { id } = violin
       this.#report(violin)
       if (this.#running.has(id) || this.#backoff.isWaiting(id)) continue
-      if (!this.#needsCopy(violin) && violin.holders.has(this.#parts.host.identity.id)) continue
+      if (!this.#needsCopy(violin) && this.#parts.records.isHolder(id, this.#parts.host.identity.id)) continue
       const update = this.#update(violin).finally(() => {
         this.#running.delete(id)
         this.#check()

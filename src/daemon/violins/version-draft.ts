@@ -106,7 +106,7 @@ export function draftCopy(
   violin: ViolinView,
   sharing: SharedState
 ): ViolinDraft {
-  const { id, founding, spec, ended } = violin
+  const { id, founding, signedSpec: spec, ended } = violin
   const { signer, chain } = signingKeyFor(host.ownerKeys, violin)
   const former = records.set.get('violin', signer.publicKey, id)
   const upon = former === null ? {} : { upon: nextLineage(former) }

@@ -9,7 +9,9 @@ import type { ImageHash } from '#core/spec/image.ts'
 import type { HostId, PublicKey, Signer, ViolinId, WallTime } from '#core/base/ids.ts'
 import type { FoundingBlock, HostBody, RunsBody } from '#core/records/format/bodies.ts'
 import { violinIdOf } from '#core/records/format/bodies.ts'
+import type { EntryBody } from '#core/records/format/entry-body.ts'
 import {
+  type EntryRecord,
   type HostRecord,
   type RevocationRecord,
   type RunsRecord,
@@ -165,6 +167,11 @@ export function runsRecord(
   } as const
   const draft = { kind: 'runs', body, chain: by.chain, ...timed(times, dayMs) } as const
   return signRecord(draft, root.publicKey, by.signer, crypto) as RunsRecord
+}
+
+export function entryRecord(by: TestHost, body: EntryBody): EntryRecord {
+  const draft = { kind: 'entry', body, chain: by.chain, ...timed({}, 300 * dayMs) } as const
+  return signRecord(draft, root.publicKey, by.signer, crypto) as EntryRecord
 }
 
 /** Returns the records of a set in a comparable form. */

@@ -52,6 +52,7 @@ import {
   signRecord,
   verifyRecord
 } from '#core/records/record.ts'
+import { confirmEntry } from '#core/records/entries.ts'
 import { RecordSet } from '#core/records/set.ts'
 import { answerSync, applySync, maxSyncBytes, syncRequest } from '#core/records/sync.ts'
 import { accessToScopes } from '../../core/records/access.ts'
@@ -95,6 +96,7 @@ import {
 } from '../../core/admission/keys.ts'
 import {
   foundingOf,
+  entryRecord,
   hostRecord,
   revocation,
   runsRecord,
@@ -117,6 +119,7 @@ const [creator, coOwner] = [new Replica(first), new Replica(third)]
 creator.sign({ founding, spec: specOn(ids), ended: null })
 /** Only hosts that announce `sharedViolins` get these. */
 const shared = [creator.share(coOwner, 'owner'), coOwner.pull(creator).change(specOn(ids.slice(1)))]
+const stated = { name: 'beta', addresses: ['192.168.1.9'], routes: ['192.168.7.0/24'] }
 const records = [
   hostRecord(first),
   hostRecord(second, { name: 'beta' }),
@@ -124,6 +127,12 @@ const records = [
   violinRecord(first, founding, specOn(ids)),
   violinRecord(second, founding, null, { version: 2 }),
   runsRecord(second, violin),
+  entryRecord(second, {
+    violin,
+    entry: stated,
+    confirmation: confirmEntry(violin, ids[1] as HostId, stated, start, first.signer)
+  }),
+  entryRecord(third, { violin, entry: 'left', confirmation: null }),
   revocation(third.chain, first),
   revocation(second.chain, null, true)
 ]
@@ -164,6 +173,7 @@ const record = (name: string, judge: Crypto, samples: readonly Uint8Array[], wei
     'core/records/record.ts verifyRecord',
     'core/records/set.ts merge',
     'core/records/format/bodies.ts bodyFromWire',
+    'core/records/format/entry-body.ts entryBodyFromWire',
     'core/records/format/spec-body.ts specFromWire',
     'core/records/format/sharing-body.ts sharingFromWire',
     'core/records/format/host-list.ts hostsFromWire'

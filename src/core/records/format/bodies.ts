@@ -24,6 +24,7 @@ import {
   readOneOf
 } from '../../base/cbor.ts'
 import { type HandoverBody, handoverFromWire, handoverToWire } from './handover-body.ts'
+import { type EntryBody, entryBodyFromWire, entryBodyToWire } from './entry-body.ts'
 import { hostsFromWire, hostsToWire } from './host-list.ts'
 import { type Sharing, sharingFromWire, sharingToWire } from './sharing-body.ts'
 import { specFromWire, specToWire } from './spec-body.ts'
@@ -141,12 +142,20 @@ export interface Bodies {
   readonly violin: ViolinBody
   readonly runs: RunsBody
   readonly handover: HandoverBody
+  readonly entry: EntryBody
 }
 
 export type RecordKind = keyof Bodies
 
 /** In wire order: the index is the number. */
-export const recordKinds: readonly RecordKind[] = ['host', 'revocation', 'violin', 'runs', 'handover']
+export const recordKinds: readonly RecordKind[] = [
+  'host',
+  'revocation',
+  'violin',
+  'runs',
+  'handover',
+  'entry'
+]
 
 /** Limits of record contents. */
 export const bodyLimits = {
@@ -224,6 +233,7 @@ const toWire: { readonly [K in RecordKind]: (body: Bodies[K]) => unknown } = {
       ? {}
       : { upon: body.upon.map(({ host, at }) => [hostToWire(host), at]) })
   }),
+  entry: entryBodyToWire,
   runs: (body) => ({
     violin: violinToWire(body.violin),
     entities: body.entities.map(({ name, claim, state, reason }) => ({ name, claim, state, reason })),
@@ -236,6 +246,7 @@ const fromWire: { readonly [K in RecordKind]: (value: unknown) => Bodies[K] } = 
   host: hostFromWire,
   revocation: revocationFromWire,
   violin: violinFromWire,
+  entry: entryBodyFromWire,
   runs: runsFromWire,
   handover: handoverFromWire
 }

@@ -29,7 +29,7 @@ export function currentSharing({ creator, roles, history }: SharedState): Sharin
 
 /** Returns the field `sharing` of the version after a host's change. `spec` null: the host deletes the VIOLIN. */
 export function nextSharing(
-  before: Pick<ViolinView, 'record' | 'spec' | 'sharing'>,
+  before: Pick<ViolinView, 'record' | 'signedSpec' | 'sharing'>,
   host: HostId,
   spec: Spec | null,
   { creator, grants }: Pick<Sharing, 'creator' | 'grants'>
@@ -38,7 +38,7 @@ export function nextSharing(
   // A discarded record of this host may have used further counts.
   const own = (before.sharing?.records ?? []).filter((record) => signerOf(record) === host).map(historyOf)
   const count = Math.max(...[history, ...own].map(({ seen }) => seen.get(host) ?? 0)) + 1
-  const former = { ...history, spec: before.spec as Spec }
+  const former = { ...history, spec: before.signedSpec as Spec }
   return { creator, grants, ...withChange(former, spec ?? former.spec, { host, count }) }
 }
 

@@ -1,0 +1,63 @@
+import { buildCommand, type Command } from '@stricli/core'
+import { withProgressLine } from '#terminal/progress-line.ts'
+import { printJson, printLine, reportLine } from '#terminal/print.ts'
+import { confirm, type Context } from '../base/context.ts'
+import { runDaemonTask } from '../base/program.ts'
+import { startDaemon, stopDaemon } from '../base/setup.ts'
+import { readToken } from '../input/token.ts'
+import { jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags, yesFlag } from './common.ts'
+
+interface Flags extends NewHostFlags {
+  readonly via?: readonly string[]
+  readonly yes?: boolean
+}
+
+export const rejoin: Command<Context> = buildCommand<Flags, [token: string], Context>({
+  docs: {
+    brief: 'Give the clone of a host an identity of its own',
+    fullDescription:
+      'Joins with an invite and new keys, and sends nothing with the copied keys, so the original stays as it is. Stops the entities of this host, and deletes its records and the files of its machines. Settings and images stay.'
+  },
+  parameters: {
+    flags: {
+      ...newHostFlags,
+      via: {
+        kind: 'parsed',
+        parse: String,
+        optional: true,
+        variadic: true,
+        placeholder: 'ADDRESS',
+        brief: 'Address of a member to ask before those of the invite'
+      },
+      ...yesFlag,
+      ...jsonFlag
+    },
+    positional: {
+      kind: 'tuple',
+      parameters: [
+        { parse: String, placeholder: 'TOKEN', brief: 'The invite: its text, @FILE, or - for standard input' }
+      ]
+    }
+  },
+  async func({ json, yes = false, 'network-key': networkKey, ...options }, text) {
+    const token = await readToken(text)
+    await confirm(`replace the host in ${this.dir}, and delete the files of its machines?`, yes)
+    const wasRunning = await stopDaemon(this)
+    const rejoining = runDaemonTask('rejoin', this.dir, {
+      token,
+      ...options,
+      ...networkKeyOption(networkKey)
+    })
+    const joined = await withProgressLine('contacting members of the mesh', rejoining).catch(
+      async (error: unknown) => {
+        if (wasRunning) await startDaemon(this.dir)
+        throw error
+      }
+    )
+    await startDaemon(this.dir)
+    if (json === true) return printJson(joined)
+    printLine(`${joined.name} (${joined.id}) joined the mesh as a new host`)
+    reportLine(`the copied keys are in ${joined.formerKeys}; delete them if the original still has its own`)
+    reportLine('this host is in no private network; see `violin network list`')
+  }
+})

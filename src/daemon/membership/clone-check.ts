@@ -1,0 +1,90 @@
+/**
+ * Finds out at once whether another daemon uses this host's key. A host cannot dial its own id, so it asks members, which
+ * compare the daemons behind all their connections to that id.
+ */
+import { randomUUID } from 'node:crypto'
+import { setTimeout } from 'node:timers/promises'
+import * as z from 'zod'
+import type { HostId } from '#core/base/ids.ts'
+import type { Mesh } from '#mesh/contract.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import { encodeJson, jsonProtocol, parseJsonBytes } from '../local/wire.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import { type Corrections, duplicateIdentityError } from './duplicate-identity.ts'
+
+const maxAskedMembers = 8
+/** Time limit for the answer on one connection. A connection from before a reboot never answers. */
+const daemonTimeoutMs = 2_000
+const checkTimeoutMs = 5_000
+/** Time after which two daemons with one key have noticed each other by their records alone. */
+const noticedAfterMs = 35_000
+
+const daemonId = z.strictObject({ daemon: z.string().max(64) })
+const idProtocol = jsonProtocol('daemon-id', z.strictObject({}), daemonId)
+const checkProtocol = jsonProtocol('clone-check', daemonId, z.object({ hasClone: z.boolean() }))
+
+interface Parts {
+  readonly mesh: Mesh
+  readonly records: Records
+  readonly peers: Peers
+  readonly corrections: Corrections
+}
+
+export class CloneCheck {
+  readonly #parts: Parts
+  readonly #daemon = randomUUID()
+  readonly #startedAt = performance.now()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    idProtocol.serve(parts.mesh, () => Promise.resolve({ daemon: this.#daemon }))
+    checkProtocol.serve(parts.mesh, async ({ daemon }, from) => ({
+      hasClone: await this.#hasOther(from, daemon)
+    }))
+  }
+
+  /** Throws ViolinError `refused` if another daemon uses this host's key, for which a change would apply too. */
+  async assertUnique(): Promise<void> {
+    const { mesh, records, corrections } = this.#parts
+    corrections.assertUnique()
+    if (mesh.members().length === 0) await this.#dialAny()
+    const able = mesh.members().filter((host) => records.hasCapability(host, 'cloneCheck'))
+    if (able.length === 0 && mesh.members().length > 0) {
+      await setTimeout(Math.max(0, this.#startedAt + noticedAfterMs - performance.now()))
+      return corrections.assertUnique()
+    }
+    const signal = answerTimeout(checkTimeoutMs)
+    const answers = await Promise.all(
+      able
+        .slice(0, maxAskedMembers)
+        .map((host) => checkProtocol.ask(mesh, host, { daemon: this.#daemon }, signal).catch(() => null))
+    )
+    if (answers.some((answer) => answer?.hasClone === true)) throw duplicateIdentityError()
+  }
+
+  async #dialAny(): Promise<void> {
+    const { mesh, records, peers } = this.#parts
+    const dials = [...records.view.members.keys()]
+      .filter((host) => host !== mesh.self && !['dead', 'left'].includes(peers.stateOf(host)))
+      .slice(0, maxAskedMembers)
+      .map((host) => peers.connect(host))
+    await Promise.any(dials).catch(() => undefined)
+  }
+
+  async #hasOther(host: HostId, daemon: string): Promise<boolean> {
+    const answers = this.#parts.mesh.requestEach(
+      host,
+      'daemon-id',
+      encodeJson({}),
+      answerTimeout(daemonTimeoutMs)
+    )
+    const isOther = (answer: Promise<Uint8Array>): Promise<boolean> =>
+      answer.then(
+        (bytes) => daemonId.safeParse(parseJsonBytes(bytes)).data?.daemon !== daemon,
+        // The asking daemon knows the protocol, so this is one of an older release.
+        (error: unknown) => ((error as Error).cause as Error | undefined)?.name === 'UnsupportedProtocolError'
+      )
+    return (await Promise.all(answers.map(isOther))).includes(true)
+  }
+}

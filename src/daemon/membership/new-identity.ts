@@ -1,0 +1,45 @@
+/** Replaces the identity of a clone. Nothing is signed or sent with the copied keys, so the original is not affected. */
+import { existsSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { JoinOptions, Rejoined } from '#api/tasks.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { renameDurably } from '#process/durable.ts'
+import { openOrRepair } from '#store/level.ts'
+import { eventsFolderName, loadIdentity } from '../local/identity.ts'
+import { joinMesh, nameOf } from './founding.ts'
+
+/**
+ * What belongs to the former host. A slice ends when its folder is removed. The next daemon ends the leases in `doors`,
+ * and removes the names from the hosts file.
+ */
+const formerState = ['store', 'slices', 'kept', 'moved', 'runs', 'snapshots', eventsFolderName]
+
+/** Joins with new keys, and changes the folder only if that succeeds. No daemon may run. Throws ViolinError. */
+export async function replaceIdentity(dir: string, token: string, options: JoinOptions): Promise<Rejoined> {
+  const former = await loadIdentity(dir)
+  const name = nameOf(options.name)
+  if (name === former.name)
+    throw new ViolinError('name-taken', `the original is named ${name}`, 'choose another name with --name')
+  // Fails while a daemon has the store's lock.
+  await (await openOrRepair(join(dir, 'store'))).store.close()
+  const networkKey = join(dir, 'identity', 'network.key')
+  const staging = await mkdtemp(join(dir, 'identity.next-'))
+  const joined = await joinMesh(staging, token, {
+    ...options,
+    name,
+    listen: options.listen ?? former.listen,
+    networkKey: options.networkKey ?? (existsSync(networkKey) ? networkKey : undefined)
+  }).catch(async (error: unknown) => {
+    await rm(staging, { recursive: true, force: true })
+    throw error
+  })
+  // First, so that an interruption never leaves the new keys with the records of the former host.
+  for (const folder of formerState) await rm(join(dir, folder), { recursive: true, force: true })
+  // Kept, because they can be the only copy of a root key or an owner key.
+  const formerKeys = await mkdtemp(join(dir, 'identity.former-'))
+  await renameDurably(join(dir, 'identity'), formerKeys)
+  await renameDurably(join(staging, 'identity'), join(dir, 'identity'))
+  await rm(staging, { recursive: true, force: true })
+  return { ...joined, formerKeys }
+}
