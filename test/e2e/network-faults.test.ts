@@ -4,6 +4,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } f
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { NetworkShow } from '#api/results.ts'
+import type { Check } from '#api/tasks.ts'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { nearMs, refused, succeeded, until } from './world.ts'
@@ -46,7 +47,10 @@ test('an interface gets its address and its link back from the daemon', async ()
 })
 
 test('a member is not renamed in silence', async () => {
-  refused(await h2.runViolin(['network', 'join', 'home', '--name', 'other']), /this host is named h2/)
+  refused(
+    await h2.runViolin(['network', 'join', 'home', '--name', 'other']),
+    /this host is named h2.*violin rename other/
+  )
 })
 
 test('a file without `admit:` changes nothing of a private network', async () => {
@@ -68,6 +72,30 @@ test('a wider route is no clash, and a member comes back when a clash has ended'
   await sh(h2, 'ip route del 10.84.3.0/25')
   await reaches(h2, '10.84.3.1')
   await sh(h2, 'ip route del 10.0.0.0/8')
+})
+
+test('a clash that appears later is reported, and leaves no trace', async () => {
+  for (const route of ['10.84.3.0/25', '10.84.3.0/24']) {
+    // The second one replaces the route of the interface.
+    await sh(h2, `ip route replace ${route} dev eth0`)
+    await until(
+      'the reason',
+      () => shown(h2),
+      ({ detached }) => detached?.includes(`overlaps the route ${route} (eth0)`) === true
+    )
+    if (route.endsWith('/24')) {
+      const { checks } = JSON.parse((await h2.runViolin(['doctor', '--json'])).stdout) as { checks: Check[] }
+      const { ok, detail = '' } = checks.find(({ name }) => name === 'private network home') ?? {}
+      assert.deepEqual([ok, detail.includes(route)], [false, true])
+    }
+    await sh(h2, `ip route del ${route} dev eth0`)
+    await reaches(h2, '10.84.3.1')
+    await until(
+      'no reason',
+      () => shown(h2),
+      ({ detached }) => detached === null
+    )
+  }
 })
 
 test('the route to a site moves to its second router, and needs no owner', async () => {

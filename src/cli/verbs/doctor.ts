@@ -43,7 +43,13 @@ export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
     // Without a daemon only the machine can be checked.
     const rows = await this.service.hosts({}).catch(() => [])
     const release = { name: 'version', ok: true, detail: `${version}, ${describeBuild()}`, remedy: '' }
-    const checks = [release, ...machine, ...meshChecks(rows), ...(await networkKeyChecks(this, rows))]
+    const checks = [
+      release,
+      ...machine,
+      ...meshChecks(rows),
+      ...(await networkKeyChecks(this, rows)),
+      ...(await privateNetworkChecks(this))
+    ]
     printChecks(checks, json === true)
   }
 })
@@ -90,6 +96,23 @@ function meshChecks(rows: readonly HostRow[]): readonly Check[] {
     ...adminChecks(rows),
     ...(hasNeighbours ? [clockCheck(selfRow.clockAheadMs)] : [])
   ]
+}
+
+/** Returns a check for each private network of which this host is a member. */
+async function privateNetworkChecks({ service }: Context): Promise<readonly Check[]> {
+  const networks = await service.networks({}).catch(() => [])
+  return networks.flatMap(({ name, address, detached }): Check[] => {
+    const check = { name: `private network ${name}`, ok: true, detail: `attached as ${address}`, remedy: '' }
+    if (detached == null) return address === null ? [] : [check]
+    return [
+      {
+        ...check,
+        ok: false,
+        detail: detached,
+        remedy: `remove the cause, and see \`violin network show ${name}\``
+      }
+    ]
+  })
 }
 
 /** Returns a failed check if members rejected the network key and no member is connected. */

@@ -5,7 +5,7 @@ import * as z from 'zod'
 import { usesDhcp } from '#core/layout/doors.ts'
 import { offeredRoutes } from '#core/layout/networks.ts'
 import { attachedRules } from '#core/doors/jetway-rules.ts'
-import { ViolinError } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { type Network, overlaps, parseNetwork } from '#core/ip/networks.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
@@ -48,10 +48,14 @@ export async function ownRoutes(family: '-4' | '-6'): Promise<readonly OwnRoute[
 }
 
 /** Returns a function that finds a route of this host that overlaps with a network. */
-async function ownRouteFinder(ignoresSummaries = false): Promise<(cidr: string) => OwnRoute | undefined> {
+async function ownRouteFinder(
+  ignoresSummaries = false,
+  ignoredDevice?: string
+): Promise<(cidr: string) => OwnRoute | undefined> {
   const routes = await Promise.all([ownRoutes('-4'), ownRoutes('-6')])
   const ownNetworks = routes.flat().flatMap((route) => {
-    const network = commonNetworks.has(route.to) ? null : parseNetwork(route.to)
+    const network =
+      commonNetworks.has(route.to) || route.dev === ignoredDevice ? null : parseNetwork(route.to)
     return network === null ? [] : [{ ...route, network }]
   })
   return (cidr) => {
@@ -68,13 +72,15 @@ async function ownRouteFinder(ignoresSummaries = false): Promise<(cidr: string) 
 
 /**
  * Throws ViolinError `refused` if a vLAN overlaps with a route of this host, because this host then already uses the
- * vLAN's addresses for another network. A private network may lie within a wider route to a gateway.
+ * vLAN's addresses for another network. A private network may lie within a wider route to a gateway. Routes through
+ * `ownDevice` do not count.
  */
 export async function assertNoOverlap(
   lan: Pick<SpecLan, 'name' | 'subnet' | 'ipv6'>,
-  isPrivateNetwork = false
+  isPrivateNetwork = false,
+  ownDevice?: string
 ): Promise<void> {
-  const findRoute = await ownRouteFinder(isPrivateNetwork)
+  const findRoute = await ownRouteFinder(isPrivateNetwork, ownDevice)
   for (const network of [lan.subnet, lan.ipv6]) {
     const conflicting = network === undefined ? undefined : findRoute(network)
     if (conflicting !== undefined)
@@ -211,7 +217,9 @@ export async function adoptAttached(plan: AttachedPlan, lease: Lease): Promise<A
 }
 
 function leasedDoor(plan: AttachedPlan, lease: Lease): AdoptedDoor {
-  const watch = watchAddresses(plan.device, addressesOf(plan.entity), plan.onBlocked)
+  const watch = watchAddresses(plan.device, addressesOf(plan.entity), plan.onBlocked, () =>
+    routeProblem(plan)
+  )
   return {
     ...describe(plan),
     device: plan.device,
@@ -220,13 +228,41 @@ function leasedDoor(plan: AttachedPlan, lease: Lease): AdoptedDoor {
     close: () => watch.close().then(() => lease.end()),
     async restore() {
       const ips = addressesOf(plan.entity)
-      if (await isUpWith(plan.device, ips)) return
-      const routes = await freeRoutes(plan.entity)
-      if (lease.isHeld) await enableInterface(plan.device, ips, routes)
+      if (!(await isUpWith(plan.device, ips))) {
+        const routes = await freeRoutes(plan.entity)
+        if (lease.isHeld) await enableInterface(plan.device, ips, routes)
+      }
+      if (lease.isHeld) await restoreSubnetRoute(plan)
       await watch.check()
     },
     release: () => watch.close().then(() => lease.release())
   }
+}
+
+/** Returns why packets to the subnet of a private network do not all reach its interface; empty: they do. */
+async function routeProblem(plan: AttachedPlan): Promise<string> {
+  const clash = await clashOf(plan)
+  if (clash !== '' || !(await lacksSubnetRoute(plan))) return clash
+  return `another program removed the route of ${plan.device} to ${plan.lan.subnet}`
+}
+
+function clashOf({ lan, device }: AttachedPlan): Promise<string> {
+  return assertNoOverlap(lan, true, device).then(
+    () => '',
+    (error: unknown) => (errorData(error).code === 'refused' ? errorData(error).message : '')
+  )
+}
+
+/** Returns false also for an interface that is gone, which has no local routes either. */
+async function lacksSubnetRoute({ lan: { subnet }, device }: AttachedPlan): Promise<boolean> {
+  const routes = (await ownRoutes('-4')).filter(({ dev }) => dev === device)
+  return subnet !== undefined && routes.length > 0 && !routes.some(({ to }) => to === subnet)
+}
+
+/** Adds the route again that a clashing one has replaced, once that is gone. Throws ViolinError. */
+async function restoreSubnetRoute(plan: AttachedPlan): Promise<void> {
+  if (!(await lacksSubnetRoute(plan)) || (await clashOf(plan)) !== '') return
+  await ip([`route replace ${plan.lan.subnet} dev ${plan.device} proto kernel scope link`])
 }
 
 function describe({ entity, device }: AttachedPlan): Pick<Door, 'text' | 'addresses'> {

@@ -37,11 +37,15 @@ export async function lostAddressReason(device: string, addresses: readonly stri
   return `another program ${isLost ? 'removed the address of' : 'disabled'} ${device}; exclude it from NetworkManager and systemd-networkd (docs/guides/jetway.md), then restart the daemon`
 }
 
-/** Reports {@link lostAddressReason} after every change of this host's addresses, until the result is closed. */
+/**
+ * Reports {@link lostAddressReason} after every change of this host's addresses, until the result is closed. With
+ * `routeProblem`, also reports its answer after every change of the routes.
+ */
 export function watchAddresses(
   device: string,
   addresses: readonly string[],
-  onBlocked: (why: string) => void
+  onBlocked: (why: string) => void,
+  routeProblem?: () => Promise<string>
 ): { check(): Promise<void>; close(): Promise<void> } {
   let checking = Promise.resolve()
   let isDue = false
@@ -51,12 +55,17 @@ export function watchAddresses(
     isDue = true
     checking = checking.then(async () => {
       isDue = false
-      const why = await lostAddressReason(device, addresses)
+      const why =
+        (await lostAddressReason(device, addresses)) || ((await routeProblem?.().catch(() => '')) ?? '')
       if (!isClosed) onBlocked(why)
     })
   }
   // The door also works without the monitor.
-  const monitor = monitorNetwork('addresses', check, () => undefined)
+  const monitor = monitorNetwork(
+    routeProblem === undefined ? 'addresses' : 'interfaces',
+    check,
+    () => undefined
+  )
   check()
   return {
     check() {

@@ -75,9 +75,10 @@ export class NetworkRepair {
   /** Restores the interface, or opens it again if that has failed. Throws ViolinError while its subnet clashes. */
   async repair({ violin, entity }: Joined): Promise<void> {
     const { doors, reconciler } = this.#parts
-    if (doors.deviceOf(violin.id, entity) !== null) return doors.restore(violin.id, entity)
-    if (!this.#failures.has(violin.id)) return
-    for (const lan of violin.spec?.lans ?? []) await assertNoOverlap(lan, true)
-    if (doors.deviceOf(violin.id, entity) === null) reconciler.retry(violin.id, entity)
+    const device = doors.deviceOf(violin.id, entity)
+    if (device !== null) await doors.restore(violin.id, entity)
+    else if (!this.#failures.has(violin.id)) return
+    for (const lan of violin.spec?.lans ?? []) await assertNoOverlap(lan, true, device ?? undefined)
+    if (device === null && doors.deviceOf(violin.id, entity) === null) reconciler.retry(violin.id, entity)
   }
 }
