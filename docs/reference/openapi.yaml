@@ -259,6 +259,8 @@ paths:
                   maxLength: 256
                 andBelow:
                   type: boolean
+                undo:
+                  type: boolean
                 dryRun:
                   type: boolean
               required:

@@ -101,12 +101,7 @@ export class Mesh {
     for (const [otherSet, group] of others) {
       if (!group.some((host) => this.admits(set, host)) || !hosts.some((host) => this.admits(otherSet, host)))
         continue
-      // A host without revocations asks for handovers only in its second exchange.
-      for (const [asking, answering] of [
-        [otherSet, set],
-        [set, otherSet]
-      ] as const)
-        this.#synchronise(asking, answering)
+      this.#synchronise(otherSet, set)
       for (const host of group) host.set = set
     }
   }
@@ -114,7 +109,7 @@ export class Mesh {
   #synchronise(asking: RecordSet, answering: RecordSet): void {
     const { now } = this
     const violins = new Set([...asking.violins(), ...answering.violins()])
-    let request: Uint8Array | null = syncRequest(asking, ['mesh', ...violins], now)
+    let request: Uint8Array | null = syncRequest(asking, ['mesh', ...violins], now, true)
     for (let round = 0; request !== null && round < maxSyncRounds; round++)
       request = applySync(
         asking,

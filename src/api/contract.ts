@@ -75,6 +75,8 @@ export interface Service {
     readonly host: string
     /** Also revokes all hosts that it admitted. */
     readonly andBelow?: boolean
+    /** Ends the revocations that it signed as an admin. */
+    readonly undo?: boolean
     /** Returns the hosts that would be revoked, without revoking them. */
     readonly dryRun?: boolean
   }): Promise<Revoked>

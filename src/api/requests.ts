@@ -171,6 +171,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   revoke: z.strictObject({
     host: name,
     andBelow: z.boolean().exactOptional(),
+    undo: z.boolean().exactOptional(),
     dryRun: z.boolean().exactOptional()
   } satisfies Shape<Request<'revoke'>>),
   refuse: z.strictObject({

@@ -110,7 +110,7 @@ export function createService(parts: ServiceParts): Service {
       return {}
     },
     admins: async ({ add }) => (add === undefined ? parts.admins.list() : parts.admins.promote(add)),
-    revoke: ({ host, andBelow, dryRun }) => parts.revocations.revoke(host, andBelow, dryRun),
+    revoke: ({ host, andBelow, dryRun, undo }) => parts.revocations.revoke(host, andBelow, dryRun, undo),
     refuse: ({ owner, undo = false, everywhere = false }) => blockOwner(parts, { owner, undo, everywhere }),
     ...recoveryMethods(parts),
     plan: ({ topology, update }) => changes.plan(topology, update),
@@ -275,6 +275,7 @@ export async function hosts({
       draining: body.draining && !body.left,
       clockAheadMs: isSelf ? (records.clockAheadMs ?? 0) : body.clockAheadMs,
       role: chain.role,
+      isAbsent: !isSelf && !records.view.members.has(id),
       hasBackup: hasBackup({ host }, body),
       membershipEndsAt: new Date(chain.endsAt).toISOString()
     }

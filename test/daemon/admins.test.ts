@@ -52,6 +52,7 @@ test('the senior admin returns after it revokes the admin that revoked it, and t
   await using stack = new AsyncDisposableStack()
   const [senior, junior, member] = (await meshOf(names, stack)) as Three
   await senior.admins.promote('purdue')
+  await collect(senior.changes.apply(oneLan('net', ['chicago']), true, 20_000))
   const stick = joinPath(senior.dir, '..', 'root.key')
   await rename(rootKeyFile(senior.dir), stick)
   const holds = async (winner: TestHost, loser: TestHost): Promise<void> => {
@@ -66,11 +67,28 @@ test('the senior admin returns after it revokes the admin that revoked it, and t
   }
   await junior.revocations.revoke('princeton')
   await holds(junior, senior)
-  await senior.revocations.revoke(junior.host.identity.id)
+  assert.equal(member.records.view.violins.size, 0)
+  await senior.revocations.revoke('purdue')
   await holds(senior, junior)
-  await assert.rejects(junior.revocations.revoke(senior.host.identity.id), { code: 'revoked' })
+  await until([member], () => member.records.view.violins.size === 1)
+  await assert.rejects(junior.revocations.revoke('princeton'), { code: 'revoked' })
   await rename(stick, rootKeyFile(junior.dir))
-  await junior.revocations.revoke(senior.host.identity.id)
+  await junior.revocations.revoke('princeton')
   await rm(rootKeyFile(junior.dir))
   await holds(junior, senior)
+})
+
+test('the revocation of an admin names the hosts that it revoked, and with `undo` they return', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [founder, thief, member] = (await meshOf(names, stack)) as Three
+  await founder.admins.promote('purdue')
+  await thief.revocations.revoke('chicago')
+  await until([founder], () => isOut(founder, member) && !connected(founder, member))
+  const { warnings } = await founder.revocations.revoke('purdue', false, true)
+  assert.deepEqual(warnings, ['purdue revoked chicago; that stays in force, unless you add --undo'])
+  await founder.revocations.revoke('purdue', false, false, true)
+  await until(
+    [founder, member],
+    () => connected(founder, member) && isOut(member, thief) && !isOut(member, member)
+  )
 })

@@ -58,7 +58,10 @@ test('revoking a host closes its connections and trunks everywhere within two se
     const now = (): Promise<number> => setTimeout(20).then(() => Date.now())
     const answered = (seen: { last: number }) => (at: number) => at - seen.last < 200
     await until('answers of both', now, (at) => answered(toBad.seen)(at) && answered(toOther.seen)(at))
-    refused(await other.runViolin(['revoke', 'bad', '--yes']), /did not admit bad/)
+    refused(
+      await other.runViolin(['revoke', 'bad', '--yes']),
+      /only an admin can revoke bad; run this on founder/
+    )
     const from = Date.now()
     succeeded(await founder.runViolin(['revoke', 'bad', '--yes']))
     const figures: string[] = []

@@ -122,8 +122,20 @@ test('with two admins, the second retires the founder, and admits a host after f
       assert.equal(await warningsOf(founder), '')
     },
     async recover({ ada }) {
+      assert.match(await warningsOf(ada), /^only ada can invite.*\nonly ada can change home/)
       await ada.violin('revoke', 'founder', '--yes')
     }
   })
   await admitsNewHost(hosts)
+  // The successor of the second admin keeps the network that was only shared with that admin.
+  const { ada, bob, late } = hosts
+  const file = join(late.folder, '..', 'recovery')
+  await ada.violin('backup', file)
+  await ada.killAll()
+  await bob.violin('restore', file)
+  await bob.violin('revoke', 'ada', '--yes')
+  const owner = async (): Promise<string> =>
+    ((await late.json('network', 'show', 'home')) as NetworkShow).owner
+  await until('the new owner', owner, (name) => name === 'bob')
+  await passes('a ping after that', () => late.run(['ping', '-c', '1', '-W', '1', '10.84.3.3']))
 })

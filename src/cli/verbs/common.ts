@@ -251,3 +251,9 @@ export const jetwayArgument: PartArgument = partArgument(
 export function endDay(endsAt: string): string | null {
   return Date.parse(endsAt) >= never ? null : endsAt.slice(0, 10)
 }
+
+/** Returns a warning and its remedy on separate lines. */
+export function warningLines(warning: string): readonly string[] {
+  const at = warning.indexOf('; ')
+  return at < 0 ? [warning] : [warning.slice(0, at), `  → ${warning.slice(at + 2)}`]
+}

@@ -149,7 +149,7 @@ function adminChecks(rows: readonly HostRow[]): readonly Check[] {
   if (members.length < 2 || members.some(({ role }) => role === undefined)) return []
   const admins = members
     .filter(({ role }) => role === 'admin')
-    .map(({ name, hasBackup = false }) => ({ name, hasBackup }))
+    .map(({ name, hasBackup = false, isAbsent = false }) => ({ name, hasBackup, isAbsent }))
   const warning = soleAdminWarning(admins, members.length)
   if (warning !== null)
     return [{ name: 'admins', ok: true, limited: true, detail: warning.what, remedy: warning.remedy }]

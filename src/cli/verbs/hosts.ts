@@ -29,7 +29,7 @@ export const hosts: Command<Context> = buildCommand<Flags, [], Context>({
     if (!wide) return
     const more = rows.map(({ name, membershipEndsAt, id }) => [
       name,
-      membershipEndsAt === null ? null : (endDay(membershipEndsAt) ?? 'revoked'),
+      membershipEndsAt === null ? null : (endDay(membershipEndsAt) ?? 'permanent'),
       id
     ])
     print(styled(line(), table(['name', 'until', 'id'], more)))

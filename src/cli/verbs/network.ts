@@ -9,7 +9,7 @@ import { describePath } from '../base/path.ts'
 import { showProgress } from '../base/progress.ts'
 import { assertNamed, ensureHost, joinMesh } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
-import { announceFlag, type JsonFlag, jsonFlag, nameFlag } from './common.ts'
+import { warningLines, announceFlag, type JsonFlag, jsonFlag, nameFlag } from './common.ts'
 
 /** Limits of the invite that `create` prints. */
 const inviteUses = 10
@@ -231,7 +231,7 @@ function textOf({
   return styled(
     line(`${name} (${subnet ?? ''}), owned by ${owner}`),
     ...detachedLines({ name, detached }),
-    ...warnings.map((warning) => line(warning)),
+    ...warnings.flatMap(warningLines).map((text) => line(text)),
     line(),
     table(['member', 'address', 'connection', 'rtt', 'routes'], cells),
     ...(isOffered && !acceptsRoutes ? [line(), line(hint)] : [])

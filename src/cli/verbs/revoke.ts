@@ -6,6 +6,7 @@ import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
 interface Flags extends JsonFlag {
   readonly yes?: boolean
   readonly 'and-below'?: boolean
+  readonly undo?: boolean
 }
 
 export const revoke: Command<Context> = buildCommand<Flags, [host: string], Context>({
@@ -22,18 +23,25 @@ export const revoke: Command<Context> = buildCommand<Flags, [host: string], Cont
         withNegated: false,
         brief: 'Also revoke all hosts that it admitted'
       },
+      undo: {
+        kind: 'boolean',
+        optional: true,
+        withNegated: false,
+        brief: 'End the revocations that this admin signed'
+      },
       ...yesFlag,
       ...jsonFlag
     },
     positional: { kind: 'tuple', parameters: [{ parse: String, placeholder: 'HOST', brief: 'Name or id' }] }
   },
-  async func({ yes = false, json, 'and-below': andBelow = false }, host) {
-    const { others, warnings = [] } = await this.service.revoke({ host, andBelow, dryRun: true })
+  async func({ yes = false, json, 'and-below': andBelow = false, undo }, host) {
+    const request = { host, andBelow, ...(undo === true ? { undo } : {}) }
+    const { others, warnings = [] } = await this.service.revoke({ ...request, dryRun: true })
     if (others.length > 0)
       reportLine(`revoking ${host} also revokes hosts that it admitted: ${others.map(nameAndId).join(', ')}`)
     for (const warning of warnings) reportLine(warning)
     await confirm(`revoke ${host}${andBelow ? ' and all hosts that it admitted' : ''} for good?`, yes)
-    const revoked = await this.service.revoke({ host, andBelow })
+    const revoked = await this.service.revoke(request)
     if (json === true) return printJson(revoked)
     const alsoRevoked = revoked.others.length === 0 ? '' : ` and ${revoked.others.map(nameAndId).join(', ')}`
     const text = revoked.isKnown

@@ -18,7 +18,15 @@ import type { Context } from '../base/context.ts'
 import { milliseconds, table } from '#terminal/table.ts'
 import { labsFolder } from '#process/labs-folder.ts'
 import { describePath, formatLoss } from '../base/path.ts'
-import { endDay, type JsonFlag, jsonFlag, violinArgument, type WideFlag, wideFlag } from './common.ts'
+import {
+  warningLines,
+  endDay,
+  type JsonFlag,
+  jsonFlag,
+  violinArgument,
+  type WideFlag,
+  wideFlag
+} from './common.ts'
 
 interface Flags extends JsonFlag, WideFlag {
   readonly config?: boolean
@@ -75,7 +83,8 @@ export const show: Command<Context> = buildCommand<Flags, [name: string], Contex
     if (json === true) return printJson(show)
     print(drops === true ? dropTable(show) : showText(show, wide))
     // The hosts of a lab are lost together, and nobody keeps it for long.
-    if (!this.dir.startsWith(labsFolder)) for (const warning of show.warnings ?? []) reportLine(warning)
+    if (!this.dir.startsWith(labsFolder))
+      for (const text of (show.warnings ?? []).flatMap(warningLines)) reportLine(text)
   }
 })
 

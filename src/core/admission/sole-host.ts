@@ -10,6 +10,8 @@ export interface Holder {
   readonly name: string
   /** Whether it has written a recovery file. */
   readonly hasBackup: boolean
+  /** Whether it has been off for over 30 days. */
+  readonly isAbsent: boolean
 }
 
 /** Returns the warning about the only admin; null: the mesh survives the loss of any host, or has no other. */
@@ -38,6 +40,10 @@ export function soleOwnerWarning(violin: string, owners: readonly Holder[]): War
   }
 }
 
-function soleName([first, second]: readonly Holder[]): string | null {
-  return first === undefined || second !== undefined || first.hasBackup ? null : first.name
+/** A host that has been off for long counts only if no other is left. */
+function soleName(all: readonly Holder[]): string | null {
+  const present = all.filter(({ isAbsent }) => !isAbsent)
+  const counted = present.length === 0 ? all : present
+  if (present.length > 1 || counted.some(({ hasBackup }) => hasBackup)) return null
+  return counted.length === 0 ? null : counted.map(({ name }) => name).join(' or ')
 }

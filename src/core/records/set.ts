@@ -136,6 +136,26 @@ export class RecordSet {
    * hostile bytes.
    */
   merge(bytes: Uint8Array, now: WallTime, isWanted?: (record: SignedRecord) => boolean): MergeResult {
+    const result = this.#merge(bytes, now, isWanted)
+    if (result.verdict !== 'accepted' || !isRevoking(result.record)) return result
+    return { ...result, removed: [...result.removed, ...this.#removeRevoked()] }
+  }
+
+  /**
+   * Merges records that arrived together. Removes revoked records only at the end, so that a revocation which the same
+   * records overrule has no effect. `removed` of the results has only former versions.
+   */
+  mergeAll(
+    records: readonly Uint8Array[],
+    now: WallTime,
+    isWanted?: (record: SignedRecord) => boolean
+  ): { readonly results: readonly MergeResult[]; readonly revoked: readonly SignedRecord[] } {
+    const before = this.#revocations
+    const results = records.map((bytes) => this.#merge(bytes, now, isWanted))
+    return { results, revoked: this.#revocations === before ? [] : this.#removeRevoked() }
+  }
+
+  #merge(bytes: Uint8Array, now: WallTime, isWanted?: (record: SignedRecord) => boolean): MergeResult {
     const record = this.#open(bytes)
     if (isInvalidRecord(record)) return { verdict: 'rejected', reason: record.reason, record: null }
     const formerRecord = find(this.tree(domainOf(record)), treeKeyOf(record), treeKeyOf)
@@ -147,13 +167,8 @@ export class RecordSet {
     if (formerRecord !== null) this.#delete(formerRecord)
     if (record.kind === 'violin') this.#dropped.delete(nameOf(record))
     this.#store(record)
-    const revoked = isRevoking(record) ? this.#revoke(record) : []
-    return {
-      verdict: 'accepted',
-      reason: '',
-      record,
-      removed: formerRecord === null ? revoked : [formerRecord, ...revoked]
-    }
+    if (isRevoking(record)) this.#addRevoking(record)
+    return { verdict: 'accepted', reason: '', record, removed: formerRecord === null ? [] : [formerRecord] }
   }
 
   /** `again`: also accepts a dropped record, because the owner's key may have been added to this host since then. */
@@ -281,12 +296,15 @@ export class RecordSet {
     return this.#claims.usedSlots(token)
   }
 
-  #revoke(record: RevocationRecord | HandoverRecord): readonly SignedRecord[] {
+  #addRevoking(record: RevocationRecord | HandoverRecord): void {
     const before = new Set(this.#revocations.overruled())
     this.#revocations = this.#revocations.with(record)
     // A revoked admin could otherwise take the slots of members, with the chains in its revocations.
     for (const one of this.#revocations.overruled()) if (!before.delete(one)) this.#claims.remove(one)
     for (const one of before) if (this.get('revocation', one.author, one.key) === one) this.#claims.add(one)
+  }
+
+  #removeRevoked(): readonly SignedRecord[] {
     const revoked = [...this.all()].filter((one) => !isRevoking(one) && this.isRevoked(one.chain))
     for (const one of revoked) this.#delete(one)
     return revoked

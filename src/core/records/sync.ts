@@ -5,8 +5,8 @@
  *
  * A range contains the records whose keys begin with a prefix. If the fingerprints of a range differ, the answer to a
  * large range contains the fingerprints of its 16 parts. The answer to a small range lists its records, first by short
- * ids. The other side sends the records that are not listed, and requests those that it lacks. Revocations come before
- * hosts, and hosts before VIOLINs. If a message reaches its maximum size, the next round continues. Fingerprints omit
+ * ids. The other side sends the records that are not listed, and requests those that it lacks. Handovers come first, then
+ * revocations, hosts and VIOLINs. If a message reaches its maximum size, the next round continues. Fingerprints omit
  * records that expire within ten minutes, so that clocks may differ.
  */
 import { hex, unhex } from '../base/derive.ts'
@@ -89,6 +89,8 @@ export interface SyncResult {
 export interface SyncAccess {
   readonly allows: (scope: Scope) => boolean
   readonly wants: (record: SignedRecord) => boolean
+  /** Whether the other side has a release before 0.3.0, which ignores every record after its `expiresAt`. */
+  readonly isOlder?: boolean
   /**
    * Returns whether a received record shows that the other side holds the VIOLIN, or once held it. If it does, a newer
    * record is accepted, and an older one is answered with the current record. So a host that was offline learns that it
@@ -105,12 +107,11 @@ export function syncRequest(
   set: RecordSet,
   scopes: readonly Scope[],
   now: WallTime,
-  withHandovers: boolean = true
+  withHandovers: boolean = false
 ): Uint8Array {
   const digest = new Digest(set, now)
-  const hasHandovers = withHandovers && set.tree('revocations') !== null
-  const ofMesh: readonly Domain[] = hasHandovers
-    ? ['revocations', 'handovers', 'hosts']
+  const ofMesh: readonly Domain[] = withHandovers
+    ? ['handovers', 'revocations', 'hosts']
     : ['revocations', 'hosts']
   const domains = scopes.flatMap((scope) => (scope === 'mesh' ? ofMesh : [scope]))
   const items = domains.map((domain) => digest.range(domain, '', set.tree(domain)))
@@ -157,7 +158,7 @@ function handleMessage(
   const isAcceptable = (record: SignedRecord): boolean =>
     (allowed(domainOf(record)) || access.provesHolder(record)) && access.wants(record)
   const { outdated, beaten, ...taken } = mergeRecords(set, message.records, now, isAcceptable)
-  const reply = new Reply(set, now)
+  const reply = new Reply(set, now, access.isOlder === true)
   for (const record of beaten) reply.beaten(record)
   for (const item of message.items) {
     if (allowed(item.domain)) reply.answer(item)
@@ -187,8 +188,8 @@ function mergeRecords(
   const outdated: SignedRecord[] = []
   const removed: SignedRecord[] = []
   let rejected = 0
-  for (const bytes of records) {
-    const merged = set.merge(bytes, now, isWanted)
+  const { results, revoked } = set.mergeAll(records, now, isWanted)
+  for (const merged of results) {
     if (merged.verdict === 'rejected') rejected++
     if (merged.reason === 'not-newer' && merged.record !== null) outdated.push(merged.record)
     if (merged.verdict !== 'accepted') continue
@@ -197,7 +198,9 @@ function mergeRecords(
     const { kind, version } = merged.record
     if (kind === 'violin') beaten.push(...merged.removed.filter((former) => former.version === version))
   }
-  return { accepted, removed, rejected, outdated, beaten }
+  const gone = new Set(revoked)
+  const kept = accepted.filter((record) => !gone.has(record))
+  return { accepted: kept, removed: [...removed, ...revoked], rejected, outdated, beaten }
 }
 
 /** Describes the ranges of a set at a given time. */
@@ -244,11 +247,13 @@ class Reply implements Message {
   readonly records: Uint8Array[] = []
   readonly now: WallTime
   readonly #digest: Digest
+  readonly #isForOlder: boolean
   readonly #sent = new Set<string>()
   #bytes = 0
 
-  constructor(set: RecordSet, now: WallTime) {
+  constructor(set: RecordSet, now: WallTime, isForOlder: boolean) {
     this.now = now
+    this.#isForOlder = isForOlder
     this.#digest = new Digest(set, now)
   }
 
@@ -352,7 +357,8 @@ class Reply implements Message {
   }
 
   #add(record: SignedRecord): boolean {
-    if (this.#sent.has(record.hash)) return true
+    // Records that the other side ignores would fill every message.
+    if (this.#sent.has(record.hash) || (this.#isForOlder && record.expiresAt <= this.now)) return true
     if (this.#bytes > 0 && this.#bytes + record.bytes.length > recordsPage) return false
     this.#sent.add(record.hash)
     this.records.push(record.bytes)

@@ -153,7 +153,7 @@ export class Renewal {
     const current = records.set
       .violins()
       .flatMap((violin) => records.set.get('violin', signer.publicKey, violin) ?? [])
-    const expired = records.expired.violins.filter(({ author }) => author === signer.publicKey)
+    const expired = records.former.expiredViolins.filter(({ author }) => author === signer.publicKey)
     const olderHosts = records.lackingCapability('equalAdmins')
     const isAlone = records.clockAheadMs === null
     for (const { key } of [...current, ...expired]) {

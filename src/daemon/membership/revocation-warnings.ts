@@ -6,7 +6,19 @@ import { hostsOfOwner } from '#core/records/owners.ts'
 import type { RecordDraft } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import { viewRecords } from '#core/records/view.ts'
+import { hostIdOf } from '#core/admission/host-id.ts'
+import type { Host } from '../peers/host.ts'
+import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
+
+interface Parts {
+  readonly host: Host
+  readonly records: Records
+  readonly peers: Pick<Peers, 'nameOf'>
+}
+
+/** Hosts that a warning names. */
+const maxNamed = 10
 
 interface Target {
   readonly key: PublicKey
@@ -16,16 +28,38 @@ interface Target {
 
 /** `next`: this host's records with the `drafts`. */
 export function revocationWarnings(
-  records: Records,
+  parts: Parts,
   next: RecordSet,
   target: Target,
   drafts: readonly RecordDraft[]
 ): readonly string[] {
+  const { records } = parts
   return [
+    outdatedRecords(parts, target),
+    keptRevocations(parts, target, drafts),
     endedViolins(records, next, target),
     olderHosts(records, target, drafts),
     noHandover(target, drafts)
   ].filter((warning) => warning !== null)
+}
+
+function outdatedRecords({ host, records }: Parts, { name }: Target): string | null {
+  if (!records.set.isRevoked(host.chain)) return null
+  return `this host is revoked and lacks recent records: VIOLINs of ${name} and hosts that joined meanwhile may end, and its own revocations count again`
+}
+
+function keptRevocations(
+  { peers }: Parts,
+  { key, name }: Target,
+  drafts: readonly RecordDraft[]
+): string | null {
+  const kept = drafts.flatMap((draft) =>
+    draft.kind === 'revocation' && draft.body.key !== key ? [draft.body.key] : []
+  )
+  if (kept.length === 0) return null
+  const names = kept.slice(0, maxNamed).map((one) => peers.nameOf(hostIdOf(one)))
+  const more = kept.length > maxNamed ? ` and ${kept.length - maxNamed} more` : ''
+  return `${name} revoked ${names.join(', ')}${more}; that stays in force, unless you add --undo`
 }
 
 function endedViolins({ view, now }: Records, next: RecordSet, { name }: Target): string | null {

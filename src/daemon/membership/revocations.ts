@@ -16,6 +16,7 @@ import {
 } from '#core/records/revocation/drafts.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import type { Store } from '#store/contract.ts'
+import type { HostRecord } from '#core/records/record.ts'
 import { signerOf } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { loadRootSeed } from '../local/identity.ts'
@@ -58,9 +59,10 @@ export class Revocations {
   /**
    * Revokes a host, also an unknown one by its id (`isKnown` is false). `andBelow` also revokes every host that was
    * admitted through it. The result lists in `others` all members that are revoked with it: those admitted through it,
-   * and those whose join it countersigned. With `dryRun`, nothing is revoked. Throws ViolinError.
+   * and those whose join it countersigned. With `dryRun`, nothing is revoked. With `undo`, the revocations by the
+   * host end. Throws ViolinError.
    */
-  async revoke(nameOrId: string, andBelow = false, dryRun = false): Promise<Revoked> {
+  async revoke(nameOrId: string, andBelow = false, dryRun = false, undo = false): Promise<Revoked> {
     const { host, records, joinServer, eventLog } = this.#parts
     const { id, name } = this.#find(nameOrId)
     if (id === host.identity.id)
@@ -68,11 +70,11 @@ export class Revocations {
     const key = publicKeyOf(id) as PublicKey
     const chain = records.membership.chainOf(key) ?? joinServer.grantedChain(key)
     const revoker = await this.#revoker(chain, name)
-    const drafts = draftHostRevocation({ key, chain, andBelow }, revoker, this.#knownHosts())
+    const drafts = draftHostRevocation({ key, chain, andBelow, undo }, revoker, this.#knownHosts())
     const next = afterDrafts(drafts, revoker)
     this.#assertEffective(next, key, name)
     const others = this.#revokedMembers(next).filter((one) => one.id !== id)
-    const warnings = revocationWarnings(records, next, { key, chain, name }, drafts)
+    const warnings = revocationWarnings(this.#parts, next, { key, chain, name }, drafts)
     const revoked = { id, name, isKnown: chain !== null, others, warnings }
     if (dryRun) return revoked
     for (const draft of drafts) await records.publish(draft, revoker.signer)
@@ -117,13 +119,19 @@ export class Revocations {
 
   #find(nameOrId: string): { readonly id: HostId; readonly name: string } {
     const { records, peers } = this.#parts
-    return isHostId(nameOrId) ? { id: nameOrId, name: peers.nameOf(nameOrId) } : findMember(nameOrId, records)
+    if (isHostId(nameOrId)) return { id: nameOrId, name: peers.nameOf(nameOrId) }
+    // In a dispute, each admin has revoked the other before, and must find it again.
+    const isNamed = ({ body }: HostRecord): boolean => body.name === nameOrId
+    const [revoked, other] = records.former.revokedHosts.filter(isNamed)
+    if (revoked === undefined || other !== undefined || records.membership.hostRecords().some(isNamed))
+      return findMember(nameOrId, records)
+    return { id: revoked.body.host, name: nameOrId }
   }
 
   /** Returns every host of which this host has heard, because a handover ends the membership of all others. */
   #knownHosts(): KnownHosts {
     const { host, records, store, knownJoins } = this.#parts
-    const chains = [...records.membership.hostRecords(), ...records.set.all()]
+    const chains = [...records.former.all, ...records.set.all()]
       .filter((record) => !isRevoking(record))
       .map(({ chain }) => chain as Chain)
     const named = [...records.view.violins.values()].flatMap(({ holders }) => [...holders])
@@ -179,16 +187,30 @@ export class Revocations {
 
   /**
    * Revokes hosts whose membership this host renewed, once the membership with which they joined is revoked. Otherwise,
-   * a renewal would protect hosts that a revoked host admitted.
+   * a renewal would protect hosts that a revoked host admitted. If another admin revoked the
+   * witness, it could not list these hosts, so this host only reports them.
    */
   async #revokeRenewed(): Promise<void> {
-    const { records, knownJoins, log } = this.#parts
+    const { host: own, records, knownJoins, peers, eventLog, log } = this.#parts
     for (const chain of knownJoins.revokedJoins(records.set, records.now)) {
       const host = hostIdOf(chain.subject)
-      const andBelow = records.set.revocationOf(chain)?.body.andBelow === true
+      const revocation = records.set.revocationOf(chain)
+      if (revocation === null) continue
+      const { author, body } = revocation
+      const isDecidedHere =
+        author === own.chain.subject ||
+        (author === own.chain.root && (await loadRootSeed(this.#parts.dir)) !== null)
       try {
         await knownJoins.forget(chain.subject)
-        await this.revoke(host, andBelow)
+        if (isDecidedHere) await this.revoke(host, body.andBelow)
+        else {
+          const [name, witness] = [peers.nameOf(host), peers.nameOf(hostIdOf(body.key))]
+          eventLog.add(
+            'invite-used',
+            null,
+            `${name} joined through ${witness}, which was revoked; if you do not know it: violin revoke ${host}`
+          )
+        }
       } catch (error: unknown) {
         log.warn('host not revoked with the one that admitted it', {
           host,

@@ -97,7 +97,10 @@ function rowOf(violin: ViolinView, { peers, joined, memberships, host }: Parts):
   return {
     name: violin.name,
     id: violin.id,
-    owner: memberName(peers, violin, violin.ownerHost),
+    owner: violin.ownerHosts
+      .map((one) => memberName(peers, violin, one))
+      .toSorted()
+      .join(', '),
     subnet: violin.spec?.lans[0]?.subnet ?? null,
     address: ownEntity === undefined ? null : addressOf(ownEntity),
     detached: ownEntity === undefined ? null : detachedReason(ownEntity),

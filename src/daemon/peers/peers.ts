@@ -137,7 +137,7 @@ export class Peers {
   nameOf(host: HostId): string {
     const { records } = this.#options
     const key = publicKeyOf(host)
-    const record = key === null ? null : (records.set.get('host', key, '') ?? records.expired.hostOf(key))
+    const record = key === null ? null : (records.set.get('host', key, '') ?? records.former.hostOf(key))
     return record?.body.name ?? this.#formerNames.get(host) ?? host
   }
 
@@ -156,11 +156,11 @@ export class Peers {
   }
 
   stateOf(host: HostId): HostRow['state'] {
-    const { view, expired } = this.#options.records
+    const { view, former } = this.#options.records
     const member = view.members.get(host)
     if (member?.body.left === true) return 'left'
     const key = member === undefined && !this.isConnected(host) ? publicKeyOf(host) : null
-    if (key !== null && expired.hostOf(key) !== null) return 'dead'
+    if (key !== null && former.hostOf(key) !== null && !this.isRevoked(host)) return 'dead'
     return this.#liveness.stateOf(host)
   }
 

@@ -10,7 +10,7 @@ import type { HostRecord, SignedRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import type { MeshView } from '#core/records/view.ts'
 import { crypto } from '../local/crypto.ts'
-import type { ExpiredRecords } from './expired-records.ts'
+import type { FormerRecords } from './former-records.ts'
 
 /** Number of remembered chains above which those of disconnected peers are dropped. */
 const maxPresentedChains = 1024
@@ -18,7 +18,7 @@ const maxPresentedChains = 1024
 /** The current records and their view, and the connected peers. */
 export interface MembershipStatusOptions {
   readonly set: RecordSet
-  readonly expired: ExpiredRecords
+  readonly former: FormerRecords
   readonly view: () => MeshView
   readonly now: () => WallTime
   readonly isConnected: (host: HostId) => boolean
@@ -60,14 +60,14 @@ export class MembershipStatus {
 
   /** Returns the chain of a host from its record, a revocation or its connection; null: unknown. */
   chainOf(host: PublicKey): Chain | null {
-    const last = this.#options.expired.hostOf(host)?.chain
+    const last = this.#options.former.hostOf(host)?.chain
     return this.#set.chainOf(host) ?? this.#presented.get(hostIdOf(host)) ?? last ?? null
   }
 
   /** Returns the record of each member; for a member that has been off for long, its last one. */
   hostRecords(): readonly HostRecord[] {
-    const { view, expired } = this.#options
-    return [...Array.from(view().members.values(), ({ record }) => record), ...expired.hosts]
+    const { view, former } = this.#options
+    return [...Array.from(view().members.values(), ({ record }) => record), ...former.absentHosts]
   }
 
   /**
@@ -108,7 +108,7 @@ export class MembershipStatus {
   revokedAmong(hosts: Iterable<HostId>): ReadonlySet<HostId> {
     const { revoked } = this.#options.view()
     const revokedHosts = new Set<HostId>()
-    if (revoked.size === 0) return revokedHosts
+    if (this.#set.tree('revocations') === null) return revokedHosts
     for (const host of hosts) {
       const key = publicKeyOf(host)
       if ((key !== null && revoked.has(key)) || this.#isRemoved(host)) revokedHosts.add(host)
@@ -119,7 +119,7 @@ export class MembershipStatus {
   /** Returns whether a revocation removed a host's record, or covers the chain that it presented. */
   #isRemoved(host: HostId): boolean {
     const key = publicKeyOf(host)
-    const last = key === null ? null : this.#options.expired.hostOf(key)
+    const last = key === null ? null : this.#options.former.hostOf(key)
     const chains = [this.#removed.get(host), this.#presented.get(host), last?.chain]
     return chains.some((chain) => this.#set.isRevoked(chain ?? null))
   }

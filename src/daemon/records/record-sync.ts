@@ -17,7 +17,6 @@ import {
 import type { MeshView } from '#core/records/view.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { hasCapability } from '#core/spec/capabilities.ts'
 import { monotonicNow, type NeighbourClocks } from './neighbour-clocks.ts'
 
 /** Time limit of one synchronisation; the next round resumes it. */
@@ -30,6 +29,8 @@ export interface RecordSyncOptions {
   readonly view: () => MeshView
   /** Returns whether a host may read a VIOLIN's records; true for unknown VIOLINs. */
   readonly isHolder: (violin: ViolinId, host: HostId) => boolean
+  /** Returns whether a host has a release before 0.3.0, by its last record; null: none is known. */
+  readonly isOlder: (host: HostId) => boolean | null
   /** Returns whether this host keeps a record. */
   readonly wants: (record: SignedRecord) => boolean
   /** Stores records that arrived. */
@@ -99,16 +100,17 @@ export class RecordSync {
   ): Promise<boolean> {
     const { set, clocks, view, wants } = this.#options
     const beganAt = monotonicNow()
+    const isOlder = this.#options.isOlder(peer)
     const shares = (scope: Scope): boolean =>
       scope === 'mesh' || also.includes(scope) || view().violins.get(scope)?.holders.has(peer) === true
     const access: SyncAccess = {
       allows: shares,
+      isOlder: isOlder === true,
       wants,
       provesHolder: (record) => provesHolder(record, peer)
     }
     const scopes: Scope[] = ['mesh', ...new Set([...set.violins().filter(shares), ...also])]
-    const knowsHandovers = hasCapability(view().members.get(peer)?.body, 'equalAdmins')
-    let request: Uint8Array | null = syncRequest(set, scopes, this.#options.now(), knowsHandovers)
+    let request: Uint8Array | null = syncRequest(set, scopes, this.#options.now(), isOlder === false)
     for (let round = 0; request !== null && round < maxSyncRounds; round++) {
       const sentAt = monotonicNow()
       const answer: Uint8Array = await mesh.request(peer, 'sync', request, signal)
@@ -152,6 +154,7 @@ export class RecordSync {
       // The filter `wants` accepts records of unknown VIOLINs only if they name this host.
       allows: (scope) => scope === 'mesh' || !set.hasViolin(scope) || isHolder(scope, from),
       wants,
+      isOlder: this.#options.isOlder(from) === true,
       provesHolder: (record) => provesHolder(record, from)
     }
     const synced = answerSync(set, body, now(), access)

@@ -32,7 +32,7 @@ import { maxClockErrorMs } from '#core/records/clock.ts'
 import { isRevoking } from '#core/records/revocation/revocations.ts'
 import { crypto } from '../local/crypto.ts'
 import { monotonicNow, NeighbourClocks } from './neighbour-clocks.ts'
-import { ExpiredRecords } from './expired-records.ts'
+import { FormerRecords } from './former-records.ts'
 import { RecordGossip } from './record-gossip.ts'
 import { RecordSync } from './record-sync.ts'
 import { UnreadRecords } from './unread-records.ts'
@@ -65,7 +65,7 @@ export interface RecordsOptions {
 export class Records {
   readonly set: RecordSet
   readonly membership: MembershipStatus
-  readonly expired: ExpiredRecords
+  readonly former: FormerRecords
   readonly superseded: SupersededVersions
   readonly sync: RecordSync
   readonly unread: UnreadRecords = new UnreadRecords()
@@ -96,10 +96,10 @@ export class Records {
   /** Loads the store; merging drops records that expired meanwhile. */
   constructor(options: RecordsOptions) {
     this.set = new RecordSet({ root: options.root, crypto })
-    this.expired = new ExpiredRecords(this.set, options.self)
+    this.former = new FormerRecords(this.set, options.self)
     this.membership = new MembershipStatus({
       set: this.set,
-      expired: this.expired,
+      former: this.former,
       view: () => this.view,
       now: () => this.now,
       isConnected: (host) => this.#mesh?.isMember(host) === true
@@ -122,6 +122,7 @@ export class Records {
       view: () => this.view,
       isHolder: (violin, host) =>
         this.isHolder(violin, host) || this.view.violins.get(violin)?.spec?.admit === 'members',
+      isOlder: (host) => this.#isOlder(host),
       wants: (record) => this.#wants(record),
       onRecords: (synced) => this.#synced(synced),
       onSynced: (isFirst) => {
@@ -147,7 +148,10 @@ export class Records {
       if (holders.size > 0 && !holders.has(this.#self)) this.set.dropViolin(violin)
     }
     // Deletes records from the store that expired or were revoked while this host was down.
-    const inUse = new Set([...this.#postponed, ...[...this.set.all(), ...this.set.dropped].map(storeKey)])
+    const inUse = new Set([
+      ...this.#postponed,
+      ...[...this.set.all(), ...this.set.dropped, ...this.former.all].map(storeKey)
+    ])
     const obsolete = this.#store.entries().filter(({ key }) => !inUse.has(key))
     void this.#store.write([...obsolete.map(({ key }) => ({ key, value: null })), ...changes], false)
     const unknown = [...this.#postponed, ...this.unread.keys()]
@@ -163,7 +167,10 @@ export class Records {
    */
   #load(): readonly RecordChange[] {
     const changes: RecordChange[] = []
-    const stored = this.#store.entries()
+    // Revocations come first, so that one which a later record overrules removes nothing.
+    const isFirst = ({ key }: { readonly key: string }): number =>
+      Number(/^(?:handover|revocation) /.test(key))
+    const stored = this.#store.entries().toSorted((a, b) => isFirst(b) - isFirst(a))
     const storedKeys = new Set(stored.map(({ key }) => key))
     for (const { key, value } of stored) {
       const { verdict, reason, record } = this.#mergeStored(value)
@@ -193,7 +200,8 @@ export class Records {
 
   #mergeStored(value: Uint8Array): MergeResult {
     const merged = this.set.merge(value, this.now)
-    if (merged.reason === 'expired' && merged.record !== null) this.expired.keep(merged.record)
+    if (merged.verdict === 'ignored' && ['expired', 'revoked'].includes(merged.reason))
+      this.former.keep(merged.record)
     if (merged.reason === 'revoked' && merged.record !== null) this.membership.noteRemoved([merged.record])
     if (merged.verdict === 'accepted')
       this.membership.noteRemoved(merged.removed.filter(({ chain }) => this.set.isRevoked(chain)))
@@ -244,15 +252,11 @@ export class Records {
 
   /** Verifies, merges and stores records that came neither by gossip nor by the regular synchronisation. */
   async add(records: readonly Uint8Array[]): Promise<void> {
-    const merged = records
-      .map((bytes) => this.set.merge(bytes, this.now))
-      .filter((one) => one.verdict === 'accepted')
+    const { results, revoked } = this.set.mergeAll(records, this.now)
+    const merged = results.filter((one) => one.verdict === 'accepted')
     if (merged.length === 0) return
-    await this.#changed(
-      merged.map(({ record }) => record),
-      merged.flatMap(({ removed }) => removed),
-      true
-    )
+    const accepted = merged.map(({ record }) => record).filter((record) => !revoked.includes(record))
+    await this.#changed(accepted, [...merged.flatMap(({ removed }) => removed), ...revoked], true)
   }
 
   /** Returns how long the missing record of a VIOLIN is still expected, ms; 0: no longer. */
@@ -394,8 +398,7 @@ export class Records {
 
   #forgetEnded(): void {
     const ended = this.set.removeExpired(this.now)
-    const kept = ended.filter((record) => record.endsAt <= this.now && this.expired.keep(record))
-    if (ended.length > 0) void this.#changed([], ended, false, kept)
+    if (ended.length > 0) void this.#changed([], ended, false)
     if (this.#postponed.length === 0 || this.clockAheadMs === null) return
     const postponed = this.#postponed
     this.#postponed = []
@@ -407,7 +410,7 @@ export class Records {
     const stored = this.#store.get(key)
     const merged = stored === null ? null : this.set.merge(stored, this.now)
     if (merged?.verdict === 'accepted') void this.#changed([merged.record], merged.removed, false)
-    else if (merged?.reason === 'expired' && !this.expired.keep(merged.record as SignedRecord))
+    else if (merged?.reason === 'expired' && !this.former.keep(merged.record as SignedRecord))
       void this.#store.write([{ key, value: null }], false)
     else if (merged?.reason === 'too-new') this.#postponed = [...this.#postponed, key]
   }
@@ -447,6 +450,12 @@ export class Records {
     await Promise.all(withinBudget.map((record) => this.#gossip.publish(record)))
   }
 
+  #isOlder(host: HostId): boolean | null {
+    const key = publicKeyOf(host) as PublicKey
+    const record = this.set.get('host', key, '') ?? this.former.hostOf(key)
+    return record === null ? null : !hasCapability(record.body, 'equalAdmins')
+  }
+
   #wants(record: SignedRecord): boolean {
     return wantsRecord(this.set, this.#self, record) || this.#held.has(record.key)
   }
@@ -482,10 +491,12 @@ export class Records {
   async #changed(
     accepted: readonly SignedRecord[],
     removed: readonly SignedRecord[],
-    durably: boolean,
-    stayStored: readonly SignedRecord[] = []
+    durably: boolean
   ): Promise<void> {
-    for (const record of accepted) this.expired.replace(record)
+    const isVoid = ({ endsAt, chain }: SignedRecord): boolean =>
+      endsAt <= this.now || this.set.isRevoked(chain)
+    const stayStored = removed.filter((record) => isVoid(record) && this.former.keep(record))
+    for (const record of accepted) this.former.replace(record)
     if (accepted.some(isRevoking)) this.membership.noteRemoved(removed)
     for (const record of removed) {
       const cut = record.kind === 'violin' ? this.set.revocationOf(record.chain) : null
@@ -511,8 +522,10 @@ export class Records {
     ]
     const written = this.#store.write(writes, durably)
     this.#gossip.subscribe(this.set.violins())
+    const restored = accepted.some(isRevoking) ? this.former.restorable(this.now) : []
+    const added = this.add(restored.map(({ bytes }) => bytes))
     this.#notify([...accepted, ...removed])
-    await written
+    await Promise.all([written, added])
   }
 }
 

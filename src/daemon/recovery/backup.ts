@@ -36,7 +36,8 @@ export async function writeBackup(dir: string, options: Tasks['backup'][0]): Pro
   await writeSecretFile(target, encodeRecoveryFile(content, passphrase))
   const { writtenAt, hasRootKey, ownerKeys } = summary
   const note: LastBackup = { writtenAt, hasRootKey, ownerKeys, violins: state.violins.map(({ id }) => id) }
-  await saveLastBackup(dir, note)
+  // The host's own disk may be full, and the file matters more than the note.
+  await saveLastBackup(dir, note).catch(() => undefined)
   const set = recordSetOf(
     identity.mesh,
     state.violins.flatMap(({ records }) => records.map(fromBase64))

@@ -46,6 +46,9 @@ export async function succeed(parts: Parts, content: Recovery, file: string): Pr
   })
   await inheritAdmission(parts, content)
   await saveUnconfirmed(store, content.violins, summary.id)
+  await parts.confirmation.settle(summary.id)
+  await inheritRoles(parts, saved)
+  // The result lists the inherited VIOLINs, too.
   const restored = await parts.confirmation.settle(summary.id)
   eventLog.add('restored', null, `this host is the successor of ${summary.name} (${summary.id})`)
   const named = [...records.view.members.values()].filter(({ body }) => body.name === summary.name)
@@ -113,6 +116,14 @@ function inheritedMembership(
   }
   const renewal = { role: 'admin', notAfter: never } as const
   return { chain: issueRenewedChain(admin, signerOf(saved.hostSeed), own, renewal, crypto), warnings: [] }
+}
+
+/** Takes over the shared VIOLINs of which the lost host is an owner. Their grants name that host, not its owner key. */
+async function inheritRoles({ records, changes }: Parts, { hostSeed }: SavedHost): Promise<void> {
+  for (const id of records.set.violins()) {
+    const violin = await changes.inherit(id, signerOf(hostSeed))
+    if (violin !== null) await changes.distributeInBackground(violin)
+  }
 }
 
 /** Takes over who may join the lost host's private networks. Records of release 0.2.0 do not say that. */

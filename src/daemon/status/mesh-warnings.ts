@@ -47,5 +47,9 @@ export function hasBackup({ host }: Pick<Parts, 'host'>, body: HostBody): boolea
 }
 
 function holderOf(parts: Parts, body: HostBody): Holder {
-  return { name: body.name, hasBackup: hasBackup(parts, body) }
+  return {
+    name: body.name,
+    hasBackup: hasBackup(parts, body),
+    isAbsent: !parts.records.view.members.has(body.host)
+  }
 }

@@ -3,14 +3,14 @@ import { expectedRunner } from '#core/run/claims.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { withGuests } from '#core/layout/doors.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { Signer, HostId, ViolinId } from '#core/base/ids.ts'
 import { findInherited, withInherited } from '#core/layout/inherited.ts'
 import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
 import { type Change, planChanges, startedBy } from '#core/run/plan.ts'
 import { nameWarnings, planNotes } from '#core/run/plan-notes.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Grant, ShareRole } from '#core/records/format/sharing-body.ts'
-import { describeLostParts, lostParts } from '#core/records/sharing/access.ts'
+import { grantedRole, describeLostParts, lostParts } from '#core/records/sharing/access.ts'
 import { isBasedOn, signedVersionOf } from '#core/records/lineage.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withoutWaiting, withStartOrder } from '#core/layout/start-order.ts'
@@ -25,6 +25,8 @@ import type { Plan, Progress } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { checkFile } from '#slice/machines/uml/archive.ts'
 import type { Store } from '#store/contract.ts'
+import { hostIdOf } from '#core/admission/host-id.ts'
+import { withRole } from '#core/records/sharing/grants.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { EventLog } from '../events/event-log.ts'
@@ -206,6 +208,21 @@ export class ViolinEditor {
     return this.#inTurn(() => {
       const current = this.#parts.violins.findOwned(id)
       return this.#publish(current, { spec: current.spec as Spec, ended: null })
+    })
+  }
+
+  /** Makes this host an owner of a shared VIOLIN, with the key of a lost host that is one. Throws as {@link change}. */
+  inherit(id: ViolinId, lostHost: Signer): Promise<ViolinView | null> {
+    return this.#inTurn(async () => {
+      const { host, records, violins } = this.#parts
+      const before = records.view.violins.get(id)
+      if (before?.sharing == null || before.spec === null || violins.roleIn(before) === 'owner') return null
+      if (grantedRole(before, hostIdOf(lostHost.publicKey)) !== 'owner') return null
+      const shared = { id, founders: before.founding.owners, roles: before.sharing.roles }
+      const grants = withRole(shared, lostHost, host.identity.id, 'owner')
+      return grants === null
+        ? null
+        : this.#publish(before, { spec: before.spec as Spec, ended: null }, grants)
     })
   }
 

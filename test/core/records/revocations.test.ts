@@ -43,6 +43,7 @@ const [senior, junior] = [admitted(first, 'a', 'admin'), admitted(first, 'b', 'a
 const member = admitted(first, 'member')
 const ofJunior = admitted(junior, 'of junior')
 const all = [first, senior, junior, member, ofJunior]
+const access = { allows: () => true, wants: () => true, provesHolder: () => false }
 
 /** Returns the records with which a host, or the root key on that host, revokes another one. */
 function revoke(
@@ -103,6 +104,37 @@ test('the key of a revoked admin admits no further host, and promotes none', () 
   const invented = admitted(junior, 'invented', 'admin')
   const forged = [invented, admitted(invented, 'below'), admitted(junior, 'of junior', 'admin')]
   assert.deepEqual(revokedIn(set, [ofJunior, ...forged]), forged)
+})
+
+test('an admin that shows its former chain as a member gets a handover, too', () => {
+  const hidden = admitted(first, 'member', 'admin')
+  const invented = admitted(hidden, 'invented', 'admin')
+  assert.deepEqual(revokedIn(setOf(revoke(emptySet(), first, member)), [hidden, invented]), [
+    hidden,
+    invented
+  ])
+})
+
+test('an admin that an earlier release revoked reaches no host outside its branch', () => {
+  const set = setOf([revocation(junior.chain, first), ...revoke(emptySet(), junior, member)])
+  assert.deepEqual(revokedIn(set), [junior])
+})
+
+test('a revocation removes nothing if it arrives together with the records that overrule it', () => {
+  const theirs = setOf([...revoke(emptySet(), junior, member), ...revoke(emptySet(), senior, junior)])
+  const own = setOf([hostRecord(member)])
+  const answer = answerSync(theirs, syncRequest(own, ['mesh'], start, true), start, access).answer
+  assert.deepEqual([applySync(own, answer, start, access).removed, own.size], [[], theirs.size + 1])
+})
+
+test('an older host receives no revocation that it would ignore', () => {
+  const theirs = setOf([revocation(member.chain, first)])
+  const now = after(2 * yearMs)
+  const received = (isOlder: boolean): number => {
+    const { answer } = answerSync(theirs, syncRequest(emptySet(), ['mesh'], now), now, { ...access, isOlder })
+    return applySync(emptySet(), answer, now, access).accepted.length
+  }
+  assert.deepEqual([received(true), received(false)], [0, 1])
 })
 
 test('the revocations of a revoked admin stay if they were known, and later ones do not count', () => {
@@ -204,13 +236,10 @@ test('a handover lists up to its limit, and beyond that only the hosts below the
 
 test('synchronisation brings handovers only to a host that asks for them', () => {
   const theirs = setOf(revoke(emptySet(), senior, junior))
-  const access = { allows: () => true, wants: () => true, provesHolder: () => false }
   const sync = (own: RecordSet, withHandovers: boolean): RecordSet => {
-    for (let round = 0; round < 2; round++) {
-      let request: Uint8Array | null = syncRequest(own, ['mesh'], start, withHandovers)
-      while (request !== null)
-        request = applySync(own, answerSync(theirs, request, start, access).answer, start, access).next
-    }
+    let request: Uint8Array | null = syncRequest(own, ['mesh'], start, withHandovers)
+    while (request !== null)
+      request = applySync(own, answerSync(theirs, request, start, access).answer, start, access).next
     return own
   }
   assert.deepEqual(contents(sync(emptySet(), true)), contents(theirs))

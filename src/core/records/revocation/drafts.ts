@@ -21,6 +21,8 @@ export interface Target {
   readonly chain: Chain | null
   /** Whether to revoke also every host that was admitted through this key. */
   readonly andBelow: boolean
+  /** Whether the revocations that this admin signed end with it. */
+  readonly undo?: boolean
 }
 
 export interface Revoker {
@@ -76,7 +78,8 @@ function proofOf(target: Chain | null, { set, signer, chain }: Revoker): Chain |
 
 /**
  * Returns the records that revoke a host, in the order in which to publish them. For an admin, these are the revocations
- * and handovers that it had signed, its own revocation, and the handover of the hosts that it admitted.
+ * and handovers that it had signed, its own revocation, and the handover of the hosts that it admitted. A plain member
+ * gets a handover, too, because it may hide the chain of an admin.
  */
 export function draftHostRevocation(
   target: Target,
@@ -85,11 +88,11 @@ export function draftHostRevocation(
 ): readonly RecordDraft[] {
   const revocation = draftRevocation(target, revoker)
   const isEqualAdmin = revoker.chain === null || isPermanentAdmin(revoker.chain)
-  if (target.chain?.role === 'member' || !isEqualAdmin) return [revocation]
+  if (!isEqualAdmin) return [revocation]
   const handover = handoverOf(target, known, revoker)
   if (handover === null) return [revocation]
   const last = [revocation, draftHandover(handover, revoker)]
-  return [...takenOver(afterDrafts(last, revoker), revoker), ...last]
+  return target.undo === true ? last : [...takenOver(afterDrafts(last, revoker), revoker), ...last]
 }
 
 /** Returns a copy of the revoker's records with these drafts. */
@@ -127,17 +130,17 @@ function draftHandover(body: HandoverBody, { set, signer, chain, now }: Revoker)
  * mesh it lists only the hosts directly below the admin. Null: even these are too many.
  */
 function handoverOf(
-  { key, andBelow }: Target,
+  { key, chain: shown, andBelow, undo }: Target,
   known: KnownHosts,
   { set, self }: Revoker
 ): HandoverBody | null {
   if (andBelow) return { key, members: new Set(), admins: new Set() }
   const paths = known.chains
-    .filter((chain) => chain.subject === self || !set.isRevoked(chain))
+    .filter((chain) => undo === true || chain.subject === self || !set.isRevoked(chain))
     .map(({ path }) => hostsIn(path))
   const all = [...paths.flat(), ...known.keys.map((one) => ({ key: one, role: 'member' as Role }))]
   const below = paths.flatMap((hosts) => hosts.filter((_, index) => hosts[index - 1]?.key === key))
-  for (const hosts of [all, below]) {
+  for (const hosts of shown?.role === 'member' && below.length === 0 ? [below] : [all, below]) {
     const prefixes = (role: Role): Set<string> =>
       new Set(hosts.filter((host) => host.role === role).map((host) => keyPrefix(host.key)))
     const admins = prefixes('admin')

@@ -124,11 +124,13 @@ export class Revocations {
     return all.filter((handover) => isChosen(handover) && this.#reachOf(handover.chain) === 'mesh')
   }
 
-  /** The chain in a revocation proves nothing if a plain member wrote it: any host can call any key its owner key. */
-  #appliesEverywhere(revocation: RevocationRecord): boolean {
-    const { chain, target } = revocation
-    if (this.isOverruled(revocation)) return false
-    return this.#reachOf(chain) === 'mesh' || (target !== null && chain?.role === 'admin')
+  /**
+   * An admin whose membership expires reaches every chain of a key if it shows one through itself. That proves nothing
+   * of a revoked admin, which can sign any chain, or of a plain member, which can call any key its owner key.
+   */
+  #appliesEverywhere({ chain, target }: RevocationRecord): boolean {
+    if (this.#reachOf(chain) === 'mesh') return true
+    return target !== null && chain?.role === 'admin' && this.#oustingOf(chain) === null
   }
 
   #appliesTo(revocation: RevocationRecord, chain: Chain): boolean {
