@@ -25,7 +25,11 @@ export async function startMaintenance(
   const ownRecord = cleanup.adopt(new OwnRecord(parts), (one) => one.close())
   const publish = (): Promise<boolean> => ownRecord.publish()
   await publish()
-  const checkMembership = await keepMembership(parts, publish, cleanup)
+  const checkMembership = await keepMembership(
+    parts,
+    { publish, inTurn: (work) => changes.inTurn(work) },
+    cleanup
+  )
   cleanup.defer(watchOwnRevocation(parts, publish))
   const metrics = cleanup.adopt(new MetricsServer(parts), (one) => one.close())
   const updateMetrics = (): Promise<void> =>

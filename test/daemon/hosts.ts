@@ -247,6 +247,7 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
   await say()
   plane.admins.onPromoted(say)
   const renewal = new Renewal({
+    inTurn: (work) => plane.changes.inTurn(work),
     dir,
     host,
     records,

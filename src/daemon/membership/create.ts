@@ -13,6 +13,7 @@ import { Invites } from './invites.ts'
 import { JoinServer } from './join-server.ts'
 import { JoinTimes } from './join-times.ts'
 import { KnownJoins } from './known-joins.ts'
+import type { RecordRenewalParts } from './record-renewal.ts'
 import { Renewal } from './renewal.ts'
 import { Revocations } from './revocations.ts'
 import { SlotRecovery } from './slot-recovery.ts'
@@ -100,12 +101,12 @@ export async function keepMembership(
     admins,
     corrections
   }: Needs & Pick<Membership, 'admins' | 'corrections'>,
-  publish: () => Promise<boolean>,
+  { publish, inTurn }: { readonly publish: () => Promise<boolean> } & Pick<RecordRenewalParts, 'inTurn'>,
   cleanup: AsyncDisposableStack
 ): Promise<() => void> {
   const common = { dir, host, records, mesh, peers, eventLog, log }
-  const renewal = new Renewal({ ...common, store, onMembershipChanged: publish })
-  const onMembershipChanged = (): Promise<unknown> => publish().then(() => renewal.renewViolins())
+  const renewal = new Renewal({ ...common, store, inTurn, onMembershipChanged: publish })
+  const onMembershipChanged = (): Promise<unknown> => publish().then(() => renewal.records.renewViolins())
   renewal.watchAdmins()
   admins.onPromoted(onMembershipChanged)
   const slotRecovery = await SlotRecovery.load({ ...common, onMembershipChanged })

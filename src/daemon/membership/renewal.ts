@@ -1,36 +1,22 @@
 /**
- * Makes this host's membership permanent, through any reachable admin or with the root key on an admin. Signs this owner's
- * VIOLINs and this host's revocations again where they would expire. Warns if a renewal is not possible.
+ * Makes this host's membership permanent, through any reachable admin or with the root key on an admin. Warns if that is
+ * not possible.
  */
-import { setTimeout } from 'node:timers/promises'
 import { type Chain, isPermanent, issueFoundingChain } from '#core/admission/chain.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
-import {
-  renewalGraceMs,
-  dueExpiryWarning,
-  encodeRenewRequest,
-  rankRenewers,
-  renewedViolinEnd,
-  extendedRevocationEnd,
-  renewalState
-} from '#core/records/renewal.ts'
+import { renewalGraceMs, encodeRenewRequest, rankRenewers, renewalState } from '#core/records/renewal.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
-import type { ViolinId, WallTime } from '#core/base/ids.ts'
-import { hostsOfOwner } from '#core/records/owners.ts'
-import { maxLifetimeMs, maxVersion, type RevocationRecord, type ViolinRecord } from '#core/records/record.ts'
-import { recordsOf } from '#core/records/tree.ts'
-import { nextLineage } from '#core/records/lineage.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
 import type { Store } from '#store/contract.ts'
 import { never } from '#core/admission/link.ts'
 import { crypto, signerOf } from '../local/crypto.ts'
-import type { EventLog } from '../events/event-log.ts'
 import { type Host, localMembership } from '../peers/host.ts'
-import { findOwnerKey, type OwnerKey } from '../peers/owner-keys.ts'
 import { loadRootSeed } from '../local/identity.ts'
 import type { Records } from '../records/records.ts'
 import { bootstrapAddresses, knownPeers } from '../peers/known-peers.ts'
 import { type RenewalClientParts, requestRenewal, renewedChain } from './renewal-client.ts'
+import { ExpiryNotices } from './expiry-notices.ts'
+import { RecordRenewal, type RecordRenewalParts } from './record-renewal.ts'
 import { requestAsNonMember } from './join-client.ts'
 
 /**
@@ -42,34 +28,25 @@ const maxAsked = 16
 const maxAdmins = 8
 /** Maximum number of addresses to try per member. */
 const maxAddresses = 4
-/**
- * Delay between the hosts with the same owner key. A host signs a version again only if the hosts before it did not.
- */
-const reissueDelayMs = 2_000
 
-interface RenewalParts extends RenewalClientParts {
-  readonly dir: string
-  readonly host: Host
+interface RenewalParts extends RenewalClientParts, RecordRenewalParts {
   readonly store: Store
-  readonly eventLog: EventLog
   /** Called when the new chain is in use. */
   readonly onMembershipChanged: () => Promise<unknown>
 }
 
 export class Renewal {
+  readonly records: RecordRenewal
   readonly #parts: RenewalParts
-  /** Last notice of each expiry, as the time before the expiry, ms. */
-  readonly #notified = new Map<string, number>()
+  readonly #notices = new ExpiryNotices()
   #checking: Promise<void> | null = null
 
   constructor(parts: RenewalParts) {
     this.#parts = parts
-    parts.records.onChange((changed) => {
-      for (const record of changed) if (record.kind === 'violin') void this.#reissueRevoked(record)
-    })
+    this.records = new RecordRenewal(parts)
   }
 
-  /** Requests a renewal as soon as an admin appears or changes, instead of at the next regular check. */
+  /** Checks now, and whenever an admin appears or changes while this membership expires. */
   watchAdmins(): void {
     const { host, records, mesh } = this.#parts
     const checkIfExpiring = (): void => {
@@ -82,7 +59,7 @@ export class Renewal {
     mesh.on(({ kind }) => {
       if (kind === 'member-connected') checkIfExpiring()
     })
-    checkIfExpiring()
+    void this.check()
   }
 
   /** Renews everything that expires soon. Only one check runs at a time. */
@@ -99,7 +76,7 @@ export class Renewal {
     await this.#saveBootstrapAddresses()
     if (!isPermanent(host.chain)) await this.#renewMembership()
     const ends = new Date(host.chain.endsAt).toISOString()
-    this.#notify('', host.chain.endsAt, (isOver) =>
+    this.#notices.report('', host.chain.endsAt, records.now, (isOver) =>
       eventLog.add(
         isOver ? 'membership-ended' : 'membership-ends',
         null,
@@ -109,8 +86,8 @@ export class Renewal {
       )
     )
     // These steps come last, because both fail on a full disk, and this must not delay warnings of an expiry.
-    await this.renewViolins()
-    await this.#renewRevocations()
+    await this.records.renewViolins()
+    await this.records.renewRevocations()
   }
 
   async #renewMembership(): Promise<void> {
@@ -142,120 +119,6 @@ export class Renewal {
     const addresses = bootstrapAddresses(host, records)
     if (addresses.join() !== host.addresses.join()) await host.saveAddresses(addresses)
   }
-
-  /** Signs this owner's VIOLINs again if they expire soon, have a date in the future, or depend on an invalid chain. */
-  async renewViolins(): Promise<void> {
-    for (const key of this.#parts.host.ownerKeys) await this.#renewViolinsOf(key)
-  }
-
-  async #renewViolinsOf({ signer, chain }: OwnerKey): Promise<void> {
-    const { records, eventLog } = this.#parts
-    const current = records.set
-      .violins()
-      .flatMap((violin) => records.set.get('violin', signer.publicKey, violin) ?? [])
-    const expired = records.former.expiredViolins.filter(({ author }) => author === signer.publicKey)
-    const olderHosts = records.lackingCapability('equalAdmins')
-    const isAlone = records.clockAheadMs === null
-    for (const { key } of [...current, ...expired]) {
-      const violin = key as ViolinId
-      const record =
-        records.set.get('violin', signer.publicKey, violin) ?? expired.find((one) => one.key === key)
-      if (record === undefined) continue
-      const { now } = records
-      const keeper = {
-        owner: chain,
-        slots: records.view.slotWinners,
-        clockIsRight: !isAlone && !records.clockIsWrong,
-        hasOlderHolder: olderHosts.some((one) => records.isHolder(violin, one)),
-        mayBeOutdated: isAlone && hostsOfOwner(records.set.tree('hosts'), signer.publicKey).length > 1
-      }
-      const expiresAt = renewedViolinEnd(record, keeper, now)
-      const subject = { id: violin, name: record.body.spec?.name ?? violin }
-      if (expiresAt !== null) {
-        const next = Math.max(record.version + 1, records.nextVersion('violin', signer.publicKey, violin))
-        // A deletion outranks every version.
-        const version = record.body.ended === null ? next : Math.min(next, maxVersion)
-        const body = { ...record.body, upon: nextLineage(record) }
-        const draft = { kind: 'violin', version, issuedAt: now, expiresAt, body } as const
-        await records.publish({ ...draft, chain }, signer)
-        const until = isPermanent(chain) ? 'it is deleted' : new Date(expiresAt).toISOString()
-        eventLog.add('signed-anew', subject, `renewed its record until ${until}`)
-      } else if (record.body.ended === null) {
-        this.#notify(violin, record.endsAt, (isOver) =>
-          eventLog.add(
-            isOver ? 'ended' : 'ends',
-            subject,
-            `its record ${isOver ? 'expired' : 'expires'} on ${new Date(record.endsAt).toISOString()} with the membership of its owner`
-          )
-        )
-      }
-    }
-  }
-
-  /** Signs the revocations of this host again before older hosts drop them, and those of the root key if it is here. */
-  async #renewRevocations(): Promise<void> {
-    const { dir, host, records, eventLog } = this.#parts
-    const { identity, chain } = host
-    if (records.clockIsWrong || records.lackingCapability('equalAdmins').length === 0) return
-    for (const record of recordsOf(records.set.tree('revocations'))) {
-      if (record.kind !== 'revocation') continue
-      const { author, body } = record
-      const expiresAt = extendedRevocationEnd(record, records.now)
-      if (expiresAt === null) continue
-      const seed = author === records.set.root ? await loadRootSeed(dir) : null
-      const signer = seed === null ? identity.host : signerOf(seed)
-      if (signer.publicKey !== author) continue
-      const version = records.nextVersion('revocation', author, body.key)
-      const draft = { kind: 'revocation', version, issuedAt: records.now, expiresAt, body } as const
-      await records.publish({ ...draft, chain: seed === null ? chain : null }, signer)
-      eventLog.add('signed-anew', null, `renewed the revocation of ${describeTarget(record)} for older hosts`)
-    }
-  }
-
-  /**
-   * Signs a version again if this owner's key had signed it on a host that was revoked later. The hosts that run the
-   * VIOLIN wait for the new signature. If several hosts have the key, the first of them signs; each further host signs
-   * only if the hosts before it did not.
-   */
-  async #reissueRevoked(record: ViolinRecord): Promise<void> {
-    const { host, records, eventLog, log } = this.#parts
-    const key = findOwnerKey(host.ownerKeys, record.author)
-    if (key === null) return
-    const { signer: owner, chain } = key
-    const violin = record.key as ViolinId
-    const needsReissue = (): boolean =>
-      records.set.isRevoked(record.chain) && records.set.get('violin', owner.publicKey, violin) === null
-    if (record.body.ended !== null || !needsReissue()) return
-    const rank = hostsOfOwner(records.set.tree('hosts'), owner.publicKey).indexOf(host.identity.id)
-    if (rank > 0) await setTimeout(rank * reissueDelayMs, null, { ref: false })
-    if (!needsReissue() || localMembership(host, records) === 'revoked') return
-    const { now } = records
-    const body = { ...record.body, upon: nextLineage(record) }
-    const draft = { kind: 'violin', version: record.version + 1, issuedAt: now, body } as const
-    const expiresAt = Math.min(now + maxLifetimeMs.violin, chain.endsAt) as WallTime
-    try {
-      await records.publish({ ...draft, expiresAt, chain }, owner)
-      const name = record.body.spec?.name ?? violin
-      const text = `version ${record.version} was signed on a revoked host; signed again as version ${draft.version}`
-      eventLog.add('signed-anew', { id: violin, name }, text)
-    } catch (error: unknown) {
-      log.warn('signing a record again failed', { violin, reason: errorData(error).message })
-    }
-  }
-
-  #notify(what: string, endsAt: WallTime, notify: (isOver: boolean) => void): void {
-    const notice = dueExpiryWarning(endsAt, this.#parts.records.now)
-    if (notice === null) this.#notified.delete(what)
-    else if (this.#notified.get(what) !== notice) {
-      this.#notified.set(what, notice)
-      notify(notice === 0)
-    }
-  }
-}
-
-function describeTarget({ target, body }: RevocationRecord): string {
-  if (target?.kind === 'token') return 'an invite'
-  return target?.kind === 'owner' ? `the owner key ${body.key}` : hostIdOf(body.key)
 }
 
 /**

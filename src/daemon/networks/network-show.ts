@@ -23,6 +23,7 @@ import type { JoinedNetworks } from './joined-networks.ts'
 import { type Detours, findDetours } from '../status/detours.ts'
 import { meshWarnings } from '../status/mesh-warnings.ts'
 import { wayTo } from '../status/paths.ts'
+import { ownerOf } from '../status/show.ts'
 
 interface Parts {
   readonly host: Host
@@ -97,10 +98,11 @@ function rowOf(violin: ViolinView, { peers, joined, memberships, host }: Parts):
   return {
     name: violin.name,
     id: violin.id,
-    owner: violin.ownerHosts
-      .map((one) => memberName(peers, violin, one))
-      .toSorted()
-      .join(', '),
+    owner: ownerOf(
+      violin,
+      (one) => memberName(peers, violin, one),
+      (one) => peers.isFormerMember(one)
+    ),
     subnet: violin.spec?.lans[0]?.subnet ?? null,
     address: ownEntity === undefined ? null : addressOf(ownEntity),
     detached: ownEntity === undefined ? null : detachedReason(ownEntity),

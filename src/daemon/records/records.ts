@@ -34,11 +34,12 @@ import { crypto } from '../local/crypto.ts'
 import { monotonicNow, NeighbourClocks } from './neighbour-clocks.ts'
 import { FormerRecords } from './former-records.ts'
 import { RecordGossip } from './record-gossip.ts'
+import { RecordLoader } from './record-loader.ts'
 import { RecordSync } from './record-sync.ts'
 import { UnreadRecords } from './unread-records.ts'
 import { MissingRecordGrace } from './missing-record-grace.ts'
 import type { EventLog } from '../events/event-log.ts'
-import { keyOfUnread, type RecordChange, RecordStore, storeKey, unreadKey } from './record-store.ts'
+import { RecordStore, storeKey } from './record-store.ts'
 import { MembershipStatus } from './membership-status.ts'
 import { describeLost, SupersededVersions } from './superseded-versions.ts'
 
@@ -73,16 +74,11 @@ export class Records {
   readonly #syncRounds = new QuietRounds(quietSyncMs)
   readonly #wallNow: () => WallTime
   readonly #store: RecordStore
-  readonly #log: Log
+  readonly #loader: RecordLoader
   readonly #eventLog: RecordsOptions['eventLog']
   readonly #clocks: NeighbourClocks
   readonly #gossip: RecordGossip
   readonly #grace = new MissingRecordGrace()
-  /**
-   * Keys of stored records that are not in use now. Some expired by this host's clock, and are deleted once neighbours
-   * confirm the clock. Others exceed a quota.
-   */
-  #postponed: string[] = []
   /** See {@link hold}. */
   readonly #held = new Set<string>()
   readonly #budget = new AuthorRateLimit()
@@ -107,7 +103,6 @@ export class Records {
     this.#self = options.self
     this.#wallNow = options.wallNow ?? ((): WallTime => Date.now() as WallTime)
     this.#store = new RecordStore(options.store, options.eventLog)
-    this.#log = options.log
     this.#eventLog = options.eventLog
     this.#clocks = new NeighbourClocks(options.eventLog, () => this.now)
     this.#gossip = new RecordGossip({
@@ -138,7 +133,17 @@ export class Records {
       onSuperseded: (violin, lost) =>
         this.#eventLog.add('version-lost', violin, describeLost(lost, this.#nameOf(lost.current.host)))
     })
-    const changes = this.#load()
+    const { set, former, membership, unread } = this
+    this.#loader = new RecordLoader({
+      set,
+      former,
+      membership,
+      unread,
+      store: this.#store,
+      now: () => this.now,
+      log: options.log
+    })
+    const changes = this.#loader.load()
     // Drop VIOLINs that do not concern this host. If it cannot read its own record, it does not know which VIOLINs it
     // owns, and drops none.
     const key = publicKeyOf(this.#self)
@@ -149,63 +154,16 @@ export class Records {
     }
     // Deletes records from the store that expired or were revoked while this host was down.
     const inUse = new Set([
-      ...this.#postponed,
+      ...this.#loader.postponed,
       ...[...this.set.all(), ...this.set.dropped, ...this.former.all].map(storeKey)
     ])
     const obsolete = this.#store.entries().filter(({ key }) => !inUse.has(key))
     void this.#store.write([...obsolete.map(({ key }) => ({ key, value: null })), ...changes], false)
-    const unknown = [...this.#postponed, ...this.unread.keys()]
+    const unknown = [...this.#loader.postponed, ...this.unread.keys()]
     for (const violin of this.superseded.violins()) {
       if (this.set.hasViolin(violin)) this.#checkSuperseded(violin)
       else if (!unknown.some((key) => key.endsWith(violin))) this.superseded.forget(violin)
     }
-  }
-
-  /**
-   * Merges the stored records. Moves records that this release cannot read into their own section, so that nothing
-   * overwrites them, and retries them at each start. Returns the changes to write to the store.
-   */
-  #load(): readonly RecordChange[] {
-    const changes: RecordChange[] = []
-    // Revocations come first, so that one which a later record overrules removes nothing.
-    const isFirst = ({ key }: { readonly key: string }): number =>
-      Number(/^(?:handover|revocation) /.test(key))
-    const stored = this.#store.entries().toSorted((a, b) => isFirst(b) - isFirst(a))
-    const storedKeys = new Set(stored.map(({ key }) => key))
-    for (const { key, value } of stored) {
-      const { verdict, reason, record } = this.#mergeStored(value)
-      if (isTemporary(reason)) this.#postponed.push(key)
-      // The release that stored the record may not have known the name of its kind, and so used another key.
-      if (verdict === 'accepted' && storeKey(record) !== key) changes.push({ key: storeKey(record), value })
-      if (verdict !== 'rejected') continue
-      this.#log.debug('a stored record is not valid', { key, reason })
-      this.unread.add(key, value)
-      changes.push({ section: 'unread', key: unreadKey(key, value), value })
-    }
-    for (const { key: aside, value } of this.#store.unread()) {
-      const key = keyOfUnread(aside)
-      const { verdict, reason, record } = this.#mergeStored(value)
-      const isLate = isTemporary(reason)
-      if (verdict === 'rejected' || (isLate && storedKeys.has(key))) {
-        this.unread.add(key, value)
-        continue
-      }
-      if (isLate) this.#postponed.push(key)
-      if (isLate || verdict === 'accepted') changes.push({ key: isLate ? key : storeKey(record), value })
-      storedKeys.add(key)
-      changes.push({ section: 'unread', key: aside, value: null })
-    }
-    return changes
-  }
-
-  #mergeStored(value: Uint8Array): MergeResult {
-    const merged = this.set.merge(value, this.now)
-    if (merged.verdict === 'ignored' && ['expired', 'revoked'].includes(merged.reason))
-      this.former.keep(merged.record)
-    if (merged.reason === 'revoked' && merged.record !== null) this.membership.noteRemoved([merged.record])
-    if (merged.verdict === 'accepted')
-      this.membership.noteRemoved(merged.removed.filter(({ chain }) => this.set.isRevoked(chain)))
-    return merged
   }
 
   get now(): WallTime {
@@ -399,20 +357,9 @@ export class Records {
   #forgetEnded(): void {
     const ended = this.set.removeExpired(this.now)
     if (ended.length > 0) void this.#changed([], ended, false)
-    if (this.#postponed.length === 0 || this.clockAheadMs === null) return
-    const postponed = this.#postponed
-    this.#postponed = []
-    for (const key of postponed) this.#reload(key)
-  }
-
-  /** Retries a stored record now that the clock is confirmed. */
-  #reload(key: string): void {
-    const stored = this.#store.get(key)
-    const merged = stored === null ? null : this.set.merge(stored, this.now)
-    if (merged?.verdict === 'accepted') void this.#changed([merged.record], merged.removed, false)
-    else if (merged?.reason === 'expired' && !this.former.keep(merged.record as SignedRecord))
-      void this.#store.write([{ key, value: null }], false)
-    else if (merged?.reason === 'too-new') this.#postponed = [...this.#postponed, key]
+    if (this.clockAheadMs === null) return
+    for (const { record, removed } of this.#loader.retryPostponed())
+      void this.#changed([record], removed, false)
   }
 
   /** Returns whether the record of a member announces a capability. */
@@ -527,9 +474,4 @@ export class Records {
     this.#notify([...accepted, ...removed])
     await Promise.all([written, added])
   }
-}
-
-/** Reasons for which a stored record is not accepted now, but may be later. */
-function isTemporary(reason: string): boolean {
-  return reason === 'expired' || reason === 'too-new' || reason === 'quota'
 }

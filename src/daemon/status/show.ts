@@ -57,7 +57,7 @@ export function buildShow(
   return {
     name: violin.name,
     id: violin.id,
-    owner: ownerOf(violin, nameOf),
+    owner: ownerOf(violin, nameOf, (host) => goneOf(host) !== null),
     ownerKey: violin.owner,
     hosts: [...violin.holders].map(nameOf),
     state: stateOf(violin, statuses),
@@ -112,8 +112,13 @@ export function guestView(show: Show, guest: string): Show {
  * Formats the owner of a VIOLIN. Lists all hosts with the owner's key in a fixed order, so that every host shows the
  * same text.
  */
-export function ownerOf({ ownerHosts }: ViolinView, nameOf: (host: HostId) => string): string {
-  return ownerHosts
+export function ownerOf(
+  { ownerHosts }: ViolinView,
+  nameOf: (host: HostId) => string,
+  isFormerMember: (host: HostId) => boolean
+): string {
+  const members = ownerHosts.filter((host) => !isFormerMember(host))
+  return (members.length === 0 ? ownerHosts : members)
     .map(nameOf)
     .toSorted((a, b) => (a < b ? -1 : 1))
     .join(', ')

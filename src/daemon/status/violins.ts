@@ -177,7 +177,11 @@ export class Violins {
           return {
             name: violin.name,
             id: violin.id,
-            owner: ownerOf(violin, (host) => this.#parts.peers.nameOf(host)),
+            owner: ownerOf(
+              violin,
+              (host) => this.#parts.peers.nameOf(host),
+              (host) => this.#parts.peers.isFormerMember(host)
+            ),
             state: stateOf(violin, statuses),
             entities: entities.length,
             running: running.length,

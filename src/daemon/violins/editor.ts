@@ -193,7 +193,7 @@ export class ViolinEditor {
     edit: (spec: Spec, violin: ViolinView) => Spec | Promise<Spec>,
     needed: ShareRole = 'owner'
   ): Promise<ViolinView> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       for (;;) {
         const current = this.#parts.violins.assertRole(this.#parts.violins.find(name), needed)
         const spec = await edit(current.spec as Spec, current)
@@ -205,7 +205,7 @@ export class ViolinEditor {
 
   /** Signs the current version of a VIOLIN again, on this host. Throws as {@link change}. */
   signAgain(id: ViolinId): Promise<ViolinView> {
-    return this.#inTurn(() => {
+    return this.inTurn(() => {
       const current = this.#parts.violins.findOwned(id)
       return this.#publish(current, { spec: current.spec as Spec, ended: null })
     })
@@ -213,7 +213,7 @@ export class ViolinEditor {
 
   /** Makes this host an owner of a shared VIOLIN, with the key of a lost host that is one. Throws as {@link change}. */
   inherit(id: ViolinId, lostHost: Signer): Promise<ViolinView | null> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       const { host, records, violins } = this.#parts
       const before = records.view.violins.get(id)
       if (before?.sharing == null || before.spec === null || violins.roleIn(before) === 'owner') return null
@@ -231,7 +231,7 @@ export class ViolinEditor {
     id: ViolinId,
     grantsOf: (violin: ViolinView) => readonly Grant[]
   ): Promise<{ readonly before: ViolinView; readonly violin: ViolinView }> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       const before = this.#parts.violins.findOwned(id)
       const violin = await this.#publish(before, { spec: before.spec as Spec, ended: null }, grantsOf(before))
       return { before, violin }
@@ -240,7 +240,7 @@ export class ViolinEditor {
 
   /** Signs the current state of a shared VIOLIN again if `isNeeded`; returns whether it did. Throws ViolinError. */
   copy(id: ViolinId, isNeeded: (violin: ViolinView) => boolean): Promise<boolean> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       const { host, records } = this.#parts
       const violin = records.view.violins.get(id)
       if (violin?.sharing == null || !isNeeded(violin)) return false
@@ -290,7 +290,7 @@ export class ViolinEditor {
     topology: Topology,
     update: boolean
   ): Promise<{ readonly planned: Planned; readonly violin: ViolinView }> {
-    return this.#inTurn(async () => {
+    return this.inTurn(async () => {
       for (;;) {
         const planned = await this.#resolve(topology, update)
         const { existing } = planned
@@ -314,7 +314,7 @@ export class ViolinEditor {
   }
 
   /** Runs changes one at a time, because the later of two changes to the same version would discard the earlier one. */
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  inTurn<T>(work: () => Promise<T>): Promise<T> {
     const turn = this.#lastChange.then(work)
     this.#lastChange = turn.catch(() => undefined)
     return turn
@@ -354,7 +354,7 @@ export class ViolinEditor {
   async *delete(name: string, timeoutMs: number, isLeaving = false): AsyncGenerator<Progress, void, void> {
     const deadline = AbortSignal.timeout(timeoutMs)
     // Runs in turn with changes, because a simultaneous change would sign another body for the same version.
-    const { violin, deletionHolders, end } = await this.#inTurn(async () => {
+    const { violin, deletionHolders, end } = await this.inTurn(async () => {
       const backup = await this.#parts.host.lastBackup()
       const violin = this.#parts.violins.findOwned(name)
       const hosts = namedHosts(violin.spec as Spec)
