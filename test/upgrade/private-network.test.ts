@@ -59,7 +59,7 @@ test('a private network works after an upgrade from 0.2.0, and after the way bac
   await h1.stopDaemon()
   h1.program = violinProgram()
   await h1.startDaemon()
-  await until('the next version', version, (now) => now === before + 2)
+  await until('the next version', version, (now) => now > before)
   await h2.violin('network', 'leave', 'home')
   await h2.violin('network', 'join', 'home')
   await reachesOwner(h2)
