@@ -143,6 +143,10 @@ export class Records {
       now: () => this.now,
       log: options.log
     })
+    this.#load()
+  }
+
+  #load(): void {
     const changes = this.#loader.load()
     // Drop VIOLINs that do not concern this host. If it cannot read its own record, it does not know which VIOLINs it
     // owns, and drops none.
