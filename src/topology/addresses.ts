@@ -5,7 +5,8 @@
 import { formatIpv4, isHostAddress, parseIpv4, parseSubnet } from '#core/ip/ipv4.ts'
 import { formatIpv6, isHostAddress6, parseIpv6, parseSubnet6 } from '#core/ip/ipv6.ts'
 import { closestMatch } from '#core/base/suggest.ts'
-import { noGateway, type TopologyLan } from '#core/spec/spec.ts'
+import { isMachine } from '#core/spec/drivers.ts'
+import { noAddress, noGateway, type TopologyLan } from '#core/spec/spec.ts'
 import type { PlacedEntity } from './entities.ts'
 import type { Path, Source } from './source.ts'
 
@@ -21,7 +22,7 @@ export function checkAddresses(
       const lan = lans.find(({ name: one }) => one === nic.lan) as TopologyLan
       for (const word of ['ip', 'ipv6'] as const) {
         const text = nic[word]
-        if (text === undefined) continue
+        if (text === undefined || (text === noAddress && isMachine(entity))) continue
         const path = [...(nicPaths[index] as Path), word]
         const address =
           word === 'ip' ? checkIpv4(source, path, text, lan) : checkIpv6(source, path, text, lan)
@@ -101,7 +102,8 @@ export function checkGateways(
     const hasHosts = entities.some(
       ({ entity }) => entity.kind === 'host' && entity.nics.some((nic) => nic.lan === lan.name)
     )
-    if (lan.gateway === undefined && names.length > 1 && hasHosts) {
+    const hasNetwork = lan.subnet !== undefined || lan.ipv6 !== undefined
+    if (lan.gateway === undefined && names.length > 1 && hasHosts && hasNetwork) {
       throw source.errorAt(
         path,
         `${lan.name} has ${names.length} routers (${names.join(', ')}) but no \`gateway:\``,

@@ -8,7 +8,13 @@ import { closestMatch } from '#core/base/suggest.ts'
 import { type Network, overlaps, parseNetwork, unusableReason } from '#core/ip/networks.ts'
 import { lanWithoutIpv6 } from '#core/layout/resolve.ts'
 import { firewallPath } from '#core/routing/config-paths.ts'
-import { noGateway, type Topology, type TopologyEntity, type TopologyLan } from '#core/spec/spec.ts'
+import {
+  noAddress,
+  noGateway,
+  type Topology,
+  type TopologyEntity,
+  type TopologyLan
+} from '#core/spec/spec.ts'
 import type { RoutingRule } from '#core/spec/words.ts'
 import { plainAddress } from './networking.ts'
 import type { Path, Source } from './source.ts'
@@ -117,6 +123,14 @@ function checkServices(source: Source, topology: Topology, lan: TopologyLan): vo
         `add \`${service === 'ra' ? 'ipv6' : 'subnet'}:\``,
         'key'
       )
+    if (service === 'dhcp' && lan.subnet?.endsWith('/31') === true)
+      throw source.errorAt(path, `${lan.subnet} has no addresses to lease`, 'use a larger subnet', 'key')
+    const server =
+      provider === ''
+        ? (routers.find(({ name }) => name === lan.gateway) ?? routers[0])
+        : onLan.find(({ name }) => name === provider)
+    if (server !== undefined && !hasAddress(server, lan, service === 'dns' ? undefined : service === 'ra'))
+      throw source.errorAt(path, `${server.name} has no address on ${lan.name}`, 'give it one', 'key')
     if (service === 'ra' && lan.ipv6?.endsWith('/64') !== true)
       throw source.errorAt(path, `${lan.ipv6} is not a /64`, 'automatic addresses need a /64', 'key')
     if (provider === '' && (lan.gateway ?? noGateway) === noGateway && routers.length !== 1)
@@ -173,7 +187,15 @@ function checkRule(
   const neighbours = topology.entities.flatMap(({ name, nics }) =>
     name !== entity.name && nics.some(({ lan }) => isOnLan(entity, lan)) ? [name] : []
   )
-  if (neighbours.includes(rule.via)) return
+  if (neighbours.includes(rule.via)) {
+    const next = topology.entities.find(({ name }) => name === rule.via) as TopologyEntity
+    if (topology.lans.some((lan) => hasAddress(entity, lan) && hasAddress(next, lan))) return
+    throw source.errorAt(
+      [...path, 'via'],
+      `${entity.name} and ${rule.via} have no addresses on a common vLAN`,
+      'give each of them one'
+    )
+  }
   const suggestion = closestMatch(rule.via, neighbours)
   throw source.errorAt(
     [...path, 'via'],
@@ -226,6 +248,16 @@ function isInside(address: string, { subnet, ipv6 }: TopologyLan): boolean {
   return isIpv6(address)
     ? v6 !== null && isHostAddress6(v6, parseIpv6(address) as bigint)
     : v4 !== null && isHostAddress(v4, parseIpv4(address) as number)
+}
+
+/** Returns whether an entity gets an address on a vLAN; without `inIpv6`, of either family. */
+function hasAddress({ nics }: TopologyEntity, lan: TopologyLan, inIpv6?: boolean): boolean {
+  return nics.some(
+    (nic) =>
+      nic.lan === lan.name &&
+      ((inIpv6 !== true && lan.subnet !== undefined && nic.ip !== noAddress) ||
+        (inIpv6 !== false && lan.ipv6 !== undefined && nic.ipv6 !== noAddress))
+  )
 }
 
 function isOnLan(entity: TopologyEntity, lan: string): boolean {

@@ -14,7 +14,13 @@ import {
   linkSettingsOrNull
 } from '#core/spec/link.ts'
 import { limitsProgramsField, standardMemory } from '#core/spec/memory.ts'
-import { type EntityKind, maxNicsPerEntity, type TopologyEntity, type TopologyNic } from '#core/spec/spec.ts'
+import {
+  noAddress,
+  type EntityKind,
+  maxNicsPerEntity,
+  type TopologyEntity,
+  type TopologyNic
+} from '#core/spec/spec.ts'
 import { type ContainerSettings, containerWords, placementWords } from '#core/spec/words.ts'
 import type { LocalFiles } from './files.ts'
 import { checkLan, checkName, reserveName } from './names.ts'
@@ -145,7 +151,7 @@ function expandNames(
 ): string[] {
   const base = path[1] as string
   if (count === undefined) return [base]
-  if (count > 1 && nics.some(({ ip, ipv6 }) => ip !== undefined || ipv6 !== undefined)) {
+  if (count > 1 && nics.some(({ ip, ipv6 }) => [ip, ipv6].some((one) => (one ?? noAddress) !== noAddress))) {
     throw source.errorAt(
       [...path, 'count'],
       'entities made by `count` cannot share one address',

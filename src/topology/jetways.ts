@@ -1,6 +1,7 @@
 /**
  * Reads the jetways of a topology file.
  */
+import { noAddress } from '#core/spec/spec.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { isInterface } from '#core/base/name.ts'
 import { isMachine } from '#core/spec/drivers.ts'
@@ -70,6 +71,12 @@ function checkMode(source: Source, path: Path, jetway: FileJetway, lan: FileLan)
       'mode nat needs IPv4, which the vLAN does not have',
       'add `subnet:` to the vLAN, or use `mode: bridge`'
     )
+  if (mode === 'ports' && lan.subnet === undefined && lan.ipv6 === undefined)
+    throw source.errorAt(
+      [...path, 'mode'],
+      'mode ports needs addresses, which the vLAN does not have',
+      'add `subnet:` to the vLAN'
+    )
   for (const [word, needed] of Object.entries(ownWords)) {
     const isPresent = jetway[word as keyof typeof ownWords] !== undefined
     if (mode === needed.mode && !isPresent)
@@ -124,6 +131,9 @@ export function checkPorts(source: Source, entities: readonly PlacedEntity[]): v
           `${port.entity} is not a machine on ${lan}`,
           `choose one of ${onLan.slice(0, 10).join(', ')}, or another \`lan:\``
         )
+      const target = entities.find((one) => one.entity.name === port.entity)?.entity
+      if (target?.nics.find((nic) => nic.lan === lan)?.ip === noAddress)
+        throw source.errorAt(at, `${port.entity} has no address on ${lan}`, 'remove its `ip: none`')
       if (seen.some((other) => isSamePort(other, port)))
         throw source.errorAt(at, `duplicate port ${port.port} of the host`, 'choose another one')
       seen.push(port)

@@ -186,15 +186,8 @@ function providesService(file: TopologyFile, lanName: string, name: string): boo
 /** Checks the networks of a vLAN, and normalises its IPv6 prefix. Throws ViolinError `topology-invalid`. */
 export function checkNetworks(source: Source, path: Path, lan: LanWords): LanWords {
   const { subnet, ipv6, mtu } = lan
-  if (subnet === undefined && ipv6 === undefined)
-    throw source.errorAt(
-      path,
-      'a vLAN without a network',
-      'add `subnet: 192.168.1.0/24` or `ipv6: fd00:1::/64`',
-      'key'
-    )
   for (const [word, text, least] of [
-    ['subnet', subnet, 30],
+    ['subnet', subnet, 31],
     ['ipv6', ipv6, 126]
   ] as const)
     if (text !== undefined && parseNetwork(text) !== null && Number(text.split('/')[1] ?? least) > least)

@@ -63,8 +63,12 @@ const link = z
 const nic = z.strictObject({
   name: text.exactOptional().meta({ description: 'Name inside the entity (default: eth0, eth1… in order)' }),
   lan: text.meta({ description: 'The vLAN of this vNIC' }),
-  ip: text.exactOptional().meta({ description: 'IPv4 address (default: the next free one of the vLAN)' }),
-  ipv6: text.exactOptional().meta({ description: 'IPv6 address (default: the next free one of the vLAN)' }),
+  ip: text
+    .exactOptional()
+    .meta({ description: 'IPv4 address, or `none` (default: the next free one of the vLAN)' }),
+  ipv6: text
+    .exactOptional()
+    .meta({ description: 'IPv6 address, or `none` (default: the next free one of the vLAN)' }),
   link
 } satisfies Shape<FileNic>)
 
@@ -112,8 +116,8 @@ const settings = {
 
 const entity = z.strictObject({
   lan: text.exactOptional().meta({ description: 'Short form for a single vNIC on this vLAN' }),
-  ip: text.exactOptional().meta({ description: 'IPv4 address of that vNIC' }),
-  ipv6: text.exactOptional().meta({ description: 'IPv6 address of that vNIC' }),
+  ip: text.exactOptional().meta({ description: 'IPv4 address of that vNIC, or `none`' }),
+  ipv6: text.exactOptional().meta({ description: 'IPv6 address of that vNIC, or `none`' }),
   link,
   nics: z
     .array(nic)

@@ -28,7 +28,7 @@ test('a subnet has no host bits and room for two hosts', () => {
   assert.deepEqual(parseSubnet('10.0.0.4/30'), { base: 0x0a000004, prefix: 30, size: 4 })
   for (const wrong of [
     '192.168.1.1/24',
-    '10.0.0.0/31',
+    '10.0.0.1/31',
     '10.0.0.0/32',
     '10.0.0.0',
     '10.0.0.0/',

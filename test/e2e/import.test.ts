@@ -31,6 +31,28 @@ async function run(source: string, name: string): Promise<void> {
   succeeded(await home.runViolin(['apply', file]))
 }
 
+test('a topology has vNICs without an address, a vLAN without a subnet, and a /31', async () => {
+  const folder = lay('bare', {
+    'bare.violin.yaml': `name: bare
+driver: netns
+lans: { wire: {}, pair: { subnet: 10.1.0.0/31 }, desk: { subnet: 10.2.0.0/24 } }
+routers:
+  r: { nics: [{ lan: pair }, { lan: desk }, { lan: wire }] }
+hosts:
+  a: { lan: pair }
+  b: { nics: [{ lan: desk, ip: none }, { lan: wire }], run: "ip address add 10.3.0.2/24 dev eth1\\n" }
+`
+  })
+  succeeded(await home.runViolin(['apply', folder]))
+  assert.match(await inside(home, 'bare/a', 'ip', '-4', 'addr'), /10\.1\.0\.[01]\/31/)
+  await inside(home, 'bare/a', 'ping', '-c', '1', '-W', '10', '10.2.0.1')
+  await inside(home, 'bare/r', 'ip', 'address', 'add', '10.3.0.1/24', 'dev', 'eth2')
+  await inside(home, 'bare/r', 'ping', '-c', '1', '-W', '10', '10.3.0.2')
+  // This change resolves the stored topology again.
+  await home.violin('nic', 'add', 'bare/a', '--lan', 'wire')
+  assert.doesNotMatch(await inside(home, 'bare/b', 'sh', '-c', 'ip -4 addr; ip route'), /10\.2\.0\./)
+})
+
 test('a Kathará lab is imported and runs: routes, files, scripts and variables', async () => {
   await run(lay('shop', kathara), 'shop')
   await inside(home, 'shop/pc1', 'ping', '-c', '1', '-W', '10', '200.1.1.7')

@@ -56,9 +56,14 @@ describe('a vLAN', () => {
 
   const wrong: readonly (readonly [what: string, lines: readonly string[], refusal: string])[] = [
     [
-      'without a network',
-      ['  a: {}'],
-      't.yaml:4:3: a vLAN without a network; add `subnet: 192.168.1.0/24` or `ipv6: fd00:1::/64`'
+      'whose DHCP server has no address',
+      ['  a: { subnet: 10.2.0.0/24, dhcp: x }', 'hosts: { x: { lan: a, ip: none } }'],
+      't.yaml:4:29: x has no address on a; give it one'
+    ],
+    [
+      'with DHCP in a /31',
+      ['  a: { subnet: 10.2.0.0/31, dhcp: x }', 'hosts: { x: { lan: a } }'],
+      't.yaml:4:29: 10.2.0.0/31 has no addresses to lease; use a larger subnet'
     ],
     [
       'with host bits in its prefix',
@@ -66,9 +71,9 @@ describe('a vLAN', () => {
       't.yaml:4:14: fd00::1/64 is not an IPv6 network; write it as fd00:1::/64, host bits zero'
     ],
     [
-      'of two addresses, as routers have them between them (RFC 3021)',
-      ['  a: { subnet: 10.2.0.0/31 }'],
-      't.yaml:4:16: 10.2.0.0/31 is too small for a vLAN; use a /30 or a larger network: some addresses are reserved'
+      'of one address',
+      ['  a: { subnet: 10.2.0.0/32 }'],
+      't.yaml:4:16: 10.2.0.0/32 is too small for a vLAN; use a /31 or a larger network: some addresses are reserved'
     ],
     [
       'of two addresses of IPv6',

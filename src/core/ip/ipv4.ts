@@ -25,19 +25,26 @@ export function formatIpv4(address: number): string {
   return [24, 16, 8, 0].map((shift) => (address >>> shift) & 0xff).join('.')
 }
 
-/** Parses a CIDR with its host bits zero and room for two hosts (prefix ≤ 30); null for anything else. */
+/** Parses a CIDR with its host bits zero and room for two hosts (prefix ≤ 31); null for anything else. */
 export function parseSubnet(cidr: string): Subnet | null {
   const [address, prefixText, rest] = cidr.split('/')
   if (address === undefined || prefixText === undefined || rest !== undefined) return null
   const base = parseIpv4(address)
   if (base === null || !/^(0|[1-9]\d?)$/.test(prefixText)) return null
   const prefix = Number(prefixText)
-  if (prefix > 30) return null
+  if (prefix > 31) return null
   const size = 2 ** (32 - prefix)
   return base % size === 0 ? { base, prefix, size } : null
 }
 
-/** Returns whether a host can have `address`: inside, and neither network nor broadcast. */
+/** Returns the addresses that hosts can have: all but network and broadcast, which a /31 does not have (RFC 3021). */
+export function hostRange({ base, size }: Subnet): { readonly first: number; readonly last: number } {
+  const reserved = size === 2 ? 0 : 1
+  return { first: base + reserved, last: base + size - 1 - reserved }
+}
+
+/** Returns whether a host can have `address`. */
 export function isHostAddress(subnet: Subnet, address: number): boolean {
-  return address > subnet.base && address < subnet.base + subnet.size - 1
+  const { first, last } = hostRange(subnet)
+  return address >= first && address <= last
 }

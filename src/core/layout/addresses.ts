@@ -1,9 +1,11 @@
 /** Assigns addresses to vNICs: first those in the file, then former ones, then the next free ones. Pure. */
 import { ViolinError } from '../base/errors.ts'
-import { formatIpv4, parseIpv4, parseSubnet } from '../ip/ipv4.ts'
+import { formatIpv4, hostRange, parseIpv4, parseSubnet } from '../ip/ipv4.ts'
 import { formatIpv6, parseIpv6, parseSubnet6 } from '../ip/ipv6.ts'
+import { isMachine } from '../spec/drivers.ts'
 import {
   byDhcp,
+  noAddress,
   type Spec,
   type SpecNic,
   type Topology,
@@ -37,8 +39,8 @@ const families: readonly Family[] = [
     range: (network) => {
       const subnet = parseSubnet(network)
       if (subnet === null) return null
-      const { base, size, prefix } = subnet
-      return { first: BigInt(base + 1), last: BigInt(base + size - 2), prefix }
+      const { first, last } = hostRange(subnet)
+      return { first: BigInt(first), last: BigInt(last), prefix: subnet.prefix }
     },
     wanted: (nic) => nic.ip,
     parse: (text) => {
@@ -75,7 +77,7 @@ export function isIpv6(address: string): boolean {
  */
 export function assignAddresses(topology: Topology, previous: Spec | null): ReadonlyMap<string, string[]> {
   const nics = topology.entities.flatMap((entity) =>
-    entity.nics.map((nic) => ({ key: `${entity.name}:${nic.name}`, nic }))
+    entity.nics.map((nic) => ({ key: `${entity.name}:${nic.name}`, nic, entity }))
   )
   for (const { key, nic } of nics)
     if (!topology.lans.some(({ name }) => name === nic.lan))
@@ -88,7 +90,10 @@ export function assignAddresses(topology: Topology, previous: Spec | null): Read
   )
   const addressed = nics.filter(({ nic }) => !bridges.has(nic))
   for (const family of families) {
-    const fixedNics = addressed.filter(({ nic }) => family.wanted(nic) !== byDhcp)
+    const fixedNics = addressed.filter(
+      ({ nic, entity }) =>
+        family.wanted(nic) !== byDhcp && !(family.wanted(nic) === noAddress && isMachine(entity))
+    )
     for (const [key, address] of assign(family, topology.lans, fixedNics, before))
       addresses.get(key)?.push(address)
   }

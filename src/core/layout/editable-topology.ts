@@ -5,6 +5,7 @@ import { isMachine } from '../spec/drivers.ts'
 import {
   byDhcp,
   defaultRestart,
+  noAddress,
   noGateway,
   type Spec,
   type SpecEntity,
@@ -15,7 +16,7 @@ import {
 } from '../spec/spec.ts'
 import { pickWords } from '../spec/word-types.ts'
 import { type EntityWords, entityWords, type LanWords, lanWords, violinWords } from '../spec/words.ts'
-import { withoutPrefixLength, isIpv6 } from './addresses.ts'
+import { addressOf, withoutPrefixLength } from './addresses.ts'
 import { isGuest, usesDhcp } from './doors.ts'
 
 /** Returns the topology with all entities. `wordOf` returns the name or id by which a file refers to a host. */
@@ -72,7 +73,8 @@ function gatewayOf(spec: Spec, lan: string): string | undefined {
   const vhosts = onLan.filter((entity) => entity.kind === 'host' && isMachine(entity))
   const standard = vhosts.length > 0 ? routers[0]?.name : undefined
   if (routers.length === 0) return undefined
-  for (const { nics, routes } of vhosts) {
+  // A vHost without an address has no default route, whatever the gateway.
+  for (const { nics, routes } of vhosts.filter((one) => addressesOn(one, lan).length > 0)) {
     const hops = routes.filter(({ to }) => to === 'default').map(({ via }) => via)
     const leadsTo = (one: SpecEntity, name: string): boolean =>
       addressesOn(one, name).some((address) => hops.includes(address))
@@ -119,13 +121,16 @@ function topologyEntity(
       near: undefined,
       apart: undefined,
       nics: nics.map((nic) => {
-        const ip = usesDhcp(entity, lans) ? byDhcp : nic.ips.find((address) => !isIpv6(address))
-        const ipv6 = nic.ips.find(isIpv6)
+        const lan = lans.find((one) => one.name === nic.lan)
+        const addressIn = (network: string | undefined, inIpv6: boolean): string | undefined =>
+          addressOf(nic, inIpv6) ?? (network !== undefined && isMachine(entity) ? noAddress : undefined)
+        const ip = usesDhcp(entity, lans) ? byDhcp : addressIn(lan?.subnet, false)
+        const ipv6 = addressIn(lan?.ipv6, true)
         return {
           name: nic.name,
           lan: nic.lan,
-          ...(ip === undefined ? {} : { ip: withoutPrefixLength(ip) }),
-          ...(ipv6 === undefined ? {} : { ipv6: withoutPrefixLength(ipv6) }),
+          ...(ip === undefined ? {} : { ip }),
+          ...(ipv6 === undefined ? {} : { ipv6 }),
           ...(nic.link === undefined ? {} : { link: nic.link })
         }
       }),

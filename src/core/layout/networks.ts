@@ -34,7 +34,7 @@ export function subnetOf(n: number): string {
 
 /** Returns a subnet that a person chose. Throws ViolinError `usage`. */
 export function checkSubnet(text: string): string {
-  if (parseSubnet(text) !== null) return text
+  if ((parseSubnet(text)?.prefix ?? 32) <= 30) return text
   throw new ViolinError(
     'usage',
     `${JSON.stringify(text.slice(0, 50))} is not a subnet`,

@@ -80,7 +80,7 @@ function hostRoutes(
 ): SpecRoute[] {
   for (const nic of nics) {
     const lan = topology.lans.find(({ name }) => name === nic.lan) as TopologyLan
-    if (lan.gateway === noGateway) continue
+    if (lan.gateway === noGateway || addressOf(nic, ipv6) === undefined) continue
     const gateway = gatewayOf(lan, addressed) ?? (ipv6 ? undefined : jetwayOf(lan, addressed))
     const gatewayNic = gateway?.nics.find((candidate) => candidate.lan === nic.lan)
     const via = gatewayNic === undefined ? undefined : addressOf(gatewayNic, ipv6)

@@ -32,6 +32,9 @@ export type LanService = (typeof lanServices)[number]
  */
 export const byDhcp = 'dhcp'
 
+/** Stands for no address of a family on the vNIC of a machine, although its vLAN has that family. */
+export const noAddress = 'none'
+
 /** Address translation, membership in a bridge of the host, or ports of the host that lead to machines. */
 export const jetwayModes = ['nat', 'bridge', 'ports'] as const
 
@@ -65,9 +68,9 @@ export interface TopologyNic {
   /** Default: eth0, eth1… in the file's order. */
   readonly name: string
   readonly lan: string
-  /** An IPv4 address of the vLAN's subnet without prefix length, or {@link byDhcp}; absent: the next free one. */
+  /** An IPv4 address of the vLAN's subnet without prefix length, {@link byDhcp} or {@link noAddress}; absent: the next free one. */
   readonly ip?: string
-  /** An IPv6 address of the vLAN's prefix without prefix length; absent: the next free one. */
+  /** An IPv6 address of the vLAN's prefix without prefix length, or {@link noAddress}; absent: the next free one. */
   readonly ipv6?: string
   /** Absent: no impairments. */
   readonly link?: LinkSettings

@@ -69,7 +69,7 @@ export const violinWords: Words<ViolinWords> = {
 }
 
 export interface LanWords {
-  /** The host bits of both networks are zero. A vLAN has at least one of them. */
+  /** The host bits of both networks are zero. Without either, its vNICs get no addresses. */
   readonly subnet?: string
   readonly ipv6?: string
   readonly mtu?: number
