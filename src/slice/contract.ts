@@ -67,6 +67,12 @@ export interface ThreadSockets {
   readonly own?: number
 }
 
+/**
+ * In a request for a TAP, this name stands for the /sys of the namespace (syscalls/sysfs.ts). No interface can have it, so
+ * a daemon of an older release refuses the request.
+ */
+export const sysfsRequest = '/sys'
+
 /** Returns the name of the archive with an entity's programs in {@link SliceStart.moved}. No entity has such a name. */
 export function movedMemoryName(entity: string): string {
   return `.${entity}.memory`

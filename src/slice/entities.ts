@@ -53,6 +53,7 @@ export interface EntitiesOptions {
   readonly claimPort: (port: number, claim: number) => void
   readonly removePort: (port: number) => void
   readonly tap: (request: TapRequest) => Promise<number>
+  readonly sysfs: (entity: string, namespaceFd: number) => Promise<number>
   /** Rejects the open requests for TAPs of an entity, and forgets its lease. */
   readonly cancelTaps: (entity: string) => void
   /** Returns whether the door of an entity can stay open without a daemon. */
@@ -317,6 +318,7 @@ export class Entities {
         const { mac, mtu } = nicSettings(nic)
         return options.tap({ entity: entry.name, nic, mac, mtu, namespaceFd })
       },
+      sysfs: (namespaceFd) => options.sysfs(entry.name, namespaceFd),
       events: {
         up: () => {
           up = true

@@ -181,6 +181,7 @@ export class Slice {
       claimPort: (port, claim) => this.#forwarder.claimPort(port, claim),
       removePort: (port) => this.#forwarder.removePort(port),
       tap: (request) => this.#tapRequests.request(request),
+      sysfs: (entity, namespaceFd) => this.#tapRequests.requestSysfs(entity, namespaceFd),
       cancelTaps: (entity) => {
         this.#tapRequests.cancel(entity)
         this.#tapLeases.delete(entity)

@@ -8,7 +8,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
 import { bindDescriptorSocket, receiveDescriptor, sendDescriptor } from '#syscalls/sockets/descriptors.ts'
 import { close } from '#syscalls/libc.ts'
-import { sliceFiles } from './contract.ts'
+import { sliceFiles, sysfsRequest } from './contract.ts'
 import type { SliceEvent } from './status.ts'
 
 /** Timeout of a request. The entity then fails and may be restarted. */
@@ -70,6 +70,11 @@ export class TapRequests {
       clearTimeout(timer)
       if (this.#pending.get(key) === pending) this.#pending.delete(key)
     })
+  }
+
+  /** Requests the /sys of a network namespace as a detached mount. Throws as {@link request} does. */
+  requestSysfs(entity: string, namespaceFd: number): Promise<number> {
+    return this.request({ entity, nic: sysfsRequest, mac: '00:00:00:00:00:00' as Mac, mtu: 0, namespaceFd })
   }
 
   /** Repeats all open requests, for a daemon that has just connected. */

@@ -13,6 +13,7 @@ import { busyboxPath } from '#process/guest-system.ts'
 import { findProgram, installRemedy, programPath } from '#process/programs.ts'
 import { run, spawn } from '#process/spawn.ts'
 import { frozenMs } from '#slice/machines/netns/memory.ts'
+import { networkFolders } from '#syscalls/sysfs.ts'
 
 /** The slice's user has all capabilities in the namespaces of its machines, but needs these on the host. */
 const capabilities = '+dac_read_search,+setgid,+sys_admin,+sys_chroot,+sys_ptrace'
@@ -62,6 +63,11 @@ export interface FrozenMachine {
   release(end: boolean): Promise<void>
 }
 
+/** The mounts of /sys are parts of file systems whose roots criu cannot find. The new host has its own. */
+const sysfsMounts = ['', ...networkFolders.map((folder) => `/${folder}`)]
+  .map((path, at) => `--external 'mnt[/sys${path}]:sys${at}'`)
+  .join(' ')
+
 /**
  * Script with three arguments: the machine's first process, the slice's user, and the folder for the images. Busybox has
  * tools with the same names, but fewer options.
@@ -72,7 +78,7 @@ const saveScript =
   --inh-caps ${capabilities} --ambient-caps ${capabilities} -- \\
   ${programPath('criu')} dump --tree "$1" --images-dir "$3" --log-file ${signs.log} -v1 --action-script "$3/${signs.hook}" \\
   --unprivileged --cpu-cap=ins --tcp-established --network-lock nftables \\
-  --external 'mnt[]:sm' --external 'mnt[/]:root'`
+  --external 'mnt[]:sm' --external 'mnt[/]:root' ${sysfsMounts}`
 
 /**
  * Saves the programs of a machine into a folder, which then belongs to the slice's user. Throws ViolinError; then the

@@ -5,6 +5,7 @@ import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import { unmountScratch } from '#syscalls/sysfs.ts'
 import { sliceCapabilities, type SliceCapability } from '#core/spec/capabilities.ts'
 import { contractVersion, type SliceMethods, type SliceSpec } from '#slice/contract.ts'
 import type { SliceEvent, SliceStatus, KeyShare } from '#slice/status.ts'
@@ -63,6 +64,7 @@ export class Slice {
             violin: options.violin,
             user: jail.user,
             folder: join(home, 'daemon'),
+            scratch: pathsOf(options).scratch,
             sliceFolder: run
           })
   }
@@ -143,6 +145,7 @@ export class Slice {
     const jail = await readJail(pathsOf(options).home)
     if (jail !== null && !(await killProcess(jail)))
       throw new ViolinError('internal', `process ${jail.pid} of a slice cannot be killed`, 'reboot this host')
+    unmountScratch(pathsOf(options).scratch)
     await rm(pathsOf(options).home, { recursive: true, force: true })
     await options.groups?.remove(options.violin)
   }

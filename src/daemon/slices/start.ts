@@ -79,10 +79,17 @@ export function pathsOf(options: Pick<SliceOptions, 'folder' | 'violin'>): {
   readonly run: string
   readonly control: string
   readonly record: string
+  readonly scratch: string
 } {
   const home = join(options.folder, options.violin.slice(0, 16))
   const run = join(home, 'run')
-  return { home, run, control: join(run, sliceFiles.control), record: join(home, recordName) }
+  return {
+    home,
+    run,
+    control: join(run, sliceFiles.control),
+    record: join(home, recordName),
+    scratch: join(home, 'sysfs')
+  }
 }
 
 /**

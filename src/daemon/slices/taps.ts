@@ -6,11 +6,12 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
-import { sliceFiles } from '#slice/contract.ts'
+import { sliceFiles, sysfsRequest } from '#slice/contract.ts'
 import type { SliceEvent } from '#slice/status.ts'
 import { close } from '#syscalls/libc.ts'
 import { isNetworkNamespace, namespaceOwner } from '#syscalls/namespace-owner.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
+import { openNetworkSysfs } from '#syscalls/sysfs.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
 import { bindDescriptorSocket, receiveDescriptor, sendDescriptor } from '#syscalls/sockets/descriptors.ts'
 
@@ -29,6 +30,8 @@ export interface TapMakerOptions {
   /** Folders of the daemon's socket and of the slice's socket. */
   readonly folder: string
   readonly sliceFolder: string
+  /** A mount point that the slice cannot reach. */
+  readonly scratch: string
 }
 
 export interface TapDescriptors {
@@ -59,7 +62,7 @@ export class TapMaker {
     }
   }
 
-  /** Creates the requested TAP and sends it to the slice. Throws ViolinError, SyscallError. */
+  /** Creates the requested TAP, or the /sys of the namespace, and sends it to the slice. Throws ViolinError, SyscallError. */
   make(wanted: Extract<SliceEvent, { kind: 'tap-wanted' }>): void {
     const namespace = this.#takeNamespace(wanted.entity)
     if (namespace === null)
@@ -70,7 +73,10 @@ export class TapMaker {
       )
     try {
       this.#assertOwned(namespace, wanted.entity)
-      const tap = inNetworkNamespaceFd(namespace, () => openConfigured(wanted))
+      const tap =
+        wanted.nic === sysfsRequest
+          ? openNetworkSysfs(namespace, this.#options.scratch)
+          : inNetworkNamespaceFd(namespace, () => openConfigured(wanted))
       this.send(wanted.entity, wanted.nic, { tap })
     } finally {
       close(namespace)

@@ -42,6 +42,8 @@ export interface MachineSetup {
    * chooses the namespace.
    */
   readonly tap: (namespaceFd: number | null, nic: string) => Promise<number>
+  /** Returns the descriptor of a detached mount with the /sys of a network namespace. Absent: /sys stays empty. */
+  readonly sysfs?: (namespaceFd: number) => Promise<number>
   readonly events: MachineEvents
 }
 

@@ -134,7 +134,7 @@ function jailArguments(options: JailOptions): string[] {
     ['--unshare-all', '--unshare-user', '--uid', '0', '--gid', '0', '--cap-add', 'ALL'],
     ['--as-pid-1', '--die-with-parent', '--new-session', '--hostname', options.hostname, '--info-fd', '3'],
     ['--size', String(bytes), '--tmpfs', '/', '--proc', '/proc', '--dev', '/dev', '--dir', '/run'],
-    ['--perms', '1777', '--dir', '/tmp', '--chdir', '/'],
+    ['--perms', '1777', '--dir', '/tmp', '--dir', '/sys', '--chdir', '/'],
     options.memory === null ? [] : memoryMounts(options.memory),
     options.kept === undefined ? [] : ['--bind', options.kept, keptMount],
     options.image === null ? tinyRoot(options) : imageRoot(options.image, options)

@@ -3,6 +3,7 @@
  * the host's kernel, so one host can run hundreds.
  */
 import type { Duplex } from 'node:stream'
+import { closeSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
@@ -153,11 +154,33 @@ class NetnsMachine implements Machine {
     this.#setup.attach(nic, { kind: 'tap', fd })
   }
 
+  /** Configures the vNICs and mounts /sys. One program does both, because each start of a program slows the boot. */
+  async #setUpNetwork(jail: Jail): Promise<void> {
+    const { entity, sysfs } = this.#setup
+    const descriptor = await sysfs?.(jail.network).catch((error: unknown) => {
+      // A daemon of an older release refuses, and so does the kernel in some containers.
+      process.stderr.write(`/sys of ${entity.name}: ${errorData(error).message}\n`)
+      return undefined
+    })
+    const step = { env: this.#env, timeoutMs: stepTimeoutMs }
+    if (descriptor === undefined) {
+      await runInside(jail, ['/bin/sh', '-ec', networkScript(entity)], step)
+      return
+    }
+    // A machine with `keep:` may have removed the mount point.
+    const script = `${jail.tools}/mount -o move /proc/self/fd/3 /sys || :\n${networkScript(entity)}`
+    try {
+      await runInside(jail, ['/bin/sh', '-ec', script], { ...step, descriptor })
+    } finally {
+      closeSync(descriptor)
+    }
+  }
+
   /** Configures the entity and returns its warnings. */
   async #configure(jail: Jail, memory: SavedMemory | null): Promise<string[]> {
     const { entity, names } = this.#setup
     const step = { env: this.#env, timeoutMs: stepTimeoutMs }
-    await runInside(jail, ['/bin/sh', '-ec', networkScript(entity)], step)
+    await this.#setUpNetwork(jail)
     const up = (): void => {
       if (!this.#stopping && !this.#failed) this.#setup.events.up()
     }

@@ -1,0 +1,40 @@
+/** Tests what labs expect of interfaces and wires, with both drivers and between hosts. */
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+import { apply, inside, meshOf } from './world.ts'
+
+const lab = await meshOf('p1', 'p2', 'p3')
+after(() => lab[Symbol.asyncDispose]())
+const home = lab.host('p1')
+
+const topology = `
+name: net
+driver: netns
+lans:
+  wire: { subnet: 10.0.0.0/24, vswitch: [p3] }
+hosts:
+  a: { lan: wire, on: p1, ip: 10.0.0.1 }
+  b: { lan: wire, on: p2, ip: 10.0.0.2, keep: true }
+  c: { lan: wire, on: p1, ip: 10.0.0.3, driver: uml }
+  d: { lan: wire, on: p3, ip: 10.0.0.4 }
+`
+before(() => apply(home, topology))
+
+const shell = (name: string, script: string): Promise<string> =>
+  inside(home, `net/${name}`, 'sh', '-c', script)
+
+test('/sys of a netns machine has its own interfaces, and nothing of the host', async () => {
+  for (const name of ['a', 'b']) {
+    const [address = '', link = ''] = (
+      await shell(name, 'cat /sys/class/net/eth0/address; ip -o link show eth0')
+    ).split('\n')
+    assert.ok(link.includes(`link/ether ${address} `), link)
+    assert.equal(
+      await shell(name, 'cd /sys/class/net/../..; echo * class/* devices/* devices/virtual/*'),
+      'class devices class/net devices/virtual devices/virtual/net'
+    )
+  }
+  const interfaces = await shell('a', "ip -o link | cut -d ' ' -f 2 | sed 's/[@:].*//' | sort")
+  assert.equal(await shell('a', 'cd /sys/class/net; ls -d */ | tr -d /'), interfaces)
+  assert.equal(await shell('a', 'mkdir /tmp/all; mount -t sysfs sysfs /tmp/all; ls /tmp/all'), '')
+})
