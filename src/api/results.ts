@@ -217,7 +217,7 @@ export interface ShowLan {
   readonly subnet: string | null
   readonly ipv6: string | null
   /** All frames between hosts pass the vSwitch; absent: unicast frames can take shortcuts. */
-  readonly switching?: 'central'
+  readonly switching?: 'central' | 'hub'
   readonly vswitch: {
     readonly active: string | null
     readonly standby: string | null

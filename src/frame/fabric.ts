@@ -30,6 +30,8 @@ export class Fabric {
   readonly targetTags: Uint16Array = new Uint16Array(maxTargets)
   /** Whether the frame of the last decision also goes to the distant sites ({@link setDistant}). */
   toSites = false
+  /** Whether all destinations count as unknown, so that every frame is flooded. Sources are still checked. */
+  isHub = false
   readonly shortcuts: ShortcutTable = new ShortcutTable()
 
   readonly #drops: DropCounters
@@ -126,7 +128,8 @@ export class Fabric {
       if (!learned) return this.#drop(dropReason['forged-source'])
     }
     const high = macHigh(memory, at)
-    const index = isGroup(high) ? unknownLocation : this.#macs.find(high, macLow(memory, at), nowMs)
+    const index =
+      isGroup(high) || this.isHub ? unknownLocation : this.#macs.find(high, macLow(memory, at), nowMs)
     if (index >= 0) return this.#put(0, index, 0)
     let count = 0
     if (index === unknownLocation) count = up ? this.#flood(~trunk, isGroup(high)) : this.#toPorts(-1)
@@ -165,7 +168,8 @@ export class Fabric {
 
   #decide(memory: Uint8Array, at: number, source: number, nowMs: number): number {
     const high = macHigh(memory, at)
-    const index = isGroup(high) ? unknownLocation : this.#macs.find(high, macLow(memory, at), nowMs)
+    const index =
+      isGroup(high) || this.isHub ? unknownLocation : this.#macs.find(high, macLow(memory, at), nowMs)
     if (index === source) return this.#drop(dropReason['no-receiver'])
     if (index >= 0) return this.#put(0, index, 0)
     if (this.shortcuts.onDetour !== null && !isGroup(high) && this.#toShortcut(memory, at, nowMs)) return 1

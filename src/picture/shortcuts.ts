@@ -48,10 +48,10 @@ export function arcsOf({ lines, columns, density, pillWidth }: Board, shortcuts:
 export function describeOtherFrames({ vswitch, switching }: ShowLan, shortcuts: number | null): string {
   const passes = `pass the vSwitch on ${vswitch.active}`
   if (vswitch.active === null)
-    return switching === 'central' || shortcuts === 0
+    return switching !== undefined || shortcuts === 0
       ? 'No frames pass between hosts without a vSwitch.'
       : 'Without a vSwitch, only frames on shortcuts pass between hosts.'
-  if (switching === 'central') return `All ${passes}, because the vLAN has "switching: central".`
+  if (switching !== undefined) return `All ${passes}, because the vLAN has "switching: ${switching}".`
   if (shortcuts === null) return `Broadcast frames ${passes}. The shortcuts at this time are not known.`
   return shortcuts === 0
     ? `All ${passes} now. Unicast frames between two other hosts can start a shortcut.`

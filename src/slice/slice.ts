@@ -271,7 +271,8 @@ export class Slice {
       members: Array.from(members, (host) => this.#keyOf(host)),
       ...(lan.ports === undefined ? {} : { owners: this.#owners(lan.ports) }),
       usesFec: lan.reliability === 'fec',
-      hasShortcuts: lan.switching !== 'central',
+      hasShortcuts: lan.switching === undefined,
+      isHub: lan.switching === 'hub',
       mayRest: spec.mayRest === true,
       thread: lan.thread ?? 0
     }

@@ -7,18 +7,18 @@ const lab = await meshOf('p1', 'p2', 'p3')
 after(() => lab[Symbol.asyncDispose]())
 const home = lab.host('p1')
 
-const topology = `
+const topology = (switching: string): string => `
 name: net
 driver: netns
 lans:
-  wire: { subnet: 10.0.0.0/24, vswitch: [p3] }
+  wire: { subnet: 10.0.0.0/24, vswitch: [p3], switching: ${switching} }
 hosts:
   a: { lan: wire, on: p1, ip: 10.0.0.1 }
   b: { lan: wire, on: p2, ip: 10.0.0.2, keep: true }
   c: { lan: wire, on: p1, ip: 10.0.0.3, driver: uml }
   d: { lan: wire, on: p3, ip: 10.0.0.4 }
 `
-before(() => apply(home, topology))
+before(() => apply(home, topology('direct')))
 
 const shell = (name: string, script: string): Promise<string> =>
   inside(home, `net/${name}`, 'sh', '-c', script)
@@ -37,4 +37,22 @@ test('/sys of a netns machine has its own interfaces, and nothing of the host', 
   const interfaces = await shell('a', "ip -o link | cut -d ' ' -f 2 | sed 's/[@:].*//' | sort")
   assert.equal(await shell('a', 'cd /sys/class/net; ls -d */ | tr -d /'), interfaces)
   assert.equal(await shell('a', 'mkdir /tmp/all; mount -t sysfs sysfs /tmp/all; ls /tmp/all'), '')
+})
+
+/** Returns the machines that receive the long pings between two others. Other frames are too short to count. */
+async function listenersOf(from: string, to: string, others: readonly string[]): Promise<string[]> {
+  const received = async (name: string): Promise<number> =>
+    Number(await shell(name, 'cat /sys/class/net/eth0/statistics/rx_bytes'))
+  const earlier = await Promise.all(others.map(received))
+  await shell(from, `ping -A -c 20 -s 1400 ${to} | grep ' 0% packet loss'`)
+  const later = await Promise.all(others.map(received))
+  // Each request and reply arrives once.
+  return others.filter((_, at) => Math.round(((later[at] ?? 0) - (earlier[at] ?? 0)) / (40 * 1_442)) === 1)
+}
+
+test('a hub sends unicast frames to all vNICs, on the same host and on others', async () => {
+  assert.deepEqual(await listenersOf('a', 'b', ['c', 'd']), [])
+  await apply(home, topology('hub'))
+  assert.deepEqual(await listenersOf('a', 'b', ['c', 'd']), ['c', 'd'])
+  assert.deepEqual(await listenersOf('a', 'c', ['b', 'd']), ['b', 'd'])
 })

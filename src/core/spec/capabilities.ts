@@ -20,6 +20,8 @@ export const hostCapabilities = {
   keptFiles: { release: '0.3.0', name: 'record', version: 7 },
   /** Older hosts reject a record that only a grant entitles to be signed, and ignore roles. */
   sharedViolins: { release: '0.3.0', name: 'record', version: 8 },
+  /** Older hosts would switch a hub. They reject over 16 vNICs and an MTU over 9000, and never remove a carrier. */
+  labWiring: { release: '0.3.0', name: 'record', version: 9 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Images have hard links, times and capabilities of files. */
@@ -54,7 +56,9 @@ export const sliceCapabilities = {
   measureRate: { release: '0.2.0', flag: 'measuresRates' },
   /** It runs machines with `keep:`. The daemon that started it must have had this release, too. */
   keptFiles: { release: '0.3.0', flag: 'keepsFiles' },
-  shortcuts: { release: '0.3.0', flag: 'hasShortcuts' }
+  shortcuts: { release: '0.3.0', flag: 'hasShortcuts' },
+  /** It runs the settings that need the host capability of this name. */
+  labWiring: { release: '0.3.0', flag: 'hasLabWiring' }
 } as const
 
 export type SliceCapability = keyof typeof sliceCapabilities

@@ -6,6 +6,7 @@
  */
 import { isAddress, isPrefix } from '../ip/address.ts'
 import { isName } from '../base/name.ts'
+import { hostCapabilities } from './capabilities.ts'
 import { maxSnapshotMs, minSnapshotMs, specLimits } from './limits.ts'
 import type { Words } from './word-types.ts'
 
@@ -74,7 +75,7 @@ export interface LanWords {
   readonly ipv6?: string
   readonly mtu?: number
   readonly reliability?: 'fec'
-  readonly switching?: 'central'
+  readonly switching?: 'central' | 'hub'
 }
 
 export const lanWords: Words<LanWords> = {
@@ -88,12 +89,13 @@ export const lanWords: Words<LanWords> = {
     format: 2
   },
   switching: {
-    type: choice(['central']),
+    type: choice(['central', 'hub']),
     usual: 'direct',
     brief:
-      '`central`: all frames between hosts pass the vSwitch, as in the paper (default: unicast takes the direct way)',
+      '`central`: all frames between hosts pass the vSwitch, as in the paper; `hub`: every vNIC also receives every frame (default: unicast takes the direct way)',
     // Hosts before release 0.3.0 ignore it, and always switch centrally.
-    format: 2
+    format: 2,
+    later: { format: hostCapabilities.labWiring.version, includes: (value) => value === 'hub' }
   }
 }
 

@@ -436,7 +436,7 @@ export class Reconciler {
       if (!part.lans.some((lan) => lan.name === name)) running.switches.delete(name)
     // The answer arrives as an event, in order with the slice's other events.
     await slice.call('status', {})
-    running.error = ''
+    running.error = slice.describeGap(part)
     this.violins.changed(violin)
   }
 }

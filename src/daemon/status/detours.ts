@@ -50,7 +50,7 @@ export async function findDetours(
         [self, active, ...direct].includes(peer) ? [] : [{ peer, active, switching }]
       )
     })
-    const tried = detours.filter(({ peer, switching }) => switching !== 'central' && tries(peer, status))
+    const tried = detours.filter(({ peer, switching }) => switching === undefined && tries(peer, status))
     if (tried.length === 0 || slice.supports('shortcuts') !== true || performance.now() > endsAt)
       return { status, vswitches: new Map(detours.map(({ peer, active }) => [peer, active])) }
     await slice.call('tryShortcuts', { peers: tried.map(({ peer }) => peer) })

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId, Mac } from '#core/base/ids.ts'
-import { losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
+import { labWiringWords, losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
 import { isInvalidRecord, verifyRecord } from '#core/records/record.ts'
 import { localPart, namedHosts } from '#core/run/reconcile.ts'
 import { announcements, readsFormat } from '#core/spec/capabilities.ts'
@@ -107,4 +107,16 @@ test('published ports need version 5 of the format, also beside words of earlier
     version: 5,
     words: words.toSpliced(1, 0, 'a record of this size')
   })
+})
+
+test('a hub needs version 9 of the format and a slice of this release, but central switching does not', () => {
+  const spec = specOn([self])
+  const having = (switching: 'central' | 'hub'): Spec => ({
+    ...spec,
+    lans: spec.lans.map((lan) => ({ ...lan, switching }))
+  })
+  assert.deepEqual(recordVersionOf(having('hub')), { version: 9, words: ['`switching: hub` of lan1'] })
+  assert.deepEqual(labWiringWords(having('hub')), ['`switching: hub` of lan1'])
+  assert.equal(recordVersionOf(having('central')).version, 2)
+  assert.deepEqual(labWiringWords(having('central')), [])
 })

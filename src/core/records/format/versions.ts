@@ -28,6 +28,16 @@ export function recordVersionOf(
   return { version: needs[0]?.version ?? 1, words: needs.map(({ word }) => word) }
 }
 
+/** Returns the settings in a host's part of a VIOLIN that a slice without the capability `labWiring` cannot run. */
+export function labWiringWords({ lans, entities }: Pick<Spec, 'lans' | 'entities'>): string[] {
+  return [
+    ...lans.flatMap((lan) => needsOfWords(lanWords, lan, ` of ${lan.name}`)),
+    ...entities.flatMap(needsOfEntity)
+  ]
+    .filter(({ version }) => version === hostCapabilities.labWiring.version)
+    .map(({ word }) => word)
+}
+
 /** A setting of a topology file, and the first version of the format that can store it. */
 interface Need {
   readonly version: number
@@ -35,11 +45,13 @@ interface Need {
 }
 
 function needsOfWords<T>(words: Words<T>, from: NoInfer<T>, of: string): Need[] {
-  return wordList(words).flatMap(({ field, key, format }) =>
-    format === null || format === 1 || from[field] === undefined
-      ? []
-      : [{ version: format, word: `\`${key}:\`${of}` }]
-  )
+  return wordList(words).flatMap(({ field, key, format, later }) => {
+    const value = from[field]
+    if (format === null || value === undefined) return []
+    if (later?.includes(value) === true)
+      return [{ version: later.format, word: `\`${key}: ${String(value)}\`${of}` }]
+    return format === 1 ? [] : [{ version: format, word: `\`${key}:\`${of}` }]
+  })
 }
 
 function needsOfEntity(entity: SpecEntity): Need[] {

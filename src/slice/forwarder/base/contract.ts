@@ -77,6 +77,8 @@ export type Command =
       readonly usesFec?: boolean
       /** Whether its edges exchange unicast frames directly (core/shortcuts). */
       readonly hasShortcuts?: boolean
+      /** Whether every port receives every frame. */
+      readonly isHub?: boolean
       /** Whether its hosts stop their beats while it is idle (core/election/rest.ts). */
       readonly mayRest?: boolean
       /** The forwarding threads that send its frames, its own first; absent: only its own. */

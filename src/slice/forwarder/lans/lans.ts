@@ -134,6 +134,7 @@ export class Lans {
     lan.owners = owners
     lan.usesFec = usesFec
     lan.threads = threads
+    lan.fabric.isHub = command.isHub === true
     lan.reportBusyAt = mayRest ? this.now : Infinity
     this.#updateRepairs(new Set([...before, ...lan.hosts]))
     // Of two hosts, one is the vSwitch.
