@@ -17,7 +17,7 @@ hosts:
   d: { lan: lan1, on: p1, ip: 10.0.0.4, driver: uml }
 `
 
-for (const mtu of [9_000, 576])
+for (const mtu of [9_500, 576])
   test(`every machine has an MTU of ${mtu} bytes, and packets of that size reach all others`, async () => {
     await apply(home, topology(mtu))
     for (const name of ['a', 'b', 'c', 'd'])

@@ -56,3 +56,19 @@ test('a hub sends unicast frames to all vNICs, on the same host and on others', 
   assert.deepEqual(await listenersOf('a', 'b', ['c', 'd']), ['c', 'd'])
   assert.deepEqual(await listenersOf('a', 'c', ['b', 'd']), ['b', 'd'])
 })
+
+test('machines of both drivers have 64 vNICs, and each carries frames between hosts', async () => {
+  const numbers = Array.from({ length: 64 }, (_, at) => at)
+  const nics = (host: number): string => numbers.map((at) => `{ lan: l${at}, ip: 10.1.${at}.${host} }`).join()
+  await apply(
+    home,
+    `
+name: wide
+lans: { ${numbers.map((at) => `l${at}: { subnet: 10.1.${at}.0/24 }`).join()} }
+hosts:
+  a: { on: p1, driver: netns, nics: [${nics(1)}] }
+  b: { on: p2, driver: uml, nics: [${nics(2)}] }
+`
+  )
+  await inside(home, 'wide/a', 'sh', '-ec', 'for at in $(seq 0 63); do ping -c 1 10.1.$at.2; done')
+})

@@ -207,7 +207,7 @@ export interface Spec extends ViolinWords {
 
 /** Hosts listed for an entity that is not pinned: the first one, and two for failover. */
 export const hostsPerEntity = 3
-/** Maximum vNICs of an entity, limited by the UML driver's devices. */
-export const maxNicsPerEntity = 16
+/** Maximum vNICs of an entity. */
+export const maxNicsPerEntity = 64
 /** Smallest MTU with which Linux runs IPv6 on an interface (RFC 8200). */
 export const minIpv6Mtu = 1_280

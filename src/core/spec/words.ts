@@ -16,7 +16,9 @@ export const maxThreads = 8
 export const lanMtu = 1500
 /** Limits of a vLAN's `mtu`. */
 export const minLanMtu = 576
-export const maxLanMtu = 9_000
+export const maxLanMtu = 9_500
+/** Release 0.2.0 rejects a record with a higher MTU. */
+const formerMaxLanMtu = 9_000
 /** Maximum number of names in `after`, `near` and `apart`. */
 const maxNames = 64
 /** Maximum number of anycast addresses of a vHost. */
@@ -81,7 +83,15 @@ export interface LanWords {
 export const lanWords: Words<LanWords> = {
   subnet: { type: text(isPrefix), brief: 'IPv4 subnet, such as 192.168.1.0/24', format: 1 },
   ipv6: { type: text(isPrefix), brief: 'IPv6 subnet, such as fd00:1::/64', format: 1 },
-  mtu: { type: integer(minLanMtu, maxLanMtu), brief: `MTU of its vNICs; ${lanMtu} when left out`, format: 2 },
+  mtu: {
+    type: integer(minLanMtu, maxLanMtu),
+    brief: `MTU of its vNICs; ${lanMtu} when left out`,
+    format: 2,
+    later: {
+      format: hostCapabilities.labWiring.version,
+      includes: (value) => Number(value) > formerMaxLanMtu
+    }
+  },
   reliability: {
     type: choice(['fec']),
     usual: 'none',

@@ -120,3 +120,21 @@ test('a hub needs version 9 of the format and a slice of this release, but centr
   assert.equal(recordVersionOf(having('central')).version, 2)
   assert.deepEqual(labWiringWords(having('central')), [])
 })
+
+test('over 16 vNICs and an MTU over 9000 need version 9 of the format', () => {
+  const spec = specOn([self])
+  const sized = (length: number, mtu: number): Spec => ({
+    ...spec,
+    lans: spec.lans.map((lan) => ({ ...lan, mtu })),
+    entities: spec.entities.map((one) => ({
+      ...one,
+      nics: Array.from({ length }, (_, at) => ({ name: `eth${at}`, lan: 'lan1', ips: [] }))
+    }))
+  })
+  assert.deepEqual(
+    [sized(16, 9_000), sized(17, 9_000), sized(16, 9_001)].map((one) => recordVersionOf(one).version),
+    [2, 9, 9]
+  )
+  const largest = sized(64, 9_500)
+  assert.deepEqual(violinRecord(owner, foundingOf(owner.owner.publicKey), largest).body.spec, largest)
+})

@@ -504,7 +504,7 @@ topology:
     c: { kind: host, exec: [ip link] }
     d: { kind: frr, startup-config: d.conf }
   links:
-    - { endpoints: ["a:eth1", "b:eth1"], ipv4: [10.1.0.1/24, 10.1.0.2/24], mtu: 9500 }
+    - { endpoints: ["a:eth1", "b:eth1"], ipv4: [10.1.0.1/24, 10.1.0.2/24], mtu: 9600 }
     - { type: dummy, endpoint: { node: a, interface: eth2 } }
     - { endpoints: ["a:eth3", "c:eth7"], ipv4: [10.2.0.1/24, 10.2.0.9/24] }
     - endpoints: ["b:eth2", "d:eth1"]
@@ -533,7 +533,7 @@ topology:
       /yml:11: `startup-delay` delays only the commands of b/,
       /yml:14: a command of b for the host is not imported/,
       /yml:15: the commands of c are for this host/,
-      /yml:18: the MTU 9500 is not imported/,
+      /yml:18: the MTU 9600 is not imported/,
       /yml:20: x\/a-c is connected .* `violin attach x\/a-c --ip 10.2.0.9`/
     ])
   })

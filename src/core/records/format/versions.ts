@@ -7,6 +7,9 @@ import type { Spec, SpecEntity } from '../../spec/spec.ts'
 import { wordList, type Words } from '../../spec/word-types.ts'
 import { containerWords, entityWords, lanWords, violinWords } from '../../spec/words.ts'
 
+/** Release 0.2.0 rejects a record with more vNICs of an entity. */
+const formerMaxNics = 16
+
 /**
  * Returns the version of the format that a VIOLIN's record needs, with the settings of the topology file that require
  * it.
@@ -70,7 +73,10 @@ function needsOfEntity(entity: SpecEntity): Need[] {
       nics.find(({ link }) => link?.seed !== undefined)
     ),
     ...need('publishedPorts', 'ports', jetway?.ports),
-    ...need('keptFiles', 'keep', keptSince)
+    ...need('keptFiles', 'keep', keptSince),
+    ...(nics.length > formerMaxNics
+      ? [{ version: hostCapabilities.labWiring.version, word: `${nics.length} vNICs of ${name}` }]
+      : [])
   ]
 }
 
