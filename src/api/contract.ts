@@ -216,7 +216,7 @@ export interface Service {
   }): Promise<{ readonly version: number }>
   /**
    * Changes the link of a vNIC and waits until the change applies: `reset` first removes all settings, `set` changes
-   * some, `down` cuts or restores the link.
+   * some, `down` cuts or restores the link, `carrier: false` cuts it and removes the machine's carrier.
    */
   link(request: {
     readonly violin: string
@@ -225,6 +225,7 @@ export interface Service {
     readonly reset?: boolean
     readonly set?: Readonly<Partial<Record<LinkField, number>>>
     readonly down?: boolean
+    readonly carrier?: false
     readonly timeoutMs: number
   }): Promise<{ readonly version: number; readonly link: Readonly<Record<string, string>> }>
   /**

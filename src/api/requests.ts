@@ -75,8 +75,12 @@ const linkNumbers = {
   rateBps: linkNumber('rate'),
   queueFrames: linkNumber('queue'),
   seed: linkNumber('seed')
-} satisfies Shape<Omit<LinkSettings, 'down'>>
-const link = z.strictObject({ ...linkNumbers, down: z.literal(true).exactOptional() })
+} satisfies Shape<Omit<LinkSettings, 'down' | 'carrier'>>
+const link = z.strictObject({
+  ...linkNumbers,
+  down: z.literal(true).exactOptional(),
+  carrier: z.literal(false).exactOptional()
+})
 
 const files = z
   .array(z.strictObject({ path: z.string().max(4_096), mode: z.int().min(0).max(0o7777), data: bytes }))
@@ -266,6 +270,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     reset: z.boolean().exactOptional(),
     set: z.strictObject(linkNumbers).exactOptional(),
     down: z.boolean().exactOptional(),
+    carrier: z.literal(false).exactOptional(),
     timeoutMs
   } satisfies Shape<Request<'link'>>),
   drain: z.strictObject({ off: z.boolean(), timeoutMs } satisfies Shape<Request<'drain'>>),

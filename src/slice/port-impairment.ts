@@ -16,6 +16,7 @@ export function toPortImpairment(link: LinkSettings | null, name: string): PortI
     ...(rateBps === undefined ? {} : { rateBps }),
     ...(queueFrames === undefined ? {} : { queueFrames }),
     ...(seed === undefined ? {} : { seed: seedFor(seed, name) }),
-    down: down === true
+    down: down === true,
+    ...(link.carrier === false ? { carrier: false } : {})
   }
 }

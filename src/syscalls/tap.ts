@@ -10,6 +10,7 @@ const TUNSETIFF = 0x400454ca
 const TUNGETIFF = 0x800454d2
 const TUNSETOFFLOAD = 0x400454d0
 const TUNSETVNETHDRSZ = 0x400454d8
+const TUNSETCARRIER = 0x400454e2
 const IFF_TAP_NO_PI = 0x0002 | 0x1000
 const IFF_VNET_HDR = 0x4000
 /** Offload of checksums and of TCP segmentation for IPv4 and IPv6, also with ECN. */
@@ -93,6 +94,12 @@ export function supportsLongUdp(fd: number): boolean {
   const isSupported = (ioctlCall(fd, TUNSETOFFLOAD, TUN_F_ALL_TCP | TUN_F_USO) as number) === 0
   if (isSupported) check(ioctlCall(fd, TUNSETOFFLOAD, TUN_F_ALL_TCP) as number, 'TUNSETOFFLOAD')
   return isSupported
+}
+
+/** Sets the carrier of a TAP. Does nothing before Linux 5.0, or if the interface has been deleted. */
+export function setTapCarrier(fd: number, up: boolean): void {
+  request.view.setInt32(0, up ? 1 : 0, true)
+  ioctlCall(fd, TUNSETCARRIER, request.address)
 }
 
 /**

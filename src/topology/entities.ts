@@ -6,6 +6,7 @@ import { defaultDriver, type DriverName, driverTraits } from '#core/spec/drivers
 import { tinyImage } from '#core/spec/image.ts'
 import { looksLikeReference, parseReference, referenceRemedy } from '#core/spec/image-reference.ts'
 import {
+  cutOf,
   mergeLinkSettings,
   type LinkSettings,
   linkParameters,
@@ -237,7 +238,7 @@ function linkOf(written: FileLink | undefined): LinkSettings | null {
   })
   return linkSettingsOrNull({
     ...mergeLinkSettings({}, Object.fromEntries(words)),
-    ...(written.down === true ? { down: true } : {})
+    ...cutOf(written)
   })
 }
 

@@ -55,7 +55,10 @@ const link = z
     rate: linkWord('rate'),
     queue: linkWord('queue'),
     seed: linkWord('seed'),
-    down: booleanScalar.exactOptional().meta({ description: 'The link is down' })
+    down: booleanScalar.exactOptional().meta({ description: 'The link is down' }),
+    carrier: booleanScalar
+      .exactOptional()
+      .meta({ description: 'false: the link is down, and the interface of the machine has no carrier' })
   } satisfies Shape<FileLink>)
   .exactOptional()
   .meta({ description: 'Impairments of the link between this vNIC and its vLAN, in both directions' })
@@ -237,7 +240,10 @@ export interface FileNic {
 }
 
 /** A link in the file. */
-export type FileLink = Readonly<Partial<Record<LinkParameter, string | number>>> & { readonly down?: boolean }
+export type FileLink = Readonly<Partial<Record<LinkParameter, string | number>>> & {
+  readonly down?: boolean
+  readonly carrier?: boolean
+}
 
 export interface FileEntity extends FileSettings {
   readonly lan?: string
@@ -280,7 +286,7 @@ export interface TopologyFile extends Written<ViolinWords> {
 }
 
 const entityKeys = Object.keys(entity.shape)
-const linkNames = [...Object.keys(linkParameters), 'down']
+const linkNames = [...Object.keys(linkParameters), 'down', 'carrier']
 
 /** The allowed keys at each place of a file (`*`: any name), for suggestions. */
 export const keysBySection: ReadonlyMap<string, readonly string[]> = new Map([

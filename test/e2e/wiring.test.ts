@@ -1,7 +1,7 @@
 /** Tests what labs expect of interfaces and wires, with both drivers and between hosts. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { apply, inside, meshOf } from './world.ts'
+import { apply, inside, meshOf, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2', 'p3')
 after(() => lab[Symbol.asyncDispose]())
@@ -55,6 +55,35 @@ test('a hub sends unicast frames to all vNICs, on the same host and on others', 
   await apply(home, topology('hub'))
   assert.deepEqual(await listenersOf('a', 'b', ['c', 'd']), ['c', 'd'])
   assert.deepEqual(await listenersOf('a', 'c', ['b', 'd']), ['b', 'd'])
+})
+
+for (const name of ['a', 'c'])
+  test(`only \`link down --carrier\` removes the carrier of ${name}`, async () => {
+    const nic = `net/${name}:eth0`
+    const carrier = (): Promise<string> => shell(name, 'cat /sys/class/net/eth0/carrier')
+    assert.match(await home.violin('link', 'down', nic, '--carrier'), /: down, no carrier /)
+    await until('the loss of the carrier', carrier, (state) => state === '0')
+    assert.match(await home.violin('link', 'down', nic), /: down \(/)
+    await until('the carrier of a silent link', carrier, (state) => state === '1')
+    await home.violin('link', 'up', nic)
+    await shell(name, 'ping -c 1 -w 30 d')
+  })
+
+test('machines start without a carrier if their link says so', async () => {
+  await apply(
+    home,
+    `
+name: cut
+lans: { wire: { subnet: 10.0.0.0/24 } }
+hosts:
+  a: { lan: wire, on: p1, driver: netns, link: { carrier: false } }
+  b: { lan: wire, on: p1, driver: uml, link: { carrier: false } }
+`
+  )
+  for (const name of ['a', 'b'])
+    assert.equal(await inside(home, `cut/${name}`, 'cat', '/sys/class/net/eth0/carrier'), '0')
+  for (const name of ['a', 'b']) await home.violin('link', 'up', `cut/${name}:eth0`)
+  await inside(home, 'cut/a', 'ping', '-c', '1', '-w', '30', 'b')
 })
 
 test('machines of both drivers have 64 vNICs, and each carries frames between hosts', async () => {

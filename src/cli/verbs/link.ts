@@ -79,7 +79,34 @@ const set: Command<Context> = buildCommand<ChangeFlags & LinkFlags, [target: str
 })
 
 const reset: Command<Context> = changeCommand('Remove all settings of a link', { reset: true })
-const down: Command<Context> = changeCommand('Cut the link of a vNIC', { down: true })
+const down: Command<Context> = buildCommand<
+  ChangeFlags & { readonly carrier?: boolean },
+  [target: string],
+  Context
+>({
+  docs: { brief: 'Cut the link of a vNIC' },
+  parameters: {
+    flags: {
+      carrier: {
+        kind: 'boolean',
+        optional: true,
+        withNegated: false,
+        brief: "Also remove the carrier of the machine's interface"
+      },
+      ...changeFlags
+    },
+    positional: { kind: 'tuple', parameters: [nicArgument] }
+  },
+  func({ carrier, timeout, json }, target) {
+    return changeLink(
+      this,
+      target,
+      { down: true, ...(carrier === true ? { carrier: false } : {}) },
+      timeout,
+      json
+    )
+  }
+})
 const up: Command<Context> = changeCommand('Restore the link of a vNIC', { down: false })
 
 const show: Command<Context> = buildCommand<JsonFlag, [target: string], Context>({
@@ -154,6 +181,7 @@ async function changeLink(
   linkChange: {
     readonly reset?: boolean
     readonly down?: boolean
+    readonly carrier?: false
     readonly set?: Partial<Record<LinkField, number>>
   },
   timeoutMs: number,
@@ -169,8 +197,12 @@ async function changeLink(
 }
 
 function formatLink(settings: Readonly<Record<string, string>>): string {
-  const { down: downSetting, ...rest } = settings
-  const parts = [downSetting === undefined ? '' : 'down', joinLinkSettings(rest)]
+  const { down: downSetting, carrier, ...rest } = settings
+  const parts = [
+    downSetting === undefined ? '' : 'down',
+    carrier === undefined ? '' : 'no carrier',
+    joinLinkSettings(rest)
+  ]
   return parts.filter((part) => part !== '').join(', ') || 'plain'
 }
 

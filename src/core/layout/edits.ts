@@ -2,7 +2,13 @@
 import { isMachine } from '../spec/drivers.ts'
 import { ViolinError } from '../base/errors.ts'
 import type { HostId } from '../base/ids.ts'
-import { mergeLinkSettings, type LinkSettings, type LinkField, linkSettingsOrNull } from '../spec/link.ts'
+import {
+  cutOf,
+  mergeLinkSettings,
+  type LinkSettings,
+  type LinkField,
+  linkSettingsOrNull
+} from '../spec/link.ts'
 import { hostsPerEntity, nextVersion, type Spec, type SpecEntity, type SpecNic } from '../spec/spec.ts'
 
 /** Change of a link: resets it if requested, then sets values and plugs the cable in or out. */
@@ -12,15 +18,24 @@ export interface LinkEdit {
   readonly reset?: boolean
   readonly set?: Readonly<Partial<Record<LinkField, number>>>
   readonly down?: boolean
+  /** Cuts the link, and removes the carrier of the machine's interface. */
+  readonly carrier?: false
 }
 
 /** Changes the link settings of a vNIC. Throws ViolinError `unknown-entity`. */
-export function withLink(spec: Spec, { entity: name, nic: nicName, reset, set, down }: LinkEdit): Spec {
+export function withLink(
+  spec: Spec,
+  { entity: name, nic: nicName, reset, set, down, carrier }: LinkEdit
+): Spec {
   const entity = entityOf(spec, name)
   const { link: formerLink = {}, ...plain } = nicOf(entity, nicName)
-  const { down: wasDown, ...words } = mergeLinkSettings(reset === true ? {} : formerLink, set ?? {})
-  const isDown = down ?? wasDown ?? false
-  const link: LinkSettings = { ...words, ...(isDown ? { down: true } : {}) }
+  const {
+    down: wasDown,
+    carrier: formerCarrier,
+    ...words
+  } = mergeLinkSettings(reset === true ? {} : formerLink, set ?? {})
+  const cut = down === undefined ? { down: wasDown, carrier: carrier ?? formerCarrier } : { down, carrier }
+  const link: LinkSettings = { ...words, ...cutOf(cut) }
   const changed: SpecNic = linkSettingsOrNull(link) === null ? plain : { ...plain, link }
   const nics = entity.nics.map((nic) => (nic.name === nicName ? changed : nic))
   return withEntity(spec, { ...entity, nics })

@@ -18,13 +18,15 @@ export interface LinkSettings {
   readonly queueFrames?: number
   /** Makes the random decisions of the link repeatable. */
   readonly seed?: number
-  /** The cable is unplugged. */
+  /** All frames are dropped. */
   readonly down?: true
+  /** Only with `down`: the machine's interface also loses its carrier. */
+  readonly carrier?: false
 }
 
 /** Settings with a value. */
 export type LinkParameter = 'delay' | 'jitter' | 'loss' | 'duplicate' | 'reorder' | 'rate' | 'queue' | 'seed'
-export type LinkField = Exclude<keyof LinkSettings, 'down'>
+export type LinkField = Exclude<keyof LinkSettings, 'down' | 'carrier'>
 
 interface Unit {
   readonly field: LinkField
@@ -117,7 +119,8 @@ export function formatLinkSettings(link: LinkSettings): Readonly<Record<string, 
     const value = link[field]
     return value === undefined ? [] : [[word, formatLinkParameter(word as LinkParameter, value)] as const]
   })
-  return Object.fromEntries(link.down === true ? [...words, ['down', 'true']] : words)
+  const cut = Object.entries(cutOf(link)).map(([word, value]) => [word, String(value)] as const)
+  return Object.fromEntries([...words, ...cut])
 }
 
 /** Joins formatted settings to one text; empty: none are set. */
@@ -136,7 +139,19 @@ export function mergeLinkSettings(
     const value = change[field] ?? link[field] ?? 0
     return value === 0 ? [] : [[field, value] as const]
   })
-  return { ...Object.fromEntries(fields), ...(link.down === true ? { down: true } : {}) }
+  return { ...Object.fromEntries(fields), ...cutOf(link) }
+}
+
+/** Returns the settings that cut a link. A link without a carrier is also down. */
+export function cutOf({
+  down,
+  carrier
+}: {
+  readonly down?: boolean | undefined
+  readonly carrier?: boolean | undefined
+}): Pick<LinkSettings, 'down' | 'carrier'> {
+  if (carrier === false) return { down: true, carrier }
+  return down === true ? { down } : {}
 }
 
 /** Returns the settings of a link; null: it has none. */

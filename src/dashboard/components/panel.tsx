@@ -178,7 +178,7 @@ function NicPanel(
   const { show, entity, nic, rates, select } = props
   const part = `${entity.name}:${nic.name}`
   const command = Object.entries(nic.link).flatMap(([word, value]) =>
-    word === 'down' ? [] : ` --${word} ${value}`
+    word === 'down' || word === 'carrier' ? [] : ` --${word} ${value}`
   )
   return (
     <section class="nic">

@@ -103,7 +103,10 @@ function tellMoves(events: readonly ChangeEvent[]): Story | null {
 function tellLinks(events: readonly ChangeEvent[]): Story | null {
   const link = events.find(({ kind }) => kind === 'link')
   if (link === undefined) return null
-  const text = link.to === null || link.to === '' ? 'no impairments' : link.to.replace('down true', 'down')
+  const text =
+    link.to === null || link.to === ''
+      ? 'no impairments'
+      : link.to.replace('down true', 'down').replace('carrier false', 'no carrier')
   return { icon: 'moved', health: 'moved', title: `Link of ${link.entity}:${link.nic}`, text }
 }
 

@@ -76,8 +76,7 @@ export interface VhostPortOptions {
 }
 
 export interface VhostPort extends Port {
-  /** Sets the carrier state that the machine sees. Initially the carrier is up. */
-  setLink(up: boolean): void
+  setCarrier(up: boolean): void
 }
 
 /** Waits for a machine on `listenFd`; calls `up` when its driver is ready. Throws SyscallError. */
@@ -123,7 +122,7 @@ class NetPort implements VhostPort, VhostDevice {
     this.#backend = new Backend(options.listenFd, this, watcher, copies)
   }
 
-  setLink(up: boolean): void {
+  setCarrier(up: boolean): void {
     this.config[statusAt] = up ? linkUp : 0
     this.#backend.configChanged()
   }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId, Mac } from '#core/base/ids.ts'
+import { withLink } from '#core/layout/edits.ts'
 import { labWiringWords, losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
 import { isInvalidRecord, verifyRecord } from '#core/records/record.ts'
 import { localPart, namedHosts } from '#core/run/reconcile.ts'
@@ -137,4 +138,16 @@ test('over 16 vNICs and an MTU over 9000 need version 9 of the format', () => {
   )
   const largest = sized(64, 9_500)
   assert.deepEqual(violinRecord(owner, foundingOf(owner.owner.publicKey), largest).body.spec, largest)
+})
+
+test('a link without a carrier needs version 9 of the format, and stays so until it is cut or restored again', () => {
+  const spec = specOn([self])
+  const target = { entity: spec.entities[0]?.name ?? '', nic: 'eth0' }
+  const cut = withLink(spec, { ...target, down: true, carrier: false })
+  assert.equal(recordVersionOf(cut).version, 9)
+  assert.deepEqual(violinRecord(owner, foundingOf(owner.owner.publicKey), cut).body.spec, cut)
+  const delayed = withLink(cut, { ...target, set: { delayUs: 5 } })
+  assert.deepEqual(delayed.entities[0]?.nics[0]?.link, { delayUs: 5, down: true, carrier: false })
+  assert.equal(recordVersionOf(withLink(cut, { ...target, down: true })).version, 1)
+  assert.deepEqual(withLink(cut, { ...target, down: false }), spec)
 })

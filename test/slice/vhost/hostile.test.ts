@@ -286,7 +286,7 @@ test('the guest reads MAC, MTU and carrier, and is notified of changes', () => {
     ]
     assert.deepEqual(config(), [2, 0, 0, 0, 0, 7, 1, 0, 0, 0, 0xdc, 5])
     assert.deepEqual(guest.channel(), [])
-    port.setLink(false)
+    port.setCarrier(false)
     assert.deepEqual(guest.channel(), [2, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0])
     assert.equal(config()[6], 0)
   })

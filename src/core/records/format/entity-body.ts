@@ -8,7 +8,13 @@ import { drivers, isMachine } from '../../spec/drivers.ts'
 import { hex, unhex } from '../../base/derive.ts'
 import type { HostId } from '../../base/ids.ts'
 import { type ImageHash, type ImageRef, tinyImage } from '../../spec/image.ts'
-import { type LinkSettings, linkParameters, mergeLinkSettings, linkSettingsOrNull } from '../../spec/link.ts'
+import {
+  cutOf,
+  type LinkSettings,
+  linkParameters,
+  mergeLinkSettings,
+  linkSettingsOrNull
+} from '../../spec/link.ts'
 import {
   type EntityFile,
   type EntityKind,
@@ -95,7 +101,8 @@ export function entityToWire(
         lan,
         ips,
         link: linkToWire(link),
-        ...(link?.seed === undefined ? {} : { linkSeed: link.seed })
+        ...(link?.seed === undefined ? {} : { linkSeed: link.seed }),
+        ...(link?.carrier === undefined ? {} : { linkCarrier: link.carrier })
       })),
       routes: entity.routes.map(({ to, via }) => ({ to, via })),
       env:
@@ -242,7 +249,7 @@ function nicFromWire(value: unknown, lans: ReadonlySet<string>): SpecNic {
     'ips',
     'link'
   ])
-  const { linkSeed, ...unknown } = others
+  const { linkSeed, linkCarrier, ...unknown } = others
   const name = readName(wire.name, 'name of a nic')
   if (name.length > maxNicName) throw new MalformedDataError('name of a nic is too long')
   const lan = readText(wire.lan, 'lan', maxNameLength)
@@ -253,7 +260,10 @@ function nicFromWire(value: unknown, lans: ReadonlySet<string>): SpecNic {
     return ip
   })
   const seed = linkSeed === undefined ? 0 : readInteger(linkSeed, 'linkSeed', 1, linkParameters.seed.max)
-  const link = linkSettingsOrNull(mergeLinkSettings(linkFromWire(wire.link) ?? {}, { seed }))
+  const carrier = linkCarrier === undefined || readBoolean(linkCarrier, 'linkCarrier')
+  const link = linkSettingsOrNull(
+    mergeLinkSettings({ ...linkFromWire(wire.link), ...cutOf({ carrier }) }, { seed })
+  )
   return {
     ...{ name, lan, ips },
     ...(link === null ? {} : { link }),
@@ -261,7 +271,7 @@ function nicFromWire(value: unknown, lans: ReadonlySet<string>): SpecNic {
   }
 }
 
-/** The list of a link has a fixed length in all releases, so its seed is a field of the vNIC. */
+/** The list of a link has a fixed length in all releases, so its seed and carrier are fields of the vNIC. */
 const listedParameters = Object.values(linkParameters).filter(({ field }) => field !== 'seed')
 
 /** Encodes a link as a list: its numbers in a fixed order, then whether the cable is unplugged; null: no settings. */

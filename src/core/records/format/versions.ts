@@ -72,6 +72,11 @@ function needsOfEntity(entity: SpecEntity): Need[] {
       'seed',
       nics.find(({ link }) => link?.seed !== undefined)
     ),
+    ...need(
+      'labWiring',
+      'carrier',
+      nics.find(({ link }) => link?.carrier === false)
+    ),
     ...need('publishedPorts', 'ports', jetway?.ports),
     ...need('keptFiles', 'keep', keptSince),
     ...(nics.length > formerMaxNics

@@ -42,7 +42,7 @@ export type PortSource =
   | { readonly kind: 'vhost-user'; readonly listenFd: number; readonly mtu: number }
 
 /** Impairments of a port's link, for each direction; missing ones are off. */
-export type PortImpairment = Partial<LinkImpairment>
+export type PortImpairment = Partial<LinkImpairment> & { readonly carrier?: false }
 
 /** Keys and addresses of a trunk session. The main thread derives the keys from the key exchange of both hosts. */
 export interface TrunkSessionParams {

@@ -35,6 +35,8 @@ export interface Port {
   receive(arena: Arena, max: number): number
   /** Sends the frame at `offset` (offload header included). Calls `dropped` and returns false if it is dropped. */
   send(arena: Arena, offset: number, length: number): boolean
+  /** Sets the carrier state that the machine sees. Initially the carrier is up. */
+  setCarrier?(up: boolean): void
   /** Ends a batch of `send` and `receive`: notifies the machine once. */
   flush(): void
   close(): void

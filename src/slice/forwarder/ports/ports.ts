@@ -49,6 +49,7 @@ export interface PortEntry {
   /** Claim under which the port is open; null: the port is closed, and frames from its machine are dropped. */
   claim: number | null
   port: Port | null
+  hasCarrier: boolean
   /** Whether the machine may have sent frames. */
   readable: boolean
   /** Whether frames were sent or received since the last flush. */
@@ -145,19 +146,20 @@ export class MachinePorts {
       toMachine: new LinkDirection(this.#random, drops),
       claim: command.claim === undefined ? 0 : command.claim,
       port: null,
+      hasCarrier: true,
       readable: false,
       touched: false,
       captures: { machine: [], lan: [] },
       counters: new Float64Array(Object.keys(counter).length),
       drops
     }
-    setLink(entry, command.link)
     entry.port = this.#open(command.source, command.mac, this.#watcher, {
       readable: () => this.#setReadable(entry),
       dropped: (reason, frames) => drops.add(reason, frames),
       up: () => this.#events.state(entry, true, ''),
       down: (reason) => this.#events.state(entry, false, reason)
     })
+    setLink(entry, command.link)
     this.#entries[index] = entry
     this.#byId.set(entry.id, entry)
     return entry
@@ -400,4 +402,7 @@ function setLink(entry: PortEntry, link: PortImpairment | null): void {
   const settings: LinkImpairment = { ...noImpairment, ...link }
   entry.fromMachine.set(settings)
   entry.toMachine.set({ ...settings, seed: settings.seed === null ? null : seedFor(settings.seed, 'back') })
+  const hasCarrier = link?.carrier !== false
+  if (hasCarrier !== entry.hasCarrier) entry.port?.setCarrier?.(hasCarrier)
+  entry.hasCarrier = hasCarrier
 }

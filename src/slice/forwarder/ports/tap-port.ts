@@ -5,7 +5,7 @@ import { offloadHeaderBytes } from '#frame/offload.ts'
 import { epollEvents } from '#syscalls/epoll.ts'
 import { close, errno, lastErrno, writeFrom } from '#syscalls/libc.ts'
 import { frameLengths, readFrames } from '#syscalls/read-frames.ts'
-import { supportsLongUdp, tapHeaderBytes } from '#syscalls/tap.ts'
+import { setTapCarrier, supportsLongUdp, tapHeaderBytes } from '#syscalls/tap.ts'
 import { type Arena, type Port, type PortEvents, type DescriptorWatcher } from '../base/port.ts'
 
 /** Length of the longest frame, offload header included. */
@@ -59,6 +59,10 @@ class TapPort implements Port {
     const isDown = lastErrno() === errno.EIO
     this.#events.dropped(dropReason[isDown ? 'interface-down' : 'interface-busy'])
     return false
+  }
+
+  setCarrier(up: boolean): void {
+    setTapCarrier(this.#fd, up)
   }
 
   flush(): void {
