@@ -1804,7 +1804,8 @@ paths:
       operationId: link
       summary: Changes the link of a vNIC and waits until the change applies
       description: "Changes the link of a vNIC and waits until the change applies: `reset` first removes all
-        settings, `set` changes some, `down` cuts or restores the link."
+        settings, `set` changes some, `down` cuts or restores the link, `carrier: false` cuts it and removes
+        the machine's carrier."
       requestBody:
         required: true
         content:
@@ -1864,6 +1865,9 @@ paths:
                   additionalProperties: false
                 down:
                   type: boolean
+                carrier:
+                  type: boolean
+                  const: false
                 timeoutMs:
                   type: integer
                   minimum: 0
@@ -2169,7 +2173,7 @@ components:
               mtu:
                 type: integer
                 minimum: 576
-                maximum: 9000
+                maximum: 9500
               reliability:
                 type: string
                 enum:
@@ -2178,6 +2182,7 @@ components:
                 type: string
                 enum:
                   - central
+                  - hub
               services:
                 type: object
                 propertyNames:
@@ -2330,7 +2335,7 @@ components:
                   minLength: 1
                   maxLength: 256
               nics:
-                maxItems: 16
+                maxItems: 64
                 type: array
                 items:
                   type: object
@@ -2389,6 +2394,9 @@ components:
                         down:
                           type: boolean
                           const: true
+                        carrier:
+                          type: boolean
+                          const: false
                       additionalProperties: false
                   required:
                     - name

@@ -84,8 +84,11 @@ test('rejects unknown vLANs and entities, taken addresses, and too many vNICs', 
   refuses('topology-invalid', () => addNic(three, 'x', { lan: 'b', ip: '10.0.2.1' }))
   refuses('refused', () => removeNic(three, 'x', 'eth1'))
   let full = three
-  for (let count = 1; count < maxNicsPerEntity; count++) full = addNic(full, 'x', { lan: 'a' }).spec
-  refuses('refused', () => addNic(full, 'x', { lan: 'a' }))
+  for (let count = 1; count < maxNicsPerEntity; count++) full = addNic(full, 'z', { lan: 'a' }).spec
+  refuses('refused', () => addNic(full, 'z', { lan: 'a' }))
+  full = { ...three, entities: three.entities.map((one) => ({ ...one, driver: 'uml' })) }
+  for (let count = 1; count < 40; count++) full = addNic(full, 'x', { lan: 'a' }).spec
+  refuses('topology-invalid', () => addNic(full, 'x', { lan: 'a' }))
 })
 
 test('a machine without IPv6 cannot join a vLAN with IPv6', () => {

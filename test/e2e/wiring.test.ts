@@ -1,7 +1,7 @@
 /** Tests what labs expect of interfaces and wires, with both drivers and between hosts. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { apply, inside, meshOf, until } from './world.ts'
+import { apply, inside, meshOf, refused, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2', 'p3')
 after(() => lab[Symbol.asyncDispose]())
@@ -86,18 +86,26 @@ hosts:
   await inside(home, 'cut/a', 'ping', '-c', '1', '-w', '30', 'b')
 })
 
-test('machines of both drivers have 64 vNICs, and each carries frames between hosts', async () => {
-  const numbers = Array.from({ length: 64 }, (_, at) => at)
-  const nics = (host: number): string => numbers.map((at) => `{ lan: l${at}, ip: 10.1.${at}.${host} }`).join()
+test('a namespace has 64 vNICs and a virtual machine 40, and each carries frames between hosts', async () => {
+  const list = (length: number, item: (at: number) => string): string =>
+    Array.from({ length }, (_, at) => item(at)).join()
+  const nics = (count: number, host: number): string =>
+    list(count, (at) => `{ lan: l${at}, ip: 10.1.${at}.${host} }`)
   await apply(
     home,
     `
 name: wide
-lans: { ${numbers.map((at) => `l${at}: { subnet: 10.1.${at}.0/24 }`).join()} }
+lans: { ${list(64, (at) => `l${at}: { subnet: 10.1.${at}.0/24 }`)} }
 hosts:
-  a: { on: p1, driver: netns, nics: [${nics(1)}] }
-  b: { on: p2, driver: uml, nics: [${nics(2)}] }
+  a: { on: p1, driver: netns, nics: [${nics(64, 1)}] }
+  b: { on: p2, driver: uml, nics: [${nics(40, 2)}] }
+  c: { on: p2, driver: netns, nics: [${nics(64, 3)}] }
 `
   )
-  await inside(home, 'wide/a', 'sh', '-ec', 'for at in $(seq 0 63); do ping -c 1 10.1.$at.2; done')
+  const pings = 'for at in $(seq 0 63); do ping -c 1 10.1.$at.3; [ $at -ge 40 ] || ping -c 1 10.1.$at.2; done'
+  await inside(home, 'wide/a', 'sh', '-ec', pings)
+  refused(
+    await home.runViolin(['nic', 'add', 'wide/b', '--lan', 'l40']),
+    /41 vNICs, but the driver uml supports 40/
+  )
 })

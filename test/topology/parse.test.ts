@@ -579,7 +579,7 @@ describe('a topology file is rejected with place and remedy for', () => {
   })
 
   it('too many vNICs', () => {
-    const nics = Array.from({ length: 17 }, () => '{ lan: lan1 }').join(', ')
+    const nics = Array.from({ length: 65 }, () => '{ lan: lan1 }').join(', ')
     assert.match(refusal(lines(...head, 'hosts:', `  a: { nics: [${nics}] }`)), /^t\.yaml:5:14: /)
   })
 

@@ -200,6 +200,13 @@ export function lanWithoutIpv6(
 /** Assigns addresses to all vNICs. Throws ViolinError `topology-invalid`. */
 export function addressedEntities(topology: Topology, previous: Spec | null): Addressed[] {
   for (const entity of topology.entities) {
+    const { maxNics = Infinity } = driverTraits[entity.driver]
+    if (entity.nics.length > maxNics)
+      throw new ViolinError(
+        'topology-invalid',
+        `${entity.name} would have ${entity.nics.length} vNICs, but the driver ${entity.driver} supports ${maxNics}`,
+        'set `driver: netns` in the file, or remove some'
+      )
     const lan = lanWithoutIpv6(entity, topology.lans)
     if (lan !== undefined)
       throw new ViolinError(

@@ -12,7 +12,12 @@ export type DriverName = MachineDriver | 'tap'
 export const drivers: readonly DriverName[] = [...machineDrivers, 'tap']
 export const defaultDriver: MachineDriver = 'uml'
 
+/** User-Mode Linux has 64 interrupts. Each vNIC needs one, and the kernel and its consoles need up to 24. */
+const maxUmlNics = 40
+
 export interface DriverTraits {
+  /** Its own limit of vNICs, if that is below the one of all entities. */
+  readonly maxNics?: number
   /** The whole memory of an entity counts against its host's limits; false: only the little that its processes use. */
   readonly reservesMemory: boolean
   /** Smallest memory with which a machine boots. */
@@ -40,6 +45,7 @@ const hostKernel: DriverTraits = {
 export const driverTraits: Readonly<Record<DriverName, DriverTraits>> = {
   /** Debian's kernel for User-Mode Linux. */
   uml: {
+    maxNics: maxUmlNics,
     reservesMemory: true,
     minMemoryMiB: 64,
     packetFilter: 'iptables',

@@ -11,7 +11,8 @@ import { quote } from '#core/base/shell.ts'
 import { machineKernel } from '#images/find-kernel.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
-import { maxNicsPerEntity, type SpecEntity } from '#core/spec/spec.ts'
+import { driverTraits } from '#core/spec/drivers.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import { lanMtu } from '#core/spec/words.ts'
 import { type StallTimer, stallTimer } from '#process/stall.ts'
 import type { SliceSpec } from '#slice/contract.ts'
@@ -162,7 +163,7 @@ class UmlMachine implements Machine {
 
   #boot(initrd: string, sockets: string): Jail {
     const { memoryMiB, nics } = this.#setup.entity
-    const count = Math.min(nics.length + spareNics, maxNicsPerEntity)
+    const count = Math.min(nics.length + spareNics, driverTraits.uml.maxNics ?? Infinity)
     this.#freeDevices = Array.from({ length: count - nics.length }, (_, index) => nics.length + index)
     const networkDevices = Array.from({ length: count }, (_, index) => `nic${index}:${netDevice}`)
     const devices = [`console:${consoleDevice}`, ...networkDevices]
