@@ -2183,6 +2183,9 @@ components:
                 enum:
                   - central
                   - hub
+              cable:
+                type: boolean
+                const: true
               services:
                 type: object
                 propertyNames:

@@ -49,6 +49,7 @@ export interface EntitiesOptions {
   readonly addPort: (lan: string, mac: Mac, source: PortSource, link: PortImpairment | null) => number
   /** Changes the impairments of a port's link. */
   readonly setLink: (port: number, link: PortImpairment | null) => void
+  readonly setInterfaceState: (port: number, up: boolean) => void
   /** Opens a port under a claim. */
   readonly claimPort: (port: number, claim: number) => void
   readonly removePort: (port: number) => void
@@ -178,6 +179,16 @@ export class Entities {
       const port = run.ports.get(name)
       if (port !== undefined) this.#options.setLink(port, toPortImpairment(link ?? null, `${entity}:${name}`))
     }
+  }
+
+  #setInterfaceStates(ports: ReadonlyMap<string, number>, down: readonly string[]): void {
+    for (const [nic, port] of ports) this.#options.setInterfaceState(port, !down.includes(nic))
+  }
+
+  #handleKills(entry: EntityEntry, run: MachineRun | null, killed: MachineRun['killed']): void {
+    if (run === null || entry.run !== run) return
+    run.killed = killed
+    this.#options.onChange(this.#status(entry))
   }
 
   #openPorts(entry: EntityEntry, run: MachineRun): void {
@@ -319,6 +330,7 @@ export class Entities {
         return options.tap({ entity: entry.name, nic, mac, mtu, namespaceFd })
       },
       sysfs: (namespaceFd) => options.sysfs(entry.name, namespaceFd),
+      interfacesDown: (nics) => this.#setInterfaceStates(ports, nics),
       events: {
         up: () => {
           up = true
@@ -330,11 +342,7 @@ export class Entities {
           if (run === null) earlyReport = report
           else this.#handleState(entry, run, ...report)
         },
-        killed: (programs, limitMiB) => {
-          if (run === null || entry.run !== run) return
-          run.killed = { programs, limitMiB }
-          options.onChange(this.#status(entry))
-        }
+        killed: (programs, limitMiB) => this.#handleKills(entry, run, { programs, limitMiB })
       }
     })
     run = {

@@ -178,6 +178,7 @@ export class Slice {
       addPort: (lan, mac, source, link) =>
         this.#forwarder.addPort(this.#lanKey(lan), mac, source, null, link),
       setLink: (port, link) => this.#forwarder.setImpairment(port, link),
+      setInterfaceState: (port, up) => this.#forwarder.setInterfaceState(port, up),
       claimPort: (port, claim) => this.#forwarder.claimPort(port, claim),
       removePort: (port) => this.#forwarder.removePort(port),
       tap: (request) => this.#tapRequests.request(request),
@@ -272,6 +273,7 @@ export class Slice {
       ...(lan.ports === undefined ? {} : { owners: this.#owners(lan.ports) }),
       usesFec: lan.reliability === 'fec',
       hasShortcuts: lan.switching === undefined,
+      isCable: lan.cable === true,
       isHub: lan.switching === 'hub',
       mayRest: spec.mayRest === true,
       thread: lan.thread ?? 0

@@ -25,12 +25,14 @@ const SIOCSIFMTU = 0x8922
 const SIOCSIFHWADDR = 0x8924
 const SIOCSIFTXQLEN = 0x8943
 const IFF_UP = 1
+const POLLOUT = 4
 const ARPHRD_ETHER = 1
 const AF_INET = 2
 const SOCK_DGRAM_CLOEXEC = 2 | 0o2000000
 
 const openCall = libc.func('int open(const char *path, int flags)')
 const ioctlCall = libc.func('int ioctl(int fd, uint64_t request, uint64_t argument)')
+const pollCall = libc.func('int poll(uint64_t descriptors, uint64_t count, int timeout)')
 const socketCall = libc.func('int socket(int domain, int type, int protocol)')
 
 /** struct ifreq: name 16, then a union of 24. */
@@ -94,6 +96,15 @@ export function supportsLongUdp(fd: number): boolean {
   const isSupported = (ioctlCall(fd, TUNSETOFFLOAD, TUN_F_ALL_TCP | TUN_F_USO) as number) === 0
   if (isSupported) check(ioctlCall(fd, TUNSETOFFLOAD, TUN_F_ALL_TCP) as number, 'TUNSETOFFLOAD')
   return isSupported
+}
+
+/** Returns whether the interface of a TAP is up, in whichever namespace: only then is its descriptor writable. */
+export function isTapUp(fd: number): boolean {
+  // struct pollfd: descriptor 4, events 2, returned events 2.
+  request.view.setInt32(0, fd, true)
+  request.view.setUint16(4, POLLOUT, true)
+  const isInterrupted = (pollCall(request.address, 1, 0) as number) < 0
+  return isInterrupted || (request.view.getUint16(6, true) & POLLOUT) !== 0
 }
 
 /** Sets the carrier of a TAP. Does nothing before Linux 5.0, or if the interface has been deleted. */

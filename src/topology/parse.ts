@@ -11,6 +11,7 @@ import { closestMatch } from '#core/base/suggest.ts'
 import type { Topology, TopologyLan } from '#core/spec/spec.ts'
 import { type LanWords, lanWords, violinWords } from '#core/spec/words.ts'
 import { checkAddresses, checkGateways } from './addresses.ts'
+import { checkCables, expandLinks } from './cables.ts'
 import { type PlacedEntity, readEntities } from './entities.ts'
 import { type FilesListener, LocalFiles, type ReadFile } from './files.ts'
 import { openSource } from './include.ts'
@@ -44,7 +45,7 @@ export interface ParseOptions {
 export function parseTopology(text: string, options: ParseOptions): Topology {
   const source = openSource(text, options.file, options.readFile)
   replaceVariables(source, options.file, options.variables ?? new Map())
-  const file = withDriver(checkShape(source), options.driver)
+  const file = withDriver(expandLinks(source, checkShape(source)), options.driver)
   checkName(source, ['name'], file.name, 'a VIOLIN')
   checkExpandedSize(source, file)
   const usedNames = new Map<string, Path>()
@@ -53,6 +54,7 @@ export function parseTopology(text: string, options: ParseOptions): Topology {
   const machines = readRelations(source, readEntities(source, file, usedNames, files))
   const entities = [...machines, ...readJetways(source, file, usedNames)]
   if (options.images !== undefined) checkImages(source, entities, options.images)
+  checkCables(source, lans, entities)
   checkAddresses(source, lans, entities)
   checkGateways(source, lans, entities)
   checkBridges(source, entities)
@@ -94,7 +96,7 @@ function checkShape(source: Source): TopologyFile {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw source.errorAt([], 'is not a topology', 'start with `name:` and `lans:`')
   }
-  const parsed = schema.safeParse(value)
+  const parsed = schema.safeParse('links' in value ? { lans: {}, ...value } : value)
   if (parsed.success) return parsed.data
   const issues = parsed.error.issues
   // An unknown key is often the cause of the other issues.

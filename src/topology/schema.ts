@@ -4,7 +4,7 @@ import * as z from 'zod'
 import type { Shape } from '#core/base/fields.ts'
 import { maxPublishedPorts } from '#core/spec/published-port.ts'
 import { linkParameters, type LinkParameter, parseLinkParameter, linkParameterHint } from '#core/spec/link.ts'
-import { type Jetway, jetwayModes, type LanService, maxNicsPerEntity } from '#core/spec/spec.ts'
+import { type Jetway, jetwayModes, type LanService, maxCableEnds, maxNicsPerEntity } from '#core/spec/spec.ts'
 import type { Word, Written } from '#core/spec/word-types.ts'
 import {
   type ContainerSettings,
@@ -167,6 +167,13 @@ const lan = z.strictObject({
   })
 } satisfies Shape<Omit<FileLan, keyof LanWords>>)
 
+const cable = z.strictObject({
+  ends: z.array(text).length(maxCableEnds).meta({
+    description: 'The two interfaces, each as `ENTITY:NIC`. The entities get them as further vNICs'
+  }),
+  ...wordSchemas(lanWords, (word) => word.key !== 'cable')
+} satisfies Shape<Omit<FileCable, keyof LanWords>>)
+
 const jetway = z.strictObject({
   lan: text.meta({ description: 'The vLAN to connect' }),
   on: text.exactOptional().meta({
@@ -204,7 +211,12 @@ const file = z.strictObject({
     .strictObject(settings)
     .exactOptional()
     .meta({ description: 'Values for all machines that do not set their own' }),
-  lans: z.record(z.string(), lan).meta({ description: 'The vLANs, by name' }),
+  lans: z
+    .record(z.string(), lan)
+    .meta({ description: 'The vLANs, by name; a file with `links:` can omit them' }),
+  links: z.record(z.string(), cable).exactOptional().meta({
+    description: 'Cables between two interfaces, by name: a short form for vLANs with `cable: true`'
+  }),
   hosts: z
     .record(z.string(), entity.nullable())
     .exactOptional()
@@ -262,6 +274,10 @@ export interface FileLan extends Written<LanWords>, Readonly<Partial<Record<LanS
   readonly gateway?: string
 }
 
+export interface FileCable extends Written<LanWords> {
+  readonly ends: readonly string[]
+}
+
 export interface FileJetway {
   readonly lan: string
   readonly on?: string
@@ -280,6 +296,7 @@ export interface TopologyFile extends Written<ViolinWords> {
   readonly driver?: MachineDriver
   readonly defaults?: FileSettings
   readonly lans: Readonly<Record<string, FileLan>>
+  readonly links?: Readonly<Record<string, FileCable>>
   readonly hosts?: Readonly<Record<string, FileEntity | null>>
   readonly routers?: Readonly<Record<string, FileEntity | null>>
   readonly jetways?: Readonly<Record<string, FileJetway>>
@@ -293,6 +310,7 @@ export const keysBySection: ReadonlyMap<string, readonly string[]> = new Map([
   ['', Object.keys(file.shape)],
   ['defaults', Object.keys(settings)],
   ['lans.*', Object.keys(lan.shape)],
+  ['links.*', Object.keys(cable.shape)],
   ['hosts.*', entityKeys],
   ['routers.*', entityKeys],
   ['routers.*.rules.*', Object.keys(ruleWords)],
@@ -319,6 +337,7 @@ export function editorSchema(): object {
   return z.toJSONSchema(schema, {
     io: 'input',
     override: ({ jsonSchema: one }) => {
+      if (one.required?.includes('lans') === true) one.required = one.required.filter((key) => key !== 'lans')
       const { description, ...value } = one
       const isPlainText = one.type === 'string' && one.enum === undefined && one.pattern === undefined
       const isScalar = ['string', 'integer', 'number', 'boolean'].includes(String(one.type))

@@ -44,6 +44,8 @@ type Content = Readonly<Record<string, unknown>>
 export class Source {
   readonly #file: string
   readonly #included: { readonly source: Source; readonly change: (value: unknown) => unknown }[] = []
+  /** Places of parts that a short form stands for, by their path. */
+  readonly #redirects = new Map<string, Path>()
   readonly #document: Document
   readonly #lines: LineCounter
 
@@ -175,8 +177,22 @@ export class Source {
 
   /** Returns an error with the place of a value or its key. */
   errorAt(path: Path, problem: string, remedy: string, at: 'key' | 'value' = 'value'): ViolinError {
-    const source = this.#sourceOf(path) ?? this
-    return source.#refuseAt(source.#offset(path, at), problem, remedy)
+    const written = this.#writtenPath(path)
+    const source = this.#sourceOf(written) ?? this
+    return source.#refuseAt(source.#offset(written, at), problem, remedy)
+  }
+
+  /** Reports errors in the part `from`, which the file does not spell out, at `to`. */
+  redirect(from: Path, to: Path): void {
+    this.#redirects.set(JSON.stringify(from), to)
+  }
+
+  #writtenPath(path: Path): Path {
+    for (let length = path.length; length > 0; length--) {
+      const to = this.#redirects.get(JSON.stringify(path.slice(0, length)))
+      if (to !== undefined) return [...to, ...path.slice(length)]
+    }
+    return path
   }
 
   /** Returns the file that defines the top-level entry of a path, such as `hosts.pc1`; this one has priority. */

@@ -86,6 +86,43 @@ hosts:
   await inside(home, 'cut/a', 'ping', '-c', '1', '-w', '30', 'b')
 })
 
+test('an interface on a cable that goes down removes the carrier of the other end', async () => {
+  await apply(
+    home,
+    `
+name: pair
+hosts:
+  a: { on: p1, driver: netns }
+  b: { on: p2, driver: uml }
+  c: { on: p1, driver: netns }
+links:
+  far: { ends: [a:eth0, b:eth0], subnet: 10.0.1.0/30 }
+  near: { ends: [a:eth1, c:eth0], subnet: 10.0.2.0/30 }
+`
+  )
+  const set = (name: string, nic: string, state: string): Promise<string> =>
+    inside(home, `pair/${name}`, 'ip', 'link', 'set', nic, state)
+  const sees = (name: string, carriers: string): Promise<string> =>
+    until(
+      `the carriers of ${name}`,
+      () => inside(home, `pair/${name}`, 'sh', '-c', 'echo $(cat /sys/class/net/eth*/carrier)'),
+      (now) => now === carriers
+    )
+  await set('a', 'eth0', 'down')
+  await sees('b', '0')
+  await set('a', 'eth0', 'up')
+  await sees('b', '1')
+  await set('b', 'eth0', 'down')
+  await sees('a', '0 1')
+  await set('b', 'eth0', 'up')
+  await set('c', 'eth0', 'down')
+  await sees('a', '1 0')
+  await inside(home, 'pair/a', 'ping', '-c', '1', '-w', '30', 'b')
+  await home.violin('link', 'down', 'pair/a:eth0', '--carrier')
+  await sees('b', '0')
+  refused(await home.runViolin(['nic', 'add', 'pair/c', '--lan', 'far']), /the cable far already has 2 ends/)
+})
+
 test('a namespace has 64 vNICs and a virtual machine 40, and each carries frames between hosts', async () => {
   const list = (length: number, item: (at: number) => string): string =>
     Array.from({ length }, (_, at) => item(at)).join()

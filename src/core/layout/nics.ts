@@ -9,6 +9,7 @@ import { ViolinError } from '../base/errors.ts'
 import type { ImageHash } from '../spec/image.ts'
 import { type Placement, resolveTopology } from './resolve.ts'
 import {
+  maxCableEnds,
   maxNicsPerEntity,
   type Spec,
   type SpecEntity,
@@ -40,6 +41,13 @@ export function addNic(spec: Spec, entity: string, newNic: NicSpec): { spec: Spe
     throw new ViolinError(
       'refused',
       `${entity} already has ${machine.nics.length} vNICs, the maximum`,
+      'remove one first'
+    )
+  const ends = spec.entities.flatMap(({ nics }) => nics.filter((nic) => nic.lan === newNic.lan))
+  if (ends.length >= maxCableEnds && spec.lans.some((one) => one.name === newNic.lan && one.cable === true))
+    throw new ViolinError(
+      'refused',
+      `the cable ${newNic.lan} already has ${maxCableEnds} ends`,
       'remove one first'
     )
   const name = freeName(machine)

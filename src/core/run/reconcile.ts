@@ -129,7 +129,7 @@ export function machineSpecOf(spec: Spec, entity: SpecEntity, macOf: MacOf): Gen
   const { files, start, services } = servicesOf(spec, entity, macOf)
   return {
     ...withoutUnknownFields(entity),
-    nics: entity.nics.map((nic) => withMtu(withoutUnknownFields(nic), spec.lans)),
+    nics: entity.nics.map((nic) => withLanSettings(withoutUnknownFields(nic), spec.lans)),
     files: [...files, ...entity.files],
     generated: files.map(({ path }) => path),
     services,
@@ -145,9 +145,9 @@ function withoutUnknownFields<T extends { readonly unknown?: unknown }>(part: T)
   return copy
 }
 
-function withMtu(nic: SpecNic, lans: readonly SpecLan[]): SpecNic {
-  const mtu = lans.find(({ name }) => name === nic.lan)?.mtu
-  return mtu === undefined ? nic : { ...nic, mtu }
+function withLanSettings(nic: SpecNic, lans: readonly SpecLan[]): SpecNic {
+  const { mtu, cable } = lans.find(({ name }) => name === nic.lan) ?? {}
+  return { ...nic, ...(mtu === undefined ? {} : { mtu }), ...(cable === undefined ? {} : { cable }) }
 }
 
 /** Returns the configuration without revoked hosts, which get no trunk, no vote and no vSwitch. */

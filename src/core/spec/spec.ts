@@ -131,6 +131,8 @@ export interface SpecNic {
   readonly link?: LinkSettings
   /** MTU of the vLAN, if it sets one. Only slices use this field; records store the MTU with the vLAN. */
   readonly mtu?: number
+  /** The vLAN is a cable. Only slices use this field. */
+  readonly cable?: true
   readonly unknown?: UnknownFields
 }
 
@@ -209,5 +211,7 @@ export interface Spec extends ViolinWords {
 export const hostsPerEntity = 3
 /** Maximum vNICs of an entity. */
 export const maxNicsPerEntity = 64
+/** Maximum vNICs on a vLAN with `cable:`. */
+export const maxCableEnds = 2
 /** Smallest MTU with which Linux runs IPv6 on an interface (RFC 8200). */
 export const minIpv6Mtu = 1_280

@@ -78,6 +78,7 @@ export interface LanWords {
   readonly mtu?: number
   readonly reliability?: 'fec'
   readonly switching?: 'central' | 'hub'
+  readonly cable?: true
 }
 
 export const lanWords: Words<LanWords> = {
@@ -106,6 +107,11 @@ export const lanWords: Words<LanWords> = {
     // Hosts before release 0.3.0 ignore it, and always switch centrally.
     format: 2,
     later: { format: hostCapabilities.labWiring.version, includes: (value) => value === 'hub' }
+  },
+  cable: {
+    type: { kind: 'flag' },
+    brief: 'It has at most two vNICs, and each loses its carrier while the other one is down',
+    format: hostCapabilities.labWiring.version
   }
 }
 

@@ -33,7 +33,9 @@ export const controlType = {
   /** The sender's own port for data (u16), if it has one (frame/paths/data-port.ts). */
   dataPort: 12,
   /** A message about the vLAN's shortcuts (core/shortcuts/message.ts). */
-  shortcut: 13
+  shortcut: 13,
+  /** One byte: 0 while an end of the cable on the sender's host is down, 1 when it is up again. */
+  cableEnd: 14
 } as const
 
 export const controlItemHeaderBytes = 7

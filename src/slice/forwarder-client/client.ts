@@ -159,6 +159,12 @@ export class ForwarderClient {
     this.#post(command.lan, { kind: 'port-link', port, link })
   }
 
+  /** Sets the state that a virtual machine reports for the interface of a port. */
+  setInterfaceState(port: number, up: boolean): void {
+    const command = this.#ports.get(port)
+    if (command !== undefined) this.#post(command.lan, { kind: 'port-interface', port, up })
+  }
+
   removePort(port: number): void {
     const command = this.#ports.get(port)
     if (command === undefined) return

@@ -12,8 +12,9 @@
  * stall-compensated clock, which excludes such time.
  */
 import type { SupersededPort } from '#core/election/ports.ts'
-import type { Instant, LanKey } from '#core/base/ids.ts'
+import type { HostKey, Instant, LanKey } from '#core/base/ids.ts'
 import { unreachable } from '#core/base/ids.ts'
+import { type ControlItem, controlType } from '#frame/trunk/control.ts'
 import { dropReason } from '#frame/drops.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { drain } from '#syscalls/eventfd.ts'
@@ -25,6 +26,7 @@ import { type ElectionFactory, type Lan, Lans } from './lans/lans.ts'
 import { allocateBuffers, type Buffers } from './base/buffers.ts'
 import type { DescriptorWatcher } from './base/port.ts'
 import { replicatedTag } from './base/replicated-frame.ts'
+import { Cables } from './lans/cables.ts'
 import { Replication } from './lans/replication.ts'
 import { type OpenPort, type PortEntry, MachinePorts } from './ports/ports.ts'
 import type { Trunk } from './trunks/trunk.ts'
@@ -61,6 +63,7 @@ export class ForwarderLoop implements DescriptorWatcher {
   readonly #lans: Lans
   readonly #replication: Replication
   readonly #ports: MachinePorts
+  readonly #cables: Cables
   readonly #captures: WorkerCaptures
   /**
    * Ports whose machine disconnected in this turn. They are closed at the end of the turn, when no code iterates over
@@ -87,7 +90,10 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#wire = start.udpFd >= 0 ? wire : null
     this.#trunks = new Trunks(start.self, this.#buffers, wire, Math.random, {
       frame: (trunk, tag, at, length) => this.#fromTrunk(trunk, tag, at, length),
-      message: (peer, item) => this.#lans.handleMessage(peer, item),
+      message: (peer, item) =>
+        item.type === controlType.cableEnd
+          ? this.#cables.receive(peer, item, this.#now)
+          : this.#lans.handleMessage(peer, item),
       alive: (peer) => this.#lans.peerAlive(peer),
       refused: (peer) => this.#lans.peerRefused(peer),
       changed: (trunk, up, fresh) => this.#trunkChanged(trunk, up, fresh),
@@ -111,6 +117,7 @@ export class ForwarderLoop implements DescriptorWatcher {
       captured: (entry, direction, at, length) =>
         this.#captures.copy(entry.captures.machine, direction, at, length)
     })
+    this.#cables = new Cables(this.#ports, (host, item) => this.#sendControl(host, item))
     this.#captures = new WorkerCaptures(this.#buffers.memory.bytes, (id) =>
       env.report({ kind: 'captured', id })
     )
@@ -165,6 +172,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#received = this.#isInboxReadable = this.#failed = false
     this.#ports.receive(this.#now)
     this.#ports.release(this.#now)
+    if (this.#now >= this.#cables.deadlineMs) this.#cables.check(this.#now)
     this.#trunks.tick()
     this.#lans.tick()
     this.#trunks.send()
@@ -178,6 +186,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     const deadline = Math.min(
       this.#ports.deadlineMs,
       this.#trunks.deadlineMs,
+      this.#cables.deadlineMs,
       this.#lans.deadlineMs + this.#stallMs,
       before + maxWaitMs
     )
@@ -203,6 +212,7 @@ export class ForwarderLoop implements DescriptorWatcher {
   #runCommands(): void {
     this.#hasCommands = false
     drain(this.#start.wakeFd)
+    this.#cables.checkSoon()
     for (;;) {
       const command = this.#env.nextCommand()
       if (command === null) return
@@ -214,7 +224,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     switch (command.kind) {
       case 'lan':
         this.#lans.configure(command)
-        return
+        return this.#cables.configure(command)
       case 'lan-remove':
         this.#removeLan(command)
         return
@@ -227,6 +237,8 @@ export class ForwarderLoop implements DescriptorWatcher {
       case 'port-link':
         this.#ports.setLink(command.port, command.link)
         return
+      case 'port-interface':
+        return this.#ports.setReportedState(command.port, command.up)
       case 'port-remove':
         this.#removePort(command.port)
         return
@@ -312,6 +324,12 @@ export class ForwarderLoop implements DescriptorWatcher {
     const ids = Array.from(this.#ports).filter((entry) => entry.lan === command.lan)
     for (const entry of ids) this.#removePort(entry.id)
     this.#lans.remove(command.lan)
+    this.#cables.remove(command.lan)
+  }
+
+  #sendControl(host: HostKey, { type, lan, body }: ControlItem): void {
+    const trunk = host === this.#start.self ? null : this.#trunks.toPeer(host)
+    if (trunk?.up === true) trunk.control.queue(type, lan, body)
   }
 
   #status(id: number): void {

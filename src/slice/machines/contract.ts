@@ -44,6 +44,8 @@ export interface MachineSetup {
   readonly tap: (namespaceFd: number | null, nic: string) => Promise<number>
   /** Returns the descriptor of a detached mount with the /sys of a network namespace. Absent: /sys stays empty. */
   readonly sysfs?: (namespaceFd: number) => Promise<number>
+  /** Reports all vNICs on cables that are down, for a driver whose ports cannot see that. */
+  readonly interfacesDown?: (nics: readonly string[]) => void
   readonly events: MachineEvents
 }
 

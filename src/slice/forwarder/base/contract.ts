@@ -79,6 +79,8 @@ export type Command =
       readonly hasShortcuts?: boolean
       /** Whether every port receives every frame. */
       readonly isHub?: boolean
+      /** Whether a port that is down removes the carrier of the other one (lans/cables.ts). */
+      readonly isCable?: boolean
       /** Whether its hosts stop their beats while it is idle (core/election/rest.ts). */
       readonly mayRest?: boolean
       /** The forwarding threads that send its frames, its own first; absent: only its own. */
@@ -99,6 +101,8 @@ export type Command =
   | { readonly kind: 'port-claim'; readonly port: number; readonly claim: number }
   /** Changes the impairments of a port's link; null: none. */
   | { readonly kind: 'port-link'; readonly port: number; readonly link: PortImpairment | null }
+  /** Sets the state of the interface in a virtual machine, which its port cannot see. */
+  | { readonly kind: 'port-interface'; readonly port: number; readonly up: boolean }
   | { readonly kind: 'port-remove'; readonly port: number }
   /**
    * Copies frames into a ring (frame/capture-ring.ts): the frames of one vNIC in both directions. If `mac` is null, it

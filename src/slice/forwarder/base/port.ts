@@ -37,6 +37,8 @@ export interface Port {
   send(arena: Arena, offset: number, length: number): boolean
   /** Sets the carrier state that the machine sees. Initially the carrier is up. */
   setCarrier?(up: boolean): void
+  /** Returns whether the machine has set its interface up. Absent: the port cannot see that. */
+  isInterfaceUp?(): boolean
   /** Ends a batch of `send` and `receive`: notifies the machine once. */
   flush(): void
   close(): void

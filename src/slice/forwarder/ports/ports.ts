@@ -49,7 +49,12 @@ export interface PortEntry {
   /** Claim under which the port is open; null: the port is closed, and frames from its machine are dropped. */
   claim: number | null
   port: Port | null
+  /** The carrier that the machine sees, and the two causes of its loss. */
   hasCarrier: boolean
+  isUnplugged: boolean
+  isOtherEndDown: boolean
+  /** The state that a virtual machine has reported for its interface. */
+  isReportedUp: boolean
   /** Whether the machine may have sent frames. */
   readable: boolean
   /** Whether frames were sent or received since the last flush. */
@@ -147,6 +152,9 @@ export class MachinePorts {
       claim: command.claim === undefined ? 0 : command.claim,
       port: null,
       hasCarrier: true,
+      isUnplugged: false,
+      isOtherEndDown: false,
+      isReportedUp: true,
       readable: false,
       touched: false,
       captures: { machine: [], lan: [] },
@@ -169,6 +177,11 @@ export class MachinePorts {
   setLink(id: number, link: PortImpairment | null): void {
     const entry = this.#byId.get(id)
     if (entry !== undefined) setLink(entry, link)
+  }
+
+  setReportedState(id: number, up: boolean): void {
+    const entry = this.#byId.get(id)
+    if (entry !== undefined) entry.isReportedUp = up
   }
 
   /** Closes a port and returns it, or null if there is none. */
@@ -402,7 +415,13 @@ function setLink(entry: PortEntry, link: PortImpairment | null): void {
   const settings: LinkImpairment = { ...noImpairment, ...link }
   entry.fromMachine.set(settings)
   entry.toMachine.set({ ...settings, seed: settings.seed === null ? null : seedFor(settings.seed, 'back') })
-  const hasCarrier = link?.carrier !== false
+  entry.isUnplugged = link?.carrier === false
+  updateCarrier(entry)
+}
+
+/** Shows the machine the carrier that results from its link and from the other end of its cable. */
+export function updateCarrier(entry: PortEntry): void {
+  const hasCarrier = !entry.isUnplugged && !entry.isOtherEndDown
   if (hasCarrier !== entry.hasCarrier) entry.port?.setCarrier?.(hasCarrier)
   entry.hasCarrier = hasCarrier
 }

@@ -5,7 +5,7 @@ import { offloadHeaderBytes } from '#frame/offload.ts'
 import { epollEvents } from '#syscalls/epoll.ts'
 import { close, errno, lastErrno, writeFrom } from '#syscalls/libc.ts'
 import { frameLengths, readFrames } from '#syscalls/read-frames.ts'
-import { setTapCarrier, supportsLongUdp, tapHeaderBytes } from '#syscalls/tap.ts'
+import { isTapUp, setTapCarrier, supportsLongUdp, tapHeaderBytes } from '#syscalls/tap.ts'
 import { type Arena, type Port, type PortEvents, type DescriptorWatcher } from '../base/port.ts'
 
 /** Length of the longest frame, offload header included. */
@@ -63,6 +63,10 @@ class TapPort implements Port {
 
   setCarrier(up: boolean): void {
     setTapCarrier(this.#fd, up)
+  }
+
+  isInterfaceUp(): boolean {
+    return isTapUp(this.#fd)
   }
 
   flush(): void {

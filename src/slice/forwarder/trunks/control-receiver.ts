@@ -34,6 +34,7 @@ export function handleControl(
     switch (type) {
       case controlType.election:
       case controlType.shortcut:
+      case controlType.cableEnd:
         handleLanItem(item)
         break
       case controlType.probe:

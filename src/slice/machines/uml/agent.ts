@@ -4,7 +4,8 @@
  *
  *     to the guest    exec ID IN OUT ERR │ terminal ID PORT │ signal ID HUP │ hosts BYTES │ change BYTES │ halt
  *                     (after `hosts` and `change` follow the bytes of /etc/hosts or of a script)
- *     from the guest  up │ ready WARNINGS │ failed REASON │ started ID │ exit ID STATUS │ taken STATUS REASON
+ *     from the guest  up │ ready WARNINGS │ failed REASON │ started ID │ exit ID STATUS │ taken STATUS REASON │
+ *                     down NICS
  */
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
@@ -19,6 +20,8 @@ export interface AgentEvents {
   /** The process of a session has opened its ports. */
   started(session: string): void
   exit(session: string, status: number): void
+  /** These vNICs on cables are down, and all others up. */
+  down?(nics: readonly string[]): void
   /** The control port was closed, or the guest violated the protocol. */
   disconnected(reason: string): void
 }
@@ -141,6 +144,8 @@ export class Agent {
         return this.#events.started(first)
       case 'exit':
         return this.#events.exit(first, statusOf(second))
+      case 'down':
+        return this.#events.down?.(line.split(' ').slice(1))
       case 'taken':
         return this.#resolveReply?.({
           status: statusOf(first),

@@ -34,7 +34,7 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   const { entity } = input
   const scripts = [
     text('violin/hostname', `${entity.name}\n`),
-    text('violin/network', namingScript(input) + networkScript(entity)),
+    text('violin/network', namingScript(input) + networkScript(entity) + cableScript(entity)),
     text('violin/env', environmentScript(entity, input.program))
   ]
   if (entity.start !== undefined) scripts.push(text('violin/start', entity.start))
@@ -83,6 +83,39 @@ export function namingScript({ entity, macs }: Pick<ArchiveInput, 'entity' | 'ma
   for (const [index, { name }] of entity.nics.entries())
     lines.push(`name ${quote(macs.get(name) ?? '')} ${quote(name)} aside${index}`)
   return `${lines.join('\n')}\n`
+}
+
+/** Interval at which a virtual machine checks its interfaces on cables. Busybox cannot wait for their changes. */
+const cableCheckMs = 100
+
+/**
+ * Returns a script that replaces the process which reports the interfaces that are down: a virtio device cannot see that.
+ * The process uses only builtins, and a machine without cables has none.
+ */
+export function cableScript({ nics }: Pick<SpecEntity, 'nics'>): string {
+  const names = nics.flatMap(({ name, cable }) => (cable === true ? [quote(name)] : []))
+  const stop = `
+if [ -e /run/violin/cables.pid ]; then kill "$(cat /run/violin/cables.pid)" || :; rm /run/violin/cables.pid; fi
+`
+  if (names.length === 0) return stop
+  return `${stop}[ -p /run/violin/idle ] || mkfifo /run/violin/idle
+(
+  set +e
+  reported=unknown
+  while :; do
+    down=
+    for name in ${names.join(' ')}; do
+      flags=1
+      read -r flags <"/sys/class/net/$name/flags"
+      [ $((flags & 1)) = 1 ] || down="$down $name"
+    done
+    [ "$down" = "$reported" ] || echo "down$down" >/run/violin/out
+    reported=$down
+    read -r -t ${cableCheckMs / 1_000} _
+  done
+) <>/run/violin/idle >/dev/null 2>&1 3>&- &
+echo $! >/run/violin/cables.pid
+`
 }
 
 function environmentScript(entity: SpecEntity, program: ImageProgram | null): string {

@@ -22,7 +22,7 @@ import { imageFolder, imageProgram, type Machine, type MachineSetup, type StartM
 import { changeScript, hostsFile } from '../guest-setup.ts'
 import { programStopMs } from '../program-script.ts'
 import { Agent, type AgentEvents } from './agent.ts'
-import { entityArchive, namingScript } from './archive.ts'
+import { cableScript, entityArchive, namingScript } from './archive.ts'
 import { useConsoles, type ConsoleWorkerRef } from './consoles.ts'
 import { writeInitrd } from './initrd.ts'
 import { type Jail, jailSockets, startJail } from './jail.ts'
@@ -205,6 +205,7 @@ class UmlMachine implements Machine {
       failed: (reason) => this.#fail(reason),
       started: (session) => this.#sessions?.started(session),
       exit: (session, status) => this.#sessions?.exited(session, status),
+      down: (nics) => this.#setup.interfacesDown?.(nics),
       disconnected: (reason) => this.#failSoon(reason)
     }
   }
@@ -261,7 +262,7 @@ class UmlMachine implements Machine {
     }
     const plugged = added.map(({ name }) => bindCommand('bind', this.#devices.get(name) as number))
     const naming = namingScript({ entity: { ...entity, nics: added }, macs })
-    await this.#agent.change(plugged.join('') + naming + changeScript(before, entity))
+    await this.#agent.change(plugged.join('') + naming + changeScript(before, entity) + cableScript(entity))
     this.#entity = entity
   }
 

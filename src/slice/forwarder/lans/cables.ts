@@ -1,0 +1,89 @@
+/**
+ * The cables of a worker: vLANs on which a port loses its carrier while the other one is down. A host notifies the other
+ * hosts of the cable while its end is down. These notices expire, so a lost datagram or host leaves no carrier off.
+ */
+import type { HostKey, LanKey } from '#core/base/ids.ts'
+import { type ControlItem, controlType } from '#frame/trunk/control.ts'
+import type { Command } from '../base/contract.ts'
+import { type PortEntry, updateCarrier } from '../ports/ports.ts'
+
+/** Interval at which the ends are checked: a TAP has no notification for an interface that goes down. */
+export const cableCheckMs = 50
+/** Interval at which a host repeats that its end is down, and the time for which that is valid. */
+const repeatMs = 1_000
+export const cableNoticeMs = 5_000
+
+interface Cable {
+  readonly hosts: ReadonlySet<HostKey>
+  /** The hosts whose end is down, with the expiry of their notice. */
+  readonly downUntil: Map<HostKey, number>
+  /** Time of the next notice; Infinity: no end on this host is down. */
+  repeatAtMs: number
+}
+
+export class Cables {
+  /** Time of the next {@link check}; Infinity: there is no cable. */
+  deadlineMs = Infinity
+  readonly #ports: Iterable<PortEntry>
+  readonly #send: (host: HostKey, item: ControlItem) => void
+  readonly #byKey = new Map<LanKey, Cable>()
+
+  constructor(ports: Iterable<PortEntry>, send: (host: HostKey, item: ControlItem) => void) {
+    this.#ports = ports
+    this.#send = send
+  }
+
+  configure({ lan, isCable, members }: Extract<Command, { kind: 'lan' }>): void {
+    if (isCable !== true) return this.remove(lan)
+    const { downUntil = new Map<HostKey, number>(), repeatAtMs = Infinity } = this.#byKey.get(lan) ?? {}
+    this.#byKey.set(lan, { hosts: new Set(members), downUntil, repeatAtMs })
+    this.checkSoon()
+  }
+
+  remove(lan: LanKey): void {
+    if (!this.#byKey.delete(lan)) return
+    for (const entry of this.#ports) if (entry.lan === lan) setOtherEnd(entry, false)
+  }
+
+  /** Handles a notice; ignores those of hosts that are not members of the cable. */
+  receive(from: HostKey, { lan, body }: ControlItem, nowMs: number): void {
+    const cable = this.#byKey.get(lan as LanKey)
+    if (cable?.hosts.has(from) !== true) return
+    if (body[0] === 0) cable.downUntil.set(from, nowMs + cableNoticeMs)
+    else cable.downUntil.delete(from)
+    this.checkSoon()
+  }
+
+  checkSoon(): void {
+    if (this.#byKey.size > 0) this.deadlineMs = -Infinity
+  }
+
+  /** Reads the state of all ends, sets their carriers, and sends the notices that are due. */
+  check(nowMs: number): void {
+    this.deadlineMs = this.#byKey.size === 0 ? Infinity : nowMs + cableCheckMs
+    const portsOf = Map.groupBy(this.#ports, ({ lan }) => lan)
+    for (const [lan, cable] of this.#byKey) {
+      const ends = portsOf.get(lan) ?? []
+      const down = ends.filter(isDown)
+      for (const [host, untilMs] of cable.downUntil) if (untilMs <= nowMs) cable.downUntil.delete(host)
+      for (const end of ends)
+        setOtherEnd(end, cable.downUntil.size > 0 || down.some((other) => other !== end))
+      const hasDownEnd = down.length > 0
+      const hadDownEnd = cable.repeatAtMs !== Infinity
+      if (hasDownEnd === hadDownEnd && nowMs < cable.repeatAtMs) continue
+      cable.repeatAtMs = hasDownEnd ? nowMs + repeatMs : Infinity
+      const body = Uint8Array.of(hasDownEnd ? 0 : 1)
+      for (const host of cable.hosts) this.#send(host, { type: controlType.cableEnd, lan, body })
+    }
+  }
+}
+
+/** A closed port does not count: its machine still boots, or runs on another host now. */
+function isDown({ claim, isUnplugged, isReportedUp, port }: PortEntry): boolean {
+  return claim !== null && (isUnplugged || !(port?.isInterfaceUp?.() ?? isReportedUp))
+}
+
+function setOtherEnd(entry: PortEntry, isOtherEndDown: boolean): void {
+  entry.isOtherEndDown = isOtherEndDown
+  updateCarrier(entry)
+}
