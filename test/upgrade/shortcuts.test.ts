@@ -1,8 +1,9 @@
 /** A host of release 0.2.0 knows no shortcuts, and shares vLANs with hosts that use them. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
+import type { Outcome } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
-import { apply, inside, nearMs, remove, show } from '../e2e/world.ts'
+import { apply, inside, nearMs, refused, remove, show, succeeded, until } from '../e2e/world.ts'
 import { buildRelease } from './release.ts'
 
 const release = buildRelease('0.2.0')
@@ -45,4 +46,24 @@ test('frames of an older host pass the vSwitch, while the other hosts use a shor
 
 test('all frames pass a vSwitch of the older release', async () => {
   assert.deepEqual(await shortcutsWith('old'), [])
+})
+
+test('a hub is refused for an older host, and a slice of that release is a warning after the upgrade', async () => {
+  const input = (switching: string): string => `
+name: hub
+driver: netns
+lans: { lan1: { subnet: 10.0.0.0/24, switching: ${switching} } }
+hosts: { a: { lan: lan1, on: old }, b: { lan: lan1, on: p1 } }
+`
+  const applyHub = (): Promise<Outcome> => user.runViolin(['apply', '-'], { input: input('hub') })
+  await apply(user, input('direct'))
+  await inside(user, 'hub/a', 'touch', '/tmp/mark')
+  refused(await applyHub(), /old .*`switching: hub` of lan1/)
+  const old = lab.host('old')
+  await old.stopDaemon()
+  old.program = user.program
+  await old.startDaemon()
+  const { stderr } = succeeded(await until('the upgrade', applyHub, ({ status }) => status === 0))
+  assert.match(stderr, /an older release started hub on this host, and does not know `switching: hub`/)
+  await inside(user, 'hub/a', 'ls', '/tmp/mark')
 })

@@ -428,6 +428,7 @@ export class Reconciler {
     // Wait until doors are closed before reporting the version as applied, because peers rely on that.
     await this.#parts.doors.waitIdle(violin)
     running.part = part
+    running.gap = slice.describeGap(part)
     const toRun = this.#parts.claims.entities(violin)
     for (const name of running.entities.keys())
       if (!part.entities.some((entity) => entity.name === name) && !toRun.has(name))
@@ -436,7 +437,7 @@ export class Reconciler {
       if (!part.lans.some((lan) => lan.name === name)) running.switches.delete(name)
     // The answer arrives as an event, in order with the slice's other events.
     await slice.call('status', {})
-    running.error = slice.describeGap(part)
+    running.error = ''
     this.violins.changed(violin)
   }
 }

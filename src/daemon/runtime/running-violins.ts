@@ -15,6 +15,8 @@ export interface Running {
   readonly switches: Map<string, SwitchStatus>
   /** Reason why the slice does not run; empty: the slice runs. */
   error: string
+  /** Describes a setting that the slice's older release ignores; absent or empty: there is none. */
+  gap?: string
 }
 
 export class RunningViolins {

@@ -172,11 +172,17 @@ export class Statuses {
       holds: this.#records.view.violins.get(violin)?.version ?? 0,
       runs: running === null ? null : (running.part?.version ?? 0),
       trouble: this.#records.clockIsWrong ? clockIsWrong : (running?.error ?? ''),
-      entities: this.#reconciler.violins.entities(violin),
+      entities: this.#reconciler.violins
+        .entities(violin)
+        .map((entity) => withWarning(entity, running?.gap ?? '')),
       switches: [...(running?.switches.values() ?? [])]
     }
     return { ...content, digest: hex(crypto.sha256(encodeJson(content)).subarray(0, 8)) }
   }
+}
+
+function withWarning(entity: EntityStatus, warning: string): EntityStatus {
+  return warning === '' ? entity : { ...entity, warnings: [warning, ...(entity.warnings ?? [])] }
 }
 
 const clockIsWrong =
