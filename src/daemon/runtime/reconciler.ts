@@ -29,6 +29,7 @@ import type { Doors } from '../doors/doors.ts'
 import type { Host } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'
 import { RunStatePublisher } from './run-state-publisher.ts'
+import { describeSliceGap } from '../slices/legacy-spec.ts'
 import type { SliceMessage } from '../slices/connection.ts'
 import { RunningViolins } from './running-violins.ts'
 import type { Slices } from '../slices/slices.ts'
@@ -428,7 +429,7 @@ export class Reconciler {
     // Wait until doors are closed before reporting the version as applied, because peers rely on that.
     await this.#parts.doors.waitIdle(violin)
     running.part = part
-    running.gap = slice.describeGap(part)
+    running.gap = describeSliceGap(slice, part)
     const toRun = this.#parts.claims.entities(violin)
     for (const name of running.entities.keys())
       if (!part.entities.some((entity) => entity.name === name) && !toRun.has(name))

@@ -12,6 +12,7 @@ import {
   natPath,
   rulesPath
 } from '#core/routing/config-paths.ts'
+import { labWiringWords } from '#core/records/format/versions.ts'
 import { frrDaemons } from '#core/routing/frr.ts'
 import { natCommands } from '#core/routing/nat.ts'
 import { clickStart, latin1Text } from '#core/routing/services.ts'
@@ -20,6 +21,17 @@ import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 /** Returns the spec as a daemon of release 0.1.0 sends it. */
 export function legacySpec(spec: SliceSpec): SliceSpec {
   return { ...spec, entities: spec.entities.map(legacyEntity) }
+}
+
+/** Describes a setting of the desired state that the release of a slice cannot run; empty: there is none. */
+export function describeSliceGap(
+  slice: { supports(capability: 'labWiring'): boolean | null },
+  spec: SliceSpec
+): string {
+  const [word] = labWiringWords(spec)
+  return word !== undefined && slice.supports('labWiring') === false
+    ? `an older release started ${spec.name} on this host, and does not know ${word}; delete ${spec.name} and apply it again`
+    : ''
 }
 
 function legacyEntity({

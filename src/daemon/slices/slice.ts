@@ -6,7 +6,6 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import { unmountScratch } from '#syscalls/sysfs.ts'
-import { labWiringWords } from '#core/records/format/versions.ts'
 import { sliceCapabilities, type SliceCapability } from '#core/spec/capabilities.ts'
 import { contractVersion, type SliceMethods, type SliceSpec } from '#slice/contract.ts'
 import type { SliceEvent, SliceStatus, KeyShare } from '#slice/status.ts'
@@ -83,14 +82,6 @@ export class Slice {
   /** Returns whether the slice's release has a capability. Null: the daemon reconnects, and does not know. */
   supports(capability: SliceCapability): boolean | null {
     return this.#hello === null ? null : this.#hello[sliceCapabilities[capability].flag] === true
-  }
-
-  /** Describes a setting of the desired state that the slice's release cannot run; empty: there is none. */
-  describeGap(spec: SliceSpec): string {
-    const [word] = this.supports('labWiring') === false ? labWiringWords(spec) : []
-    return word === undefined
-      ? ''
-      : `an older release started ${spec.name} on this host, and does not know ${word}; delete ${spec.name} and apply it again`
   }
 
   /** Whether the slice is being removed, or its connection is closed for good. */
