@@ -11,6 +11,7 @@ import type { RecordSet } from '#core/records/set.ts'
 import { isPostdated } from '#core/records/republish.ts'
 import { type MeshView, viewRecords } from '#core/records/view.ts'
 import { isRevoking } from '#core/records/revocation/revocations.ts'
+import { revocationEnd } from '#core/records/renewal.ts'
 import type { Connections, Daemon, Gossip, Host, Joining, Repair, ViolinOwner, World } from './contract.ts'
 import { Disk } from './disk.ts'
 import { type VirtualSigner, virtualCrypto } from './keys.ts'
@@ -186,7 +187,7 @@ export class VirtualDaemon implements Daemon {
       kind: 'revocation',
       version: (this.set.get('revocation', signer.publicKey, target.subject)?.version ?? 0) + 1,
       issuedAt: this.wallNow,
-      expiresAt: (target.endsAt + 24 * 3600_000) as WallTime,
+      expiresAt: revocationEnd(target, this.wallNow),
       body: { key: target.subject, andBelow: false, target: target.links },
       chain
     })

@@ -24,7 +24,7 @@ test('a stranger that joined as a member cannot invite, or run anything on a hos
   await cloud.stopDaemon()
   await cloud.startDaemon()
   await lab.waitUntilConverged()
-  refused(await laptop.runViolin(['invite']), /only admins can invite/)
+  refused(await laptop.runViolin(['invite']), /only an admin can invite; run this on office/)
   const tried = await laptop.runViolin(['apply', '-', '--timeout', '5s'], {
     input: topology('foreign', 'cloud')
   })

@@ -24,7 +24,7 @@ function records(store: Awaited<ReturnType<typeof openStore>>): Records {
     self,
     store,
     // The keys of the tests are valid for one day.
-    wallNow: () => (host.chain.endsAt - 300 * dayMs) as WallTime,
+    wallNow: () => (host.ownerChain.endsAt - 300 * dayMs) as WallTime,
     eventLog: { add: (kind) => void loggedEvents.push(kind) },
     log: silentLog
   })

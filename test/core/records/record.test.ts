@@ -289,7 +289,7 @@ test('rejects specs with invalid fields', () => {
     { nics: [{ name: 'eth0', lan: 'lan1', ips: ['192.168.1.2'] }] },
     { nics: [{ name: 'a-name-of-16-abc', lan: 'lan1', ips: [] }] },
     { nics: Array.from({ length: 2 }, () => ({ name: 'eth0', lan: 'lan1', ips: [] })) },
-    { nics: Array.from({ length: 17 }, (_, i) => ({ name: `eth${i}`, lan: 'lan1', ips: [] })) },
+    { nics: Array.from({ length: 65 }, (_, i) => ({ name: `eth${i}`, lan: 'lan1', ips: [] })) },
     { nics: [{ name: 'eth0', lan: 'lan1', ips: [], link: {} }] },
     { nics: [{ name: 'eth0', lan: 'lan1', ips: [], link: { delayUs: 10_000_001 } }] },
     { nics: [{ name: 'eth0', lan: 'lan1', ips: [], link: { delayUs: 0.5 } }] },

@@ -317,7 +317,7 @@ test('the error for a missing role names the role, the owners and a way to recov
   )
   assert.match(
     text('revoked', 'unreachable'),
-    /o0 \(revoked\) and o1 \(unreachable\); start o1 .*, or restore /
+    /o0 \(revoked\) and o1 \(unreachable\); start o1 .*, or run `violin restore FILE` /
   )
   assert.match(text('revoked', 'left'), /o1, which left the mesh; restore .*violin refuse lab$/)
 })
