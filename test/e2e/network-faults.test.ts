@@ -1,6 +1,7 @@
 /** A private network mends itself after the faults that months of use bring. */
 import assert from 'node:assert/strict'
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { NetworkShow } from '#api/results.ts'
@@ -140,7 +141,11 @@ test('the successor of a revoked host gets its name and its address', async () =
     () => shown(h2),
     ({ members }) => members.length === 2
   )
-  assert.doesNotMatch(readFileSync(hostsFile(h2), 'utf8'), /h3/)
+  await until(
+    'a hosts file without h3',
+    () => readFile(hostsFile(h2), 'utf8'),
+    (text) => !text.includes('h3')
+  )
   await joinByInvite(h3, h1)
   const { name, address } = (await shown(h3)).members.find(({ self }) => self) ?? {}
   assert.deepEqual([name, address], ['h3', '10.84.3.3'])
