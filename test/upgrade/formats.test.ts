@@ -46,7 +46,8 @@ test('records of release 0.2.0 run after an upgrade and a reboot, and its hosts 
   for (const host of lab.hosts) host.program = release.program
   await lab.foundMesh()
   await apply(h1, topology('old', 8080))
-  const before = await contentOf(h1, 'old')
+  // The upgraded owner signs the record once more, so that it no longer expires.
+  const before = { ...(await contentOf(h1, 'old')), version: 2 }
 
   await h1.killAll()
   h1.program = violinProgram()
