@@ -319,5 +319,8 @@ test('the error for a missing role names the role, the owners and a way to recov
     text('revoked', 'unreachable'),
     /o0 \(revoked\) and o1 \(unreachable\); start o1 .*, or run `violin restore FILE` /
   )
-  assert.match(text('revoked', 'left'), /o1, which left the mesh; restore .*violin refuse lab$/)
+  assert.match(
+    text('revoked', 'left'),
+    /o1, which left the mesh; run `violin restore FILE` .*violin refuse lab$/
+  )
 })
