@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
-import type { ListRow } from '#api/results.ts'
+import type { HostRow, ListRow } from '#api/results.ts'
 import type { LabHost, Outcome } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { apply, nearMs, refused, remove, show, succeeded, until } from './world.ts'
@@ -154,4 +154,21 @@ test('a file without the root key, written without a daemon, passes on all owner
   await wipe(h1)
   await h1.violin('network', 'join', invite, '--name', 'h5', '--via', h3.address)
   await reaches(h1, '10.84.3.3')
+})
+
+test('a restored host has the name that it got after its backup', async () => {
+  await h1.violin('backup', file, '--force')
+  await h1.violin('rename', 'five')
+  const names = async (host: LabHost): Promise<string[]> =>
+    ((await host.json('hosts')) as HostRow[]).map(({ name }) => name)
+  await until(
+    'the new name',
+    () => names(h3),
+    (all) => all.includes('five')
+  )
+  await wipe(h1)
+  await h1.violin('restore', file)
+  const hostFile = (): Promise<string> =>
+    Promise.resolve(readFileSync(join(h1.folder, 'identity', 'host.json'), 'utf8'))
+  await until('the stored name', hostFile, (text) => text.includes('"five"'))
 })

@@ -5,6 +5,7 @@
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { PublicKey } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
+import type { Host } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'
 
 /** Delay before this host publishes its record again. Relays forward no faster (`msPerAuthorRecord`). */
@@ -86,4 +87,22 @@ export function watchDuplicateIdentity({
     unlisten()
     if (timer !== null) clearTimeout(timer)
   }
+}
+
+/**
+ * Gives a restored host the name that it got after its backup, because its private networks use that name. Runs until
+ * the returned function is called.
+ */
+export function followFormerName(host: Host, records: Records, log: Log): () => void {
+  const { name: storedName, host: key } = host.identity
+  const startedAt = records.now
+  return records.onChange((changed) => {
+    const own = records.set.get('host', key.publicKey, '')
+    if (own === null || !changed.includes(own) || own.issuedAt >= startedAt) return
+    // A name that the operator chose since this daemon's start stays.
+    if (own.body.name === storedName || host.identity.name !== storedName) return
+    host
+      .rename(own.body.name)
+      .catch((error: unknown) => log.warn('former name not stored', { reason: errorData(error).message }))
+  })
 }

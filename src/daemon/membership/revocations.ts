@@ -103,7 +103,7 @@ export class Revocations {
         `this host knows no host and no VIOLIN of ${owner}`,
         'run this on a host that runs one of them, or revoke its host: violin revoke HOST'
       )
-    const revoker = await this.#revoker(chain ?? hostChain ?? null, `the host of ${name}`)
+    const revoker = await this.#revoker(chain ?? hostChain ?? null, name)
     await records.publish(draftRevocation({ key: owner, chain, andBelow: false }, revoker), revoker.signer)
     eventLog.add('owner-revoked', null, `${name} was revoked`)
     return chain !== null
