@@ -130,6 +130,17 @@ export const announceFlag = {
     brief: 'Address at which others reach this host through a NAT, as 203.0.113.5:4780'
   }
 } as const
+export const viaFlag = {
+  via: {
+    kind: 'parsed',
+    parse: (text: string): string => text,
+    optional: true,
+    variadic: true,
+    placeholder: 'ADDRESS',
+    brief: 'Address of a member to ask before those of the invite'
+  }
+} as const
+
 export const nameFlag = {
   name: {
     kind: 'parsed',

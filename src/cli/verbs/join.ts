@@ -6,7 +6,7 @@ import { runDaemonTask } from '../base/program.ts'
 import { isStartedBySystemd } from '../base/systemd.ts'
 import { startNewHost } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
-import { jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from './common.ts'
+import { viaFlag, jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from './common.ts'
 
 interface Flags extends NewHostFlags {
   readonly via?: readonly string[]
@@ -18,14 +18,7 @@ export const join: Command<Context> = buildCommand<Flags, [token?: string], Cont
   parameters: {
     flags: {
       ...newHostFlags,
-      via: {
-        kind: 'parsed',
-        parse: (text: string): string => text,
-        optional: true,
-        variadic: true,
-        placeholder: 'ADDRESS',
-        brief: 'Address of a member to ask before those of the invite'
-      },
+      ...viaFlag,
       id: {
         kind: 'boolean',
         optional: true,

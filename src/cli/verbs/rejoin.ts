@@ -5,7 +5,7 @@ import { confirm, type Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { startDaemon, stopDaemon } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
-import { jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags, yesFlag } from './common.ts'
+import { viaFlag, jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags, yesFlag } from './common.ts'
 
 interface Flags extends NewHostFlags {
   readonly via?: readonly string[]
@@ -21,14 +21,7 @@ export const rejoin: Command<Context> = buildCommand<Flags, [token: string], Con
   parameters: {
     flags: {
       ...newHostFlags,
-      via: {
-        kind: 'parsed',
-        parse: String,
-        optional: true,
-        variadic: true,
-        placeholder: 'ADDRESS',
-        brief: 'Address of a member to ask before those of the invite'
-      },
+      ...viaFlag,
       ...yesFlag,
       ...jsonFlag
     },
