@@ -4,6 +4,7 @@ import { join as joinPath } from 'node:path'
 import { test } from 'node:test'
 import { rootKeyFile } from '#daemon/local/identity.ts'
 import { joinMesh } from '#daemon/membership/founding.ts'
+import { type RecordChange, RecordStore } from '#daemon/records/record-store.ts'
 import { collect, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
 
 type Three = [TestHost, TestHost, TestHost]
@@ -91,4 +92,17 @@ test('the revocation of an admin names the hosts that it revoked, and with `undo
     [founder, member],
     () => connected(founder, member) && isOut(member, thief) && !isOut(member, member)
   )
+})
+
+test('a revocation and its handover take effect together, or not at all', async (t) => {
+  await using stack = new AsyncDisposableStack()
+  const [founder, member] = (await meshOf(names.slice(0, 2), stack)) as [TestHost, TestHost]
+  // The disk has room for the revocation, but not for the handover.
+  t.mock.method(RecordStore.prototype, 'writeDurably', (changes: readonly RecordChange[]) =>
+    changes.some(({ key }) => key.startsWith('handover '))
+      ? Promise.reject(new Error('no space'))
+      : Promise.resolve()
+  )
+  await assert.rejects(founder.revocations.revoke('purdue'), /no space/)
+  assert.ok(!isOut(founder, member))
 })

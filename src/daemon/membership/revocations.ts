@@ -77,7 +77,7 @@ export class Revocations {
     const warnings = revocationWarnings(this.#parts, next, { key, chain, name }, drafts)
     const revoked = { id, name, isKnown: chain !== null, others, warnings }
     if (dryRun) return revoked
-    for (const draft of drafts) await records.publish(draft, revoker.signer)
+    await records.publishTogether(drafts, revoker.signer)
     eventLog.add('revoked', null, describeRevocation(revoked, andBelow))
     return revoked
   }

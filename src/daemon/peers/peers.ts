@@ -49,6 +49,8 @@ export class Peers {
   readonly coordinates: Coordinates
   readonly #self: HostId
   readonly #dialling = new Map<HostId, Promise<void>>()
+  /** Non-members whose connections are being closed, so that each is reported once. */
+  readonly #closing = new Set<HostId>()
   readonly #liveness: LivenessMonitor
   readonly #dialledAt = new Map<HostId, number>()
   /** Names of hosts revoked since this daemon's start. */
@@ -224,7 +226,7 @@ export class Peers {
    * connect again.
    */
   #disconnectNonMembers(): void {
-    const members = this.#options.mesh.members()
+    const members = this.#options.mesh.members().filter((peer) => !this.#closing.has(peer))
     const { membership, view } = this.#options.records
     const revoked = membership.revokedAmong(members)
     for (const peer of members) {
@@ -237,11 +239,13 @@ export class Peers {
       } else if (this.#hasLapsed(peer))
         this.#options.eventLog.add('host-lapsed', null, `the membership of ${name} expired`)
       else continue
+      this.#closing.add(peer)
       this.#options.mesh
         .hangUp(peer)
         .catch((error: unknown) =>
           this.#options.log.debug('closing a connection failed', { peer, reason: errorData(error).message })
         )
+        .finally(() => this.#closing.delete(peer))
     }
   }
 

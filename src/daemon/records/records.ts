@@ -297,6 +297,14 @@ export class Records {
     return record
   }
 
+  /** As {@link publish}, for revocations and handovers that belong together: all of them take effect, or none. */
+  async publishTogether(drafts: readonly RecordDraft[], signer: Signer): Promise<void> {
+    const records = drafts.map((draft) => this.sign(draft, signer))
+    await this.#store.writeDurably(records.map((record) => ({ key: storeKey(record), value: record.bytes })))
+    await this.add(records.map(({ bytes }) => bytes))
+    for (const record of records) await this.#gossip.publish(record)
+  }
+
   /** Returns the result of merging a record of this host. Throws if it was rejected. */
   #assertAccepted({ kind }: RecordDraft, merged: MergeResult): Extract<MergeResult, { verdict: 'accepted' }> {
     if (merged.verdict === 'accepted') return merged
