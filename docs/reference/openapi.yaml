@@ -2337,6 +2337,13 @@ components:
                   type: string
                   minLength: 1
                   maxLength: 256
+              assigns:
+                maxItems: 128
+                type: array
+                items:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
               nics:
                 maxItems: 64
                 type: array
@@ -2539,6 +2546,400 @@ components:
               - env
               - files
             additionalProperties: false
+        former:
+          type: object
+          properties:
+            lans:
+              maxItems: 1024
+              type: array
+              items:
+                type: object
+                properties:
+                  name:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                  subnet:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                  ipv6:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                  mtu:
+                    type: integer
+                    minimum: 576
+                    maximum: 9000
+                  reliability:
+                    type: string
+                    enum:
+                      - fec
+                  switching:
+                    type: string
+                    enum:
+                      - central
+                  services:
+                    type: object
+                    propertyNames:
+                      type: string
+                      enum:
+                        - dhcp
+                        - dns
+                        - ra
+                    additionalProperties:
+                      type: string
+                      maxLength: 256
+                  vswitch:
+                    maxItems: 64
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  gateway:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                required:
+                  - name
+                  - vswitch
+                additionalProperties: false
+            entities:
+              maxItems: 1024
+              type: array
+              items:
+                type: object
+                properties:
+                  name:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                  kind:
+                    type: string
+                    enum:
+                      - host
+                      - router
+                      - jetway
+                  driver:
+                    type: string
+                    enum:
+                      - uml
+                      - netns
+                      - tap
+                  image:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                  memoryMiB:
+                    type: integer
+                    minimum: 1
+                    maximum: 1048576
+                  limitsPrograms:
+                    type: boolean
+                  on:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                  after:
+                    maxItems: 4096
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  near:
+                    maxItems: 4096
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  apart:
+                    maxItems: 4096
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  restart:
+                    type: string
+                    enum:
+                      - failover
+                      - on-failure
+                      - never
+                  keep:
+                    type: boolean
+                    const: true
+                  snapshotSeconds:
+                    type: integer
+                    minimum: 10
+                    maximum: 604800
+                  routing:
+                    type: string
+                    enum:
+                      - none
+                      - static
+                      - ospf
+                      - bgp
+                      - rip
+                      - isis
+                  multicast:
+                    type: string
+                    enum:
+                      - pim
+                  nat:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                  rules:
+                    maxItems: 64
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        from:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                        to:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                        proto:
+                          type: string
+                          enum:
+                            - tcp
+                            - udp
+                            - icmp
+                        port:
+                          type: integer
+                          minimum: 1
+                          maximum: 65535
+                        via:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                      required:
+                        - via
+                      additionalProperties: false
+                  anycast:
+                    maxItems: 16
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  assigns:
+                    maxItems: 128
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  nics:
+                    maxItems: 16
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        name:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                        lan:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                        ip:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                        ipv6:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                        link:
+                          type: object
+                          properties:
+                            delayUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            jitterUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            lossPpm:
+                              type: integer
+                              minimum: 0
+                              maximum: 1000000
+                            duplicatePpm:
+                              type: integer
+                              minimum: 0
+                              maximum: 1000000
+                            reorderPpm:
+                              type: integer
+                              minimum: 0
+                              maximum: 1000000
+                            rateBps:
+                              type: integer
+                              minimum: 0
+                              maximum: 100000000000
+                            queueFrames:
+                              type: integer
+                              minimum: 0
+                              maximum: 4096
+                            seed:
+                              type: integer
+                              minimum: 0
+                              maximum: 4294967295
+                            down:
+                              type: boolean
+                              const: true
+                          additionalProperties: false
+                      required:
+                        - name
+                        - lan
+                      additionalProperties: false
+                  env:
+                    type: object
+                    propertyNames:
+                      type: string
+                      maxLength: 256
+                    additionalProperties:
+                      type: string
+                      maxLength: 65536
+                  files:
+                    maxItems: 256
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        path:
+                          type: string
+                          maxLength: 4096
+                        mode:
+                          type: integer
+                          minimum: 0
+                          maximum: 4095
+                        data:
+                          type: string
+                          maxLength: 1048576
+                          format: base64
+                          contentEncoding: base64
+                          pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                      required:
+                        - path
+                        - mode
+                        - data
+                      additionalProperties: false
+                  run:
+                    type: string
+                    maxLength: 65536
+                  written:
+                    type: object
+                    properties:
+                      files:
+                        maxItems: 256
+                        type: array
+                        items:
+                          type: object
+                          properties:
+                            path:
+                              type: string
+                              maxLength: 4096
+                            mode:
+                              type: integer
+                              minimum: 0
+                              maximum: 4095
+                            data:
+                              type: string
+                              maxLength: 1048576
+                              format: base64
+                              contentEncoding: base64
+                              pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                          required:
+                            - path
+                            - mode
+                            - data
+                          additionalProperties: false
+                      run:
+                        type: string
+                        maxLength: 65536
+                      memoryMiB:
+                        type: integer
+                        minimum: 1
+                        maximum: 1048576
+                    additionalProperties: false
+                  container:
+                    type: object
+                    properties:
+                      entrypoint:
+                        maxItems: 256
+                        type: array
+                        items:
+                          type: string
+                          maxLength: 32768
+                      command:
+                        maxItems: 256
+                        type: array
+                        items:
+                          type: string
+                          maxLength: 32768
+                      user:
+                        type: string
+                        minLength: 1
+                        maxLength: 256
+                      services:
+                        type: string
+                        enum:
+                          - none
+                    additionalProperties: false
+                  click:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                  jetway:
+                    type: object
+                    properties:
+                      mode:
+                        type: string
+                        enum:
+                          - nat
+                          - bridge
+                          - ports
+                      bridge:
+                        type: string
+                        maxLength: 15
+                      ports:
+                        minItems: 1
+                        maxItems: 64
+                        type: array
+                        items:
+                          type: string
+                          minLength: 1
+                          maxLength: 256
+                      enabled:
+                        type: boolean
+                    required:
+                      - mode
+                      - bridge
+                    additionalProperties: false
+                required:
+                  - name
+                  - kind
+                  - driver
+                  - image
+                  - memoryMiB
+                  - nics
+                  - env
+                  - files
+                additionalProperties: false
+          required:
+            - lans
+            - entities
+          additionalProperties: false
         rendezvous:
           type: string
           minLength: 1

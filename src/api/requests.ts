@@ -88,8 +88,7 @@ const files = z
 const script = z.string().max(65_536)
 const memoryMiB = z.int().min(1).max(1_048_576)
 
-export const topology: z.ZodType<Topology> = z.strictObject({
-  name,
+const topologyParts = {
   lans: z
     .array(
       z.strictObject({
@@ -143,9 +142,15 @@ export const topology: z.ZodType<Topology> = z.strictObject({
             enabled: z.boolean().exactOptional()
           })
           .exactOptional()
-      } satisfies Shape<Omit<TopologyEntity, 'by' | 'imageHash'>>)
+      } satisfies Shape<Omit<TopologyEntity, 'by' | 'imageHash' | 'keptRoutes'>>)
     )
-    .max(maxNamed),
+    .max(maxNamed)
+}
+
+export const topology: z.ZodType<Topology> = z.strictObject({
+  name,
+  ...topologyParts,
+  former: z.strictObject(topologyParts).exactOptional(),
   ...wordSchemas(violinWords)
 } satisfies Shape<Topology>)
 topology.register(z.globalRegistry, { id: 'Topology' })

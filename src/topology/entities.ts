@@ -109,6 +109,7 @@ function readEntity(
           container,
           jetway: undefined,
           by: undefined,
+          keptRoutes: undefined,
           imageHash: undefined
         },
         words

@@ -66,10 +66,12 @@ test('a Kathará lab is imported and runs: routes, files, scripts and variables'
 test('apply imports and runs a Kathará folder in one step', async () => {
   const folder = lay('pair', {
     'lab.conf': 'pc1[0]=A\npc2[0]=A\n',
-    'pc1.startup': 'ip addr add 10.0.0.1/24 dev eth0\n',
-    'pc2.startup': 'ip addr add 10.0.0.2/24 dev eth0\n'
+    'pc1.startup': 'ifconfig eth0 10.0.0.1/24 up\ncat /missing\n',
+    'pc2.startup': 'ifup eth0\n',
+    'pc2/etc/network/interfaces': 'iface eth0 inet static\n  address 10.0.0.2/24\n'
   })
-  succeeded(await home.runViolin(['apply', folder, '--pull', 'never']))
+  const { stderr } = succeeded(await home.runViolin(['apply', folder, '--pull', 'never']))
+  assert.deepEqual(stderr.match(/\w+\.startup:\d+/g), ['pc1.startup:2'])
   await inside(home, 'pair/pc1', 'ping', '-c', '1', '-W', '10', '10.0.0.2')
 })
 
@@ -84,13 +86,89 @@ ip link set dev eth1 master mainbridge
 ip link set up dev mainbridge
 `
   }
-  await run(lay('stp', files), 'stp')
+  // Virtual machines load the module of the bridge.
+  succeeded(await home.runViolin(['apply', lay('stp', files), '--pull', 'never']))
+  assert.doesNotMatch(await inside(home, 'stp/sw', 'ip', '-4', 'addr'), /inet 10\./)
   // Its ports are in the learning state first.
   await until(
     'pc1 reaches pc2',
     () => exec(home, 'stp/pc1', 'ping', '-c', '1', '-W', '1', '10.0.0.2'),
     ({ status }) => status === 0
   )
+})
+
+async function apply(source: string, ...flags: string[]): Promise<string> {
+  const args = ['apply', source, '--driver', 'netns', '--pull', 'never', ...flags]
+  const { stdout, stderr } = succeeded(await home.runViolin(args))
+  return stdout + stderr
+}
+
+test('the scripts of a Kathará lab run as written, and failed commands are warnings', async () => {
+  const output = await apply(
+    lay('written', {
+      'lab.conf': 'a[0]=wire\nb[0]=wire\ngw[0]=wire\ntodo[0]=wire\n',
+      'shared.startup': 'exit 0\n',
+      'todo.startup': 'false || exit 3\n',
+      'a.startup': `ip link set eth0 down
+ip link set eth0 address 02:00:00:00:00:0a
+ip link set eth0 up
+ip address add 10.9.1.2/24 dev eth0
+ip route add 10.99.0.0/16 via 192.0.2.1
+ip route add default via 10.9.1.1
+`,
+      'b.startup': `ip address add 10.9.2.2/24 dev eth0
+ip route add default via 10.9.2.1
+tc qdisc add dev eth0 root pfifo
+cat /missing
+`,
+      'gw.startup': 'ip address add 10.9.1.1/24 dev eth0\nip address add 10.9.2.1/24 dev eth0\n'
+    })
+  )
+  assert.match(output, /\ba: a\.startup:5: a command ended with status \d+: ip route add 10\.99\.0\.0/)
+  assert.match(output, /\bb: b\.startup:4: a command ended with status 1: cat \/missing/)
+  assert.match(output, /todo\.startup ended early with status 3/)
+  assert.equal(output.match(/\.startup/g)?.length, 3, output)
+  // Every device forwards, also with one interface.
+  await inside(home, 'written/a', 'ping', '-c', '1', '-W', '10', '10.9.2.2')
+  assert.match(await inside(home, 'written/b', 'tc', 'qdisc'), /pfifo /)
+  assert.equal(await inside(home, 'written/todo', 'sh', '-c', 'ip -4 addr show eth0; ip route'), '')
+  const { entities } = await show(home, 'written')
+  assert.deepEqual(entities.find(({ name }) => name === 'a')?.nics[0]?.ips, ['10.9.1.2/24'])
+})
+
+test('the commands of a containerlab file run as containerlab runs them', async () => {
+  const folder = lay('rules', {
+    'configs/motd': 'welcome\n',
+    'topology/daemons': 'zebra=yes\nospfd=yes\n',
+    'topology/frr.conf': 'interface eth1\n ip address 10.12.0.2/24\n',
+    'topology/rules.clab.yml': `name: rules
+topology:
+  nodes:
+    a:
+      kind: linux
+      binds: [../configs/motd:/etc/motd]
+      exec:
+        - ip address flush dev eth1
+        - ip address add 10.12.0.1/24 dev eth1
+        - |
+          sh -c "echo one > /tmp/first
+          echo two > /tmp/second"
+        - cat /missing
+        - sh -c 'for n in 1 2; do touch /tmp/file$n; done'
+        - echo no shell > /tmp/third
+    r: { kind: linux, binds: [daemons:/etc/frr/daemons, frr.conf:/etc/frr/frr.conf] }
+  links:
+    - endpoints: [a:eth1, r:eth1]
+`
+  })
+  const output = await apply(join(folder, 'topology'), '--lab-root', folder)
+  assert.match(output, /\ba: a command ended with status 1: cat \/missing/)
+  await inside(home, 'rules/a', 'ping', '-c', '1', '-W', '10', '10.12.0.2')
+  assert.equal(
+    await inside(home, 'rules/a', 'sh', '-c', 'cd /tmp; echo *; cat first second /etc/motd'),
+    'file1 file2 first second\none\ntwo\nwelcome'
+  )
+  assert.match(await inside(home, 'rules/r', 'pidof', 'ospfd'), /^\d+/)
 })
 
 test('a Kathará lab with IPv6 is imported and routes', async () => {

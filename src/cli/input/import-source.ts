@@ -1,6 +1,6 @@
 /** Detects the format of a lab and reads it. Labs are untrusted input, so all sizes are limited. */
 import { lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
-import { basename, dirname, join, resolve, sep } from 'node:path'
+import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { looksLikeContainerlab, readContainerlab } from '#topology/import/formats/containerlab.ts'
@@ -19,8 +19,8 @@ const maxDepth = 24
 
 const remedy = 'choose a Kathará folder, a *.clab.yml or a .graphml file'
 
-/** Reads a lab of any supported format. Throws ViolinError. */
-export function readSource(source: string, notes: Notes): ForeignLab {
+/** Reads a lab of any supported format. A containerlab file can bind the files below `root`. Throws ViolinError. */
+export function readSource(source: string, notes: Notes, root?: string): ForeignLab {
   const path = isFolder(source) ? mainFileOf(source) : source
   const folder = dirname(path)
   if (isKathara(path)) return readKathara(readFolder(folder), folder, notes, basename(resolve(folder)))
@@ -28,7 +28,14 @@ export function readSource(source: string, notes: Notes): ForeignLab {
   if (isGraph(path)) return readGraphml(decodeXml(data, path), path, notes)
   const text = decodeText(data, path)
   if (isTopotest(path)) return readTopotest(text, path, readFolder(folder), folder, notes)
-  if (isContainerlab(path, text)) return readContainerlab(text, path, readFolder(folder), notes, process.env)
+  if (isContainerlab(path, text))
+    return readContainerlab(
+      text,
+      path,
+      root === undefined ? readFolder(folder) : readAround(folder, root),
+      notes,
+      process.env
+    )
   throw new ViolinError('usage', `${source} is not a supported lab`, remedy)
 }
 
@@ -144,6 +151,23 @@ function readFolder(root: string): Folder {
     return { data: readFileSync(join(root, path)), mode: (info.mode & 0o111) === 0 ? 0o644 : 0o755 }
   }
   return { files, skipped, read }
+}
+
+/** Lists the files below `root` by their paths relative to `folder`, which is inside it. */
+function readAround(folder: string, root: string): Folder {
+  if (!isFolder(root) || relative(realpathSync(root), realpathSync(folder)).split(sep)[0] === '..')
+    throw new ViolinError(
+      'usage',
+      `${root} does not contain the lab`,
+      'choose a folder above it for --lab-root'
+    )
+  const [from, top] = [realpathSync(folder), realpathSync(root)]
+  const { files, skipped, read } = readFolder(top)
+  return {
+    files: files.map((path) => relative(from, join(top, path))).toSorted(),
+    skipped,
+    read: (path) => read(relative(top, join(from, path)))
+  }
 }
 
 function rejectionReason(path: string, root: string): string | null {

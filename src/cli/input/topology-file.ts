@@ -12,7 +12,7 @@ import type { ImageRow } from '#api/results.ts'
 import type { DeclaredFile, LocalFile, ReadFile } from '#topology/files.ts'
 import { type ForeignLab, Notes } from '#topology/import/foreign.ts'
 import { imagesOf } from '#topology/import/container.ts'
-import { writeTopology } from '#topology/import/write.ts'
+import { type WriteOptions, writeTopology } from '#topology/import/write.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { openSource } from '#topology/include.ts'
 import type { ReadTopology } from '#topology/scenario/scenario.ts'
@@ -47,6 +47,8 @@ interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver'> {
   readonly pullImage?: (image: string) => Promise<void>
   /** Gets the images of a lab; absent: only those that this host has. */
   readonly getImages?: GetImages
+  /** The folder whose files a lab can use; absent: its own. */
+  readonly labRoot?: string
 }
 
 /**
@@ -56,17 +58,41 @@ interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver'> {
 export async function readTopology(
   file: string | undefined,
   service?: Pick<Service, 'images'>,
-  { pullImage, getImages, ...settings }: ReadOptions = {}
+  { pullImage, getImages, labRoot, ...settings }: ReadOptions = {}
 ): Promise<Topology> {
-  const opened = file === '-' ? openInput(await readInput()) : openTopology(file ?? findTopologyFile('.'))
-  const { text, ...source } =
-    'lab' in opened
-      ? await convertLab(opened, getImages ?? findImages(service ?? { images: () => Promise.resolve([]) }))
-      : opened
-  const options = { ...source, ...settings }
-  return service === undefined
-    ? parseTopology(text, options)
-    : parseWithImages(text, options, service, pullImage)
+  const opened =
+    file === '-' ? openInput(await readInput()) : openTopology(file ?? findTopologyFile('.'), labRoot)
+  const parse = async ({ text, ...source }: TopologyText): Promise<Topology> =>
+    service === undefined
+      ? parseTopology(text, { ...source, ...settings })
+      : parseWithImages(text, { ...source, ...settings }, service, pullImage)
+  if (!('lab' in opened)) return parse(opened)
+  const images = service ?? { images: () => Promise.resolve([]) }
+  const missingImages = await (getImages ?? findImages(images))(imagesOf(opened.lab))
+  const options = {
+    filesFolder: 'files',
+    missingImages,
+    ...(settings.driver === undefined ? {} : { driver: settings.driver })
+  }
+  const converted = convertLab(opened, options)
+  reportNotes(opened.notes)
+  const topology = await parse(converted)
+  const former = opened.lab.tool === undefined ? null : formerTopology(opened, options)
+  if (former === null) return topology
+  const entities = withNeededMemory(former.entities, await images.images({}))
+  return { ...topology, former: { lans: former.lans, entities } }
+}
+
+/** Returns the topology that release 0.2.0 made of a lab; null: it rejected the lab. */
+function formerTopology({ lab, source }: OpenedLab, options: WriteOptions): Topology | null {
+  try {
+    const opened = { lab: lab.readFormer?.() ?? lab, source, notes: new Notes() }
+    const { text, ...files } = convertLab(opened, { ...options, isFormer: true })
+    return parseTopology(text, files)
+  } catch (error: unknown) {
+    if (error instanceof ViolinError) return null
+    throw error
+  }
 }
 
 /**
@@ -110,13 +136,15 @@ function withNeededMemory(entities: readonly TopologyEntity[], rows: readonly Im
   })
 }
 
-function openTopology(source: string): TopologyText | OpenedLab {
+function openTopology(source: string, labRoot: string | undefined): TopologyText | OpenedLab {
   const isFolder = existsSync(source) && statSync(source).isDirectory()
-  if (isFolder && topologyFilesIn(source).length === 0) return importLab(source)
+  if (isFolder && topologyFilesIn(source).length === 0) return importLab(source, labRoot)
   const file = isFolder ? findTopologyFile(source) : source
-  if (isNamedAsLab(file)) return importLab(file)
+  if (isNamedAsLab(file)) return importLab(file, labRoot)
   const text = readText(file)
-  return isContainerlab(file, text) ? importLab(file) : { text, file, readFile: readBeside(dirname(file)) }
+  return isContainerlab(file, text)
+    ? importLab(file, labRoot)
+    : { text, file, readFile: readBeside(dirname(file)) }
 }
 
 /** Returns the topology or lab of standard input, whose files are in this folder. */
@@ -127,16 +155,13 @@ function openInput(data: Uint8Array): TopologyText | OpenedLab {
   return { text: decodeText(data, inputName), file: inputName, readFile: readBeside('.') }
 }
 
-function importLab(source: string): OpenedLab {
+function importLab(source: string, labRoot: string | undefined): OpenedLab {
   const notes = new Notes()
-  return { lab: readSource(source, notes), source, notes }
+  return { lab: readSource(source, notes, labRoot), source, notes }
 }
 
-/** Converts a lab of another tool, and prints notes about parts that were not imported. */
-async function convertLab({ lab, source, notes }: OpenedLab, getImages: GetImages): Promise<TopologyText> {
-  const missingImages = await getImages(imagesOf(lab))
-  const { yaml, files } = writeTopology(lab, notes, { filesFolder: 'files', missingImages })
-  reportNotes(notes)
+function convertLab({ lab, source, notes }: OpenedLab, options: WriteOptions): TopologyText {
+  const { yaml, files } = writeTopology(lab, notes, options)
   const readFile = (local: string): LocalFile => {
     const file = files.get(local)
     if (file === undefined) throw new Error('not a file of the lab')

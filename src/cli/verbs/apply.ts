@@ -13,6 +13,8 @@ import {
   durationFlag,
   type JsonFlag,
   jsonFlag,
+  type LabRootFlag,
+  labRootFlag,
   pullFlag,
   type TopologyFlags,
   topologyFlags,
@@ -22,7 +24,7 @@ import {
   yesFlag
 } from './common.ts'
 
-interface Flags extends JsonFlag, TopologyFlags, UpdateFlag {
+interface Flags extends JsonFlag, LabRootFlag, TopologyFlags, UpdateFlag {
   readonly wait: boolean
   readonly timeout: number
   readonly pull: PullPolicy
@@ -54,6 +56,7 @@ export const apply: Command<Context> = buildCommand<Flags, [file?: string], Cont
       ...updateFlag,
       ...pullFlag,
       ...topologyFlags,
+      ...labRootFlag,
       ...yesFlag,
       ...jsonFlag
     },
@@ -61,6 +64,7 @@ export const apply: Command<Context> = buildCommand<Flags, [file?: string], Cont
   },
   async func({ wait, timeout, pull, update, yes = false, json = false, ...settings }, file) {
     const topology = await readTopology(file, this.service, {
+      ...(settings.labRoot === undefined ? {} : { labRoot: settings.labRoot }),
       ...topologySettings(settings),
       ...(pull === 'never'
         ? { getImages: findImages(this.service) }

@@ -268,3 +268,24 @@ export function warningLines(warning: string): readonly string[] {
   const at = warning.indexOf('; ')
   return at < 0 ? [warning] : [warning.slice(0, at), `  → ${warning.slice(at + 2)}`]
 }
+
+export interface LabRootFlag {
+  readonly labRoot?: string
+}
+export const labRootFlag: {
+  readonly labRoot: {
+    readonly kind: 'parsed'
+    readonly parse: StringConstructor
+    readonly optional: true
+    readonly placeholder: string
+    readonly brief: string
+  }
+} = {
+  labRoot: {
+    kind: 'parsed',
+    parse: String,
+    optional: true,
+    placeholder: 'FOLDER',
+    brief: 'Folder whose files a containerlab file can bind (default: its own)'
+  }
+}

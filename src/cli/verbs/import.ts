@@ -13,10 +13,10 @@ import { reportNotes } from '../input/import-notes.ts'
 import { readSource } from '../input/import-source.ts'
 import { findImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { readTopology } from '../input/topology-file.ts'
-import { type JsonFlag, jsonFlag, pullFlag } from './common.ts'
+import { type JsonFlag, jsonFlag, type LabRootFlag, labRootFlag, pullFlag } from './common.ts'
 import { writeUserFile } from '../base/user-file.ts'
 
-interface Flags extends JsonFlag {
+interface Flags extends JsonFlag, LabRootFlag {
   readonly output?: string
   readonly driver?: MachineDriver
   readonly force?: boolean
@@ -47,6 +47,7 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
         brief: 'Driver of all entities (default: uml)'
       },
       force: { kind: 'boolean', optional: true, withNegated: false, brief: 'Overwrite existing files' },
+      ...labRootFlag,
       ...pullFlag,
       ...jsonFlag
     },
@@ -56,9 +57,9 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
       parameters: [{ parse: String, placeholder: 'SOURCE', brief: 'A folder or file of the lab' }]
     }
   },
-  async func({ output, driver, force = false, pull, json = false }, source) {
+  async func({ output, driver, force = false, pull, labRoot, json = false }, source) {
     const notes = new Notes()
-    const lab = readSource(source, notes)
+    const lab = readSource(source, notes, labRoot)
     // The name of the folder depends on the name of the file, whose default depends on the lab.
     const file = output ?? `${violinNameOf(lab)}${fileEnding}`
     const folder = `${basename(file).replace(/(\.violin)?\.ya?ml$/, '')}.files`

@@ -8,6 +8,8 @@ import { fileArgument } from './apply.ts'
 import {
   type JsonFlag,
   jsonFlag,
+  type LabRootFlag,
+  labRootFlag,
   type TopologyFlags,
   topologyFlags,
   topologySettings,
@@ -16,15 +18,21 @@ import {
 } from './common.ts'
 
 export const plan: Command<Context> = buildCommand<
-  JsonFlag & TopologyFlags & UpdateFlag,
+  JsonFlag & LabRootFlag & TopologyFlags & UpdateFlag,
   [file?: string],
   Context
 >({
   docs: { brief: 'Show what `apply` would change, and why' },
-  parameters: { flags: { ...updateFlag, ...topologyFlags, ...jsonFlag }, positional: fileArgument },
+  parameters: {
+    flags: { ...updateFlag, ...topologyFlags, ...labRootFlag, ...jsonFlag },
+    positional: fileArgument
+  },
   async func({ json, update, ...settings }, file) {
     const planned = await this.service.plan({
-      topology: await readTopology(file, this.service, topologySettings(settings)),
+      topology: await readTopology(file, this.service, {
+        ...topologySettings(settings),
+        ...(settings.labRoot === undefined ? {} : { labRoot: settings.labRoot })
+      }),
       ...(update === true ? { update } : {})
     })
     if (json === true) printJson(planned)

@@ -7,6 +7,7 @@ import {
   byDhcp,
   noAddress,
   type Spec,
+  type SpecEntity,
   type SpecNic,
   type Topology,
   type TopologyLan,
@@ -89,12 +90,15 @@ export function assignAddresses(topology: Topology, previous: Spec | null): Read
     topology.entities.flatMap(({ jetway, nics: own }) => (jetway?.mode === 'bridge' ? own : []))
   )
   const addressed = nics.filter(({ nic }) => !bridges.has(nic))
+  const reserved = nics.flatMap(({ nic, entity }) =>
+    selfAssigned(entity, nic.name).map((address) => ({ lan: nic.lan, address }))
+  )
   for (const family of families) {
     const fixedNics = addressed.filter(
       ({ nic, entity }) =>
         family.wanted(nic) !== byDhcp && !(family.wanted(nic) === noAddress && isMachine(entity))
     )
-    for (const [key, address] of assign(family, topology.lans, fixedNics, before))
+    for (const [key, address] of assign(family, topology.lans, fixedNics, before, reserved))
       addresses.get(key)?.push(address)
   }
   return addresses
@@ -105,12 +109,7 @@ interface KeyedNic {
   readonly nic: TopologyNic
 }
 
-function assign(
-  family: Family,
-  lans: readonly TopologyLan[],
-  nics: readonly KeyedNic[],
-  before: ReadonlyMap<string, SpecNic>
-): Map<string, string> {
+function rangesOf(family: Family, lans: readonly TopologyLan[]): Map<string, Range> {
   const ranges = new Map<string, Range>()
   for (const lan of lans) {
     const network = family.networkOf(lan)
@@ -120,6 +119,17 @@ function assign(
       throw invalid(`${network} of ${lan.name} is not a subnet`, `write it as ${family.example}`)
     ranges.set(lan.name, range)
   }
+  return ranges
+}
+
+function assign(
+  family: Family,
+  lans: readonly TopologyLan[],
+  nics: readonly KeyedNic[],
+  before: ReadonlyMap<string, SpecNic>,
+  reserved: readonly { readonly lan: string; readonly address: string }[]
+): Map<string, string> {
+  const ranges = rangesOf(family, lans)
   const usedByLan = new Map<string, Set<bigint>>(lans.map(({ name }) => [name, new Set()]))
   const chosen = new Map<string, bigint>()
   const claim = ({ key, nic }: KeyedNic, address: bigint | null): boolean => {
@@ -144,6 +154,10 @@ function assign(
     const address = formerNic?.lan === keyedNic.nic.lan ? formerNic.ips.find(family.is) : undefined
     if (address !== undefined && !chosen.has(keyedNic.key))
       claim(keyedNic, family.parse(withoutPrefixLength(address)))
+  }
+  for (const { lan, address } of reserved) {
+    const parsed = family.parse(withoutPrefixLength(address))
+    if (parsed !== null) usedByLan.get(lan)?.add(parsed)
   }
   /** Where the search of each vLAN continues: all addresses below are used. */
   const searched = new Map<string, bigint>()
@@ -191,9 +205,17 @@ export function addressOf(nic: SpecNic, ipv6: boolean): string | undefined {
   return address === undefined ? undefined : withoutPrefixLength(address)
 }
 
+/** Returns the addresses that a machine sets itself on a vNIC (`assigns:`). */
+export function selfAssigned({ assigns = [] }: Pick<SpecEntity, 'assigns'>, nic: string): string[] {
+  return assigns.flatMap((text) => (text.startsWith(`${nic}=`) ? [text.slice(nic.length + 1)] : []))
+}
+
 /** Returns the addresses of all names inside a VIOLIN (each entity by its first vNIC), for /etc/hosts. */
 export function namesOf(spec: Spec): { name: string; ip: string }[] {
-  return spec.entities.flatMap(({ name, nics }) =>
-    (nics[0]?.ips ?? []).map((address) => ({ name, ip: withoutPrefixLength(address) }))
+  return spec.entities.flatMap((entity) =>
+    entity.nics
+      .slice(0, 1)
+      .flatMap(({ name, ips }) => [...ips, ...selfAssigned(entity, name)])
+      .map((address) => ({ name: entity.name, ip: withoutPrefixLength(address) }))
   )
 }

@@ -142,6 +142,7 @@ function topologyEntity(
       jetway: entity.jetway,
       by: entity.by,
       imageHash: undefined,
+      keptRoutes: undefined,
       written: undefined
     },
     pickWords(entityWords, entity)

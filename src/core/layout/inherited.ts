@@ -8,7 +8,15 @@ import { isDeepEqual } from '../spec/equality.ts'
 import type { ImageHash } from '../spec/image.ts'
 import { imageNameOf } from '../spec/image-reference.ts'
 import { withUnixLines } from '../spec/line-ends.ts'
-import type { EntityFile, SpecEntity, Topology, TopologyEntity } from '../spec/spec.ts'
+import {
+  type EntityFile,
+  noAddress,
+  type Spec,
+  type SpecEntity,
+  type Topology,
+  type TopologyEntity
+} from '../spec/spec.ts'
+import { addressOf } from './addresses.ts'
 
 /** A machine that keeps values which a new machine with the same entry would not get. */
 export interface Inherited {
@@ -16,6 +24,8 @@ export interface Inherited {
   readonly entity: TopologyEntity
   /** The values, with the words of the topology file. */
   readonly words: readonly string[]
+  /** It is a node of a lab, as release 0.2.0 imported it. */
+  readonly isImported?: true
 }
 
 /** Scalars that release 0.1.0 read as numbers, by the core schema of YAML 1.2. */
@@ -26,7 +36,43 @@ const yamlNumber = /^(?:[-+]?(?:\.\d+|\d+(?:\.\d*)?)(?:[eE][-+]?\d+)?|0o[0-7]+|0
  * which that release read them, or by the content of their images. `images`: this host's images by name.
  */
 export function findInherited(
-  { entities }: Topology,
+  topology: Topology,
+  former: readonly SpecEntity[],
+  images: ReadonlyMap<string, ImageHash>
+): Inherited[] {
+  const imported = findImported(topology, former)
+  const others = topology.entities.filter(({ name }) => !imported.some(({ entity }) => entity.name === name))
+  return [...imported, ...findSameEntries(others, former, images)]
+}
+
+/** Returns the nodes of a lab that run as release 0.2.0 would import them today. */
+function findImported({ entities, former: lab }: Topology, former: readonly SpecEntity[]): Inherited[] {
+  return entities.flatMap(({ name }) => {
+    const [entry, running] = [findByName(lab?.entities ?? [], name), findByName(former, name)]
+    if (entry === undefined || running === undefined || !isMachine(entry)) return []
+    if (!isSameEntry(entry, running) || !hasSameNics(entry, running)) return []
+    const entity = { ...withValuesOf(entry, running), keptRoutes: running.routes }
+    return [{ entity, words: ['addresses and script of the former import'], isImported: true }]
+  })
+}
+
+/** That release moved addresses from the script to the vNICs, so a changed address is a changed script. */
+function hasSameNics(entry: TopologyEntity, running: SpecEntity): boolean {
+  return (
+    entry.nics.length === running.nics.length &&
+    entry.nics.every(({ name, lan, ip, ipv6 }) => {
+      const nic = findByName(running.nics, name)
+      return (
+        nic?.lan === lan &&
+        (ip === undefined || ip === addressOf(nic, false)) &&
+        (ipv6 === undefined || ipv6 === addressOf(nic, true))
+      )
+    })
+  )
+}
+
+function findSameEntries(
+  entities: readonly TopologyEntity[],
   former: readonly SpecEntity[],
   images: ReadonlyMap<string, ImageHash>
 ): Inherited[] {
@@ -42,18 +88,51 @@ export function findInherited(
       ...files.flatMap((file, index) => (isDeepEqual(file, entity.files[index]) ? [] : [file.path])),
       ...(run === (entity.run ?? '') ? [] : ['run'])
     ]
-    if (words.length === 0) return []
-    const imageHash = image.hash === null ? {} : { imageHash: image.hash }
-    const { limitsPrograms: _, ...entry } = entity
-    const limit = running.limitsPrograms === undefined ? {} : { limitsPrograms: running.limitsPrograms }
-    return [{ entity: { ...entry, env, files, run, memoryMiB, ...limit, ...imageHash }, words }]
+    return words.length === 0 ? [] : [{ entity: withValuesOf(entity, running), words }]
   })
 }
 
-/** Returns the topology with the values that these machines keep. */
-export function withInherited(topology: Topology, inherited: readonly Inherited[]): Topology {
+function withValuesOf(entity: TopologyEntity, running: SpecEntity): TopologyEntity {
+  const { env, files, run, memoryMiB, image } = running
+  const imageHash = image.hash === null ? {} : { imageHash: image.hash }
+  const { limitsPrograms: _, ...entry } = entity
+  const limit = running.limitsPrograms === undefined ? {} : { limitsPrograms: running.limitsPrograms }
+  return { ...entry, env, files, run, memoryMiB, ...limit, ...imageHash }
+}
+
+/** Returns the topology with the values that these machines keep. The vLANs of imported ones keep their subnets. */
+export function withInherited(
+  topology: Topology,
+  inherited: readonly Inherited[],
+  running: Spec | null
+): Topology {
   const kept = new Map(inherited.map(({ entity }) => [entity.name, entity]))
-  return { ...topology, entities: topology.entities.map((entity) => kept.get(entity.name) ?? entity) }
+  const imported = inherited.flatMap(({ entity, isImported }) => (isImported === true ? [entity] : []))
+  const keptLans = new Set(imported.flatMap(({ nics }) => nics.map(({ lan }) => lan)))
+  const lans = topology.lans.map((lan) => {
+    if (!keptLans.has(lan.name)) return lan
+    const { subnet: _, ipv6: __, ...words } = findByName(topology.former?.lans ?? [], lan.name) ?? lan
+    const { subnet, ipv6 } = findByName(running?.lans ?? [], lan.name) ?? {}
+    return { ...words, ...(subnet === undefined ? {} : { subnet }), ...(ipv6 === undefined ? {} : { ipv6 }) }
+  })
+  // The other machines get no address from a subnet that only stays for these.
+  const withoutNewAddresses = (entity: TopologyEntity): TopologyEntity => ({
+    ...entity,
+    nics: entity.nics.map((nic) => {
+      if (!keptLans.has(nic.lan) || !isMachine(entity)) return nic
+      const { subnet, ipv6 } = findByName(topology.lans, nic.lan) ?? {}
+      return {
+        ...nic,
+        ...(subnet === undefined ? { ip: noAddress } : {}),
+        ...(ipv6 === undefined ? { ipv6: noAddress } : {})
+      }
+    })
+  })
+  const entities = topology.entities.map((entity) => {
+    const one = kept.get(entity.name) ?? entity
+    return imported.includes(one) ? one : withoutNewAddresses(one)
+  })
+  return { ...topology, lans, entities }
 }
 
 /** Returns whether release 0.1.0 or 0.2.0 could have read the values of a running machine from this entry. */

@@ -77,7 +77,9 @@ export function resolveTopology(
         memoryMiB: entity.memoryMiB,
         limitsPrograms: entity.limitsPrograms,
         nics,
-        routes: [false, true].flatMap((ipv6) => routesOf(entity, nics, topology, addressed, ipv6)),
+        routes:
+          entity.keptRoutes ??
+          [false, true].flatMap((ipv6) => routesOf(entity, nics, topology, addressed, ipv6)),
         env: entity.env,
         files: entity.files,
         run: entity.run ?? '',

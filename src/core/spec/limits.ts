@@ -19,6 +19,7 @@ export const specLimits = {
   text: 32_768,
   path: 255,
   anycast: 16,
+  assigns: 128,
   rules: 64,
   memoryMiB: 1_048_576
 } as const

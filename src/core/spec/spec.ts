@@ -99,6 +99,8 @@ export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly by?: HostId
   /** The image that a running entity keeps, even if its name stands for another image now. */
   readonly imageHash?: ImageHash
+  /** The routes that a running entity keeps, even if the topology implies others now. */
+  readonly keptRoutes?: readonly SpecRoute[]
   /** The values of the file that differ from those above: converted files and script, and memory too small for the image. */
   readonly written?: Partial<Pick<TopologyEntity, 'files' | 'run' | 'memoryMiB'>>
 }
@@ -121,6 +123,8 @@ export interface Topology extends ViolinWords {
   readonly name: string
   readonly lans: readonly TopologyLan[]
   readonly entities: readonly TopologyEntity[]
+  /** For a lab of another tool: the topology that release 0.2.0 made of it (layout/inherited.ts). */
+  readonly former?: Pick<Topology, 'lans' | 'entities'>
 }
 
 export interface SpecNic {

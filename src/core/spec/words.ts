@@ -149,6 +149,13 @@ export interface EntityWords {
   readonly nat?: string
   readonly rules?: readonly RoutingRule[]
   readonly anycast?: readonly string[]
+  /** Each as `eth0=10.0.0.1/24`. */
+  readonly assigns?: readonly string[]
+}
+
+function isAssignment(text: string): boolean {
+  const [nic = '', address = '', rest] = text.split('=')
+  return isName(nic) && isPrefix(address) && rest === undefined
 }
 
 export const entityWords: Words<EntityWords> = {
@@ -194,6 +201,17 @@ export const entityWords: Words<EntityWords> = {
     only: 'host',
     restarts: true,
     format: 1
+  },
+  assigns: {
+    type: {
+      kind: 'list',
+      of: { ...text(isAssignment), hint: 'is not a vNIC with an address: write `eth0=10.0.0.1/24`' },
+      max: specLimits.assigns
+    },
+    brief:
+      'Addresses that the machine sets itself, such as eth0=10.0.0.1/24: shown, listed in /etc/hosts, and not chosen for others',
+    // Hosts of release 0.2.0 ignore it.
+    format: 2
   }
 }
 

@@ -1,6 +1,7 @@
 /**
  * Combines a VIOLIN's record and the statuses of its hosts into the output of `violin show`. All functions are pure.
  */
+import { selfAssigned } from '#core/layout/addresses.ts'
 import { publishedClaimHolder } from '#core/run/claims.ts'
 import { macOf } from '#core/base/derive.ts'
 import { expectedEntities, isAttached, openJetways } from '#core/layout/doors.ts'
@@ -300,7 +301,7 @@ function showEntity(
       name: nic.name,
       lan: nic.lan,
       mac: macOf(crypto, violin.id, entity.name, nic.name),
-      ips: [...(nics.get(nic.name)?.given ?? []), ...nic.ips],
+      ips: [...(nics.get(nic.name)?.given ?? []), ...nic.ips, ...selfAssigned(entity, nic.name)],
       up: nics.get(nic.name)?.up === true && nic.link?.down !== true,
       link: formatLinkSettings(nic.link ?? {})
     }))

@@ -455,7 +455,7 @@ export class ViolinEditor {
       hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
     const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
     const place = (candidates: readonly PlacementHost[]): Placed => {
-      const wanted = withInherited(completeTopology, inherited)
+      const wanted = withInherited(completeTopology, inherited, formerSpec)
       const placement = placeEntities(wanted, candidates, formerSpec, rank, needs)
       const spec = resolveTopology(wanted, placement, formerSpec, images)
       const changes = planChanges(formerSpec, spec, placement, (entity) => expectedRunner(runs, entity))

@@ -69,6 +69,10 @@ export class Notes {
 export interface ForeignCommand {
   readonly text: string
   readonly place: Place
+  /** `setting`: it stands for a setting that the tool applies before all commands. `exec`: a line outside script files. */
+  readonly role?: 'setting' | 'exec'
+  /** The program and its arguments, if the tool runs it without a shell. */
+  readonly words?: readonly string[]
 }
 
 export interface ForeignNic {
@@ -112,18 +116,24 @@ export interface ForeignNode {
   /** Ports of the host that lead to this node, which then has a vNIC on {@link portNetwork}; absent: none. */
   readonly ports?: readonly ForeignPort[]
   readonly commands: readonly ForeignCommand[]
-  /** Whether each command has one line, and failed ones are reported; absent: no. */
-  readonly reportsFailures?: true
+  /** Absent: the node has IPv6. */
+  readonly disablesIpv6?: boolean
   readonly env: Readonly<Record<string, string>>
   readonly memoryMiB: number | null
   readonly files: readonly ForeignFile[]
 }
 
+export type LabTool = 'kathara' | 'containerlab' | 'topotest'
+
 export interface ForeignLab {
   readonly name: string
   /** Description for the head of the file, such as `the Kathará lab shop`. */
   readonly title: string
+  /** The tool whose rules apply; absent: a graph, which gets addresses and routes from VIOLIN. */
+  readonly tool?: LabTool
   readonly nodes: readonly ForeignNode[]
+  /** Returns the lab as release 0.2.0 read it; absent: the same. Throws `topology-invalid`. */
+  readonly readFormer?: () => ForeignLab
   /** Absent: none. */
   readonly outside?: readonly OutsideLink[]
 }

@@ -1,14 +1,7 @@
 /** Finds the configuration of FRR, Quagga or Zebra among the files of a node. */
 import { frrPath } from '#core/routing/config-paths.ts'
-import type { ForeignFile, ForeignNode, Notes, Place } from './foreign.ts'
-import {
-  type Address,
-  type Address6,
-  formatAddress,
-  formatAddress6,
-  parseAddress,
-  parseAddress6
-} from './subnets.ts'
+import type { ForeignFile, ForeignNode, Notes } from './foreign.ts'
+import { type Address, type Address6, parseAddress, parseAddress6 } from './subnets.ts'
 
 /** Folders of the configuration, and daemons with a file of their own. */
 const folders = ['/etc/frr', '/etc/quagga', '/etc/zebra'] as const
@@ -24,7 +17,20 @@ const daemons = [
   'staticd',
   'bfdd'
 ] as const
-/** Ignored files: VIOLIN selects the daemons by the configuration. */
+/** Daemons whose files release 0.2.0 left out. */
+const furtherDaemons = [
+  'ldpd',
+  'babeld',
+  'eigrpd',
+  'vrrpd',
+  'pbrd',
+  'nhrpd',
+  'pathd',
+  'pim6d',
+  'fabricd',
+  'mgmtd'
+]
+/** Files that are no part of the configuration. */
 const ignoredFiles: ReadonlySet<string> = new Set([
   'daemons',
   'vtysh.conf',
@@ -45,13 +51,13 @@ export interface FoundFrr {
   readonly rest: readonly ForeignFile[]
 }
 
-/** Separates the FRR configuration from the files of a node, and joins the files of single daemons. */
-export function findFrr(node: ForeignNode, notes: Notes): FoundFrr {
+/** Separates the FRR configuration from the files of a node, and joins the files of single daemons. `isFormer`: as release 0.2.0. */
+export function findFrr(node: ForeignNode, notes: Notes, isFormer: boolean): FoundFrr {
   const { name, files } = node
   for (const folder of folders) {
     const folderFiles = files.filter(({ path }) => path.startsWith(`${folder}/`))
     const combined = folderFiles.find(({ path }) => /\/(frr|Quagga)\.conf$/.test(path))
-    const parts = daemons.flatMap((daemon) =>
+    const parts = [...daemons, ...(isFormer ? [] : furtherDaemons)].flatMap((daemon) =>
       folderFiles.filter(({ path }) => path === `${folder}/${daemon}.conf`)
     )
     const [first] = combined === undefined ? parts : [combined]
@@ -66,11 +72,15 @@ export function findFrr(node: ForeignNode, notes: Notes): FoundFrr {
           `${file.path} of ${name} is not imported: it does not belong to the configuration of FRR`
         )
     }
-    const text = joinFiles(sources.map((file) => file.data))
+    const list = isFormer ? undefined : folderFiles.find(({ path }) => path === `${folder}/daemons`)
+    // Last, so that FRR reports the line numbers of the lab's file.
+    const text = joinFiles(
+      [...sources, ...(list === undefined ? [] : [emptyConfig(list)])].map((file) => file.data)
+    )
     const data = Buffer.from(folder === '/etc/frr' ? text : withQuaggaDefaults(text), 'latin1')
     return {
       conf: { path: frrPath, mode: 0o644, data, place: first.place },
-      ...addressesIn(sources, node, notes),
+      ...addressesIn(sources, node),
       rest: files.filter((file) => !folderFiles.includes(file))
     }
   }
@@ -88,57 +98,35 @@ function emptyConfig(file: ForeignFile): ForeignFile {
   return { path: frrPath, mode: 0o644, data, place: file.place }
 }
 
-/**
- * Returns one address per vNIC and family for the topology. FRR itself sets all other addresses. VIOLIN does not know
- * them, so a note lists them.
- */
+/** Returns the first address of each vNIC and family. */
 function addressesIn(
   files: readonly ForeignFile[],
-  { name, nics }: ForeignNode,
-  notes: Notes
+  { nics }: ForeignNode
 ): Pick<FoundFrr, 'addresses' | 'ipv6'> {
   const addresses = new Map<string, Address>()
-  const found6 = new Map<string, Address6>()
-  for (const { nic, text, place } of addressLines(files)) {
-    const [address, ipv6] = [parseAddress(text), parseAddress6(text)]
-    const [v4, v6] = [addresses.get(nic), found6.get(nic)]
-    const isIpv6 = text.includes(':')
-    const knownAddress = isIpv6 ? v6 && formatAddress6(v6) : v4 && formatAddress(v4)
-    if (nic === 'lo' || knownAddress === (isIpv6 ? ipv6 && formatAddress6(ipv6) : text)) continue
-    const why = !nics.some((one) => one.name === nic)
-      ? 'the lab connects it to no network'
-      : address === null && ipv6 === null
-        ? 'a vLAN cannot have this network'
-        : knownAddress !== undefined
-          ? `it already has ${knownAddress}`
-          : null
-    if (why === null && ipv6 !== null) found6.set(nic, ipv6)
-    else if (why === null) addresses.set(nic, address as Address)
-    else
-      notes.add(
-        place,
-        'addresses',
-        `${name}: ${text.slice(0, 60)} of ${nic.slice(0, 60)} is set only by FRR: ${why}`
-      )
+  const ipv6 = new Map<string, Address6>()
+  for (const { nic, text } of addressLines(files)) {
+    if (nic === 'lo' || !nics.some(({ name }) => name === nic)) continue
+    const [v4, v6] = [parseAddress(text), parseAddress6(text)]
+    if (v4 !== null && !addresses.has(nic)) addresses.set(nic, v4)
+    if (v6 !== null && !ipv6.has(nic)) ipv6.set(nic, v6)
   }
-  return { addresses: addresses, ipv6: found6 }
+  return { addresses, ipv6 }
 }
 
 /** Returns the lines that set an IPv4 or IPv6 address of an interface. */
 function* addressLines(
   files: readonly ForeignFile[]
-): Generator<{ readonly nic: string; readonly text: string; readonly place: Place }> {
-  for (const { data, place } of files) {
+): Generator<{ readonly nic: string; readonly text: string }> {
+  for (const { data } of files) {
     let nic: string | null = null
-    for (const [row, line] of new TextDecoder().decode(data).split(/\r?\n/).entries()) {
+    for (const line of new TextDecoder().decode(data).split(/\r?\n/)) {
       const head = /^int(?:erface)? (\S+)(?:\s|$)/.exec(line)?.[1]
       const text = /^\s*ip(?:v6)? address ([\da-fA-F.:]+\/\d+)(?:\s|$)/.exec(line)?.[1]
       if (head !== undefined) nic = head
       // These lines end the block of an interface, even if they are indented.
       else if (/^(exit|end|router|route-map|line|vrf)\b/.test(line.trim())) nic = null
-      if (nic !== null && text !== undefined)
-        // For a bound file, the note keeps the place of the binding.
-        yield { nic, text, place: place.line === 0 ? { ...place, line: row + 1 } : place }
+      if (nic !== null && text !== undefined) yield { nic, text }
     }
   }
 }

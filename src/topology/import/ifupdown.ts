@@ -1,6 +1,6 @@
 /** Converts /etc/network/interfaces (interfaces(5)) to the commands with which `ifup` configures the interfaces. */
 import { parseCommand, prefixOf } from './commands.ts'
-import type { ForeignCommand, ForeignFile, ForeignNode, Notes } from './foreign.ts'
+import type { ForeignCommand, ForeignFile, ForeignNode, Place } from './foreign.ts'
 import { parseMac } from './mac.ts'
 
 const interfacesPath = '/etc/network/interfaces'
@@ -18,10 +18,10 @@ interface Interface {
  * Returns the commands of a node, with the contents of its interfaces file in place of `ifup` and of the service
  * `networking`.
  */
-export function withInterfaces(
-  { name, commands, files }: ForeignNode,
-  notes: Notes
-): readonly ForeignCommand[] {
+export function withInterfaces({
+  commands,
+  files
+}: Pick<ForeignNode, 'commands' | 'files'>): readonly ForeignCommand[] {
   const file = files.find(({ path }) => path === interfacesPath)
   if (file === undefined) return commands
   const { interfaces, automatic } = readInterfaces(file)
@@ -30,12 +30,17 @@ export function withInterfaces(
     if (nics === null) return [command]
     return interfaces
       .filter(({ nic }) => nic !== 'lo' && nics.has(nic))
-      .flatMap((one) => {
-        if (one.method === 'dhcp')
-          notes.add(file.place, 'addresses', `${name}: ${one.nic} gets its address from VIOLIN, not by DHCP`)
-        return commandsOf(one).map((text) => ({ text, place: file.place }))
-      })
+      .flatMap((one) => commandsOf(one).map((text) => ({ text, place: file.place })))
   })
+}
+
+/** Returns the interfaces of a node that ask for DHCP, with the place of its file. */
+export function dhcpInterfaces({ files }: ForeignNode): { readonly nic: string; readonly place: Place }[] {
+  const file = files.find(({ path }) => path === interfacesPath)
+  if (file === undefined) return []
+  return readInterfaces(file).interfaces.flatMap(({ nic, method }) =>
+    method === 'dhcp' ? [{ nic, place: file.place }] : []
+  )
 }
 
 /** Returns the interfaces that a command brings up; null: it is another command. */

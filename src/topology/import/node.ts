@@ -1,17 +1,16 @@
-/** Prepares a node of a lab for the topology: valid names, sorted commands and files. */
+/** Prepares a node of a lab for the topology: valid names, its addresses and its files. */
 import { contentAt } from '#core/spec/line-ends.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import { referenceRemedy } from '#core/spec/image-reference.ts'
-import { dnsmasqPath } from '#core/routing/config-paths.ts'
 import { type EntityKind, maxNicsPerEntity } from '#core/spec/spec.ts'
-import { type Commands, sortCommands } from './commands.ts'
+import { type Commands, readCommands } from './commands.ts'
 import { imageReference, type MissingImages } from './container.ts'
 import { type ForeignFile, type ForeignNode, Notes } from './foreign.ts'
-import { findFrr, isFrr } from './frr.ts'
+import { findFrr } from './frr.ts'
 import { withInterfaces } from './ifupdown.ts'
 import { NameAllocator } from './name-allocator.ts'
 import { portNetwork } from './real-network.ts'
-import { type Address, type Address6, formatAddress } from './subnets.ts'
+import type { Address, Address6 } from './subnets.ts'
 
 export interface Node {
   readonly foreign: ForeignNode
@@ -37,12 +36,13 @@ export interface Node {
   readonly files: readonly ForeignFile[]
 }
 
-/** Reads a node, and adds notes for unsupported parts. */
+/** Reads a node, and adds notes for unsupported parts. `isFormer`: as release 0.2.0 did. */
 export function readNode(
   foreign: ForeignNode,
   missingImages: MissingImages,
   naming: NameAllocator,
-  notes: Notes
+  notes: Notes,
+  isFormer: boolean
 ): Node {
   const image = ownImageOf(foreign, missingImages, notes)
   const nicNaming = new NameAllocator()
@@ -72,25 +72,13 @@ export function readNode(
   // The topology gets the originals, so that `plan` lists the files that it converts.
   const originals = new Map(files.map((file, index) => [file, foreign.files[index]]))
   // The programs of its own image read all files.
-  const { conf, addresses, ipv6, rest } = findFrr({ ...foreign, files }, image === null ? notes : new Notes())
-  const isStarted = (service: string): boolean =>
-    isFrr(service) ? conf !== null : service === 'dnsmasq' && rest.some(({ path }) => path === dnsmasqPath)
-  const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
-  const commands = sortCommands(
-    withInterfaces(foreign, notes),
-    names,
-    image === null ? isStarted : null,
-    notes
+  const { conf, addresses, ipv6, rest } = findFrr(
+    { ...foreign, files },
+    image === null ? notes : new Notes(),
+    isFormer
   )
-  for (const [nic, address] of commands.addresses) {
-    const configured = addresses.get(nic)
-    if (configured !== undefined && formatAddress(configured) !== formatAddress(address))
-      notes.add(
-        foreign.place,
-        'addresses',
-        `${foreign.name}: ${formatAddress(configured)} of ${nic} is set only by FRR: its script sets ${formatAddress(address)}`
-      )
-  }
+  const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
+  const commands = readCommands(withInterfaces(foreign), names)
   return {
     foreign,
     name: naming.entityName(foreign.name, 'node'),

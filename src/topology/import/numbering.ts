@@ -1,7 +1,6 @@
 /** Chooses the networks of vLANs and the addresses of vNICs from those of a lab. */
 import { formatIpv4, isHostAddress, type Subnet } from '#core/ip/ipv4.ts'
 import { formatIpv6, type Subnet6 } from '#core/ip/ipv6.ts'
-import type { Notes } from './foreign.ts'
 import type { AddressPool } from './address-pool.ts'
 import type { Node } from './node.ts'
 import { portNetwork } from './real-network.ts'
@@ -10,9 +9,6 @@ import {
   type Address6,
   choosePrefixes,
   chooseSubnets,
-  formatAddress6,
-  formatSubnet,
-  formatSubnet6,
   isIn,
   range6Of,
   rangeOf
@@ -73,55 +69,41 @@ function subnetsOf(nodes: readonly Node[], prefixes: ReadonlyMap<string, Subnet6
 
 /** Returns the IPv4 address of a vNIC, and the address of the lab that it replaces. */
 export function ipv4Of(
-  { name, foreign, commands, addresses }: Node,
-  nic: Node['nics'][number],
+  address: Address | undefined,
   subnet: Subnet | undefined,
   lan: string,
-  addressPool: AddressPool,
-  notes: Notes
+  addressPool: AddressPool
 ): { readonly text: string | null; readonly replaces: Address | null } {
   if (subnet === undefined) return { text: null, replaces: null }
-  const address = addresses.get(nic.foreign)
-  const fits = address !== undefined && address.prefix === subnet.prefix && isHostAddress(subnet, address.ip)
-  if (fits && addressPool.reserve(lan, formatIpv4(address.ip)))
+  if (address !== undefined && fits(subnet, address) && addressPool.reserve(lan, formatIpv4(address.ip)))
     return { text: formatIpv4(address.ip), replaces: address }
-  if (address !== undefined) {
-    const by = commands.addresses.has(nic.foreign) ? 'the script' : 'FRR'
-    const why = fits ? `is already in use on ${lan}` : `is outside ${formatSubnet(subnet)}`
-    notes.add(
-      foreign.place,
-      'addresses',
-      `${name}: ${formatIpv4(address.ip)} of ${nic.name} ${why}: ${nic.name} has an address of ${lan}, and ${by} adds this one`
-    )
-  }
   return { text: addressPool.choose(lan, rangeOf(subnet)), replaces: null }
 }
 
 /** Returns the IPv6 address of a vNIC, and the address of the lab that it replaces. */
 export function ipv6Of(
-  { name, foreign, commands, ipv6 }: Node,
-  nic: Node['nics'][number],
+  address: Address6 | undefined,
   prefix: Subnet6 | undefined,
   lan: string,
-  addressPool: AddressPool,
-  notes: Notes
+  addressPool: AddressPool
 ): { readonly text: string | null; readonly replaces: Address6 | null } {
-  const address = ipv6.get(nic.foreign)
-  const fits = address !== undefined && prefix !== undefined && isIn(prefix, address)
-  if (fits && addressPool.reserve(lan, formatIpv6(address.ip)))
+  if (prefix === undefined) return { text: null, replaces: null }
+  if (address !== undefined && isIn(prefix, address) && addressPool.reserve(lan, formatIpv6(address.ip)))
     return { text: formatIpv6(address.ip), replaces: address }
-  if (address !== undefined) {
-    const by = commands.ipv6.has(nic.foreign) ? 'the script' : 'FRR'
-    const why = fits
-      ? `is already in use on ${lan}`
-      : prefix === undefined
-        ? `belongs to the network of another vLAN`
-        : `is outside ${formatSubnet6(prefix)}`
-    notes.add(
-      foreign.place,
-      'addresses',
-      `${name}: ${formatAddress6(address)} of ${nic.name} ${why}: ${by} adds it`
-    )
-  }
-  return { text: prefix === undefined ? null : addressPool.choose(lan, range6Of(prefix)), replaces: null }
+  return { text: addressPool.choose(lan, range6Of(prefix)), replaces: null }
+}
+
+/** Returns the networks without the subnets that no address of the lab is in. The management network keeps its subnet. */
+export function statedNetworks(nodes: readonly Node[], { subnets, prefixes }: Networks): Networks {
+  const stated = new Set([portNetwork])
+  for (const { nics, addresses } of nodes)
+    for (const { foreign, network } of nics) {
+      const [subnet, address] = [subnets.get(network), addresses.get(foreign)]
+      if (subnet !== undefined && address !== undefined && fits(subnet, address)) stated.add(network)
+    }
+  return { subnets: new Map([...subnets].filter(([network]) => stated.has(network))), prefixes }
+}
+
+function fits(subnet: Subnet, { ip, prefix }: Address): boolean {
+  return prefix === subnet.prefix && isHostAddress(subnet, ip)
 }

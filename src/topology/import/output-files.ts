@@ -21,9 +21,7 @@ export class OutputFiles {
 
   /** Adds the start-up script of a node; null: it exceeds the limit. */
   addScript({ name, foreign }: Node, lines: readonly string[]): string | null {
-    // Other lab programs ignore the status of a script. In VIOLIN, a script that fails is a failed boot.
-    const trap = lines.some((line) => /\bexit\b/.test(line)) ? "trap 'exit 0' EXIT\n" : ''
-    const text = `${trap}${lines.join('\n').trim()}\ntrue\n`
+    const text = `${lines.join('\n')}\n`
     const data = new TextEncoder().encode(text)
     if (text.length > specLimits.text || text.includes('\0') || !this.#reserveSpace(data.length)) {
       this.#notes.add(

@@ -1,4 +1,7 @@
 /** Services and programs of imported labs that the image `router` contains and `tiny` lacks. */
+import { dnsmasqPath } from '#core/routing/config-paths.ts'
+import { isFrr } from './frr.ts'
+import type { Node } from './node.ts'
 
 /** Start commands of services, by the names of their units in labs. */
 const services: ReadonlyMap<string, string> = new Map([
@@ -30,4 +33,11 @@ export function needsRouterImage(line: string): boolean {
 /** Returns whether a script has a bash shebang. */
 export function isBashScript(script: string): boolean {
   return bashShebang.test(script)
+}
+
+/** Returns whether VIOLIN starts a service before the script, because the node has its configuration. */
+export function isStartedByFiles({ frr, files }: Node, service: string): boolean {
+  return isFrr(service)
+    ? frr !== null
+    : service === 'dnsmasq' && files.some(({ path }) => path === dnsmasqPath)
 }

@@ -1,7 +1,7 @@
 /** Converts an imported lab to a topology file and the files that it needs. */
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
-import type { EntityKind } from '#core/spec/spec.ts'
+import { type EntityKind, noAddress, noGateway } from '#core/spec/spec.ts'
 import { lanMtu, type RoutingMode } from '#core/spec/words.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
@@ -11,19 +11,27 @@ import { maxFilesBytes } from '../files.ts'
 import { formatYaml } from '../output/format.ts'
 import { maxEntities } from '../schema.ts'
 import type { MissingImages } from './container.ts'
-import { type ForeignLab, Notes } from './foreign.ts'
-import { chooseGateway } from './gateways.ts'
+import { type ForeignLab, type LabTool, Notes } from './foreign.ts'
+import { chooseGateway } from './former/gateways.ts'
+import { formerScript } from './former/script.ts'
 import { AddressPool } from './address-pool.ts'
 import { OutputFiles } from './output-files.ts'
-import { macLines } from './mac.ts'
 import { NameAllocator } from './name-allocator.ts'
 import { type Node, readNode } from './node.ts'
-import { addressesOf, ipv4Of, ipv6Of, type Networks, networksOf } from './numbering.ts'
-import { jetwaysOf, noteOutsideLinks } from './real-network.ts'
-import { isBashScript, needsRouterImage } from './services.ts'
+import { addressesOf, ipv4Of, ipv6Of, type Networks, networksOf, statedNetworks } from './numbering.ts'
+import { jetwaysOf, noteOutsideLinks, portNetwork } from './real-network.ts'
+import { labScript, usesIpv6 } from './script.ts'
+import { isBashScript, needsRouterImage, startCommandOf } from './services.ts'
 import { bytesOverLimit } from './size.ts'
 import { startOrderOf } from './start-order.ts'
-import { type Address, type Address6, formatSubnet, formatSubnet6 } from './subnets.ts'
+import {
+  type Address,
+  type Address6,
+  formatAddress,
+  formatAddress6,
+  formatSubnet,
+  formatSubnet6
+} from './subnets.ts'
 
 /** Minimum memory of a virtual machine, MiB. */
 const minMemoryMiB = 64
@@ -35,6 +43,21 @@ export interface WriteOptions {
   readonly filesFolder: string
   /** Container images that entities cannot run. Images of VIOLIN replace them. */
   readonly missingImages: MissingImages
+  /** Converts as release 0.2.0 did, to recognise the machines that it started (former/script.ts). */
+  readonly isFormer?: true
+}
+
+/** The state of one conversion. */
+interface Draft {
+  readonly lab: ForeignLab
+  readonly options: WriteOptions
+  /** The tool whose rules apply; null: VIOLIN assigns all addresses. */
+  readonly tool: LabTool | null
+  readonly networks: Networks
+  readonly lanNames: ReadonlyMap<string, string>
+  readonly addressPool: AddressPool
+  readonly files: OutputFiles
+  readonly notes: Notes
 }
 
 export interface WrittenTopology {
@@ -79,7 +102,7 @@ export function writeTopology(lab: ForeignLab, notes: Notes, options: WriteOptio
  */
 function chooseBudget(lab: ForeignLab, networks: number, options: WriteOptions): RecordBudget {
   if (networks > specLimits.lans) throw tooLarge(lab, `${networks} networks; the limit is ${specLimits.lans}`)
-  const definesRoutes = lab.nodes.some((node) => node.definesRoutes)
+  const definesRoutes = toolOf(lab, options) !== null || lab.nodes.some((node) => node.definesRoutes)
   const preferred = { routing: definesRoutes ? ('none' as const) : null, filesBytes: maxFilesBytes }
   const overLimit = (candidate: RecordBudget): number => {
     const { yaml, files } = writeDraft(lab, new Notes(), options, candidate)
@@ -98,6 +121,10 @@ function chooseBudget(lab: ForeignLab, networks: number, options: WriteOptions):
   )
 }
 
+function toolOf({ tool }: ForeignLab, { isFormer }: WriteOptions): LabTool | null {
+  return isFormer === true ? null : (tool ?? null)
+}
+
 function tooLarge({ title }: ForeignLab, size: string): ViolinError {
   return new ViolinError('topology-invalid', `${title} has ${size}`, 'split it into several labs')
 }
@@ -110,24 +137,22 @@ function writeDraft(
 ): WrittenTopology {
   const name = violinNameOf(lab)
   const naming = new NameAllocator()
-  const nodes = lab.nodes.map((node) => readNode(node, options.missingImages, naming, notes))
+  const nodes = lab.nodes.map((node) =>
+    readNode(node, options.missingImages, naming, notes, options.isFormer === true)
+  )
   const lanNames = nameLans(nodes, naming)
   noteOutsideLinks(lab, name, lanNames, notes)
-  const networks = networksOf(nodes)
+  const tool = toolOf(lab, options)
+  const networks = tool === null ? networksOf(nodes) : statedNetworks(nodes, networksOf(nodes))
   const files = new OutputFiles(options.filesFolder, filesBytes, notes)
   const addressPool = new AddressPool(lab, addressesOf(nodes, lanNames))
   const startOrder = startOrderOf(nodes, notes)
+  const entities = entitiesOf(nodes, { lab, options, tool, networks, lanNames, addressPool, files, notes })
   const section = (kind: EntityKind): Record<string, unknown> =>
     Object.fromEntries(
       nodes
         .filter((node) => node.kind === kind)
-        .map((node) => [
-          node.name,
-          {
-            ...entityOf(node, networks, lanNames, addressPool, files, notes),
-            ...startOrder.get(node.name)
-          }
-        ])
+        .map((node) => [node.name, { ...entities.get(node), ...startOrder.get(node.name) }])
     )
   const [routers, hosts] = [section('router'), section('host')]
   const renamed = nodes.filter((node) => node.name !== node.foreign.name)
@@ -142,7 +167,7 @@ function writeDraft(
     name,
     ...(options.driver === undefined ? {} : { driver: options.driver }),
     ...(routing === null || !hasRouters ? {} : { defaults: { routing } }),
-    lans: lansOf(nodes, networks, lanNames),
+    lans: lansOf(nodes, networks, lanNames, tool),
     ...(Object.keys(hosts).length === 0 ? {} : { hosts }),
     ...(hasRouters ? { routers } : {}),
     ...jetwaysOf(nodes, lanNames, naming, notes)
@@ -153,12 +178,17 @@ function writeDraft(
 function lansOf(
   nodes: readonly Node[],
   networks: Networks,
-  lanNames: ReadonlyMap<string, string>
+  lanNames: ReadonlyMap<string, string>,
+  tool: LabTool | null
 ): Record<string, unknown> {
   return Object.fromEntries(
     Array.from(lanNames, ([network, lan]) => {
       const [subnet, prefix] = [networks.subnets.get(network), networks.prefixes.get(network)]
-      const gateway = chooseGateway(network, nodes, networks)
+      const hasRouter = nodes.some(
+        ({ kind, nics }) => kind === 'router' && nics.some((nic) => nic.network === network)
+      )
+      const noRoute = hasRouter && (subnet ?? prefix) !== undefined ? noGateway : undefined
+      const gateway = tool === null ? chooseGateway(network, nodes, networks) : noRoute
       return [
         lan,
         {
@@ -189,30 +219,72 @@ function nameLans(nodes: readonly Node[], naming: NameAllocator): Map<string, st
   return names
 }
 
-function entityOf(
-  node: Node,
-  { subnets, prefixes }: Networks,
-  lanNames: ReadonlyMap<string, string>,
-  addressPool: AddressPool,
-  files: OutputFiles,
-  notes: Notes
-): Record<string, unknown> {
-  const { foreign } = node
-  const replaced = new Set<Address | Address6>()
-  const nics = node.nics.map((nic, index) => {
-    const lan = lanNames.get(nic.network) as string
-    const ipv4 = ipv4Of(node, nic, subnets.get(nic.network), lan, addressPool, notes)
-    const ipv6 = ipv6Of(node, nic, prefixes.get(nic.network), lan, addressPool, notes)
-    for (const { replaces } of [ipv4, ipv6]) if (replaces !== null) replaced.add(replaces)
+/** Returns the entries of all nodes. Their scripts and FRR configurations get space in the record before other files. */
+function entitiesOf(nodes: readonly Node[], draft: Draft): Map<Node, Record<string, unknown>> {
+  const sorted = (['router', 'host'] as const).flatMap((kind) => nodes.filter((node) => node.kind === kind))
+  const complete = (node: Node, { run, ...entity }: Record<string, unknown>, script: readonly string[]) => {
+    const files = draft.files.addFiles(node)
+    const words = node.image === null ? replacementImage(node, files, script, draft) : containerWords(node)
     return {
-      ...(nic.name === `eth${index}` ? {} : { name: nic.name }),
+      ...entity,
+      ...(Object.keys(files).length === 0 ? {} : { files }),
+      ...(run === undefined ? {} : { run }),
+      ...words
+    }
+  }
+  const started = sorted.map((node) => {
+    const { entity, script } = entityOf(node, draft)
+    return { node, entity: draft.tool === null ? complete(node, entity, script) : entity, script }
+  })
+  return new Map(
+    started.map(({ node, entity, script }) => [
+      node,
+      draft.tool === null ? entity : complete(node, entity, script)
+    ])
+  )
+}
+
+/** Returns the vNICs of a node, the addresses of the lab that they get, and those that the node sets itself. */
+function nicsOf(node: Node, { tool, networks, lanNames, addressPool }: Draft) {
+  const replaced = new Set<Address | Address6>()
+  const assigns: string[] = []
+  const isGiven = (address: Address | Address6 | undefined): boolean =>
+    tool === null || node.commands.lines.some((line) => line.address === address && line.role === 'setting')
+  const nics = node.nics.map(({ name, foreign, network, link }, index) => {
+    const lan = lanNames.get(network) as string
+    const [subnet, prefix] = [networks.subnets.get(network), networks.prefixes.get(network)]
+    const [v4, v6] = [node.addresses.get(foreign), node.ipv6.get(foreign)]
+    const none = (known: object | undefined) => ({
+      text: known === undefined ? null : noAddress,
+      replaces: null
+    })
+    // Other tools assign addresses only on their management network.
+    const isNumbered = tool === null || network === portNetwork
+    const ipv4 = isNumbered ? ipv4Of(isGiven(v4) ? v4 : undefined, subnet, lan, addressPool) : none(subnet)
+    const ipv6 = isNumbered ? ipv6Of(isGiven(v6) ? v6 : undefined, prefix, lan, addressPool) : none(prefix)
+    for (const { replaces } of [ipv4, ipv6]) if (replaces !== null) replaced.add(replaces)
+    if (!isNumbered && v4 !== undefined) assigns.push(`${name}=${formatAddress(v4)}`)
+    if (!isNumbered && v6 !== undefined) assigns.push(`${name}=${formatAddress6(v6)}`)
+    return {
+      ...(name === `eth${index}` ? {} : { name }),
       lan,
       ...(ipv4.text === null ? {} : { ip: ipv4.text }),
       ...(ipv6.text === null ? {} : { ipv6: ipv6.text }),
-      ...(Object.keys(nic.link).length === 0 ? {} : { link: formatLinkSettings(nic.link) })
+      ...(Object.keys(link).length === 0 ? {} : { link: formatLinkSettings(link) })
     }
   })
-  const entity: Record<string, unknown> = { nics }
+  return { nics, replaced, assigns }
+}
+
+/** Returns the entry of a node without its image and its other files, and the lines of its script. */
+function entityOf(
+  node: Node,
+  draft: Draft
+): { readonly entity: Record<string, unknown>; readonly script: readonly string[] } {
+  const { foreign } = node
+  const { lab, tool, networks, files, notes } = draft
+  const { nics, replaced, assigns } = nicsOf(node, draft)
+  const entity: Record<string, unknown> = { nics, ...(assigns.length === 0 ? {} : { assigns }) }
   if (foreign.memoryMiB !== null) {
     if (foreign.memoryMiB < minMemoryMiB)
       notes.add(
@@ -224,61 +296,52 @@ function entityOf(
   }
   const env = variablesOf(node, notes)
   if (env !== null) entity['env'] = env
-  const commands = node.commands.lines
-    .filter(({ address }) => address === null || !replaced.has(address))
-    .map(({ text }) => text)
-  const hasNoIpv6 = node.nics.every(({ network }) => !prefixes.has(network))
-  const script = [
-    ...macLines(node, !hasNoIpv6 || commands.some(configuresIpv6)),
-    ...(foreign.reportsFailures === true && commands.some(isCommand) ? withReports(commands) : commands)
-  ]
-  const forwardsIpv6 = hasNoIpv6 && script.some(configuresIpv6)
-  if (node.image !== null && script.some(isCommand))
-    script.unshift(inBash, ...(forwardsIpv6 && node.kind === 'router' ? [forwardIpv6] : []))
-  else if (forwardsIpv6)
-    notes.add(
-      foreign.place,
-      'routing',
-      `only the script of ${node.name} sets IPv6 addresses: without \`ipv6:\` on its vLANs, virtual machines need \`image: router\` for IPv6, and routers do not forward it`
-    )
-  const run = script.some(isCommand) ? files.addScript(node, script) : null
+  const hasPrefix = node.nics.some(({ network }) => networks.prefixes.has(network))
+  const script =
+    tool === null ? formerScript(node, lab.tool, replaced, hasPrefix) : labScript(node, tool, replaced, notes)
+  const run = script.length === 0 ? null : files.addScript(node, script)
   const frr = node.frr === null ? null : files.addFrr(node, node.frr)
   if (frr !== null) entity['frr'] = frr
-  const ownFiles = files.addFiles(node)
-  if (Object.keys(ownFiles).length > 0) entity['files'] = ownFiles
   if (run !== null) entity['run'] = run
-  const words =
-    node.image === null ? replacementImage(node, ownFiles, run === null ? [] : script) : containerWords(node)
-  return { ...entity, ...words }
+  return { entity, script: run === null ? [] : script }
 }
-
-/** Returns lines that run each command by itself, and report those that fail as warnings of `apply`. */
-function withReports(commands: readonly string[]): string[] {
-  return [
-    'while IFS= read -r command; do',
-    '  eval "$command" </dev/null || printf "violin: a command ended with status %s: %s\\n" $? "$command"',
-    "done <<'END'",
-    ...commands,
-    'END'
-  ]
-}
-
-/** Runs the rest of a script in bash, if the image has it, as other tools do. */
-const inBash = '[ -n "$BASH_VERSION" ] || ! command -v bash >/dev/null || exec bash "$0"'
-const forwardIpv6 = 'echo 1 >/proc/sys/net/ipv6/conf/all/forwarding'
 
 /** Returns the `image:` of a node without its own one, if it needs more programs than the default image has. */
 function replacementImage(
-  { files }: Node,
+  node: Node,
   ownFiles: Readonly<Record<string, string>>,
-  script: readonly string[]
+  script: readonly string[],
+  { tool, options }: Draft
 ): { readonly image?: string } {
-  const hasBashScript = files.some(
+  const hasBashScript = node.files.some(
     ({ path, data }) =>
       Object.hasOwn(ownFiles, path) && isBashScript(new TextDecoder().decode(data.subarray(0, 100)))
   )
-  const needsPrograms = Object.hasOwn(ownFiles, dnsmasqPath) || hasBashScript || script.some(needsRouterImage)
+  const needsPrograms =
+    Object.hasOwn(ownFiles, dnsmasqPath) ||
+    hasBashScript ||
+    (tool === null
+      ? script.some(needsRouterImage)
+      : commandsNeedRouterImage(node, options.driver !== 'netns'))
   return needsPrograms ? { image: 'router' } : {}
+}
+
+/** `isVirtual`: the node has its own kernel, whose modules only the image `router` contains. */
+function commandsNeedRouterImage(node: Node, isVirtual: boolean): boolean {
+  const needsModule = /^[^#]*\b(?:brctl\s|ip\s+l\w*\s+add\s)/
+  return (
+    (isVirtual && usesIpv6(node)) ||
+    node.commands.lines.some(({ text, parsed, isInHereDoc }) => {
+      if (text.startsWith('#!') && !isInHereDoc) return false
+      const command = parsed.kind === 'service' ? (startCommandOf(parsed.service) ?? text) : text
+      // The `tc` of busybox cannot add a queue.
+      return (
+        needsRouterImage(command) ||
+        /^[^#]*\btc\s+(?:qdisc|class|filter)\s/.test(text) ||
+        (isVirtual && needsModule.test(text))
+      )
+    })
+  )
 }
 
 /** Returns the words for the container image of a node. Its own programs start its services. */
@@ -302,18 +365,6 @@ function variablesOf({ name, foreign }: Node, notes: Notes): Record<string, stri
       `${env.length - specLimits.env} variables of ${name} are not imported: the limit is ${specLimits.env}`
     )
   return env.length === 0 ? null : Object.fromEntries(env.slice(0, specLimits.env))
-}
-
-/** Returns whether a command configures IPv6. */
-function configuresIpv6(line: string): boolean {
-  return (
-    isCommand(line) && /\s-6\s|inet6|\bipv6\b|\s[\da-fA-F]{0,4}:[\da-fA-F:]*:[\da-fA-F]{0,4}\/\d/.test(line)
-  )
-}
-
-/** Returns whether a line contains a command; false for empty lines, comments and removed commands. */
-function isCommand(line: string): boolean {
-  return /^\s*[^\s#:]/.test(line)
 }
 
 function isVariable(key: string, value: string): boolean {

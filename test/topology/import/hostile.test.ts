@@ -257,13 +257,8 @@ test('interprets only simple commands', () => {
     ['ip addr add fd00::1/64/64 dev eth0', 'other'],
     ['ifconfig eth0 inet6 add fd00::1/64', 'ipv6'],
     ['ifconfig eth0 inet6 add fd00::1', 'other'],
-    ['ip l set eth0 up', 'up'],
-    ['ip link set dev eth0 up', 'up'],
     ['ip link set eth0 mtu 1400', 'other'],
-    ['ip route add default via 10.0.0.1', 'reworded'],
-    ['route add default gw 10.0.0.1 eth0', 'reworded'],
     ['route add -net 10.0.0.0 gw 10.0.0.1', 'other'],
-    ['route add -net 10.0.0.0 netmask 255.0.0.0 gw 10.0.0.1', 'reworded'],
     ['route del default', 'other'],
     ['systemctl restart frr.service', 'service'],
     ['service frr stop', 'other']

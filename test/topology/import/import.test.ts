@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
 import { ViolinError } from '#core/base/errors.ts'
@@ -42,12 +41,13 @@ interface Imported {
 /** Reads and writes a lab, and has our own language take what came out. */
 function imported(
   read: (notes: Notes) => ForeignLab,
-  missing: (images: readonly string[]) => readonly string[] = (images) => images
+  missing: (images: readonly string[]) => readonly string[] = (images) => images,
+  options: { readonly isFormer?: true } = {}
 ): Imported {
   const notes = new Notes()
   const lab = read(notes)
   const missingImages = new Map(missing(imagesOf(lab)).map((image) => [image, 'no registry; import it']))
-  const { yaml, files } = writeTopology(lab, notes, { filesFolder: 'lab.files', missingImages })
+  const { yaml, files } = writeTopology(lab, notes, { filesFolder: 'lab.files', missingImages, ...options })
   const topology = parseTopology(yaml, {
     file: 'lab.violin.yaml',
     readFile: (path) => files.get(path) ?? assert.fail(`no file ${path}`)
@@ -63,6 +63,11 @@ function imported(
       Array.from(files, ([path, { data }]) => [path, new TextDecoder().decode(data)])
     )
   }
+}
+
+/** Converts a lab as release 0.2.0 did. */
+function formerly(read: (notes: Notes) => ForeignLab): Imported {
+  return imported(read, undefined, { isFormer: true })
 }
 
 function noted(notes: readonly string[], wanted: readonly RegExp[]): void {
@@ -82,28 +87,45 @@ describe('a Kathará lab', () => {
   it('keeps its devices, its collision domains and their addresses', () => {
     assert.equal(file.name, 'shop')
     assert.deepEqual(file.lans, {
-      a: { subnet: '195.11.14.0/24' },
-      b: { subnet: '100.0.0.8/30' },
-      c: { subnet: '200.1.1.0/24' },
+      a: { subnet: '195.11.14.0/24', gateway: 'none' },
+      b: { subnet: '100.0.0.8/30', gateway: 'none' },
+      c: { subnet: '200.1.1.0/24', gateway: 'none' },
       mgmt: { subnet: '10.128.0.0/24' }
     })
     assert.deepEqual(Object.keys(file.hosts), ['pc1', 'pc2'])
     assert.deepEqual(file.hosts['pc1']?.nics?.at(-1), { lan: 'mgmt' })
     assert.deepEqual(file.jetways, { ports: { lan: 'mgmt', mode: 'ports', ports: ['8080:pc1:80'] } })
     assert.deepEqual(file.routers['r1']?.nics, [
-      { lan: 'a', ip: '195.11.14.1' },
-      { lan: 'b', ip: '100.0.0.9' }
+      { lan: 'a', ip: 'none' },
+      { lan: 'b', ip: 'none' }
     ])
     assert.deepEqual(file.routers['r2']?.nics, [
-      { lan: 'c', ip: '200.1.1.1' },
-      { lan: 'b', ip: '100.0.0.10' }
+      { lan: 'c', ip: 'none' },
+      { lan: 'b', ip: 'none' }
     ])
+    assert.deepEqual(file.routers['r2']?.assigns, ['eth0=200.1.1.1/24', 'eth1=100.0.0.10/30'])
     assert.equal(file.hosts['pc1']?.memory, '128M')
     assert.deepEqual(file.hosts['pc1']?.env, { GREETING: 'hello there' })
     assert.deepEqual(file.hosts['pc2']?.after, ['pc1'])
   })
 
-  it('keeps the rest of its scripts without conflicts with the topology', () => {
+  it('keeps its scripts whole, after its kernel settings and before its `exec` lines', () => {
+    const script = scripts['lab.files/pc2/startup.sh'] ?? ''
+    const parts = [
+      'tcp_syncookies=1',
+      kathara['shared.startup'],
+      kathara['pc2.startup'],
+      'echo ready > /ready'
+    ]
+    const places = parts.map((part = '') => script.indexOf(part))
+    assert.ok(
+      places.every((place, index) => place > (places[index - 1] ?? 0)),
+      script
+    )
+  })
+
+  it('can be converted to the scripts of release 0.2.0', () => {
+    const { scripts } = formerly((all) => readKathara(folderOf(kathara), 'labs/shop', all))
     assert.equal(
       scripts['lab.files/r1/startup.sh'],
       `echo started > /started
@@ -150,7 +172,7 @@ true
     assert.equal(file.routers['r2']?.files, undefined)
     assert.equal(
       scripts['lab.files/r2/frr.conf'],
-      'hostname r2\npassword zebra\n!\nrouter ospf\n network 0.0.0.0/0 area 0\n'
+      'hostname r2\npassword zebra\n!\nrouter ospf\n network 0.0.0.0/0 area 0\n!\n! daemons: ospfd\n'
     )
     assert.equal(file.defaults?.routing, 'none')
   })
@@ -161,6 +183,7 @@ true
       /^labs\/shop\/lab.conf:18: is not a valid line of lab.conf: "what is this"/,
       /^labs\/shop\/lab.dep:1: lab.conf has no device pc9$/,
       /^labs\/shop\/r1.startup:5: zebra is not started: it has no configuration$/,
+      /zebra.conf:0: FRR runs in r2, although no command starts it$/,
       /^labs\/shop\/pc2.shutdown:0: /,
       /^labs\/shop\/pc3.startup:0: .*no device pc3/,
       /^labs\/shop\/shared\/data.txt:0: /
@@ -177,7 +200,7 @@ true
       'plain.startup': '#!/bin/bash\n# run it with bash\ncat /etc/bash.bashrc\n',
       'plain/root/w.sh': '#!/bin/sh\nbash\n'
     }
-    const { file, notes, scripts } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    const { file, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
     noted(notes, [])
     assert.deepEqual(
       Object.entries(file.hosts).map(([name, host]) => [name, host?.image]),
@@ -189,17 +212,9 @@ true
         ['plain', undefined]
       ]
     )
-    assert.equal(scripts['lab.files/called/startup.sh'], '/usr/bin/bash -c "echo bash > /name"\ntrue\n')
   })
 
-  it('starts a device whose start-up script ends with an error', () => {
-    const lab = { 'lab.conf': 'pc[0]=A\n', 'pc.startup': 'false || exit 3\n' }
-    const { scripts } = imported((all) => readKathara(folderOf(lab), 'lab', all))
-    const script = scripts['lab.files/pc/startup.sh'] ?? assert.fail('no script')
-    assert.equal(spawnSync('/bin/sh', ['-c', script]).status, 0)
-  })
-
-  it('with a switch assigns unused addresses to the switch', () => {
+  it('with a switch gives no address to the switch', () => {
     const lab = {
       'lab.conf': 'pc1[0]=A\npc2[0]=B\nsw[0]=A\nsw[1]=B\npc3[0]=A\n',
       'pc1.startup': 'ip addr add 10.0.0.1/24 dev eth0\n',
@@ -208,15 +223,17 @@ true
       'sw.startup': 'ip link add name br0 type bridge\nip link set dev eth0 master br0\n'
     }
     const { file, topology } = imported((all) => readKathara(folderOf(lab), 'lab', all))
-    assert.deepEqual(file.routers['sw']?.nics, [{ lan: 'a', ip: '10.0.0.253' }, { lan: 'b' }])
-    assert.deepEqual(file.hosts['pc3']?.nics, [{ lan: 'a', ip: '10.0.0.252' }])
+    assert.deepEqual(file.routers['sw']?.nics, [{ lan: 'a', ip: 'none' }, { lan: 'b' }])
+    const former = formerly((all) => readKathara(folderOf(lab), 'lab', all))
+    assert.deepEqual(former.file.routers['sw']?.nics, [{ lan: 'a', ip: '10.0.0.253' }, { lan: 'b' }])
+    assert.deepEqual(file.hosts['pc3']?.nics, [{ lan: 'a', ip: 'none' }])
     assert.deepEqual(
       topology.lans.map(({ subnet }) => subnet),
-      ['10.0.0.0/24', '10.128.0.0/24']
+      ['10.0.0.0/24', undefined]
     )
   })
 
-  it('with IPv6 keeps its addresses and prefixes, and lists those that only scripts set', () => {
+  it('with IPv6 keeps its addresses and prefixes', () => {
     const lab = {
       'lab.conf': 'pc1[0]=A\nr1[0]=A\nr1[1]=B\npc2[0]=B\npc3[0]=C\npc4[0]=D\n',
       'pc1.startup':
@@ -226,31 +243,19 @@ true
       'pc3.startup': 'ip address add fe80::7/64 dev eth0\n',
       'pc4.startup': 'ip address add 2001:db8:2::9/64 dev eth0\n'
     }
-    const { file, topology, notes, scripts } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    const { file, topology, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
     assert.deepEqual(
       topology.lans.map(({ ipv6 }) => ipv6),
       ['2001:db8:1::/64', '2001:db8:2::/64', undefined, undefined]
     )
     assert.deepEqual(
       topology.lans.map(({ subnet }) => subnet !== undefined),
-      [false, false, true, true]
+      [false, false, false, false]
     )
-    assert.deepEqual(file.hosts['pc1']?.nics, [{ lan: 'a', ipv6: '2001:db8:1::1' }])
-    assert.deepEqual(file.routers['r1']?.nics, [
-      { lan: 'a', ipv6: '2001:db8:1::ff' },
-      { lan: 'b', ipv6: '2001:db8:2::ff' }
-    ])
-    assert.equal(scripts['lab.files/r1/startup.sh'], undefined)
-    assert.equal(
-      scripts['lab.files/pc1/startup.sh'],
-      'ip -6 route replace default via 2001:db8:1::ff dev eth0\ntrue\n'
-    )
-    assert.equal(scripts['lab.files/pc2/startup.sh'], 'ip address add 2001:db8:2::7/64 dev eth0\ntrue\n')
-    noted(notes, [
-      /only the script of pc3 sets IPv6 addresses: without `ipv6:`/,
-      /pc4: 2001:db8:2::9\/64 of eth0 belongs to the network of another vLAN: the script adds it/,
-      /only the script of pc4 sets IPv6 addresses/
-    ])
+    assert.deepEqual(file.hosts['pc1']?.nics, [{ lan: 'a', ipv6: 'none' }])
+    assert.deepEqual(file.routers['r1']?.assigns, ['eth0=2001:db8:1::ff/64', 'eth1=2001:db8:2::ff/64'])
+    assert.equal(file.hosts['pc3']?.image, 'router')
+    noted(notes, [])
   })
 
   it('starts its devices in any order if they wait for each other', () => {
@@ -267,20 +272,20 @@ true
       'r.startup': 'ip addr add 10.1.0.1/24 dev eth0\nip addr add 10.2.0.1/24 dev eth1\n',
       'b.startup': 'ip addr add 10.2.0.2/24 dev eth0\nip route add default via 10.2.0.1\n'
     }
-    const { topology, scripts } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    const { topology } = imported((all) => readKathara(folderOf(lab), 'lab', all))
     assert.deepEqual(
       resolveTopology(topology, nobody, null).entities.map(({ name, routes }) => [name, routes]),
       [
         ['a', []],
-        ['b', [{ to: 'default', via: '10.2.0.1' }]],
+        ['b', []],
         ['r', []]
       ]
     )
+    const former = formerly((all) => readKathara(folderOf(lab), 'lab', all))
     assert.deepEqual(
-      topology.lans.map(({ gateway }) => gateway),
+      former.topology.lans.map(({ gateway }) => gateway),
       ['none', undefined]
     )
-    assert.deepEqual(Object.keys(scripts), ['lab.files/b/startup.sh'])
   })
 
   it('keeps its MAC addresses, and the link-local addresses that follow from them', () => {
@@ -290,19 +295,13 @@ true
       'r1.startup': 'ip addr add 2001:db8:1::1/64 dev eth0\n'
     }
     const { scripts, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
-    assert.equal(
-      scripts['lab.files/r1/startup.sh'],
-      `ip link set dev eth0 address 00:00:00:00:00:11
-ip -6 addr flush dev eth0 scope link
-ip -6 addr add fe80::200:ff:fe00:11/64 dev eth0
-true
-`
+    assert.ok(
+      scripts['lab.files/r1/startup.sh']?.includes(`run ip link set dev eth0 address 00:00:00:00:00:11
+run ip -6 addr flush dev eth0 scope link
+run ip -6 addr add fe80::200:ff:fe00:11/64 dev eth0
+`)
     )
-    assert.match(
-      scripts['lab.files/r2/startup.sh'] ?? '',
-      /address 00:1b:44:11:3a:b7\n.*\n.*fe80::21b:44ff:fe11:3ab7/
-    )
-    assert.equal(scripts['lab.files/r3/startup.sh'], 'ip link set dev eth0 address 02:00:00:00:00:13\ntrue\n')
+    assert.match(scripts['lab.files/r2/startup.sh'] ?? '', /address 00:1b:44:11:3a:b7\ntrue/)
     noted(notes, [
       /^lab\/lab.conf:4: 01:00:00:00:00:00 is not imported: it is not a valid MAC address of a device$/
     ])
@@ -310,7 +309,8 @@ true
 
   it('uses an image with the services and programs that it needs', () => {
     const lab = {
-      'lab.conf': 'gw[0]=A\nns[0]=A\nfw[0]=A\nweb[0]=A\n',
+      'lab.conf': 'q[0]=A\ngw[0]=A\nns[0]=A\nfw[0]=A\nweb[0]=A\n',
+      'q.startup': 'tc qdisc add dev eth0 root pfifo\n',
       'gw.startup': 'systemctl start radvd.service\n',
       'gw/etc/radvd.conf': 'interface eth0 { AdvSendAdvert on; };\n',
       'ns.startup': '/etc/init.d/dnsmasq restart\n',
@@ -318,19 +318,17 @@ true
       'fw.startup': '# no tcpdump here\nif true; then iptables -P FORWARD DROP; fi\n',
       'web.startup': '# iptables\necho tcpdump\nservice apache2 start\n'
     }
-    const { topology, scripts, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    const { topology, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
     assert.deepEqual(
       topology.entities.map(({ name, image }) => [name, image]),
       [
+        ['q', 'router'],
         ['gw', 'router'],
         ['ns', 'router'],
         ['fw', 'router'],
         ['web', 'tiny']
       ]
     )
-    assert.equal(scripts['lab.files/gw/startup.sh'], 'radvd\ntrue\n')
-    // VIOLIN itself serves a dnsmasq.conf.
-    assert.equal(scripts['lab.files/ns/startup.sh'], undefined)
     noted(notes, [/^lab\/web.startup:3: apache2 is not started: no image has such a service$/])
   })
 
@@ -358,15 +356,12 @@ iface eth1 inet static
       'pc2/etc/network/interfaces': interfaces
     }
     const { file, scripts } = imported((told) => readKathara(folderOf(files), 'lab', told))
-    assert.deepEqual(file.routers['pc1']?.nics, [
-      { lan: 'a', ip: '11.0.0.10', ipv6: '2001:db8::10' },
-      { lan: 'b' }
-    ])
-    assert.equal(
-      scripts['lab.files/pc1/startup.sh'],
-      'ip link set dev eth0 address ce:4e:ec:a4:b3:25\nip route replace default via 11.0.0.1 dev eth0\necho ready > /ready\ntrue\n'
+    assert.deepEqual(file.routers['pc1']?.assigns, ['eth0=11.0.0.10/25', 'eth0=2001:db8::10/64'])
+    assert.match(
+      scripts['lab.files/pc1/startup.sh'] ?? '',
+      /networking'\) ip link set dev eth0 address ce:4e:ec:a4:b3:25\n/
     )
-    assert.equal(file.routers['pc2']?.nics?.[1]?.ip, '12.0.0.1')
+    assert.deepEqual(file.routers['pc2']?.assigns, ['eth1=12.0.0.1/24'])
   })
 
   it('keeps the BGP defaults of Quagga or FRR', () => {
@@ -409,13 +404,36 @@ iface eth1 inet static
       return imported((all) => readKathara({ ...folder, read: open }, 'lab', all))
     }
     const { file, notes, scripts } = read(files)
-    assert.deepEqual(file.hosts['pc']?.nics, [{ lan: 'a', ip: '10.5.0.2' }])
-    assert.equal(scripts['lab.files/pc/startup.sh'], 'echo gr\u00fcezi\ntrue\n')
+    assert.deepEqual(file.hosts['pc']?.assigns, ['eth0=10.5.0.2/24'])
+    assert.match(scripts['lab.files/pc/startup.sh'] ?? '', /dev eth0\necho gr\u00fcezi\n/)
     noted(notes, [])
     assert.throws(() => read({ ...files, 'pc.startup': Buffer.from('echo\necho \u00fc\n', 'latin1') }), {
       code: 'topology-invalid',
       message: 'lab/pc.startup:2 is not UTF-8, but probably Windows-1252 or another code page'
     })
+  })
+
+  it('has the files of all FRR daemons in its configuration', () => {
+    const lab = {
+      'lab.conf': 'r[0]=A\n',
+      'r.startup': 'systemctl start frr\n',
+      'r/etc/frr/zebra.conf': 'hostname r\n',
+      'r/etc/frr/ldpd.conf': 'mpls ldp\n'
+    }
+    const { scripts, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    assert.equal(scripts['lab.files/r/frr.conf'], 'hostname r\n!\nmpls ldp\n')
+    noted(notes, [])
+  })
+
+  it('gives the space of the record to all scripts before other files', () => {
+    const lab = {
+      'lab.conf': 'big[0]=A\nsmall[0]=A\n',
+      'big/srv/data': 'x'.repeat(40 * 1024 - 500),
+      'small.startup': `echo ${'y'.repeat(500)}\n`
+    }
+    const { scripts, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    assert.match(scripts['lab.files/small/startup.sh'] ?? '', /echo y/)
+    noted(notes, [/\/srv\/data of big is not imported/])
   })
 
   it('without a device is rejected', () => {
@@ -435,29 +453,29 @@ describe('a containerlab file', () => {
   it('keeps nodes, links and bridges', () => {
     assert.equal(file.name, 'frr01')
     assert.deepEqual(file.lans, {
-      'router1-router2': { subnet: '192.168.1.0/24' },
-      'pc1-router1': { subnet: '192.168.11.0/24' },
-      switch: { subnet: '192.168.12.0/24', mtu: 9000, gateway: 'router2' },
-      'router1-router2-5': { subnet: '10.128.0.0/24' },
-      'pc2-host': { subnet: '10.128.1.0/24' },
-      'pc2-host-7': { subnet: '10.128.2.0/24' }
+      'router1-router2': { subnet: '192.168.1.0/24', gateway: 'none' },
+      'pc1-router1': { subnet: '192.168.11.0/24', gateway: 'none' },
+      switch: { subnet: '192.168.12.0/24', mtu: 9000, gateway: 'none' },
+      'router1-router2-5': {},
+      'pc2-host': {},
+      'pc2-host-7': {}
     })
     assert.deepEqual(file.routers['router1']?.nics, [
-      { name: 'eth1', lan: 'router1-router2', ip: '192.168.1.1' },
-      { name: 'eth2', lan: 'pc1-router1', ip: '192.168.11.1' },
+      { name: 'eth1', lan: 'router1-router2', ip: 'none' },
+      { name: 'eth2', lan: 'pc1-router1', ip: 'none' },
       { name: 'eth3', lan: 'router1-router2-5' }
     ])
     assert.deepEqual(file.hosts['pc2']?.nics, [
-      { name: 'eth1', lan: 'switch' },
+      { name: 'eth1', lan: 'switch', ip: 'none' },
       { name: 'eth9', lan: 'pc2-host' },
       { name: 'eth8', lan: 'pc2-host-7' }
     ])
-    assert.deepEqual(file.routers['srl']?.nics, [{ name: 'ethernet-1-1', lan: 'switch' }])
+    assert.deepEqual(file.routers['srl']?.nics, [{ name: 'ethernet-1-1', lan: 'switch', ip: 'none' }])
   })
 
   /** Returns the commands of a script, without the one that adds the names of containers to /etc/hosts. */
   const commandsOf = (script = ''): string =>
-    (/<<'END'\n(.*\n)END\ntrue\n$/s.exec(script)?.[1] ?? '').replace(/^hosts=.* clab-(?:frr01|x)-.*\n/, '')
+    script.replace(/^[^]*?^hosts=.* clab-(?:frr01|x)-.*\n/m, '').replace(/true\n$/, '')
 
   it('inherits settings from the group, the kind and the defaults', () => {
     assert.deepEqual(file.routers['router1']?.env, { SITE: 'north' })
@@ -468,7 +486,7 @@ describe('a containerlab file', () => {
     assert.equal(file.defaults?.routing, 'none')
     assert.equal(
       commandsOf(scripts['lab.files/pc1/startup.sh']),
-      'ip route replace default via 192.168.11.1\nbash -c "echo hello > /hello"\n'
+      "run ip addr add 192.168.11.2/24 dev eth1\nrun ip route replace default via 192.168.11.1\nrun bash -c 'echo hello > /hello'\n"
     )
   })
 
@@ -522,19 +540,38 @@ topology:
     assert.equal(scripts['lab.files/a/x'], 'last')
     assert.equal(
       commandsOf(scripts['lab.files/a/startup.sh']),
-      "sysctl -w net.ipv4.ip_forward='1'\necho hello $HOME a\n"
+      "run ip address add 10.1.0.1/24 dev eth1\nrun ip address add 10.2.0.1/24 dev eth3\nrun sysctl -w net.ipv4.ip_forward='1'\nrun echo hello '$HOME' 'a${MISSING}'\n"
     )
     assert.deepEqual(file.routers['b']?.after, ['a'])
-    assert.equal(commandsOf(scripts['lab.files/b/startup.sh']), 'sleep 3\necho b\n')
+    assert.equal(
+      commandsOf(scripts['lab.files/b/startup.sh']),
+      'run ip address add 10.1.0.2/24 dev eth1\nsleep 3\nrun echo b\n'
+    )
     assert.equal(scripts['lab.files/d/frr.conf'], 'hostname d\n')
-    assert.deepEqual(file.lans['a-b'], { subnet: '10.1.0.0/24' })
+    assert.deepEqual(file.lans['a-b'], { subnet: '10.1.0.0/24', gateway: 'none' })
     noted(notes, [
-      /the environment variable MISSING is not set/,
       /yml:11: `startup-delay` delays only the commands of b/,
       /yml:14: a command of b for the host is not imported/,
       /yml:15: the commands of c are for this host/,
       /yml:18: the MTU 9600 is not imported/,
       /yml:20: x\/a-c is connected .* `violin attach x\/a-c --ip 10.2.0.9`/
+    ])
+  })
+
+  it('names a variable of an image that is not set, and the flag for a file above its folder', () => {
+    const text = `# $schema=lab.json
+name: x
+topology:
+  nodes:
+    a:
+      kind: linux
+      image: example/tool:\${TOOL_TAG}
+      binds: [../configs/motd:/etc/motd]
+`
+    noted(imported(read(text)).notes, [
+      /yml:7: the environment variable TOOL_TAG is not set$/,
+      /yml:7: an image of VIOLIN replaces/,
+      /yml:8: .* --lab-root FOLDER$/
     ])
   })
 
@@ -654,39 +691,24 @@ router ospf
  ospf router-id 10.255.0.1
 `
   const other = 'interface eth1\nip address 10.2.0.2/30\n!\ninterface eth0\n ip address 10.9.0.1/31\n'
-  const reported = [
-    /10\.3\.0\.1\/24 of eth1 is set only by FRR: it already has 10\.2\.0\.1\/30/,
-    /10\.7\.0\.1\/24 of eth7 is set only by FRR: the lab connects it to no network/,
-    /10\.9\.0\.1\/31 of eth0 is set only by FRR: a vLAN cannot have this network/
-  ]
 
-  it('are used for the vNICs of a Kathará lab, and unusable ones are listed', () => {
+  it('are shown for a Kathará lab', () => {
     const lab = {
       'lab.conf': 'r1[0]=A\nr1[1]=B\nr2[1]=B\nr2[0]=C\npc[0]=A\n',
       'pc.startup': 'ip addr add 10.1.0.9/24 dev eth0\nip route add default via 10.1.0.2\n',
       'r1/etc/frr/frr.conf': conf,
       'r2/etc/quagga/zebra.conf': other
     }
-    const { file, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    const { file } = imported((all) => readKathara(folderOf(lab), 'lab', all))
     assert.deepEqual(file.lans, {
-      a: { subnet: '10.1.0.0/24' },
-      b: { subnet: '10.2.0.0/30', ipv6: 'fd00::/64' },
-      c: { subnet: '10.128.0.0/24' }
+      a: { subnet: '10.1.0.0/24', gateway: 'none' },
+      b: { subnet: '10.2.0.0/30', ipv6: 'fd00::/64', gateway: 'none' },
+      c: {}
     })
-    assert.deepEqual(file.routers['r1']?.nics, [
-      { lan: 'a', ip: '10.1.0.2' },
-      { lan: 'b', ip: '10.2.0.1', ipv6: 'fd00::1' }
-    ])
-    assert.deepEqual(file.routers['r2']?.nics?.[1], { lan: 'b', ip: '10.2.0.2' })
-    noted(notes, reported)
-    const place = 'lab/r1/etc/frr/frr.conf:9: '
-    assert.ok(
-      notes.some((note) => note.startsWith(place)),
-      notes.join('\n')
-    )
+    assert.deepEqual(file.routers['r1']?.assigns, ['eth0=10.1.0.2/24', 'eth1=10.2.0.1/30', 'eth1=fd00::1/64'])
   })
 
-  it('are used for containerlab nodes, and conflicting ones are listed', () => {
+  it('are shown for containerlab nodes, unless a command sets another', () => {
     const text = `name: x
 topology:
   defaults: { kind: linux, image: frrouting/frr }
@@ -699,17 +721,8 @@ topology:
 `
     const same = 'interface eth0\n ip address 10.1.0.2/24\ninterface eth1\n ip address 10.2.0.1/30\n'
     const folder = folderOf({ 'r1.conf': same, 'r2.conf': same })
-    const { file, notes } = imported((all) => readContainerlab(text, 'x.clab.yml', folder, all))
-    assert.deepEqual(file.routers['r1']?.nics, [
-      { lan: 'r1-r2', ip: '10.1.0.2' },
-      { lan: 'r1-r2-1', ip: '10.2.0.1' }
-    ])
-    assert.deepEqual(file.routers['r2']?.nics, [{ lan: 'r1-r2', ip: '10.1.0.3' }, { lan: 'r1-r2-1' }])
-    noted(notes, [
-      /yml:3: an image of VIOLIN replaces frrouting\/frr: /,
-      /r2: 10\.1\.0\.2\/24 of eth0 is set only by FRR: its script sets 10\.1\.0\.3\/24/,
-      /r2: 10\.2\.0\.1 of eth1 is already in use on r1-r2-1: eth1 has an address of r1-r2-1, and FRR adds this one/
-    ])
+    const { file } = imported((all) => readContainerlab(text, 'x.clab.yml', folder, all))
+    assert.deepEqual(file.routers['r2']?.assigns, ['eth0=10.1.0.3/24', 'eth1=10.2.0.1/30'])
   })
 })
 
@@ -757,7 +770,7 @@ topology:
         }
       ]
     )
-    assert.deepEqual(r1?.nics?.[0], { name: 'eth1', lan: 'r1-pc', ip: '10.1.0.1' })
+    assert.deepEqual(r1?.nics?.[0], { name: 'eth1', lan: 'r1-pc', ip: 'none' })
     assert.equal(scripts['lab.files/r1/etc/frr/daemons'], 'bgpd=no\nospfd=yes\n')
     const pc = topology.entities.find(({ name }) => name === 'pc')
     assert.equal(pc?.image, 'alpine:latest')
@@ -767,7 +780,6 @@ topology:
       user: '1000',
       services: 'none'
     })
-    assert.match(scripts['lab.files/pc/startup.sh'] ?? '', /^\[ -n .* exec bash "\$0"\n/)
     assert.equal(file.hosts['old']?.image, undefined)
   })
 
@@ -898,11 +910,23 @@ describe('a topology test of FRR', () => {
     const text = 'def setup_module(mod):\n    topodef = {"s1": ("r1", "r2"), "s2": "r2"}\n'
     const { file, notes, scripts } = imported((all) => readTopotest(text, 'x/test_two.py', folder, 'x', all))
     assert.equal(file.name, 'two')
-    assert.deepEqual(file.lans['s1'], { subnet: '10.0.1.0/24' })
-    assert.deepEqual(file.routers['r1']?.nics, [{ name: 'r1-eth0', lan: 's1', ip: '10.0.1.1' }])
+    assert.deepEqual(file.lans['s1'], { subnet: '10.0.1.0/24', gateway: 'none' })
+    assert.deepEqual(file.routers['r1']?.nics, [{ name: 'r1-eth0', lan: 's1', ip: 'none' }])
     assert.equal(file.routers['r2']?.nics?.length, 2)
     assert.match(scripts['lab.files/r2/frr.conf'] ?? '', /^int r2-eth0\n[^]*router ospf/)
     noted(notes, [/^x\/test_two\.py:0: the commands and checks/])
+  })
+
+  it('can link routers with `tgen.add_link`', () => {
+    const text = `
+    tgen.add_link(tgen.gears["r1"], tgen.gears["r2"], "r1-eth0", "r2-eth0")
+    tgen.add_link(tgen.gears["r2"], tgen.gears["r3"], "r2-eth1", "r3-eth0")
+`
+    const { topology } = imported((all) => readTopotest(text, 'test_x.py', folder, 'x', all))
+    assert.deepEqual(
+      topology.entities.flatMap(({ nics }) => nics.map(({ name, lan }) => `${name} ${lan}`)),
+      ['r1-eth0 r1-r2-0', 'r2-eth0 r1-r2-0', 'r2-eth1 r2-r3-2', 'r3-eth0 r2-r3-2']
+    )
   })
 
   it('can add switches and links one by one', () => {
@@ -936,4 +960,18 @@ it('parses images and memory sizes of containers in all formats', () => {
   )
   assert.deepEqual([memoryMiBOf('64', 'mebibytes'), memoryMiBOf('67108864', 'bytes')], [64, 64])
   for (const size of ['', 'm', '64t', '-1', '1e9', '64 m m']) assert.equal(memoryMiBOf(size, 'bytes'), null)
+})
+
+it('chooses no address for a new machine that another one sets itself', () => {
+  const text = `name: x
+lans: { a: { subnet: 10.0.0.0/24 } }
+hosts:
+  own: { lan: a, ip: none, assigns: [eth0=10.0.0.1/24] }
+  added: { lan: a }
+`
+  const topology = parseTopology(text, { file: 'x', readFile: () => assert.fail() })
+  assert.deepEqual(
+    resolveTopology(topology, nobody, null).entities.map(({ nics }) => nics[0]?.ips),
+    [[], ['10.0.0.2/24']]
+  )
 })

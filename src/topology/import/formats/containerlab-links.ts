@@ -83,7 +83,7 @@ export function readLinks(lab: ContainerlabFile): {
         place
       })
       for (const address of end.addresses)
-        node.commands.push({ text: `ip address add ${address} dev ${end.nic}`, place })
+        node.commands.push({ text: `ip address add ${address} dev ${end.nic}`, place, role: 'setting' })
     }
   }
   return { nodes, outside }

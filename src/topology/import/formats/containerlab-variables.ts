@@ -4,13 +4,13 @@
 const reference = /\$\$|\$\{(\w+)(?:(:?[-=+])((?:[^{}]|\{[^{}]*\})*))?\}|\$([A-Za-z_]\w*)/g
 
 /**
- * Replaces references to environment variables as containerlab does, with the operators `-`, `=` and `+`. Calls
- * `onMissing` with each variable that is not set and has no default.
+ * Replaces references to environment variables as containerlab does, with the operators `-`, `=` and `+`. A variable
+ * that is not set and has no default stays as written, unless `onMissing` returns a replacement.
  */
 export function expandVariables(
   text: string,
   env: Readonly<Record<string, string | undefined>>,
-  onMissing: (name: string) => void = () => {}
+  onMissing: (name: string) => string | void = () => {}
 ): string {
   return text.replaceAll(
     reference,
@@ -22,8 +22,7 @@ export function expandVariables(
       if (operator.endsWith('+')) return isSet ? expandVariables(other, env, onMissing) : ''
       if (isSet) return value
       if (operator !== '') return expandVariables(other, env, onMissing)
-      onMissing(name)
-      return ''
+      return onMissing(name) ?? all
     }
   )
 }
@@ -46,4 +45,19 @@ export function parseEnvFile(text: string): Record<string, string> {
     return [[name, quoted?.[2] ?? value.replace(/\s+#.*$/, '').trimEnd()] as const]
   })
   return Object.fromEntries(variables)
+}
+
+/** Splits a command as containerlab does: `#` begins a comment, and a backslash also escapes any character in double quotes. */
+export function splitCommand(command: string): string[] {
+  const word = /#.*|(?:[^\s'"\\]|\\[^]|'[^']*'|"(?:[^"\\]|\\[^])*")+/g
+  const part = /'([^']*)'|"((?:[^"\\]|\\[^])*)"|\\([^])/g
+  return Array.from(command.matchAll(word), ([text]) => text)
+    .filter((text) => !text.startsWith('#'))
+    .map((text) =>
+      text.replaceAll(
+        part,
+        (_, single?: string, double?: string, escaped?: string) =>
+          single ?? double?.replaceAll(/\\([^])/g, '$1') ?? (escaped as string)
+      )
+    )
 }

@@ -7,17 +7,17 @@ import { type ContainerSettings, isContainerUser } from '#core/spec/words.ts'
 import { isRouting, memoryMiBOf } from '../container.ts'
 import { ContainerlabFile, type Found, nodeKeys } from './containerlab-file.ts'
 import { isBridge, isExternal, type LinkedNode, readLinks } from './containerlab-links.ts'
-import { expandMagic, expandVariables, parseEnvFile } from './containerlab-variables.ts'
-import type {
-  Folder,
-  ForeignCommand,
-  ForeignFile,
-  ForeignImage,
-  ForeignLab,
-  ForeignNic,
-  ForeignNode,
+import { expandMagic, expandVariables, parseEnvFile, splitCommand } from './containerlab-variables.ts'
+import {
+  type Folder,
+  type ForeignCommand,
+  type ForeignFile,
+  type ForeignImage,
+  type ForeignLab,
+  type ForeignNic,
+  type ForeignNode,
   Notes,
-  Place
+  type Place
 } from '../foreign.ts'
 import { type ForeignPort, portNetwork } from '../real-network.ts'
 
@@ -52,9 +52,17 @@ export function readContainerlab(
   notes: Notes,
   env: Readonly<Record<string, string | undefined>> = {}
 ): ForeignLab {
-  const expanded = expandVariables(text, env, (name) =>
-    notes.add({ file, line: 0 }, 'variables', `the environment variable ${name} is not set, so it is empty`)
-  )
+  const readFormer = (): ForeignLab =>
+    readExpanded(
+      expandVariables(text, env, () => ''),
+      file,
+      folder,
+      new Notes()
+    )
+  return { ...readExpanded(expandVariables(text, env), file, folder, notes), readFormer }
+}
+
+function readExpanded(expanded: string, file: string, folder: Folder, notes: Notes): ForeignLab {
   const lab = new ContainerlabFile(expanded, file, notes)
   const { topology } = lab.content
   lab.noteUnsupported([], lab.content, new Set(['name', 'topology', 'prefix', 'mgmt', 'settings']))
@@ -80,7 +88,7 @@ export function readContainerlab(
   const nodes = machines.map((node) =>
     readNode(context, node, links.get(node) ?? { nics: [], commands: [] }, outsideNetworks)
   )
-  return { name, title: `the containerlab file of ${name}`, nodes, outside }
+  return { name, title: `the containerlab file of ${name}`, tool: 'containerlab', nodes, outside }
 }
 
 function readNode(
@@ -116,13 +124,12 @@ function readNode(
     place: lab.at(path),
     kind: (isRouter && links.nics.length > 0) || networks.size > 1 ? 'router' : 'host',
     image,
-    // VIOLIN computes the routes of a node that has no commands and no files.
+    // Release 0.2.0 computed the routes of a node that has no commands and no files.
     definesRoutes: context.hasManagementAddresses || commands.length > 0 || files.length > 0,
     after: predecessorsOf(context, name),
     nics: [...managed.nics, ...links.nics],
     ports: managed.nics.length === 0 ? [] : portsOf(context, name),
     commands: [...containerNames(context), ...managed.commands, ...links.commands, ...commands],
-    reportsFailures: true,
     env: { ...envFilesOf(context, name), ...lab.merged(name, 'env') },
     memoryMiB: memoryOf(lab, name),
     files: [...files, ...(frrKinds.has(kind) && files.length === 0 ? [frrDaemonsFile(lab.at(path))] : [])]
@@ -133,6 +140,9 @@ function readNode(
 function imageOf({ lab }: Context, name: string): ForeignImage | null {
   const image = lab.first(name, 'image')
   if (image === null) return null
+  const unset = /\$\{?(\w+)/.exec(image.value)?.[1]
+  if (unset !== undefined)
+    lab.notes.add(lab.at(image.path), 'variables', `the environment variable ${unset} is not set`)
   const words = (key: 'entrypoint' | 'cmd'): string[] | undefined => {
     const found = lab.first(name, key)
     return found === null || found.value === '' ? undefined : splitWords(found.value)
@@ -175,7 +185,7 @@ function managementOf({ lab, isManaged }: Context, name: string, links: LinkedNo
     const subnet = lab.content.mgmt?.[`${family}-subnet`] ?? ''
     const prefix = /\/(\d+)$/.exec(subnet)?.[1] ?? managementSubnets[family].split('/')[1]
     const text = `ip address add ${address}/${prefix} dev ${nic}`
-    return [{ text, place: lab.at([...path, `mgmt-${family}`]) }]
+    return [{ text, place: lab.at([...path, `mgmt-${family}`]), role: 'setting' }]
   })
   const nics: ForeignNic[] = [{ name: nic, network, place: lab.at(path) }]
   return { nics, commands }
@@ -192,7 +202,7 @@ function containerNames({ lab, name }: Context): ForeignCommand[] {
   if ((prefix ?? '') === '' || !/^[\w-]+$/.test(before)) return []
   const script = String.raw`/localhost/!s/\t\([^ ]*\)$/\t\1 ${before}\1/`
   const text = `hosts=$(sed '${script}' /etc/hosts) && echo "$hosts" > /etc/hosts`
-  return [{ text, place: lab.at(['name']) }]
+  return [{ text, place: lab.at(['name']), role: 'setting' }]
 }
 
 /** Returns the commands that containerlab runs in a node: kernel settings, those of its stages, and `exec`. */
@@ -204,7 +214,8 @@ function commandsOf({ lab, name: labName }: Context, name: string): ForeignComma
     lab.notes.add(lab.at(delay.path), 'start order', `\`startup-delay\` delays only the commands of ${name}`)
   const settings = Object.entries(lab.merged(name, 'sysctls')).map(([key, value]): ForeignCommand => ({
     text: /^[\w./-]+$/.test(key) && /^[\w ./-]*$/.test(value) ? `sysctl -w ${key}='${value}'` : ':',
-    place: lab.at([...path, 'sysctls'])
+    place: lab.at([...path, 'sysctls']),
+    role: 'setting'
   }))
   const staged = lab.settingsOf(name).flatMap(({ value, path: at }) =>
     Object.entries(value.stages ?? {}).flatMap(([stage, steps]) =>
@@ -218,9 +229,12 @@ function commandsOf({ lab, name: labName }: Context, name: string): ForeignComma
   )
   const commands = [...staged, ...lab.all(name, 'exec')].map(({ value, path: at }): ForeignCommand => ({
     text: expandMagic(value, labName, name).replaceAll(/[\r\n]+/g, ' '),
-    place: lab.at(at)
+    place: lab.at(at),
+    role: 'exec',
+    words: splitCommand(expandMagic(value, labName, name))
   }))
-  const sleep = seconds > 0 ? [{ text: `sleep ${seconds}`, place: lab.at(path) }] : []
+  const sleep: ForeignCommand[] =
+    seconds > 0 ? [{ text: `sleep ${seconds}`, place: lab.at(path), role: 'setting' }] : []
   return [...settings, ...sleep, ...commands]
 }
 
@@ -295,8 +309,14 @@ function readBind({ lab, name: labName, folder }: Context, name: string, bind: F
   const children = folder.files.filter((one) => one.startsWith(`${local}/`))
   const isFile = folder.files.includes(local)
   if (inside === '' || (!isFile && children.length === 0)) {
-    const isOutside = /^[/~]/.test(from) || from.split('/').includes('..')
-    return skip(value, isOutside ? 'it is outside the folder of the lab' : 'the file does not exist')
+    if (/^[/~]/.test(from)) return skip(value, 'it is outside the folder of the lab')
+    const parent = /^(?:\.\.\/)+/.exec(local)?.[0]
+    const isAllowed = parent === undefined || folder.files.some((one) => one.startsWith(parent))
+    const remedy = 'allow a folder that contains both with --lab-root FOLDER'
+    return skip(
+      value,
+      isAllowed ? 'the file does not exist' : `it is outside the folder of the lab; ${remedy}`
+    )
   }
   const read = (source: string, target: string): ForeignFile[] => {
     try {

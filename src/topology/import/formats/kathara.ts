@@ -39,6 +39,7 @@ interface Device {
   readonly commands: ForeignCommand[]
   readonly env: Record<string, string>
   memoryMiB: number | null
+  disablesIpv6: boolean
   image: ForeignImage
 }
 
@@ -100,11 +101,12 @@ export function readKathara(
       ...commandsOf(folder, `${device.name}.startup`, at),
       ...device.commands
     ],
+    disablesIpv6: device.disablesIpv6,
     env: device.env,
     memoryMiB: device.memoryMiB,
     files: files.get(device.name) ?? []
   }))
-  return { name, title: `the Kathará lab ${name}`, nodes }
+  return { name, title: `the Kathará lab ${name}`, tool: 'kathara', nodes }
 }
 
 /** Returns the interfaces in their order. As in Kathará, the one for published ports is the last. */
@@ -157,6 +159,7 @@ function deviceOf(devices: Map<string, Device>, name: string, place: Place): Dev
     commands: [],
     env: {},
     memoryMiB: null,
+    disablesIpv6: false,
     // One note about this image is enough.
     image: { reference: defaultImage, place: { ...place, line: 0 }, settings: {} }
   }
@@ -201,11 +204,15 @@ function applyArgument(device: Device, argument: string, value: string, place: P
       return
     }
     case 'exec':
-      device.commands.push({ text: value, place })
+      device.commands.push({ text: value, place, role: 'exec' })
+      return
+    case 'ipv6':
+      if (!/^(?:true|false)$/i.test(value)) return skip('it is neither true nor false')
+      device.disablesIpv6 = value.toLowerCase() === 'false'
       return
     case 'sysctl':
       if (!/^[\w./=-]+$/.test(value)) return skip('it is not a sysctl setting')
-      device.commands.push({ text: `sysctl -w ${value}`, place })
+      device.commands.push({ text: `sysctl -w ${value}`, place, role: 'setting' })
       return
     case 'image':
       device.image = { reference: value, place, settings: {} }

@@ -57,7 +57,7 @@ export function readTopotest(
     }
   })
   notes.add({ file, line: 0 }, 'start-up commands', 'the commands and checks of the test are not imported')
-  return { name, title: `the FRR topology test ${name}`, nodes }
+  return { name, title: `the FRR topology test ${name}`, tool: 'topotest', nodes }
 }
 
 /** Returns the links in `topodef = {"s1": ("r1", "r2")}`. */
@@ -79,20 +79,24 @@ function definedLinks(program: string): Link[] {
 function addedLinks(program: string): Link[] {
   const gear = String.raw`tgen\.gears\[["']([\w-]+)["']\]`
   const statement = new RegExp(
-    String.raw`tgen\.add_switch\(["']([\w-]+)["']\)|(?:${gear}|\w+)\.add_link\(\s*${gear}(?:,\s*(?:nodeif=)?["']([\w-]+)["'])?(?:,\s*["']([\w-]+)["'])?`,
+    String.raw`tgen\.add_switch\(["']([\w-]+)["']\)|(?:tgen\.add_link\(\s*${gear},|(?:${gear}|\w+)\.add_link\()\s*${gear}(?:,\s*(?:nodeif=)?["']([\w-]+)["'])?(?:,\s*["']([\w-]+)["'])?`,
     'g'
   )
   const switches = new Set<string>()
   const links: Link[] = []
   let current = ''
   for (const match of program.matchAll(statement)) {
-    const [, added, from, to = '', first = null, second = null] = match as (string | undefined)[]
+    const [, added, named, from = named, to = '', first = null, second = null] = match as (
+      | string
+      | undefined
+    )[]
     const line = lineAt(program, match.index)
     if (added !== undefined) {
       current = added
       switches.add(added)
     } else if (from === undefined || switches.has(from))
-      links.push({ network: from ?? current, router: to, nic: first, line })
+      links.push({ network: from ?? current, router: to, nic: named === undefined ? first : second, line })
+    else if (switches.has(to)) links.push({ network: to, router: from, nic: first, line })
     else {
       // A link between two routers.
       const network = `${from}-${to}-${links.length}`

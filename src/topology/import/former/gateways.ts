@@ -1,10 +1,11 @@
-/** Chooses the default gateway of an imported vLAN. */
+/** Reproduces the default gateway that release 0.2.0 chose for an imported vLAN (see script.ts). */
 import { formatIpv4 } from '#core/ip/ipv4.ts'
 import { formatIpv6, parseIpv6 } from '#core/ip/ipv6.ts'
 import { noGateway } from '#core/spec/spec.ts'
-import type { Node } from './node.ts'
-import type { Networks } from './numbering.ts'
-import { portNetwork } from './real-network.ts'
+import type { Node } from '../node.ts'
+import type { Networks } from '../numbering.ts'
+import { portNetwork } from '../real-network.ts'
+import { rewrittenLines } from './script.ts'
 
 /**
  * Returns the `gateway:` of a vLAN: the router that most hosts use. Returns `none` if a host defines routes, but lacks
@@ -51,8 +52,8 @@ function addressesOn({ nics, addresses, ipv6 }: Node, network: string): string[]
 }
 
 /** Returns the next hops of the unconditional default routes in a node's script. */
-function defaultRoutes({ commands }: Node): string[] {
-  return commands.lines.flatMap(({ text }) => {
+function defaultRoutes(node: Node): string[] {
+  return rewrittenLines(node).flatMap((text) => {
     const via = /^ip (?:-[46] )?route replace default via (\S+)(?: dev \S+)?\s*$/.exec(text)?.[1]
     if (via === undefined) return []
     const ipv6 = parseIpv6(via)
