@@ -2546,6 +2546,10 @@ components:
               - env
               - files
             additionalProperties: false
+        labFolder:
+          type: string
+          minLength: 1
+          maxLength: 4096
         former:
           type: object
           properties:

@@ -150,6 +150,7 @@ const topologyParts = {
 export const topology: z.ZodType<Topology> = z.strictObject({
   name,
   ...topologyParts,
+  labFolder: z.string().min(1).max(4_096).exactOptional(),
   former: z.strictObject(topologyParts).exactOptional(),
   ...wordSchemas(violinWords)
 } satisfies Shape<Topology>)

@@ -115,6 +115,8 @@ export interface Plan {
   readonly skipped?: readonly string[]
   /** Remarks on entities, such as converted line ends, each as a sentence; absent: none. */
   readonly notes?: readonly string[]
+  /** The other folder whose lab has this name and would be replaced; absent: none. */
+  readonly replacesLab?: string
   /** Set if a host would refuse an entity because of its limits; `apply` would then fail with this error. */
   readonly refused?: { readonly message: string; readonly remedy: string }
 }

@@ -171,6 +171,22 @@ topology:
   assert.match(await inside(home, 'rules/r', 'pidof', 'ospfd'), /^\d+/)
 })
 
+test('a lab replaces one of the same name from another folder only on request', async () => {
+  const first = lay('week1/lab', { 'lab.conf': 'one[0]=A\n' })
+  const second = lay('week2/lab', { 'lab.conf': 'two[0]=A\n' })
+  const machines = async (name: string): Promise<string[]> =>
+    (await show(home, name)).entities.map((one) => one.name)
+  await apply(first)
+  const refused = await home.runViolin(['apply', second, '--driver', 'netns', '--pull', 'never'])
+  assert.equal(refused.status, 1)
+  assert.match(refused.stderr, /lab is the lab of \S+week1\/lab; run both with --name NAME/)
+  await apply(second, '--name', 'week2')
+  assert.deepEqual([await machines('lab'), await machines('week2')], [['one'], ['two']])
+  await apply(second, '--yes')
+  assert.deepEqual(await machines('lab'), ['two'])
+  assert.match(await apply(join(second, 'lab.conf')), /is unchanged/)
+})
+
 test('a Kathará lab with IPv6 is imported and routes', async () => {
   const files = {
     'lab.conf': 'pc1[0]=A\nr1[0]=A\nr1[1]=B\npc2[0]=B\n',

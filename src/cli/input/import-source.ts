@@ -39,6 +39,11 @@ export function readSource(source: string, notes: Notes, root?: string): Foreign
   throw new ViolinError('usage', `${source} is not a supported lab`, remedy)
 }
 
+/** Returns the real path of the folder of a lab. */
+export function labFolderOf(source: string): string {
+  return realpathSync(isFolder(source) ? source : dirname(source))
+}
+
 /** Reads a lab from standard input, with the files of this folder; null: it is no lab. Throws ViolinError. */
 export function readLabInput(data: Uint8Array, name: string, notes: Notes): ForeignLab | null {
   const head = new TextDecoder('latin1').decode(data.subarray(0, 4_096))

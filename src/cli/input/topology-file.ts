@@ -19,7 +19,7 @@ import type { ReadTopology } from '#topology/scenario/scenario.ts'
 import { declaredVariables } from '#topology/variables.ts'
 import { reportNotes } from './import-notes.ts'
 import { findImages, type GetImages } from './lab-images.ts'
-import { isContainerlab, isNamedAsLab, readLabInput, readSource } from './import-source.ts'
+import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
 import { maxReadBytes, readFileAt, readLocal } from '../base/user-file.ts'
 
 /** Name of standard input in messages. */
@@ -39,6 +39,8 @@ interface OpenedLab {
   /** Its name in messages. */
   readonly source: string
   readonly notes: Notes
+  /** Absent: it came from standard input. */
+  readonly folder?: string
 }
 
 /** Settings that replace those of the file. */
@@ -48,7 +50,9 @@ interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver'> {
   /** Gets the images of a lab; absent: only those that this host has. */
   readonly getImages?: GetImages
   /** The folder whose files a lab can use; absent: its own. */
-  readonly labRoot?: string
+  readonly labRoot?: string | undefined
+  /** Replaces the name in the file. */
+  readonly name?: string | undefined
 }
 
 /**
@@ -58,7 +62,7 @@ interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver'> {
 export async function readTopology(
   file: string | undefined,
   service?: Pick<Service, 'images'>,
-  { pullImage, getImages, labRoot, ...settings }: ReadOptions = {}
+  { pullImage, getImages, labRoot, name, ...settings }: ReadOptions = {}
 ): Promise<Topology> {
   const opened =
     file === '-' ? openInput(await readInput()) : openTopology(file ?? findTopologyFile('.'), labRoot)
@@ -66,17 +70,21 @@ export async function readTopology(
     service === undefined
       ? parseTopology(text, { ...source, ...settings })
       : parseWithImages(text, { ...source, ...settings }, service, pullImage)
-  if (!('lab' in opened)) return parse(opened)
+  if (!('lab' in opened)) return { ...(await parse(opened)), ...(name === undefined ? {} : { name }) }
   const images = service ?? { images: () => Promise.resolve([]) }
   const missingImages = await (getImages ?? findImages(images))(imagesOf(opened.lab))
   const options = {
     filesFolder: 'files',
+    ...(name === undefined ? {} : { name }),
     missingImages,
     ...(settings.driver === undefined ? {} : { driver: settings.driver })
   }
   const converted = convertLab(opened, options)
   reportNotes(opened.notes)
-  const topology = await parse(converted)
+  const topology = {
+    ...(await parse(converted)),
+    ...(opened.folder === undefined ? {} : { labFolder: opened.folder })
+  }
   const former = opened.lab.tool === undefined ? null : formerTopology(opened, options)
   if (former === null) return topology
   const entities = withNeededMemory(former.entities, await images.images({}))
@@ -157,7 +165,7 @@ function openInput(data: Uint8Array): TopologyText | OpenedLab {
 
 function importLab(source: string, labRoot: string | undefined): OpenedLab {
   const notes = new Notes()
-  return { lab: readSource(source, notes, labRoot), source, notes }
+  return { lab: readSource(source, notes, labRoot), source, notes, folder: labFolderOf(source) }
 }
 
 function convertLab({ lab, source, notes }: OpenedLab, options: WriteOptions): TopologyText {

@@ -1,6 +1,7 @@
 import { buildCommand, type Command, type TypedPositionalParameters } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import type { Progress, ShowEntity } from '#api/results.ts'
+import { ViolinError } from '#core/base/errors.ts'
 import { driverTraits, isMachine } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { report } from '#terminal/print.ts'
@@ -15,6 +16,8 @@ import {
   jsonFlag,
   type LabRootFlag,
   labRootFlag,
+  type ViolinNameFlag,
+  violinNameFlag,
   pullFlag,
   type TopologyFlags,
   topologyFlags,
@@ -24,7 +27,7 @@ import {
   yesFlag
 } from './common.ts'
 
-interface Flags extends JsonFlag, LabRootFlag, TopologyFlags, UpdateFlag {
+interface Flags extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag {
   readonly wait: boolean
   readonly timeout: number
   readonly pull: PullPolicy
@@ -56,21 +59,24 @@ export const apply: Command<Context> = buildCommand<Flags, [file?: string], Cont
       ...updateFlag,
       ...pullFlag,
       ...topologyFlags,
+      ...violinNameFlag,
       ...labRootFlag,
       ...yesFlag,
       ...jsonFlag
     },
     positional: fileArgument
   },
-  async func({ wait, timeout, pull, update, yes = false, json = false, ...settings }, file) {
+  async func({ wait, timeout, pull, update, yes = false, json = false, name, labRoot, ...settings }, file) {
     const topology = await readTopology(file, this.service, {
-      ...(settings.labRoot === undefined ? {} : { labRoot: settings.labRoot }),
+      name,
+      labRoot,
       ...topologySettings(settings),
       ...(pull === 'never'
         ? { getImages: findImages(this.service) }
         : { getImages: pullImages(this), pullImage: (image) => pullImage(this, image, { json }) })
     })
     const request = { topology, ...(update === true ? { update } : {}) }
+    if (!yes) await confirmOtherLab(this, request)
     await confirmLosses(this, request, yes)
     const applying = this.service.apply({ ...request, wait, timeoutMs: timeout })
     await showProgress(withKernelWarning(applying, topology), json, `applying ${topology.name}`)
@@ -97,6 +103,18 @@ async function* withKernelWarning(
     )
       yield { kind: 'warning', text }
   }
+}
+
+/** Asks before a lab replaces one from another folder. Without a terminal, throws ViolinError `refused`. */
+async function confirmOtherLab({ service }: Context, request: Parameters<Service['plan']>[0]): Promise<void> {
+  const { name, labFolder } = request.topology
+  if (labFolder === undefined || !(await service.list({})).some((row) => row.name === name)) return
+  const { replacesLab } = await service.plan(request)
+  if (replacesLab === undefined) return
+  const clash = `${name} is the lab of ${replacesLab}`
+  if (!process.stdin.isTTY)
+    throw new ViolinError('refused', clash, 'run both with --name NAME, or replace it with --yes')
+  await confirm(`${clash}; --name NAME runs both. Replace it?`, false)
 }
 
 /** States of an entity that has files and processes. */

@@ -7,6 +7,7 @@ import { parseDuration } from '../base/duration.ts'
 import { pullPolicies, type PullPolicy } from '../input/lab-images.ts'
 import type { Show } from '#api/results.ts'
 import { never } from '#core/admission/link.ts'
+import { isName, maxNameLength } from '#core/base/name.ts'
 import type { Context } from '../base/context.ts'
 
 /** Flags of commands without flags. */
@@ -288,4 +289,30 @@ export const labRootFlag: {
     placeholder: 'FOLDER',
     brief: 'Folder whose files a containerlab file can bind (default: its own)'
   }
+}
+
+export interface ViolinNameFlag {
+  readonly name?: string
+}
+export const violinNameFlag: {
+  readonly name: {
+    readonly kind: 'parsed'
+    readonly parse: (text: string) => string
+    readonly optional: true
+    readonly placeholder: string
+    readonly brief: string
+  }
+} = {
+  name: {
+    kind: 'parsed',
+    parse: violinName,
+    optional: true,
+    placeholder: 'NAME',
+    brief: 'Name of the VIOLIN (default: that of the file or lab)'
+  }
+}
+
+function violinName(text: string): string {
+  if (isName(text)) return text
+  throw new Error(`use letters a-z, digits and hyphens, at most ${maxNameLength}`)
 }

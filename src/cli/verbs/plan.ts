@@ -1,6 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
-import { print, printJson } from '#terminal/print.ts'
+import { printable } from '#core/base/printable.ts'
+import { print, printJson, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { formatPlan } from '../base/progress.ts'
 import { readTopology } from '../input/topology-file.ts'
@@ -10,6 +11,8 @@ import {
   jsonFlag,
   type LabRootFlag,
   labRootFlag,
+  type ViolinNameFlag,
+  violinNameFlag,
   type TopologyFlags,
   topologyFlags,
   topologySettings,
@@ -18,25 +21,32 @@ import {
 } from './common.ts'
 
 export const plan: Command<Context> = buildCommand<
-  JsonFlag & LabRootFlag & TopologyFlags & UpdateFlag,
+  JsonFlag & LabRootFlag & ViolinNameFlag & TopologyFlags & UpdateFlag,
   [file?: string],
   Context
 >({
   docs: { brief: 'Show what `apply` would change, and why' },
   parameters: {
-    flags: { ...updateFlag, ...topologyFlags, ...labRootFlag, ...jsonFlag },
+    flags: { ...updateFlag, ...topologyFlags, ...violinNameFlag, ...labRootFlag, ...jsonFlag },
     positional: fileArgument
   },
-  async func({ json, update, ...settings }, file) {
+  async func({ json, update, name, labRoot, ...settings }, file) {
     const planned = await this.service.plan({
       topology: await readTopology(file, this.service, {
         ...topologySettings(settings),
-        ...(settings.labRoot === undefined ? {} : { labRoot: settings.labRoot })
+        name,
+        labRoot
       }),
       ...(update === true ? { update } : {})
     })
     if (json === true) printJson(planned)
     else print(formatPlan(planned))
+    if (json !== true && planned.replacesLab !== undefined)
+      reportLine(
+        printable(
+          `${planned.name} is the lab of ${planned.replacesLab}; \`apply\` asks before it replaces it`
+        )
+      )
     const { refused } = planned
     if (refused !== undefined) throw new ViolinError('refused', refused.message, refused.remedy)
   }

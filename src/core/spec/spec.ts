@@ -125,6 +125,8 @@ export interface Topology extends ViolinWords {
   readonly entities: readonly TopologyEntity[]
   /** For a lab of another tool: the topology that release 0.2.0 made of it (layout/inherited.ts). */
   readonly former?: Pick<Topology, 'lans' | 'entities'>
+  /** For a lab of another tool: its folder on the host that applies it. */
+  readonly labFolder?: string
 }
 
 export interface SpecNic {

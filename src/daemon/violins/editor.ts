@@ -39,6 +39,7 @@ import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import { conflictError, refusalError, type StateWaiter } from '../status/state-waiter.ts'
 import { DefinedMachines } from './defined-machines.ts'
+import { LabFolders } from './lab-folders.ts'
 import { readersOf } from './outdated-hosts.ts'
 import { entityState } from '../status/show.ts'
 import { ownerRevocationError } from '../membership/own-revocation.ts'
@@ -100,6 +101,7 @@ export interface ViolinEditorParts {
 export class ViolinEditor {
   readonly #parts: ViolinEditorParts
   readonly #defined: DefinedMachines
+  readonly #labFolders: LabFolders
   readonly #draftParts: DraftParts
   /** The change that started last; never rejects. */
   #lastChange: Promise<unknown> = Promise.resolve()
@@ -107,6 +109,7 @@ export class ViolinEditor {
   constructor(parts: ViolinEditorParts) {
     this.#parts = parts
     this.#defined = new DefinedMachines(parts.store)
+    this.#labFolders = new LabFolders(parts.store)
     this.#draftParts = parts
   }
 
@@ -119,10 +122,12 @@ export class ViolinEditor {
     if (existing === null || !isDeepEqual(existing.spec, spec))
       this.#parts.records.sign(draftVersion(this.#draftParts, existing, { spec, ended: null }), owner)
     const refusal = await this.#parts.loads.findRefusal(existing?.id ?? null, spec)
-    const plan = this.#formatPlan(topology, {
-      ...planned,
-      notes: [...planned.notes, ...nameWarnings(topology)]
-    })
+    const folder = existing === null ? undefined : this.#labFolders.get(existing.id)
+    const isOtherLab = folder !== undefined && (topology.labFolder ?? folder) !== folder
+    const plan = {
+      ...this.#formatPlan(topology, { ...planned, notes: [...planned.notes, ...nameWarnings(topology)] }),
+      ...(isOtherLab ? { replacesLab: folder } : {})
+    }
     if (refusal === null) return plan
     const { entity, host, reason } = refusal
     const { message, remedy } = refusalError(
@@ -144,6 +149,7 @@ export class ViolinEditor {
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
     const { planned, violin } = await this.#sign(topology, update)
+    await this.#labFolders.set(violin.id, topology.labFolder)
     yield { kind: 'plan', plan: this.#formatPlan(topology, planned) }
     const unchanged =
       planned.existing?.spec != null && isDeepEqual(withoutWaiting(planned.existing.spec), planned.spec)
@@ -365,6 +371,7 @@ export class ViolinEditor {
       const ended = { name: violin.name, hosts: [...new Set([...hosts, ...deletionHolders])] }
       const end = await this.#publish(violin, { spec: null, ended })
       await this.#defined.update(end, () => false)
+      await this.#labFolders.set(end.id, undefined)
       return { violin, deletionHolders, end }
     })
     yield { kind: 'step', text: 'the deletion is signed and stored' }

@@ -37,6 +37,8 @@ import {
 const minMemoryMiB = 64
 
 export interface WriteOptions {
+  /** Name of the VIOLIN; absent: that of the lab. */
+  readonly name?: string
   /** Driver of all entities; absent: the default. */
   readonly driver?: MachineDriver
   /** Folder of the files, relative to the topology file. */
@@ -135,7 +137,7 @@ function writeDraft(
   options: WriteOptions,
   { routing, filesBytes }: RecordBudget
 ): WrittenTopology {
-  const name = violinNameOf(lab)
+  const name = options.name ?? violinNameOf(lab)
   const naming = new NameAllocator()
   const nodes = lab.nodes.map((node) =>
     readNode(node, options.missingImages, naming, notes, options.isFormer === true)
