@@ -12,6 +12,9 @@ import type { Path, Source } from './source.ts'
 /** Limit of all files and scripts together, bytes: the record that contains them has at most 64 KiB. */
 export const maxFilesBytes: number = 40 * 1024
 
+/** The shell functions of an imported lab. All its machines have this file, so a packed record stores it once. */
+export const labFunctionsPath = '/etc/violin/lab.sh'
+
 /** A file on this machine. */
 export interface LocalFile {
   readonly data: Uint8Array
@@ -46,6 +49,7 @@ export class LocalFiles {
   readonly #readFile: ReadFile
   readonly #read = new Map<string, LocalFile>()
   readonly #onFiles: FilesListener
+  readonly #labFunctions = new Set<string>()
   #bytes = 0
 
   constructor(source: Source, readFile: ReadFile, onFiles: FilesListener = () => {}) {
@@ -92,7 +96,8 @@ export class LocalFiles {
       }
       const isClick = word === 'click' && entity.click !== undefined
       this.#onFiles(names, { path: target, local, at: isClick ? [...at, 'config'] : at })
-      const { data, mode, original } = this.#load(local, at, copies, (bytes) => contentAt(target, bytes))
+      const counted = target === labFunctionsPath && this.#isRepeated(local, at) ? copies - 1 : copies
+      const { data, mode, original } = this.#load(local, at, counted, (bytes) => contentAt(target, bytes))
       if (original !== null) converted.push({ path: target, mode, data: original })
       if (word !== undefined && data.includes(0)) this.#decode(data, local, at)
       return { path: target, mode, data }
@@ -105,6 +110,14 @@ export class LocalFiles {
     const script = this.#decode(data, run, at)
     if (original === null) return { files, run: script, ...written }
     return { files, run: script, written: { ...written.written, run: new TextDecoder().decode(original) } }
+  }
+
+  /** Returns whether an earlier entity has the same shell functions. A written topology has a copy for each entity. */
+  #isRepeated(local: string, at: Path): boolean {
+    const text = Buffer.from((this.#read.get(local) ?? this.#open(local, at)).data).toString('latin1')
+    const isKnown = this.#labFunctions.has(text)
+    this.#labFunctions.add(text)
+    return isKnown
   }
 
   #decode(data: Uint8Array, local: string, at: Path): string {

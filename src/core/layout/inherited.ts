@@ -109,7 +109,7 @@ export function withInherited(
   const kept = new Map(inherited.map(({ entity }) => [entity.name, entity]))
   const imported = inherited.flatMap(({ entity, isImported }) => (isImported === true ? [entity] : []))
   const keptLans = new Set(imported.flatMap(({ nics }) => nics.map(({ lan }) => lan)))
-  const lans = topology.lans.map((lan) => {
+  const allLans = topology.lans.map((lan) => {
     if (!keptLans.has(lan.name)) return lan
     const { subnet: _, ipv6: __, ...words } = findByName(topology.former?.lans ?? [], lan.name) ?? lan
     const { subnet, ipv6 } = findByName(running?.lans ?? [], lan.name) ?? {}
@@ -132,7 +132,14 @@ export function withInherited(
     const one = kept.get(entity.name) ?? entity
     return imported.includes(one) ? one : withoutNewAddresses(one)
   })
-  return { ...topology, lans, entities }
+  // That release left out the vNICs above its limit, and their vLANs.
+  const used = new Set(entities.flatMap(({ nics }) => nics.map(({ lan }) => lan)))
+  const lans = allLans.filter(({ name }) => imported.length === 0 || used.has(name))
+  // A large lab has another order now. Kept machines stay in theirs, so an unchanged lab gives the same specification.
+  const order = new Map(topology.former?.entities.map(({ name }, index) => [name, index]))
+  const rank = (entity: TopologyEntity): number =>
+    (imported.includes(entity) ? order.get(entity.name) : undefined) ?? order.size
+  return { ...topology, lans, entities: entities.toSorted((one, other) => rank(one) - rank(other)) }
 }
 
 /** Returns whether release 0.1.0 or 0.2.0 could have read the values of a running machine from this entry. */

@@ -217,6 +217,8 @@ export interface Spec extends ViolinWords {
 export const hostsPerEntity = 3
 /** Maximum vNICs of an entity. */
 export const maxNicsPerEntity = 64
+/** Release 0.2.0 rejects a record with more vNICs of an entity. */
+export const formerMaxNics = 16
 /** Maximum vNICs on a vLAN with `cable:`. */
 export const maxCableEnds = 2
 /** Smallest MTU with which Linux runs IPv6 on an interface (RFC 8200). */

@@ -18,7 +18,7 @@ export const lanMtu = 1500
 export const minLanMtu = 576
 export const maxLanMtu = 9_500
 /** Release 0.2.0 rejects a record with a higher MTU. */
-const formerMaxLanMtu = 9_000
+export const formerMaxLanMtu = 9_000
 /** Maximum number of names in `after`, `near` and `apart`. */
 const maxNames = 64
 /** Maximum number of anycast addresses of a vHost. */

@@ -1,8 +1,10 @@
 /** Prepares a node of a lab for the topology: valid names, its addresses and its files. */
 import { contentAt } from '#core/spec/line-ends.ts'
+import { defaultDriver, driverTraits, type MachineDriver } from '#core/spec/drivers.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import { referenceRemedy } from '#core/spec/image-reference.ts'
-import { type EntityKind, maxNicsPerEntity } from '#core/spec/spec.ts'
+import { type EntityKind, formerMaxNics, maxNicsPerEntity } from '#core/spec/spec.ts'
+import { formerMaxLanMtu } from '#core/spec/words.ts'
 import { type Commands, readCommands } from './commands.ts'
 import { imageReference, type MissingImages } from './container.ts'
 import { type ForeignFile, type ForeignNode, Notes } from './foreign.ts'
@@ -36,22 +38,31 @@ export interface Node {
   readonly files: readonly ForeignFile[]
 }
 
-/** Reads a node, and adds notes for unsupported parts. `isFormer`: as release 0.2.0 did. */
+export interface NodeOptions {
+  /** Driver of all entities; absent: the default. */
+  readonly driver?: MachineDriver
+  /** Container images that entities cannot run. Images of VIOLIN replace them. */
+  readonly missingImages: MissingImages
+  /** Converts as release 0.2.0 did (former/script.ts). */
+  readonly isFormer?: true
+}
+
+/** Reads a node, and adds notes for unsupported parts. */
 export function readNode(
   foreign: ForeignNode,
-  missingImages: MissingImages,
   naming: NameAllocator,
   notes: Notes,
-  isFormer: boolean
+  { driver = defaultDriver, missingImages, isFormer }: NodeOptions
 ): Node {
   const image = ownImageOf(foreign, missingImages, notes)
   const nicNaming = new NameAllocator()
-  const imported = foreign.nics.slice(0, maxNicsPerEntity)
-  for (const { name, place } of foreign.nics.slice(maxNicsPerEntity))
+  const maxNics = isFormer === true ? formerMaxNics : (driverTraits[driver].maxNics ?? maxNicsPerEntity)
+  const imported = foreign.nics.slice(0, maxNics)
+  for (const { name, place } of foreign.nics.slice(maxNics))
     notes.add(
       place,
       'links',
-      `${name} of ${foreign.name} is not imported: an entity has at most ${maxNicsPerEntity} vNICs`
+      `${name} of ${foreign.name} is not imported: an entity has at most ${maxNics} vNICs`
     )
   const nics = imported.map((nic) => {
     const name = nicNaming.nicName(nic.name)
@@ -64,7 +75,7 @@ export function readNode(
       network: nic.network,
       link: nic.link ?? {},
       ...(mac === undefined ? {} : { mac }),
-      ...(mtu === undefined ? {} : { mtu })
+      ...(mtu === undefined || (isFormer === true && mtu > formerMaxLanMtu) ? {} : { mtu })
     }
   })
   const networks = new Set(nics.map(({ network }) => network).filter((network) => network !== portNetwork))
@@ -75,7 +86,7 @@ export function readNode(
   const { conf, addresses, ipv6, rest } = findFrr(
     { ...foreign, files },
     image === null ? notes : new Notes(),
-    isFormer
+    isFormer === true
   )
   const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
   const commands = readCommands(withInterfaces(foreign), names)

@@ -1,7 +1,7 @@
 /** Collects the files that a topology file needs: scripts, configurations and files of nodes. */
 import { firewallPath, frrPath } from '#core/routing/config-paths.ts'
 import { specLimits } from '#core/spec/limits.ts'
-import type { LocalFile } from '../files.ts'
+import { labFunctionsPath, type LocalFile } from '../files.ts'
 import type { ForeignFile, Notes } from './foreign.ts'
 import type { Node } from './node.ts'
 
@@ -11,6 +11,8 @@ export class OutputFiles {
   readonly #folder: string
   readonly #notes: Notes
   #remainingBytes: number
+  #hasFunctions = false
+  #isComplete = true
 
   /** `folder`: their folder, relative to the topology file; `bytes`: limit of all files. */
   constructor(folder: string, bytes: number, notes: Notes) {
@@ -19,10 +21,24 @@ export class OutputFiles {
     this.#notes = notes
   }
 
+  /** Whether no script or file has exceeded a limit. */
+  get isComplete(): boolean {
+    return this.#isComplete
+  }
+
+  /** Adds the shell functions of all nodes, and returns them as `files:`. */
+  addFunctions(text: string): Record<string, string> {
+    const data = new TextEncoder().encode(text)
+    this.#remainingBytes -= data.length
+    this.#hasFunctions = true
+    return { [labFunctionsPath]: this.#put('lab.sh', data, 0o644) }
+  }
+
   /** Adds the start-up script of a node; null: it exceeds the limit. */
   addScript({ name, foreign }: Node, lines: readonly string[]): string | null {
     const text = `${lines.join('\n')}\n`
     const data = new TextEncoder().encode(text)
+    if (text.length > specLimits.text) this.#isComplete = false
     if (text.length > specLimits.text || text.includes('\0') || !this.#reserveSpace(data.length)) {
       this.#notes.add(
         foreign.place,
@@ -68,15 +84,20 @@ export class OutputFiles {
       steps.some((step) => /^\.{0,2}$/.test(step))
     if (isInvalid) return 'it is not a valid file path'
     if (added.has(path)) return 'it is defined twice'
-    if (added.size >= specLimits.files) return `an entity has at most ${specLimits.files} files`
+    if (this.#hasFunctions && path === labFunctionsPath) return 'VIOLIN uses this path'
+    if (added.size + Number(this.#hasFunctions) >= specLimits.files) {
+      this.#isComplete = false
+      return `an entity has at most ${specLimits.files} files`
+    }
     // Checked last, because it reserves space.
     return this.#reserveSpace(bytes) ? null : `${bytes} bytes exceed the limit; copy it with \`violin cp\``
   }
 
   #reserveSpace(bytes: number): boolean {
-    if (bytes > this.#remainingBytes) return false
-    this.#remainingBytes -= bytes
-    return true
+    const fits = bytes <= this.#remainingBytes
+    if (fits) this.#remainingBytes -= bytes
+    else this.#isComplete = false
+    return fits
   }
 
   #put(path: string, data: Uint8Array, mode: number): string {

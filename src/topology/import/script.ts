@@ -1,5 +1,6 @@
 /** Writes the start-up script of a node. It runs the commands of the lab unchanged, by the rules of the lab's tool. */
 import { quote } from '#core/base/shell.ts'
+import { labFunctionsPath } from '../files.ts'
 import { configuresIpv6, isCommand, parseCommand, plainWords } from './commands.ts'
 import type { ForeignCommand, LabTool, Notes } from './foreign.ts'
 import { isFrr } from './frr.ts'
@@ -11,13 +12,21 @@ import type { Address, Address6 } from './subnets.ts'
 
 const folder = '/run/violin'
 
-/** Kathará sets this in every device. Containers of containerlab inherit it from the host of Docker. */
-const forwardIpv4 = 'echo 1 >ipv4/ip_forward'
 const forwardIpv6 = 'echo 1 >ipv6/conf/all/forwarding'
-/** Restores the default of Linux, which vRouters change. */
-const sendRedirects = 'for c in ipv4/conf/*; do echo 1 >$c/send_redirects; done'
-const katharaIpv4 = 'echo 0 >ipv4/icmp_ratelimit; for c in ipv4/conf/*; do echo 0 >$c/rp_filter; done'
-const katharaIpv6 = `${forwardIpv6}; echo 0 >ipv6/icmp/ratelimit`
+/**
+ * Kathará enables IPv4 forwarding in every device. containerlab does not set it for Linux nodes: their namespaces inherit
+ * it from the host, where Docker enables it. Redirects are the default of Linux, which vRouters change.
+ */
+const commonSettings = 'echo 1 >ipv4/ip_forward; for c in ipv4/conf/*; do echo 1 >$c/send_redirects; done'
+const kernelSettings: Readonly<Record<LabTool, readonly string[]>> = {
+  kathara: [
+    'echo 0 >ipv4/icmp_ratelimit; for c in ipv4/conf/*; do echo 0 >$c/rp_filter; done',
+    `${forwardIpv6}; echo 0 >ipv6/icmp/ratelimit`
+  ],
+  containerlab: [],
+  topotest: [forwardIpv6]
+}
+const disableIpv6 = 'echo 1 2>/dev/null >/proc/sys/net/ipv6/conf/all/disable_ipv6'
 
 /** Runs one program without a shell, and reports its failure. */
 const runProgram = String.raw`run() { (exec "$@") </dev/null || printf '\nviolin: a command ended with status %s: %s\n' $? "$*"; }`
@@ -34,6 +43,16 @@ const runScript = String.raw`script() {
   echo; cat $w
 }`
 
+/**
+ * Installs the script on standard input as a program. Scripts call it through a function, because the shell of busybox
+ * prefers its own programs to those in PATH.
+ */
+const installTool = String.raw`tool() {
+  mkdir -p ${folder}/bin /etc/init.d
+  case $1 in /*) f=$1;; *) f=${folder}/bin/$1; _tools="$_tools $1() { $f \"\$@\"; };"; esac
+  { echo '#!/bin/sh -e'; cat; } >$f; chmod +x $f
+}`
+
 /** The `ifconfig` of busybox accepts no prefix length, so this one passes it a netmask. */
 const ifconfig = [
   'for w; do shift; case $w in',
@@ -44,6 +63,13 @@ const ifconfig = [
 
 /** Programs that an image of VIOLIN lacks, by their names or paths in the lab, each with the lines of a shell script. */
 type Tools = ReadonlyMap<string, readonly string[]>
+
+/** Returns the file that the scripts of all nodes read first: the kernel settings of the tool, and shell functions. */
+export function labFunctions(tool: LabTool): string {
+  const settings = `(cd /proc/sys/net; ${[commonSettings, ...kernelSettings[tool]].join('; ')}) 2>/dev/null`
+  const withPrefixes = ['ifconfig_tool() {', ...hereDocument('tool ifconfig', ifconfig), '}']
+  return [settings, runProgram, runScript, installTool, ...withPrefixes, ''].join('\n')
+}
 
 /** Returns the lines of the script. `assigned`: the addresses of the tool's settings that the vNICs already have. */
 export function labScript(
@@ -57,23 +83,23 @@ export function labScript(
     role === 'setting' && (address === null || !assigned.has(address)) ? [text] : []
   )
   const tools: Tools = node.image === null ? toolsOf(node, tool, notes) : new Map()
+  const needsIfconfig =
+    node.image === null && commands.some(({ text }) => /\bifconfig\s/.test(text) && text.includes('/'))
+  const isTool = (program: string): boolean => tools.has(program) || (needsIfconfig && program === 'ifconfig')
   const programs = commands.flatMap(({ words: [program, ...rest] = [] }) =>
     program === undefined
       ? []
-      : [[tools.has(program) ? pathOf(program) : program, ...rest].map(asWord).join(' ')]
+      : [[isTool(program) ? pathOf(program) : program, ...rest].map(asWord).join(' ')]
   )
-  const checked = [
+  return [
+    `. ${labFunctionsPath}`,
+    ...(disablesIpv6 ? [disableIpv6] : []),
+    ...[...tools].flatMap(([name, lines]) => hereDocument(`tool ${name}`, lines)),
+    ...(needsIfconfig ? ['ifconfig_tool'] : []),
     ...macLines(node, !disablesIpv6 && usesIpv6(node)).map((line) => `run ${line}`),
     ...settings.map((line) => (/^(?:ip|sysctl) /.test(line) ? `run ${line}` : line)),
-    ...programs.map((line) => `run ${line}`)
-  ]
-  const scripts = scriptCalls(commands)
-  return [
-    `(cd /proc/sys/net; ${kernelSettings(node, tool).join('; ')}) 2>/dev/null`,
-    ...installCommands(tools),
-    ...(checked.some((line) => line.startsWith('run ')) ? [runProgram] : []),
-    ...checked,
-    ...(scripts.length === 0 ? [] : [runScript, ...scripts]),
+    ...programs.map((line) => `run ${line}`),
+    ...scriptCalls(commands),
     // Other tools ignore the status of a script. In VIOLIN, a script that fails is a failed boot.
     'true'
   ]
@@ -82,12 +108,6 @@ export function labScript(
 /** Returns whether the commands or the FRR configuration of a node configure IPv6. */
 export function usesIpv6({ commands, ipv6 }: Node): boolean {
   return ipv6.size > 0 || commands.lines.some(({ text }) => configuresIpv6(text))
-}
-
-function kernelSettings({ kind, foreign }: Node, tool: LabTool): string[] {
-  const ipv6 = foreign.disablesIpv6 === true ? 'echo 1 >ipv6/conf/all/disable_ipv6' : katharaIpv6
-  const own = { kathara: [katharaIpv4, ipv6], containerlab: [], topotest: [forwardIpv6] }
-  return [kind === 'router' ? sendRedirects : forwardIpv4, ...own[tool]]
 }
 
 function asWord(word: string): string {
@@ -114,7 +134,7 @@ function hereDocument(command: string, lines: readonly string[]): string[] {
   return [`${command} <<'${end}'`, ...lines, end]
 }
 
-/** Returns `systemctl`, `service`, `ifup`, /etc/init.d and `ifconfig`, as far as the node's commands need them. */
+/** Returns `systemctl`, `service`, `ifup` and /etc/init.d, as far as the node's commands need them. */
 function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
   const { foreign } = node
   const calls = new Map<string, string>()
@@ -153,8 +173,6 @@ function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
     const cases = own.map(([call, start]) => `${quote(call.slice(program.length + 1))}) ${start}\n;;`)
     tools.set(program, ['case "$*" in', ...cases, '*) exit 1', 'esac'])
   }
-  if (foreign.commands.some(({ text }) => /\bifconfig\s/.test(text) && text.includes('/')))
-    tools.set('ifconfig', ifconfig)
   return tools
 }
 
@@ -167,18 +185,4 @@ function startOf(node: Node, service: string): string | null {
 
 function pathOf(program: string): string {
   return program.startsWith('/') ? program : `${folder}/bin/${program}`
-}
-
-/** Scripts call the tools through functions, because the shell of busybox prefers its own programs to those in PATH. */
-function installCommands(tools: Tools): string[] {
-  if (tools.size === 0) return []
-  const names = [...tools.keys()].filter((name) => !name.startsWith('/'))
-  return [
-    `mkdir -p ${folder}/bin /etc/init.d`,
-    `_tools='${names.map((name) => `${name}() { ${pathOf(name)} "$@"; };`).join(' ')}'`,
-    ...[...tools].flatMap(([name, lines]) => [
-      ...hereDocument(`cat >${pathOf(name)}`, ['#!/bin/sh -e', ...lines]),
-      `chmod +x ${pathOf(name)}`
-    ])
-  ]
 }

@@ -21,13 +21,20 @@ const hosts = Array.from({ length: hostsPerEntity }, (_, index) =>
 )
 const anyHash = '00'.repeat(32) as ImageHash
 
-/** Returns the bytes above the limit of a record, zero or less if it fits; Infinity: an entity has too many routes. */
-export function bytesOverLimit(yaml: string, files: ReadonlyMap<string, LocalFile>): number {
+/** The size of a record, bytes; Infinity: it has too many entities, or an entity has too many routes. */
+export interface RecordSize {
+  readonly packed: number
+  readonly unpacked: number
+}
+
+const unlimited: RecordSize = { packed: Infinity, unpacked: Infinity }
+
+export function recordSizeOf(yaml: string, files: ReadonlyMap<string, LocalFile>): RecordSize {
   const topology = parseTopology(yaml, {
     file: 'the imported topology',
     readFile: (path) => files.get(path) as LocalFile
   })
-  if (topology.entities.length * minEntityBytes > maxRecordBytes) return Infinity
+  if (topology.entities.length * minEntityBytes > maxRecordBytes) return unlimited
   const anyHosts = { hosts, pinned: false, away: false, why: '' }
   const placement = {
     entities: new Map(topology.entities.map(({ name }) => [name, anyHosts])),
@@ -35,6 +42,10 @@ export function bytesOverLimit(yaml: string, files: ReadonlyMap<string, LocalFil
   }
   const images = new Map(topology.entities.map(({ image }) => [image, anyHash]))
   const spec = resolveTopology(topology, placement, null, images)
-  if (spec.entities.some(({ routes }) => routes.length > specLimits.routes)) return Infinity
-  return encodeCbor(packSpec(specToWire(spec))).length + reservedBytes - maxRecordBytes
+  if (spec.entities.some(({ routes }) => routes.length > specLimits.routes)) return unlimited
+  const wire = specToWire(spec)
+  return {
+    packed: encodeCbor(packSpec(wire)).length + reservedBytes,
+    unpacked: encodeCbor(wire).length + reservedBytes
+  }
 }

@@ -1,28 +1,24 @@
 /** Converts an imported lab to a topology file and the files that it needs. */
-import type { MachineDriver } from '#core/spec/drivers.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import { type EntityKind, noAddress, noGateway } from '#core/spec/spec.ts'
-import { lanMtu, type RoutingMode } from '#core/spec/words.ts'
-import { ViolinError } from '#core/base/errors.ts'
-import { dnsmasqPath } from '#core/routing/config-paths.ts'
+import { lanMtu } from '#core/spec/words.ts'
 import { maxRecordBytes } from '#core/records/record.ts'
+import { dnsmasqPath } from '#core/routing/config-paths.ts'
 import { specLimits } from '#core/spec/limits.ts'
-import { maxFilesBytes } from '../files.ts'
 import { formatYaml } from '../output/format.ts'
 import { maxEntities } from '../schema.ts'
-import type { MissingImages } from './container.ts'
+import { chooseBudget, type Conversion, type RecordBudget, tooLarge } from './budget.ts'
 import { type ForeignLab, type LabTool, Notes } from './foreign.ts'
 import { chooseGateway } from './former/gateways.ts'
 import { formerScript } from './former/script.ts'
 import { AddressPool } from './address-pool.ts'
 import { OutputFiles } from './output-files.ts'
 import { NameAllocator } from './name-allocator.ts'
-import { type Node, readNode } from './node.ts'
+import { type Node, type NodeOptions, readNode } from './node.ts'
 import { addressesOf, ipv4Of, ipv6Of, type Networks, networksOf, statedNetworks } from './numbering.ts'
 import { jetwaysOf, noteOutsideLinks, portNetwork } from './real-network.ts'
-import { labScript, usesIpv6 } from './script.ts'
+import { labFunctions, labScript, usesIpv6 } from './script.ts'
 import { isBashScript, needsRouterImage, startCommandOf } from './services.ts'
-import { bytesOverLimit } from './size.ts'
 import { startOrderOf } from './start-order.ts'
 import {
   type Address,
@@ -36,17 +32,11 @@ import {
 /** Minimum memory of a virtual machine, MiB. */
 const minMemoryMiB = 64
 
-export interface WriteOptions {
+export interface WriteOptions extends NodeOptions {
   /** Name of the VIOLIN; absent: that of the lab. */
   readonly name?: string
-  /** Driver of all entities; absent: the default. */
-  readonly driver?: MachineDriver
   /** Folder of the files, relative to the topology file. */
   readonly filesFolder: string
-  /** Container images that entities cannot run. Images of VIOLIN replace them. */
-  readonly missingImages: MissingImages
-  /** Converts as release 0.2.0 did, to recognise the machines that it started (former/script.ts). */
-  readonly isFormer?: true
 }
 
 /** The state of one conversion. */
@@ -69,13 +59,6 @@ export interface WrittenTopology {
   readonly files: ReadonlyMap<string, { readonly data: Uint8Array; readonly mode: number }>
 }
 
-/** Limits that keep the record of a topology small enough. */
-interface RecordBudget {
-  /** Routing of all routers; null: static routes, the default. */
-  readonly routing: RoutingMode | null
-  readonly filesBytes: number
-}
-
 /** Returns the name of the imported VIOLIN. */
 export function violinNameOf(lab: ForeignLab): string {
   return new NameAllocator().entityName(lab.name, 'lab')
@@ -89,7 +72,17 @@ export function writeTopology(lab: ForeignLab, notes: Notes, options: WriteOptio
   if (lab.nodes.length > maxEntities)
     throw tooLarge(lab, `${lab.nodes.length} nodes; the limit is ${maxEntities}`)
   const networks = new Set(lab.nodes.flatMap(({ nics }) => nics.map(({ network }) => network))).size
-  const budget = chooseBudget(lab, networks, options)
+  if (networks > specLimits.lans) throw tooLarge(lab, `${networks} networks; the limit is ${specLimits.lans}`)
+  const budget = budgetOf(lab, options)
+  const isWhole = budget !== null && writeDraft(lab, new Notes(), options, budget).isComplete
+  const former =
+    isWhole || toolOf(lab, options) === null ? null : writeFormer(lab, notes, options, budget === null)
+  if (former !== null) return former
+  if (budget === null)
+    throw tooLarge(
+      lab,
+      `${lab.nodes.length} nodes on ${networks} networks, which exceed the record limit of ${maxRecordBytes / 1024} KiB`
+    )
   if (budget.routing === 'ospf')
     notes.add(
       { file: lab.title, line: 0 },
@@ -100,26 +93,31 @@ export function writeTopology(lab: ForeignLab, notes: Notes, options: WriteOptio
 }
 
 /**
- * Chooses static routes if the record has space for them, otherwise a routing protocol. Files get the remaining space.
+ * Converts a lab as release 0.2.0 did, which needs less space. Returns null if that does not fit either, or if it leaves
+ * out files and `acceptsPart` is false.
  */
-function chooseBudget(lab: ForeignLab, networks: number, options: WriteOptions): RecordBudget {
-  if (networks > specLimits.lans) throw tooLarge(lab, `${networks} networks; the limit is ${specLimits.lans}`)
-  const definesRoutes = toolOf(lab, options) !== null || lab.nodes.some((node) => node.definesRoutes)
-  const preferred = { routing: definesRoutes ? ('none' as const) : null, filesBytes: maxFilesBytes }
-  const overLimit = (candidate: RecordBudget): number => {
-    const { yaml, files } = writeDraft(lab, new Notes(), options, candidate)
-    return bytesOverLimit(yaml, files)
-  }
-  const fitsStaticRoutes = definesRoutes || networks <= specLimits.routes
-  if (fitsStaticRoutes && overLimit(preferred) <= 0) return preferred
-  const reduced: RecordBudget = definesRoutes ? preferred : { ...preferred, routing: 'ospf' }
-  const excessBytes = overLimit(reduced)
-  if (excessBytes <= 0) return reduced
-  const filesBytes = maxFilesBytes - excessBytes
-  if (filesBytes >= 0 && overLimit({ ...reduced, filesBytes }) <= 0) return { ...reduced, filesBytes }
-  throw tooLarge(
-    lab,
-    `${lab.nodes.length} nodes on ${networks} networks, which exceed the record limit of ${maxRecordBytes / 1024} KiB`
+function writeFormer(
+  lab: ForeignLab,
+  notes: Notes,
+  options: WriteOptions,
+  acceptsPart: boolean
+): WrittenTopology | null {
+  const former = { ...options, isFormer: true } as const
+  const budget = budgetOf(lab, former)
+  if (budget === null || !(acceptsPart || writeDraft(lab, new Notes(), former, budget).isComplete))
+    return null
+  notes.add(
+    { file: lab.title, line: 0 },
+    'start-up commands',
+    'the scripts are too large to run as written: VIOLIN shortens them, adds missing addresses, and keeps its own ' +
+      'kernel settings and links; split the lab to avoid this'
+  )
+  return writeTopology(lab, notes, former)
+}
+
+function budgetOf(lab: ForeignLab, options: WriteOptions): RecordBudget | null {
+  return chooseBudget(lab, toolOf(lab, options) !== null, (budget) =>
+    writeDraft(lab, new Notes(), options, budget)
   )
 }
 
@@ -127,32 +125,28 @@ function toolOf({ tool }: ForeignLab, { isFormer }: WriteOptions): LabTool | nul
   return isFormer === true ? null : (tool ?? null)
 }
 
-function tooLarge({ title }: ForeignLab, size: string): ViolinError {
-  return new ViolinError('topology-invalid', `${title} has ${size}`, 'split it into several labs')
-}
-
 function writeDraft(
   lab: ForeignLab,
   notes: Notes,
   options: WriteOptions,
-  { routing, filesBytes }: RecordBudget
-): WrittenTopology {
+  { routing, filesBytes, isGrouped }: RecordBudget
+): WrittenTopology & Conversion {
   const name = options.name ?? violinNameOf(lab)
   const naming = new NameAllocator()
-  const nodes = lab.nodes.map((node) =>
-    readNode(node, options.missingImages, naming, notes, options.isFormer === true)
-  )
+  const nodes = lab.nodes.map((node) => readNode(node, naming, notes, options))
   const lanNames = nameLans(nodes, naming)
   noteOutsideLinks(lab, name, lanNames, notes)
   const tool = toolOf(lab, options)
   const networks = tool === null ? networksOf(nodes) : statedNetworks(nodes, networksOf(nodes))
   const files = new OutputFiles(options.filesFolder, filesBytes, notes)
+  const functions = tool === null ? {} : { files: files.addFunctions(labFunctions(tool)) }
   const addressPool = new AddressPool(lab, addressesOf(nodes, lanNames))
   const startOrder = startOrderOf(nodes, notes)
   const entities = entitiesOf(nodes, { lab, options, tool, networks, lanNames, addressPool, files, notes })
+  const ordered = isGrouped ? groupedByFields(entities) : nodes
   const section = (kind: EntityKind): Record<string, unknown> =>
     Object.fromEntries(
-      nodes
+      ordered
         .filter((node) => node.kind === kind)
         .map((node) => [node.name, { ...entities.get(node), ...startOrder.get(node.name) }])
     )
@@ -165,16 +159,26 @@ function writeDraft(
       `${JSON.stringify(node.foreign.name.slice(0, 100))} is renamed to ${node.name}`
     )
   const hasRouters = Object.keys(routers).length > 0
+  const defaults = { ...(routing === null || !hasRouters ? {} : { routing }), ...functions }
   const yaml = formatYaml(`From ${lab.title}.`, {
     name,
     ...(options.driver === undefined ? {} : { driver: options.driver }),
-    ...(routing === null || !hasRouters ? {} : { defaults: { routing } }),
+    ...(Object.keys(defaults).length === 0 ? {} : { defaults }),
     lans: lansOf(nodes, networks, lanNames, tool),
     ...(Object.keys(hosts).length === 0 ? {} : { hosts }),
     ...(hasRouters ? { routers } : {}),
     ...jetwaysOf(nodes, lanNames, naming, notes)
   })
-  return { name, yaml, files: files.all }
+  return { name, yaml, files: files.all, isComplete: files.isComplete }
+}
+
+/** Groups the nodes by their optional fields: a packed record repeats all files of an entity that lacks a field of the one before. */
+function groupedByFields(entities: ReadonlyMap<Node, Record<string, unknown>>): Node[] {
+  const groups = Map.groupBy(entities.keys(), (node) => {
+    const { assigns, memory } = entities.get(node) ?? {}
+    return [node.kind, node.image, assigns === undefined, memory === undefined].join()
+  })
+  return [...groups.values()].flat()
 }
 
 function lansOf(

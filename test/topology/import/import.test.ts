@@ -18,10 +18,11 @@ import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { readKathara } from '#topology/import/formats/kathara.ts'
 import { readTopotest } from '#topology/import/formats/topotest.ts'
 import { writeTopology } from '#topology/import/write.ts'
+import { writeTopologyText } from '#topology/output/write.ts'
 import { parseTopology } from '#topology/parse.ts'
 import type { FileEntity } from '#topology/schema.ts'
 import { nobody } from '../../core/topologies.ts'
-import { containerlab, containerlabFiles, folderOf, graphml, kathara } from './samples.ts'
+import { chainOf, containerlab, containerlabFiles, folderOf, graphml, kathara } from './samples.ts'
 
 interface Imported {
   /** The YAML as data. */
@@ -383,7 +384,7 @@ iface eth1 inet static
     const { topology } = imported((all) => readKathara(folderOf(lab), 'lab', all))
     const [pc] = topology.entities
     assert.deepEqual(
-      pc?.files.map(({ data }) => Buffer.from(data).toString()),
+      pc?.files.slice(1).map(({ data }) => Buffer.from(data).toString()),
       ['hi\n', 'hi\r\n']
     )
     assert.deepEqual(
@@ -434,6 +435,39 @@ iface eth1 inet static
     const { scripts, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
     assert.match(scripts['lab.files/small/startup.sh'] ?? '', /echo y/)
     noted(notes, [/\/srv\/data of big is not imported/])
+  })
+
+  it('of 60 devices keeps all scripts and files, which run as written', () => {
+    const lab = chainOf(60, 300)
+    noted(formerly((all) => readKathara(folderOf(lab), 'lab', all)).notes, [])
+    const { topology, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    noted(notes, [])
+    assert.equal(topology.entities.length, 60)
+    for (const { name, run, files } of topology.entities) {
+      assert.ok(run?.includes(lab[`${name}.startup`] as string), name)
+      assert.equal(Buffer.from(files.at(-1)?.data ?? []).toString(), lab[`${name}/etc/motd`])
+    }
+    const spec = resolveTopology(topology, nobody, null)
+    assert.ok(encodeCbor(packSpec(specToWire(spec))).length < maxRecordBytes)
+    const { yaml, files } = writeTopologyText(topology, 'saved')
+    const readFile = (path: string): LocalFile => files.get(path) ?? assert.fail(path)
+    assert.equal(parseTopology(yaml, { file: 'saved', readFile }).entities.length, 60)
+  })
+
+  it('that fits only with the shorter scripts of release 0.2.0 gets these, and a note', () => {
+    for (const lab of [chainOf(60, 640), chainOf(300, 0)]) {
+      const read = (all: Notes): ForeignLab => readKathara(folderOf(lab), 'lab', all)
+      const [former, now] = [formerly(read), imported(read)]
+      noted(former.notes, [])
+      noted(now.notes, [/the scripts are too large to run as written/])
+      assert.deepEqual(now.topology, former.topology)
+    }
+  })
+
+  it('has as many interfaces as the driver of a device allows', () => {
+    const lab = { 'lab.conf': Array.from({ length: 41 }, (_, nic) => `sw[${nic}]=n${nic}\n`).join('') }
+    const { notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    noted(notes, [/eth40 of sw is not imported: an entity has at most 40 vNICs/])
   })
 
   it('without a device is rejected', () => {

@@ -10,6 +10,19 @@ export function folderOf(files: Readonly<Record<string, string>>): Folder {
   }
 }
 
+/** Returns a Kathará lab of devices in a row, each with a file of `fileBytes`. Every other device sets no address. */
+export function chainOf(devices: number, fileBytes: number): Record<string, string> {
+  const lab: Record<string, string> = { 'lab.conf': '' }
+  for (let index = 0; index < devices; index++) {
+    const name = `d${index}`
+    lab['lab.conf'] += `${name}[0]=n${index}\n${name}[1]=n${index + 1}\n`
+    const addresses = [0, 1].map((nic) => `ip address add 10.1.${index + nic}.1/24 dev eth${nic}\n`)
+    lab[`${name}.startup`] = `${index % 2 === 0 ? addresses.join('') : ''}echo ${name} >/name\n`
+    lab[`${name}/etc/motd`] = name.padEnd(fileBytes, '.')
+  }
+  return lab
+}
+
 /** Two networks behind two routers, with static routes. */
 export const kathara: Readonly<Record<string, string>> = {
   'lab.conf': `LAB_DESCRIPTION="Static routing"

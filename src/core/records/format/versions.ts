@@ -3,12 +3,9 @@
  * or misread. core/spec/capabilities.ts lists the versions.
  */
 import { type HostCapability, hostCapabilities } from '../../spec/capabilities.ts'
-import type { Spec, SpecEntity } from '../../spec/spec.ts'
+import { formerMaxNics, type Spec, type SpecEntity } from '../../spec/spec.ts'
 import { wordList, type Words } from '../../spec/word-types.ts'
 import { containerWords, entityWords, lanWords, violinWords } from '../../spec/words.ts'
-
-/** Release 0.2.0 rejects a record with more vNICs of an entity. */
-const formerMaxNics = 16
 
 /**
  * Returns the version of the format that a VIOLIN's record needs, with the settings of the topology file that require

@@ -1,6 +1,7 @@
 /**
- * Reproduces the script that release 0.2.0 made of a node's commands. No new machine runs it: `apply` compares it with
- * running machines, so that an unchanged lab restarts none of them (core/layout/inherited.ts). The text must not change.
+ * Reproduces the script that release 0.2.0 made of a node's commands. `apply` compares it with running machines, so that
+ * an unchanged lab restarts none of them (core/layout/inherited.ts). The text must not change. New machines run it only if
+ * their lab is too large otherwise.
  */
 import { configuresIpv6, isCommand, plainWords, prefixOf } from '../commands.ts'
 import type { LabTool } from '../foreign.ts'
