@@ -5,14 +5,15 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { readTopology } from '#cli/input/topology-file.ts'
 import type { Spec, Topology } from '#core/spec/spec.ts'
+import { recordVersionOf } from '#core/records/format/versions.ts'
 import { collect, meshOf, oneLan, type TestHost } from './hosts.ts'
 
 const stack = new AsyncDisposableStack()
 after(() => stack.disposeAsync())
 const [owner] = (await meshOf(['one'], stack)) as [TestHost]
-const folder = join(owner.dir, 'old')
 
-function read(files: Readonly<Record<string, string>>): Promise<Topology> {
+function read(files: Readonly<Record<string, string>>, name = 'old'): Promise<Topology> {
+  const folder = join(owner.dir, name)
   mkdirSync(folder, { recursive: true })
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text)
   return readTopology(folder)
@@ -20,7 +21,15 @@ function read(files: Readonly<Record<string, string>>): Promise<Topology> {
 
 async function apply(topology: Topology): Promise<Spec> {
   await collect(owner.changes.apply(topology, false, 20_000))
-  return owner.violins.find('old').spec as Spec
+  return owner.violins.find(topology.name).spec as Spec
+}
+
+async function applyAsFormer({ name, former }: Topology): Promise<Spec> {
+  const spec = await apply({ name, ...(former ?? assert.fail('no former topology')) })
+  // An earlier release does not remember the machines that it defines.
+  await apply(oneLan(name, ['one']))
+  await owner.changes.change(name, () => spec)
+  return spec
 }
 
 async function restarted(topology: Topology, update = false): Promise<string[]> {
@@ -34,10 +43,7 @@ test('the new rules of the import apply only to new and changed machines', async
     'a.startup': 'ip addr add 10.1.0.2/24 dev eth0\nip route add default via 10.1.0.1\n',
     'r.startup': 'ip addr add 10.1.0.1/24 dev eth0\n'
   })
-  const before = await apply({ name: 'old', ...(lab.former ?? assert.fail('no former topology')) })
-  // An earlier release does not remember the machines that it defines.
-  await apply(oneLan('old', ['one']))
-  await owner.changes.change('old', () => before)
+  const before = await applyAsFormer(lab)
   assert.deepEqual(await apply(lab), before)
   assert.deepEqual(await restarted(lab, true), ['a', 'b', 'r'])
 
@@ -59,4 +65,41 @@ test('the new rules of the import apply only to new and changed machines', async
     }
   )
   assert.deepEqual(await restarted(edited), [])
+})
+
+test('an unchanged lab gets no hubs, cables or larger MTU, which hosts of release 0.2.0 cannot run', async () => {
+  const links = Array.from(
+    { length: 17 },
+    (_, nic) => `    - endpoints: [a:eth${nic + 2}, b:eth${nic + 2}]\n`
+  )
+  const labs = {
+    hub: { 'lab.conf': 'a[0]=wire\nb[0]=wire\nc[0]=wire\n' },
+    cables: {
+      'cables.clab.yml': `name: cables
+topology:
+  nodes: { a: { kind: linux }, b: { kind: linux } }
+  links:
+    - { endpoints: [a:eth1, b:eth1], mtu: 9200 }
+${links.join('')}`
+    }
+  }
+  for (const [name, files] of Object.entries(labs)) {
+    const lab = await read(files, name)
+    assert.ok(lab.lans.every(({ cable, switching }) => cable === true || switching === 'hub'))
+    const before = await applyAsFormer(lab)
+    assert.equal(recordVersionOf(before).version, 1)
+    assert.deepEqual(await apply(lab), before)
+  }
+})
+
+test('an unchanged lab keeps the order of its machines', async () => {
+  const names = Array.from({ length: 40 }, (_, index) => `d${index}`)
+  const scripts = names.flatMap((name, index) =>
+    index % 2 === 0 ? [[`${name}.startup`, `ip addr add 10.1.0.${index + 1}/24 dev eth0\n`]] : []
+  )
+  const conf = names.map((name) => `${name}[0]=wire\n`).join('')
+  const lab = await read({ 'lab.conf': conf, ...Object.fromEntries(scripts) }, 'large')
+  assert.equal(lab.entities[1]?.name, 'd2')
+  const before = await applyAsFormer(lab)
+  assert.deepEqual(await apply(lab), before)
 })

@@ -169,6 +169,14 @@ topology:
     'file1 file2 first second\none\ntwo\nwelcome'
   )
   assert.match(await inside(home, 'rules/r', 'pidof', 'ospfd'), /^\d+/)
+  await inside(home, 'rules/a', 'ping', '-c', '1', '-W', '10', '-s', '9472', '10.12.0.2')
+  assert.match(await inside(home, 'rules/r', 'ip', 'link', 'show', 'eth1'), /LOWER_UP.* mtu 9500 /)
+  await inside(home, 'rules/a', 'ip', 'link', 'set', 'eth1', 'down')
+  await until(
+    'r has no carrier',
+    () => inside(home, 'rules/r', 'ip', 'link', 'show', 'eth1'),
+    (link) => link.includes('NO-CARRIER')
+  )
 })
 
 test('a lab replaces one of the same name from another folder only on request', async () => {

@@ -86,6 +86,8 @@ export interface ForeignNic {
   readonly mac?: string
   /** MTU of its network; absent: the default. */
   readonly mtu?: number
+  /** Its network is a cable, or sends every frame to every interface; absent: it is switched. */
+  readonly wiring?: 'cable' | 'hub'
   readonly place: Place
 }
 

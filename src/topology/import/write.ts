@@ -1,7 +1,7 @@
 /** Converts an imported lab to a topology file and the files that it needs. */
 import { formatLinkSettings } from '#core/spec/link.ts'
-import { type EntityKind, noAddress, noGateway } from '#core/spec/spec.ts'
-import { lanMtu } from '#core/spec/words.ts'
+import { type EntityKind, maxCableEnds, noAddress, noGateway } from '#core/spec/spec.ts'
+import { lanMtu, type LanWords } from '#core/spec/words.ts'
 import { maxRecordBytes } from '#core/records/record.ts'
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
 import { specLimits } from '#core/spec/limits.ts'
@@ -201,6 +201,7 @@ function lansOf(
           ...(subnet === undefined ? {} : { subnet: formatSubnet(subnet) }),
           ...(prefix === undefined ? {} : { ipv6: formatSubnet6(prefix) }),
           ...mtuOf(network, nodes),
+          ...(tool === null ? {} : wiringOf(network, nodes)),
           ...(gateway === undefined ? {} : { gateway })
         }
       ]
@@ -215,6 +216,13 @@ function mtuOf(network: string, nodes: readonly Node[]): { readonly mtu?: number
   )
   const mtu = Math.min(...all)
   return all.length === 0 || mtu === lanMtu ? {} : { mtu }
+}
+
+/** Returns the words of a cable or a hub. A hub with two interfaces has no third one that could listen. */
+function wiringOf(network: string, nodes: readonly Node[]): Pick<LanWords, 'cable' | 'switching'> {
+  const ends = nodes.flatMap(({ foreign }) => foreign.nics.filter((nic) => nic.network === network))
+  if (ends.length === maxCableEnds && ends.every(({ wiring }) => wiring === 'cable')) return { cable: true }
+  return ends.length > 2 && ends.some(({ wiring }) => wiring === 'hub') ? { switching: 'hub' } : {}
 }
 
 /** Assigns names to vLANs, which must differ from those of entities. */

@@ -85,6 +85,12 @@ describe('a Kathará lab', () => {
     readKathara(folderOf(kathara), 'labs/shop', reported)
   )
 
+  it('has a hub for a collision domain with a third device', () => {
+    const lab = folderOf({ 'lab.conf': 'a[0]=wire\nb[0]=wire\nc[0]=wire\na[1]=pair\nb[1]=pair\n' })
+    const { lans } = imported((all) => readKathara(lab, 'lab', all)).file
+    assert.deepEqual(lans, { wire: { switching: 'hub' }, pair: {} })
+  })
+
   it('keeps its devices, its collision domains and their addresses', () => {
     assert.equal(file.name, 'shop')
     assert.deepEqual(file.lans, {
@@ -487,10 +493,10 @@ describe('a containerlab file', () => {
   it('keeps nodes, links and bridges', () => {
     assert.equal(file.name, 'frr01')
     assert.deepEqual(file.lans, {
-      'router1-router2': { subnet: '192.168.1.0/24', gateway: 'none' },
-      'pc1-router1': { subnet: '192.168.11.0/24', gateway: 'none' },
+      'router1-router2': { subnet: '192.168.1.0/24', mtu: 9500, cable: true, gateway: 'none' },
+      'pc1-router1': { subnet: '192.168.11.0/24', mtu: 9500, cable: true, gateway: 'none' },
       switch: { subnet: '192.168.12.0/24', mtu: 9000, gateway: 'none' },
-      'router1-router2-5': {},
+      'router1-router2-5': { mtu: 9500, cable: true },
       'pc2-host': {},
       'pc2-host-7': {}
     })
@@ -582,7 +588,7 @@ topology:
       'run ip address add 10.1.0.2/24 dev eth1\nsleep 3\nrun echo b\n'
     )
     assert.equal(scripts['lab.files/d/frr.conf'], 'hostname d\n')
-    assert.deepEqual(file.lans['a-b'], { subnet: '10.1.0.0/24', gateway: 'none' })
+    assert.deepEqual(file.lans['a-b'], { subnet: '10.1.0.0/24', mtu: 9500, cable: true, gateway: 'none' })
     noted(notes, [
       /yml:11: `startup-delay` delays only the commands of b/,
       /yml:14: a command of b for the host is not imported/,

@@ -13,6 +13,8 @@ const externalNodes: ReadonlySet<string> = new Set(['host', 'macvlan'])
 const managementNode = 'mgmt-net'
 /** Kinds of nodes that stand for something outside the lab. */
 const externalKinds: ReadonlySet<string> = new Set(['host', 'ext-container'])
+/** containerlab's MTU of links that state none. Links to `mgmt` and out of the lab get the usual one of a vLAN instead. */
+const defaultMtu = 9_500
 const linkKeys: ReadonlySet<string> = new Set([
   ...['type', 'endpoints', 'endpoint', 'host-interface', 'mtu', 'ipv4', 'ipv6']
 ])
@@ -59,7 +61,8 @@ export function readLinks(lab: ContainerlabFile): {
     const network = vlanOf.get(bridge?.node ?? '') ?? (networks.has(base) ? `${base}-${index}` : base)
     networks.add(network)
     const place = lab.at([...path, link.endpoints === undefined ? 'endpoint' : 'endpoints'])
-    const mtu = mtuOf(lab, link, index)
+    const isInside = network !== portNetwork && !ends.some(({ node }) => isOutside(lab, node))
+    const mtu = mtuOf(lab, link, index, isInside ? defaultMtu : null)
     for (const end of ends) {
       if (end === bridge) continue
       if (isOutside(lab, end.node)) {
@@ -80,6 +83,7 @@ export function readLinks(lab: ContainerlabFile): {
         network,
         ...(mac === null ? {} : { mac }),
         ...(mtu === null ? {} : { mtu }),
+        ...(isInside && bridge === undefined ? { wiring: 'cable' } : {}),
         place
       })
       for (const address of end.addresses)
@@ -141,14 +145,14 @@ function mergeBridges(lab: ContainerlabFile): ReadonlyMap<string, string> {
   return vlanOf
 }
 
-/** Returns the MTU of a link; null: the default, or one that no vLAN can have. */
-function mtuOf(lab: ContainerlabFile, { mtu }: Link, index: number): number | null {
-  if (mtu == null) return null
+/** Returns the MTU of a link, or `usual` if it states none that a vLAN can have. */
+function mtuOf(lab: ContainerlabFile, { mtu }: Link, index: number, usual: number | null): number | null {
+  if (mtu == null) return usual
   const value = Number(mtu)
   if (Number.isInteger(value) && value >= minLanMtu && value <= maxLanMtu) return value
   const text = `the MTU ${mtu.slice(0, 20)} is not imported: vLANs have ${minLanMtu} to ${maxLanMtu}`
   lab.notes.add(lab.at(['topology', 'links', index, 'mtu']), 'links', text)
-  return null
+  return usual
 }
 
 function endsOf({ type = '', endpoints, endpoint, ipv4, ipv6, ...link }: Link): End[] {

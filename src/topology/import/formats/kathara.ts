@@ -185,6 +185,7 @@ function applyArgument(device: Device, argument: string, value: string, place: P
     device.nics.set(number, {
       name: `eth${number}`,
       network: domain,
+      wiring: 'hub',
       ...(address === null ? {} : { mac: address }),
       place
     })
