@@ -1,6 +1,7 @@
 /** Collects the files that a topology file needs: scripts, configurations and files of nodes. */
 import { firewallPath, frrPath } from '#core/routing/config-paths.ts'
 import { specLimits } from '#core/spec/limits.ts'
+import { contentAt } from '#core/spec/line-ends.ts'
 import { labFunctionsPath, type LocalFile } from '../files.ts'
 import type { ForeignFile, Notes } from './foreign.ts'
 import type { Node } from './node.ts'
@@ -68,7 +69,7 @@ export class OutputFiles {
       const isService = image === null && (path === frrPath || path === firewallPath)
       const why = isService
         ? 'it must be set with `frr:` or `firewall:`'
-        : this.#rejectionReason(path, data.length, added)
+        : this.#rejectionReason(path, contentAt(path, data).length, added)
       if (why === null) added.set(path, this.#put(`${name}${path}`, data, mode))
       else this.#notes.add(place, 'files', `${path.slice(0, 300)} of ${name} is not imported: ${why}`)
     }

@@ -470,6 +470,11 @@ iface eth1 inet static
     }
   })
 
+  it('needs no space for the line ends that `apply` converts', () => {
+    const lab = { 'lab.conf': 'pc[0]=A\n', 'pc/etc/list': 'x\r\n'.repeat(16_000) }
+    noted(imported((all) => readKathara(folderOf(lab), 'lab', all)).notes, [])
+  })
+
   it('has as many interfaces as the driver of a device allows', () => {
     const lab = { 'lab.conf': Array.from({ length: 41 }, (_, nic) => `sw[${nic}]=n${nic}\n`).join('') }
     const { notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
