@@ -2574,7 +2574,7 @@ components:
                   mtu:
                     type: integer
                     minimum: 576
-                    maximum: 9000
+                    maximum: 9500
                   reliability:
                     type: string
                     enum:
@@ -2583,6 +2583,10 @@ components:
                     type: string
                     enum:
                       - central
+                      - hub
+                  cable:
+                    type: boolean
+                    const: true
                   services:
                     type: object
                     propertyNames:
@@ -2742,7 +2746,7 @@ components:
                       minLength: 1
                       maxLength: 256
                   nics:
-                    maxItems: 16
+                    maxItems: 64
                     type: array
                     items:
                       type: object
@@ -2801,6 +2805,9 @@ components:
                             down:
                               type: boolean
                               const: true
+                            carrier:
+                              type: boolean
+                              const: false
                           additionalProperties: false
                       required:
                         - name

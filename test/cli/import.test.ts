@@ -115,6 +115,7 @@ describe('violin import', () => {
     symlinkSync('/', join(work, 'trap/a/all'))
     const { stderr, stdout } = await run('trap', '--json')
     assert.deepEqual((JSON.parse(stdout) as { files: string[] }).files, [
+      'trap.files/lab.sh',
       'trap.files/a/startup.sh',
       'trap.files/a/here',
       'trap.files/a/near'
