@@ -1,0 +1,120 @@
+/** Measures how long large VIOLINs take to start on five hosts, and how much memory they use. */
+import assert from 'node:assert/strict'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { LabHost } from '#lab/host.ts'
+import { Lab } from '#lab/lab.ts'
+import { inside, nearMs, show, succeeded, until } from '../e2e/world.ts'
+import { giveRouterImage } from '../images/router-image.ts'
+import { printReport, type Row, row } from './report.ts'
+import { bgpRouters, machinesOnLans, type SizedTopology } from './size/topologies.ts'
+import { json, numberOption, numbersOption, readOptions } from './usage.ts'
+
+const options = readOptions({
+  command: 'npm run bench:size --',
+  measures: 'Start of large VIOLINs of `netns` machines on five hosts. Needs root, and 16 GiB of memory.',
+  options: {
+    json,
+    machines: numbersOption('vHosts; 0: none', [1000, 5000], 0),
+    lan: numberOption('vHosts on each vLAN', 250),
+    routers: numbersOption('FRR routers that speak BGP; 0: none', [300], 0)
+  }
+})
+
+const goalSeconds: Readonly<Record<number, number>> = { 1000: 15, 5000: 100 }
+const timeoutMs = 900_000
+const settings = { vms: 5000, ownerMemoryMiB: 65_536, memoryMiB: 65_536 }
+
+async function createLab(): Promise<Lab> {
+  const lab = await Lab.create([1, 2, 3, 4, 5].map((i) => ({ name: `h${i}`, delayMs: nearMs })))
+  for (const { folder } of lab.hosts) {
+    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    writeFileSync(join(folder, 'settings.json'), JSON.stringify(settings))
+  }
+  await lab.foundMesh()
+  return lab
+}
+
+/** Returns the available memory of the whole computer, so that the kernel's share of the machines counts, too. */
+function availableMiB(): number {
+  return Number(/MemAvailable: *(\d+)/.exec(readFileSync('/proc/meminfo', 'utf8'))?.[1]) / 1024
+}
+
+/** Returns the seconds that `work` takes. */
+async function timed(work: () => Promise<unknown>): Promise<number> {
+  const began = performance.now()
+  await work()
+  return (performance.now() - began) / 1000
+}
+
+/** Applies a topology, and returns the seconds until all its machines run. */
+async function start(host: LabHost, { name, files, entities }: SizedTopology): Promise<number> {
+  const folder = join(host.folder, '..', name)
+  mkdirSync(folder)
+  for (const [file, text] of Object.entries(files)) writeFileSync(join(folder, file), text)
+  const args = ['apply', '--timeout', `${timeoutMs}ms`]
+  const seconds = await timed(async () => succeeded(await host.runViolin(args, { cwd: folder, timeoutMs })))
+  const running = (await show(host, name)).entities.filter(({ state }) => state === 'running')
+  assert.equal(running.length, entities)
+  return seconds
+}
+
+async function measureMachines(count: number): Promise<Row[]> {
+  await using lab = await createLab()
+  const host = lab.host('h1')
+  const topology = machinesOnLans(count, options.lan)
+  const beforeMiB = availableMiB()
+  const seconds = await start(host, topology)
+  const usedMiB = beforeMiB - availableMiB()
+  for (const [from, to] of topology.pings)
+    await inside(host, `${topology.name}/${from}`, 'ping', '-c1', '-W10', to)
+  const goal = goalSeconds[count]
+  return [
+    row(`${count} machines run`, 's', [seconds], goal === undefined ? null : { atMost: goal }),
+    row(`time for each of ${count}`, 'ms', [(1000 * seconds) / count]),
+    row(`memory for each of ${count}`, 'MiB', [usedMiB / count])
+  ]
+}
+
+/** Returns the routers that lack a route to the loopback address of another router. */
+async function unconverged(host: LabHost, { name, entities }: SizedTopology, routers: string[]) {
+  const lacking: string[] = []
+  for (const router of routers) {
+    const routes = await inside(host, `${name}/${router}`, 'ip', 'route', 'show', 'proto', 'bgp')
+    if (routes.match(/^172\./gm)?.length !== entities - 1) lacking.push(router)
+  }
+  return lacking
+}
+
+async function measureRouters(count: number): Promise<Row[]> {
+  await using lab = await createLab()
+  const host = lab.host('h1')
+  await giveRouterImage(host.folder)
+  const topology = bgpRouters(count)
+  const beforeMiB = availableMiB()
+  const running = await start(host, topology)
+  // Each question starts a program, so the time is taken from a few routers. All are checked afterwards.
+  const all = Array.from({ length: count }, (_, i) => `r${i}`)
+  const waitFor = (routers: string[]) =>
+    until(
+      'all routes',
+      async () => (routers = await unconverged(host, topology, routers)),
+      (lacking) => lacking.length === 0,
+      timeoutMs
+    )
+  const converging = await timed(() => waitFor(all.filter((_, i) => i % 30 === 0)))
+  const usedMiB = beforeMiB - availableMiB()
+  await waitFor(all)
+  for (const [from, to] of topology.pings)
+    await inside(host, `${topology.name}/${from}`, 'ping', '-c1', '-W10', '-I', '172.16.0.0', to)
+  return [
+    row(`${count} FRR routers run`, 's', [running]),
+    row(`${count} routers have all routes`, 's', [running + converging]),
+    row(`memory for each of ${count}`, 'MiB', [usedMiB / count])
+  ]
+}
+
+const rows: Row[] = []
+for (const count of options.machines) if (count > 0) rows.push(...(await measureMachines(count)))
+for (const count of options.routers) if (count > 0) rows.push(...(await measureRouters(count)))
+printReport(rows, options.json)

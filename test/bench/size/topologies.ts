@@ -1,0 +1,67 @@
+/** Generates the large topologies of `npm run bench:size`. */
+
+export interface SizedTopology {
+  readonly name: string
+  /** The topology file, and the files that it names. */
+  readonly files: Readonly<Record<string, string>>
+  readonly entities: number
+  /** Pairs of an entity and a name or address that it must reach. */
+  readonly pings: readonly (readonly [string, string])[]
+}
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
+
+/** Returns vLANs of equal size around one router. The router counts as one of the machines. */
+export function machinesOnLans(count: number, lanSize: number): SizedTopology {
+  const sizes = upTo(Math.ceil((count - 1) / lanSize)).map((i) => Math.min(lanSize, count - 1 - i * lanSize))
+  const topology = {
+    name: 'machines',
+    driver: 'netns',
+    lans: Object.fromEntries(sizes.map((_, i) => [`lan${i}`, { subnet: `10.${i}.0.0/16` }])),
+    hosts: Object.fromEntries(sizes.map((size, i) => [`m${i}-`, { lan: `lan${i}`, count: size }])),
+    routers: { r: { nics: sizes.map((_, i) => ({ lan: `lan${i}` })) } }
+  }
+  const pings = sizes.map((size, i) => ['m0-1', `m${i}-${size}`] as const)
+  return { name: 'machines', files: { 'machines.violin.yaml': JSON.stringify(topology) }, entities: count, pings }
+}
+
+/** Returns routers with an AS each. Cables connect them to a ring, with a chord from every second router. */
+export function bgpRouters(count: number): SizedTopology {
+  const chord = 2 * Math.floor(Math.sqrt(count) / 2) + 1
+  const cables = upTo(count).flatMap((i) => [
+    [i, (i + 1) % count],
+    ...(i % 2 === 0 ? [[i, (i + chord) % count]] : [])
+  ])
+  const address = (cable: number, end: number): string => `10.${cable >> 7}.${cable & 127}.${end + 1}`
+  const loopback = (router: number): string => `172.16.${router >> 8}.${router & 255}`
+  const endsOf = (router: number) =>
+    cables.flatMap((ends, cable) => {
+      const end = ends.indexOf(router)
+      return end < 0 ? [] : [{ cable, end, peer: ends[1 - end] as number }]
+    })
+  const configuration = (router: number): string =>
+    [
+      ...['interface lo', ` ip address ${loopback(router)}/32`, `router bgp ${100_000 + router}`],
+      ...[` bgp router-id ${loopback(router)}`, ' no bgp ebgp-requires-policy'],
+      ...endsOf(router).flatMap(({ cable, end, peer }) => [
+        ` neighbor ${address(cable, 1 - end)} remote-as ${100_000 + peer}`,
+        ` neighbor ${address(cable, 1 - end)} timers connect 10`
+      ]),
+      ...[' address-family ipv4 unicast', `  network ${loopback(router)}/32`, '']
+    ].join('\n')
+  const nicsOf = (router: number) =>
+    endsOf(router).map(({ cable, end }) => ({ lan: `c${cable}`, ip: address(cable, end) }))
+  const topology = {
+    name: 'routers',
+    driver: 'netns',
+    lans: Object.fromEntries(cables.map((_, i) => [`c${i}`, { subnet: `${address(i, -1)}/30`, cable: true }])),
+    routers: Object.fromEntries(upTo(count).map((i) => [`r${i}`, { frr: `r${i}.conf`, nics: nicsOf(i) }]))
+  }
+  const files = Object.fromEntries(upTo(count).map((i) => [`r${i}.conf`, configuration(i)]))
+  return {
+    name: 'routers',
+    files: { ...files, 'routers.violin.yaml': JSON.stringify(topology) },
+    entities: count,
+    pings: [['r0', loopback(count >> 1)]]
+  }
+}
