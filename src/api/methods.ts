@@ -12,7 +12,7 @@ export type Request<M extends Method> = Parameters<Service[M]>[0]
 type AnswerKind<M extends Method> = ReturnType<Service[M]> extends AsyncIterable<unknown> ? 'stream' : 'value'
 
 /** Longest request body, bytes: a topology with all of its files, in JSON. */
-export const maxBodyBytes: number = 1024 * 1024
+export const maxBodyBytes: number = 16 * 1024 * 1024
 
 /** Largest content of a recovery file, as JSON. */
 export const maxRecoveryBytes: number = 64 * 1024 * 1024
@@ -98,7 +98,7 @@ export function encodeBody(body: unknown): string {
 export function tooLarge(): ErrorData {
   return {
     code: 'too-large',
-    message: `a request is larger than ${maxBodyBytes / 1024} KiB`,
+    message: `a request is larger than ${maxBodyBytes / 2 ** 20} MiB`,
     remedy: 'make the topology or its files smaller'
   }
 }

@@ -2,6 +2,7 @@
 import * as z from 'zod'
 import { shareRoles } from '#core/records/format/sharing-body.ts'
 import { drivers, machineDrivers } from '#core/spec/drivers.ts'
+import { specLimits } from '#core/spec/limits.ts'
 import { maxPublishedPorts } from '#core/spec/published-port.ts'
 import type { Shape } from '#core/base/fields.ts'
 import { hex256 } from '#core/base/ids.ts'
@@ -22,10 +23,6 @@ import { maxBodyBytes, type Method, type Request } from './methods.ts'
 import type { Recovery, StoredState } from './recovery.ts'
 import { wordSchemas } from './words.ts'
 
-/**
- * Maximum number of vLANs, and of entities, in a topology. The limits of a record are lower (docs/reference/limits.md).
- */
-const maxNamed = 1_024
 const maxTimeoutMs: number = 24 * 3600 * 1000
 
 const name = z.string().min(1).max(256)
@@ -99,7 +96,7 @@ const topologyParts = {
         gateway: name.exactOptional()
       } satisfies Shape<TopologyLan>)
     )
-    .max(maxNamed),
+    .max(specLimits.lans),
   entities: z
     .array(
       z.strictObject({
@@ -144,7 +141,7 @@ const topologyParts = {
           .exactOptional()
       } satisfies Shape<Omit<TopologyEntity, 'by' | 'imageHash' | 'keptRoutes'>>)
     )
-    .max(maxNamed)
+    .max(specLimits.entities)
 }
 
 export const topology: z.ZodType<Topology> = z.strictObject({

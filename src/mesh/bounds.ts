@@ -76,7 +76,7 @@ export const maxMembershipExchanges = 16
 export const maxPresentationBytes: number = 16 * 1024
 
 /** Maximum size of an answer. Larger data is requested in pieces, or sent on a stream. */
-export const maxAnswerBytes: number = 2 * 1024 * 1024
+export const maxAnswerBytes: number = 4 * 1024 * 1024
 /** Maximum length of a length prefix, in bytes. With 6 bytes it can encode up to 2⁴², which covers every limit here. */
 export const maxLengthBytes = 6
 /** Time-out for receiving a whole request. */

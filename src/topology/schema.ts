@@ -1,4 +1,5 @@
 /** Schema of topology files, published for editors as config/topology.schema.json. */
+import { specLimits } from '#core/spec/limits.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import * as z from 'zod'
 import type { Shape } from '#core/base/fields.ts'
@@ -26,7 +27,7 @@ import { variables } from './variables.ts'
 import { text, wordSchemas } from './words.ts'
 
 /** Maximum number of entities in a file, and of `count`. */
-export const maxEntities = 1_000
+export const maxEntities: number = specLimits.entities
 
 /** A local file: its path, or its content (several lines). The limit of all files applies to the content. */
 const localFile = z

@@ -53,8 +53,10 @@ import {
 } from '../base/cbor.ts'
 import { assertShared } from './sharing/grants.ts'
 
-/** Longest record, bytes. */
+/** Longest record that all releases read and that is gossiped, bytes. */
 export const maxRecordBytes: number = 64 * 1024
+/** Longest `violin` or `runs` record, bytes. */
+export const maxLargeRecordBytes: number = 2 * 1024 * 1024
 /** Numbers of kinds, including those of newer releases. */
 export const maxRecordKinds = 16
 /** Highest version. It leaves room in a u32 to publish a higher version than a forged one. */
@@ -171,7 +173,7 @@ export function scopeOf(record: SignedRecord): Scope {
 }
 
 /**
- * Signs a record. Throws ViolinError `too-large` above {@link maxRecordBytes}, and `refused` for a record that other
+ * Signs a record. Throws ViolinError `too-large` above the limit of its kind, and `refused` for a record that other
  * hosts would reject, so that a defect is detected on the host that causes it.
  */
 export function signRecord(
@@ -184,12 +186,13 @@ export function signRecord(
   const signature = signer.sign(signedBytes(root, recordKinds.indexOf(draft.kind), fields))
   const bytes = encodeCbor([...fields, signature])
   const { spec = null } = draft.kind === 'violin' ? draft.body : {}
-  if (bytes.length > maxRecordBytes) {
+  const maxBytes = maxBytesOf(draft.kind)
+  if (bytes.length > maxBytes) {
     const subject =
       spec === null ? `a ${draft.kind} record` : `${spec.name} with ${spec.entities.length} entities`
     throw new ViolinError(
       'too-large',
-      `${subject} needs a record of ${bytes.length} bytes; the limit is ${maxRecordBytes}`,
+      `${subject} needs a record of ${bytes.length} bytes; the limit is ${maxBytes}`,
       'split it into several VIOLINs, or move large files into an image (docs/reference/limits.md)'
     )
   }
@@ -202,6 +205,10 @@ export function signRecord(
     )
   }
   return record
+}
+
+function maxBytesOf(kind: RecordKind | undefined): number {
+  return kind === 'violin' || kind === 'runs' ? maxLargeRecordBytes : maxRecordBytes
 }
 
 /** Returns the fields of a record, except the signature. */
@@ -248,7 +255,8 @@ export function verifyRecord(
 }
 
 function open(bytes: Uint8Array, root: PublicKey, crypto: Crypto, linkCrypto: Crypto): SignedRecord {
-  const wire = readList(decodeCbor(bytes, maxRecordBytes), 'record', 10, 10)
+  // The kind is the third byte, after the head of the list and the format.
+  const wire = readList(decodeCbor(bytes, maxBytesOf(recordKinds[bytes[2] ?? -1])), 'record', 10, 10)
   readInteger(wire[0], 'format', recordFormat, recordFormat)
   const kindNumber = readInteger(wire[1], 'kind', 0, maxRecordKinds - 1)
   const kind = recordKinds[kindNumber]

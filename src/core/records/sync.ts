@@ -23,7 +23,7 @@ import {
   readList,
   readText
 } from '../base/cbor.ts'
-import { type Scope, type SignedRecord, maxRecordBytes, maxTime } from './record.ts'
+import { type Scope, type SignedRecord, maxLargeRecordBytes, maxTime } from './record.ts'
 import {
   type Domain,
   type RecordSet,
@@ -50,7 +50,7 @@ const shortBytes = 16
 const longBytes = 32
 /** Longest message, bytes; a server of the protocol must accept it. */
 export const maxSyncBytes: number =
-  recordsPage + maxRecordBytes + maxItems * (maxListed * longBytes + maxPrefix + 48)
+  recordsPage + maxLargeRecordBytes + maxItems * (maxListed * longBytes + maxPrefix + 48)
 /** Maximum rounds of one synchronisation. */
 export const maxSyncRounds = 256
 
@@ -393,7 +393,7 @@ function decodeMessage(bytes: Uint8Array): Message {
       now: readInteger(wire[1], 'now', 0, maxTime) as WallTime,
       items: readList(wire[2], 'items', 0, maxItems).map(itemFromWire),
       records: readList(wire[3], 'records', 0, recordsPage).map((item) =>
-        readBytes(item, 'record', 1, maxRecordBytes)
+        readBytes(item, 'record', 1, maxLargeRecordBytes)
       )
     }
   } catch (error: unknown) {

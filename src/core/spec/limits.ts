@@ -1,9 +1,9 @@
-/** Limits of the record of a VIOLIN; the limit of 64 KiB usually applies first. */
+/** Limits of the record of a VIOLIN. The limit of its size can apply first. */
 export const specLimits = {
-  lans: 1024,
-  entities: 4096,
+  lans: 10_000,
+  entities: 5_000,
   /** Hosts named in one record. */
-  hosts: 1000,
+  hosts: 4_096,
   /** Hosts that may run one entity. */
   hostsPerEntity: 16,
   offers: 256,

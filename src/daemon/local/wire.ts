@@ -7,7 +7,7 @@ import { parseJson } from '#core/base/json.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Protocol } from '#mesh/protocols.ts'
 
-/** Longest request or answer, bytes. */
+/** Longest request, bytes. */
 export const maxJsonBytes: number = 256 * 1024
 
 /** A request between daemons and its answer. */
@@ -66,7 +66,8 @@ function removeUnknown(message: unknown, { issues }: z.ZodError): boolean {
 export function jsonProtocol<Q, A>(
   name: Protocol,
   question: z.ZodType<Q>,
-  answer: z.ZodType<A>
+  answer: z.ZodType<A>,
+  maxRequestBytes: number = maxJsonBytes
 ): JsonProtocol<DeepReadonly<Q>, DeepReadonly<A>> {
   const protocol: JsonProtocol<unknown, unknown> = {
     question,
@@ -74,7 +75,7 @@ export function jsonProtocol<Q, A>(
     ask: async (mesh, peer, sent, signal) =>
       decodeJson(await mesh.request(peer, name, encodeJson(sent), signal), answer, peer),
     serve: (mesh, respond) =>
-      mesh.serve(name, { maxRequestBytes: maxJsonBytes }, async (body, from, signal) =>
+      mesh.serve(name, { maxRequestBytes }, async (body, from, signal) =>
         encodeJson(await respond(decodeJson(body, question, from), from, signal))
       )
   }

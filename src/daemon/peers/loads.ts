@@ -61,7 +61,7 @@ const refusalRequest = z.strictObject({
 const refusalResponse = z.array(z.strictObject({ name: text, reason: text })).max(specLimits.entities)
 
 const loadProtocol = jsonProtocol('load', question, load)
-const refusalsProtocol = jsonProtocol('refusals', refusalRequest, refusalResponse)
+const refusalsProtocol = jsonProtocol('refusals', refusalRequest, refusalResponse, specLimits.entities * 256)
 
 /** An entity that all of its hosts would refuse. */
 export interface Refusal {

@@ -3,7 +3,7 @@ import { ascii, hex } from '#core/base/derive.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
-import { scopeOf, type SignedRecord } from '#core/records/record.ts'
+import { maxRecordBytes, scopeOf, type SignedRecord } from '#core/records/record.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
 import { crypto } from '../local/crypto.ts'
 
@@ -42,6 +42,7 @@ export class RecordGossip {
   }
 
   async publish(record: SignedRecord): Promise<void> {
+    if (record.bytes.length > maxRecordBytes) return
     if (record.kind === 'handover' && this.#options.hasOlderHosts()) return
     const scope = scopeOf(record)
     const topic = scope === 'mesh' ? meshTopic : topicOf(scope)

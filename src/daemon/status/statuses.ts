@@ -3,6 +3,7 @@ import * as z from 'zod'
 import { hex } from '#core/base/derive.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import { specLimits } from '#core/spec/limits.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { crypto } from '../local/crypto.ts'
 import { type EntityStatus, type SwitchStatus, entityStatus, switchStatus, text } from '#slice/status.ts'
@@ -34,8 +35,8 @@ const status: z.ZodType<HostStatus> = z.object({
   holds: z.number(),
   runs: z.number().nullable(),
   trouble: text,
-  entities: z.array(entityStatus).max(1_024),
-  switches: z.array(switchStatus).max(1_024),
+  entities: z.array(entityStatus).max(specLimits.entities),
+  switches: z.array(switchStatus).max(specLimits.lans),
   digest: text
 })
 

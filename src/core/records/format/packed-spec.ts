@@ -7,7 +7,7 @@ import { encodeCbor, MalformedDataError, readOpenMap, sameBytes } from '../../ba
 type Item = Readonly<Record<string, unknown>>
 
 /** Largest size of a list after unpacking, bytes: a short list could otherwise stand for gigabytes. */
-export const maxUnpackedBytes: number = 2 * 1024 * 1024
+export const maxUnpackedBytes: number = 8 * 1024 * 1024
 
 /** Maximum number of fields of a specification. */
 const maxFields = 32
