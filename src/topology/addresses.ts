@@ -2,6 +2,8 @@
  * Checks the addresses and gateways of a topology file. An address must be unique and inside its network, and a gateway
  * must be a router.
  */
+import { entitiesOn } from '#core/spec/lan-index.ts'
+import { findByName } from '#core/base/find-by-name.ts'
 import { formatIpv4, isHostAddress, parseIpv4, parseSubnet } from '#core/ip/ipv4.ts'
 import { formatIpv6, isHostAddress6, parseIpv6, parseSubnet6 } from '#core/ip/ipv6.ts'
 import { closestMatch } from '#core/base/suggest.ts'
@@ -19,7 +21,7 @@ export function checkAddresses(
   const owners = new Map<string, string>()
   for (const { entity, nicPaths } of entities) {
     for (const [index, nic] of entity.nics.entries()) {
-      const lan = lans.find(({ name: one }) => one === nic.lan) as TopologyLan
+      const lan = findByName(lans, nic.lan) as TopologyLan
       for (const word of ['ip', 'ipv6'] as const) {
         const text = nic[word]
         if (text === undefined || (text === noAddress && isMachine(entity))) continue
@@ -84,11 +86,10 @@ export function checkGateways(
   lans: readonly TopologyLan[],
   entities: readonly PlacedEntity[]
 ): void {
+  const all = entities.map(({ entity }) => entity)
   for (const lan of lans) {
-    const routers = entities.filter(
-      ({ entity }) => entity.kind === 'router' && entity.nics.some((nic) => nic.lan === lan.name)
-    )
-    const names = routers.map(({ entity }) => entity.name)
+    const onLan = entitiesOn(all, lan.name)
+    const names = onLan.flatMap(({ kind, name }) => (kind === 'router' ? [name] : []))
     const path = ['lans', lan.name]
     if (lan.gateway === noGateway) continue
     if (lan.gateway !== undefined && !names.includes(lan.gateway)) {
@@ -99,9 +100,7 @@ export function checkGateways(
         suggestion === null ? `routers there: ${names.join(', ') || 'none'}` : `did you mean ${suggestion}?`
       )
     }
-    const hasHosts = entities.some(
-      ({ entity }) => entity.kind === 'host' && entity.nics.some((nic) => nic.lan === lan.name)
-    )
+    const hasHosts = onLan.some(({ kind }) => kind === 'host')
     const hasNetwork = lan.subnet !== undefined || lan.ipv6 !== undefined
     if (lan.gateway === undefined && names.length > 1 && hasHosts && hasNetwork) {
       throw source.errorAt(

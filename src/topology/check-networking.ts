@@ -1,4 +1,5 @@
 /** Checks the routing, multicast and service settings of a topology file against the rest of the file. */
+import { entitiesOn, lansOf } from '#core/spec/lan-index.ts'
 import { driverTraits } from '#core/spec/drivers.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { tinyImage } from '#core/spec/image.ts'
@@ -51,9 +52,9 @@ export function checkNetworking(
       throw source.errorAt(
         [...path, 'nat'],
         `${entity.name} is not on ${entity.nat}`,
-        `choose one of ${lansOf(entity)}`
+        `choose one of ${lanNamesOf(entity)}`
       )
-    const hasIpv4 = topology.lans.some((lan) => lan.subnet !== undefined && isOnLan(entity, lan.name))
+    const hasIpv4 = lansOf(topology.lans, entity).some(({ subnet }) => subnet !== undefined)
     if (entity.multicast !== undefined && !hasIpv4 && !driverTraits[entity.driver].forwardsIpv6Multicast)
       throw source.errorAt(
         [...path, 'multicast'],
@@ -113,7 +114,7 @@ function checkOverlaps(source: Source, lans: readonly TopologyLan[]): void {
 function checkServices(source: Source, topology: Topology, lan: TopologyLan): void {
   for (const [service, provider] of Object.entries(lan.services ?? {})) {
     const path = ['lans', lan.name, service]
-    const onLan = topology.entities.filter((entity) => isOnLan(entity, lan.name))
+    const onLan = entitiesOn(topology.entities, lan.name)
     const routers = onLan.filter(({ kind }) => kind === 'router')
     const network = service === 'dhcp' ? lan.subnet : service === 'ra' ? lan.ipv6 : ''
     if (network === undefined)
@@ -264,6 +265,6 @@ function isOnLan(entity: TopologyEntity, lan: string): boolean {
   return entity.nics.some((nic) => nic.lan === lan)
 }
 
-function lansOf(entity: TopologyEntity): string {
+function lanNamesOf(entity: TopologyEntity): string {
   return entity.nics.map(({ lan }) => lan).join(', ')
 }

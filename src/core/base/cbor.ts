@@ -2,7 +2,7 @@
  * Encodes and decodes records, chains and tokens as deterministic CBOR (RFC 8949 §4.2.1), with strict readers that
  * check every received field once.
  */
-import { decode, encode, rfc8949EncodeOptions } from 'cborg'
+import { decode, encode } from 'cborg'
 import { isName, maxNameLength } from './name.ts'
 
 /** Why received bytes are invalid: thrown by the readers, caught where a format is decoded. */
@@ -12,7 +12,8 @@ export class MalformedDataError extends Error {
 
 /** Encodes plain data as canonical CBOR: maps as objects, bytes as Uint8Array, integers. */
 export function encodeCbor(value: unknown): Uint8Array {
-  return encode(value, rfc8949EncodeOptions)
+  // For keys that are texts, the default order is that of RFC 8949, and several times as fast as `rfc8949EncodeOptions`.
+  return encode(value)
 }
 
 /**

@@ -4,18 +4,24 @@ interface Named {
 
 /** Below this length, a search is as fast as an index. */
 const minIndexed = 16
-const indexes = new WeakMap<readonly Named[], ReadonlyMap<string, Named>>()
+const indexes = new WeakMap<readonly Named[], ReadonlyMap<string, number>>()
 
 /**
- * Returns the first item with a name. Keeps an index of each long list, which must not change: callers look up hundreds of
- * entities in the same record.
+ * Returns the position of the first item with a name; -1: there is none. Keeps an index of each long list, which must not
+ * change: callers look up thousands of entities in the same record.
  */
-export function findByName<T extends Named>(items: readonly T[], name: string): T | undefined {
-  if (items.length < minIndexed) return items.find((item) => item.name === name)
+export function indexOfName(items: readonly Named[], name: string): number {
+  if (items.length < minIndexed) return items.findIndex((item) => item.name === name)
   let index = indexes.get(items)
   if (index === undefined) {
-    index = new Map(items.toReversed().map((item) => [item.name, item]))
+    index = new Map(items.map((item, position) => [item.name, position] as const).toReversed())
     indexes.set(items, index)
   }
-  return index.get(name) as T | undefined
+  return index.get(name) ?? -1
+}
+
+/** Returns the first item with a name, by {@link indexOfName}. */
+export function findByName<T extends Named>(items: readonly T[], name: string): T | undefined {
+  const position = indexOfName(items, name)
+  return position < 0 ? undefined : items[position]
 }

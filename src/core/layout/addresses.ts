@@ -1,4 +1,5 @@
 /** Assigns addresses to vNICs: first those in the file, then former ones, then the next free ones. Pure. */
+import { findByName } from '../base/find-by-name.ts'
 import { ViolinError } from '../base/errors.ts'
 import { formatIpv4, hostRange, parseIpv4, parseSubnet } from '../ip/ipv4.ts'
 import { formatIpv6, parseIpv6, parseSubnet6 } from '../ip/ipv6.ts'
@@ -81,7 +82,7 @@ export function assignAddresses(topology: Topology, previous: Spec | null): Read
     entity.nics.map((nic) => ({ key: `${entity.name}:${nic.name}`, nic, entity }))
   )
   for (const { key, nic } of nics)
-    if (!topology.lans.some(({ name }) => name === nic.lan))
+    if (findByName(topology.lans, nic.lan) === undefined)
       throw invalid(`${key} is on ${nic.lan}, which does not exist`, 'add it under `lans:`')
   const addresses = new Map<string, string[]>(nics.map(({ key }) => [key, []]))
   const before = previousNics(previous)

@@ -78,7 +78,7 @@ export function attachedEntity(spec: Spec, attaching: AttachedHost): SpecEntity 
     image,
     memoryMiB,
     nics,
-    routes: [false, true].flatMap((ipv6) => routesOf(entity, nics, topology, addressed, ipv6)),
+    routes: routesOf(entity, nics, topology, addressed),
     env: {},
     files: [],
     run: '',

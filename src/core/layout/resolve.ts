@@ -2,6 +2,7 @@
  * Resolves a topology to the spec that the record contains: free addresses, default routes of vHosts, and the routes of
  * all routers to every vLAN. Pure; placement.ts has chosen the hosts.
  */
+import { lansOf } from '../spec/lan-index.ts'
 import type { Quality } from './placement/best-places.ts'
 import { fromFields } from '../base/fields.ts'
 import { findByName } from '../base/find-by-name.ts'
@@ -77,9 +78,7 @@ export function resolveTopology(
         memoryMiB: entity.memoryMiB,
         limitsPrograms: entity.limitsPrograms,
         nics,
-        routes:
-          entity.keptRoutes ??
-          [false, true].flatMap((ipv6) => routesOf(entity, nics, topology, addressed, ipv6)),
+        routes: entity.keptRoutes ?? routesOf(entity, nics, topology, addressed),
         env: entity.env,
         files: entity.files,
         run: entity.run ?? '',
@@ -167,9 +166,7 @@ function imageOf(
 ): ImageRef {
   const { name, image } = entity
   // A guest uses the image of its own host, even if this host has another image with the same name.
-  const formerEntity = isGuest(entity)
-    ? previous?.entities.find((candidate) => candidate.name === name)
-    : undefined
+  const formerEntity = isGuest(entity) ? findByName(previous?.entities ?? [], name) : undefined
   if (formerEntity !== undefined) return formerEntity.image
   if (image === tinyImage.name) return tinyImage
   if (image === kernelImageName)
@@ -196,7 +193,7 @@ export function lanWithoutIpv6(
   lans: readonly Pick<TopologyLan, 'name' | 'ipv6'>[]
 ): string | undefined {
   if (!driverTraits[driver].loadsIpv6FromImage || image !== tinyImage.name) return undefined
-  return lans.find(({ name, ipv6 }) => ipv6 !== undefined && nics.some(({ lan }) => lan === name))?.name
+  return lansOf(lans, { nics }).find(({ ipv6 }) => ipv6 !== undefined)?.name
 }
 
 /** Assigns addresses to all vNICs. Throws ViolinError `topology-invalid`. */
@@ -235,7 +232,7 @@ export function addressedEntities(topology: Topology, previous: Spec | null): Ad
  */
 function withDoor(entity: TopologyEntity, previous: Spec | null): TopologyEntity {
   if (entity.jetway === undefined) return entity
-  const before = previous?.entities.find(({ name }) => name === entity.name)?.jetway
+  const before = findByName(previous?.entities ?? [], entity.name)?.jetway
   return {
     ...entity,
     jetway: {

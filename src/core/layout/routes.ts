@@ -2,6 +2,10 @@
  * The routes of all entities to every vLAN, along the shortest paths in routers, and to the real network through an open
  * jetway. Pure.
  */
+import { ViolinError } from '../base/errors.ts'
+import { specLimits } from '../spec/limits.ts'
+import { entitiesOn, lansOf } from '../spec/lan-index.ts'
+import { findByName } from '../base/find-by-name.ts'
 import { isMachine } from '../spec/drivers.ts'
 import { addressOf } from './addresses.ts'
 import {
@@ -20,8 +24,23 @@ export interface Addressed {
   readonly nics: readonly SpecNic[]
 }
 
-/** Returns the routes of an entity in one address family. */
+/** Returns the routes of an entity, those of IPv4 first. Throws ViolinError `topology-invalid` if there are too many. */
 export function routesOf(
+  entity: TopologyEntity,
+  nics: readonly SpecNic[],
+  topology: Topology,
+  addressed: readonly Addressed[]
+): SpecRoute[] {
+  const routes = [false, true].flatMap((ipv6) => familyRoutes(entity, nics, topology, addressed, ipv6))
+  if (routes.length <= specLimits.routes) return routes
+  throw new ViolinError(
+    'topology-invalid',
+    `${entity.name} needs ${routes.length} static routes; the limit is ${specLimits.routes}`,
+    isMachine(entity) ? 'set `routing: ospf` on the routers' : 'use fewer vLANs'
+  )
+}
+
+function familyRoutes(
   entity: TopologyEntity,
   nics: readonly SpecNic[],
   topology: Topology,
@@ -29,7 +48,7 @@ export function routesOf(
   ipv6: boolean
 ): SpecRoute[] {
   // Attached hosts and jetways keep the default routes of their own networks.
-  if (!isMachine(entity)) return lanRoutes(entity.name, topology, addressed, ipv6).routes
+  if (!isMachine(entity)) return lanRoutes(topology, nextHops(entity.name, addressed, ipv6), ipv6)
   if (entity.kind === 'host') return hostRoutes(nics, topology, addressed, ipv6)
   return routerRoutes(entity, topology, addressed, ipv6)
 }
@@ -44,17 +63,17 @@ function routerRoutes(
   addressed: readonly Addressed[],
   ipv6: boolean
 ): SpecRoute[] {
-  const hasWayOut = !ipv6 && addressed.some((one) => isWayOut(one.entity))
+  const hasWayOut = !ipv6 && waysOut(addressed).length > 0
   if (routing === 'none' || (routing !== 'static' && !hasWayOut)) return []
-  const { routes, nextHop } = lanRoutes(name, topology, addressed, ipv6)
-  const staticRoutes = routing === 'static' ? routes : []
+  const nextHop = routing === 'static' ? nextHops(name, addressed, ipv6) : ownLans(name, addressed, ipv6)
+  const staticRoutes = lanRoutes(topology, nextHop, ipv6)
   // Jetways translate only IPv4.
   if (ipv6) return staticRoutes
-  for (const { entity, nics } of addressed) {
+  for (const { nics } of waysOut(addressed)) {
     const [nic] = nics
-    if (nic === undefined || !isWayOut(entity)) continue
+    if (nic === undefined) continue
     const hop = nextHop.get(nic.lan)
-    const via = hop === null ? addressOf(nic, ipv6) : routing === 'static' ? hop : undefined
+    const via = hop === null ? addressOf(nic, ipv6) : hop
     if (via !== undefined) return [...staticRoutes, { to: 'default', via }]
   }
   return staticRoutes
@@ -79,7 +98,7 @@ function hostRoutes(
   ipv6: boolean
 ): SpecRoute[] {
   for (const nic of nics) {
-    const lan = topology.lans.find(({ name }) => name === nic.lan) as TopologyLan
+    const lan = findByName(topology.lans, nic.lan) as TopologyLan
     if (lan.gateway === noGateway || addressOf(nic, ipv6) === undefined) continue
     const gateway = gatewayOf(lan, addressed) ?? (ipv6 ? undefined : jetwayOf(lan, addressed))
     const gatewayNic = gateway?.nics.find((candidate) => candidate.lan === nic.lan)
@@ -94,61 +113,69 @@ export function gatewayOf(
   { name, gateway }: TopologyLan,
   addressed: readonly Addressed[]
 ): Addressed | undefined {
-  return addressed.find(
-    ({ entity, nics }) =>
-      entity.kind === 'router' &&
-      (gateway === undefined || gateway === noGateway || entity.name === gateway) &&
-      nics.some((nic) => nic.lan === name)
+  return entitiesOn(indexOf(addressed).routers, name).find(
+    ({ entity }) => gateway === undefined || gateway === noGateway || entity.name === gateway
   )
 }
 
 /** Returns the open jetway that is the default route of a vLAN without a router. */
 function jetwayOf(lan: TopologyLan, addressed: readonly Addressed[]): Addressed | undefined {
-  return addressed.find(({ entity, nics }) => isWayOut(entity) && nics.some((nic) => nic.lan === lan.name))
+  return entitiesOn(waysOut(addressed), lan.name)[0]
 }
 
-/**
- * Returns the next hops on the shortest paths (in routers) to all other vLANs; null: the vLAN is directly connected.
- * Equal paths are chosen in the file's order.
- */
-function lanRoutes(
-  self: string,
-  topology: Topology,
-  addressed: readonly Addressed[],
-  ipv6: boolean
-): { readonly routes: SpecRoute[]; readonly nextHop: ReadonlyMap<string, string | null> } {
-  /** The routers of each vLAN, with their first vNIC there. */
-  const routersByLan = new Map<
-    string,
-    Map<string, { readonly nic: SpecNic; readonly nics: readonly SpecNic[] }>
-  >()
-  for (const { entity, nics } of addressed) {
-    if (entity.kind !== 'router' || entity.name === self) continue
-    const nicsWithAddress = nics.filter((nic) => addressOf(nic, ipv6) !== undefined)
-    for (const nic of nicsWithAddress.toReversed()) {
-      const routers = routersByLan.get(nic.lan) ?? new Map()
-      routersByLan.set(nic.lan, routers.set(entity.name, { nic, nics: nicsWithAddress }))
+function waysOut(addressed: readonly Addressed[]): readonly Addressed[] {
+  return indexOf(addressed).waysOut
+}
+
+interface Index {
+  readonly byName: ReadonlyMap<string, Addressed>
+  readonly routers: readonly Addressed[]
+  readonly waysOut: readonly Addressed[]
+}
+
+const indexes = new WeakMap<readonly Addressed[], Index>()
+
+/** Returns the entities that routes depend on. They are found once, because every entity needs them. */
+function indexOf(addressed: readonly Addressed[]): Index {
+  const index = indexes.get(addressed) ?? {
+    byName: new Map(addressed.map((one) => [one.entity.name, one])),
+    routers: addressed.filter(({ entity }) => entity.kind === 'router'),
+    waysOut: addressed.filter(({ entity }) => isWayOut(entity))
+  }
+  indexes.set(addressed, index)
+  return index
+}
+
+/** The next hop to each reachable vLAN; null: the vLAN is directly connected. */
+type NextHops = Map<string, string | null>
+
+function ownLans(self: string, addressed: readonly Addressed[], ipv6: boolean): NextHops {
+  const { entity, nics } = indexOf(addressed).byName.get(self) as Addressed
+  const requestsAddress = entity.nics.some(({ ip }) => ip === byDhcp) && !ipv6
+  const connected = nics.filter((nic) => requestsAddress || addressOf(nic, ipv6) !== undefined)
+  return new Map(connected.map(({ lan }) => [lan, null]))
+}
+
+/** Finds the shortest paths (in routers) to all vLANs. Equal paths are chosen in the file's order. */
+function nextHops(self: string, addressed: readonly Addressed[], ipv6: boolean): NextHops {
+  const nextHop = ownLans(self, addressed, ipv6)
+  // The iteration also visits the vLANs that it adds, which makes it a breadth-first search.
+  for (const [lan, via] of nextHop)
+    for (const router of entitiesOn(indexOf(addressed).routers, lan)) {
+      const nics = router.nics.filter((nic) => addressOf(nic, ipv6) !== undefined)
+      const entry = nics.find((nic) => nic.lan === lan)
+      if (router.entity.name === self || entry === undefined) continue
+      for (const nic of nics)
+        if (!nextHop.has(nic.lan)) nextHop.set(nic.lan, via ?? (addressOf(entry, ipv6) as string))
     }
-  }
-  const selfEntry = addressed.find(({ entity }) => entity.name === self)
-  const nextHop = new Map<string, string | null>()
-  const requestsAddress = selfEntry?.entity.nics.some(({ ip }) => ip === byDhcp) === true && !ipv6
-  for (const nic of selfEntry?.nics ?? [])
-    if (requestsAddress || addressOf(nic, ipv6) !== undefined) nextHop.set(nic.lan, null)
-  const queue = [...nextHop.keys()]
-  for (let lan = queue.shift(); lan !== undefined; lan = queue.shift()) {
-    const via = nextHop.get(lan) as string | null
-    for (const { nic: routerNic, nics } of routersByLan.get(lan)?.values() ?? [])
-      for (const nic of nics) {
-        if (nextHop.has(nic.lan)) continue
-        nextHop.set(nic.lan, via ?? (addressOf(routerNic, ipv6) as string))
-        queue.push(nic.lan)
-      }
-  }
-  const routes = topology.lans.flatMap((lan) => {
+  return nextHop
+}
+
+function lanRoutes(topology: Topology, nextHop: NextHops, ipv6: boolean): SpecRoute[] {
+  const nics = Array.from(nextHop.keys(), (lan) => ({ lan }))
+  return lansOf(topology.lans, { nics }).flatMap((lan) => {
     const via = nextHop.get(lan.name)
     const to = ipv6 ? lan.ipv6 : lan.subnet
     return typeof via === 'string' && to !== undefined ? [{ to, via }] : []
   })
-  return { routes, nextHop }
 }

@@ -381,7 +381,13 @@ function byAuthority(a: ViolinRecord, b: ViolinRecord): number {
 
 /** Returns every host that a spec names, for an entity or for a vLAN. */
 export function hostsNamedIn(spec: Spec): ReadonlySet<HostId> {
+  const cached = namedHosts.get(spec)
+  if (cached !== undefined) return cached
   const offered = (spec.offers ?? []).map(({ to }) => to)
   const keeping = spec.entities.flatMap(({ keptOn }) => keptOn ?? [])
-  return new Set([...[...spec.lans, ...spec.entities].flatMap((part) => part.hosts), ...offered, ...keeping])
+  const hosts = new Set([...[...spec.lans, ...spec.entities].flatMap((part) => part.hosts), ...offered, ...keeping])
+  namedHosts.set(spec, hosts)
+  return hosts
 }
+
+const namedHosts = new WeakMap<Spec, ReadonlySet<HostId>>()

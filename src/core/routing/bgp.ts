@@ -3,8 +3,10 @@ import type { Spec, SpecEntity } from '../spec/spec.ts'
 import { isDefaultGateway, type RoutedNic, entityNumber, routerId } from './routed-nics.ts'
 import { bfdProfile, block, ownPrefixList, ownPrefixLines, type Section } from './section.ts'
 
-/** First AS number for private use (RFC 6996). There are 1,023, more than a topology has entities. */
+/** AS numbers for private use (RFC 6996): 1,023 with two bytes, then those with four. */
 const firstAs = 64_512
+const shortAsCount = 1_023
+const firstLongAs = 4_200_000_000
 /** Keepalive interval and hold time, in seconds; BFD detects failures sooner. */
 const timers = '3 9'
 /** Paths of equal length that are used together. */
@@ -53,5 +55,6 @@ export function bgp(spec: Spec, self: SpecEntity, links: readonly RoutedNic[]): 
 }
 
 function asNumberOf(spec: Spec, entity: SpecEntity): number {
-  return firstAs + entityNumber(spec, entity) - 1
+  const index = entityNumber(spec, entity) - 1
+  return index < shortAsCount ? firstAs + index : firstLongAs + index
 }

@@ -1,6 +1,7 @@
 /**
  * Generates dnsmasq's configuration for the vLANs to which an entity provides DHCP, DNS or router advertisements. Pure.
  */
+import { entitiesOn, lansOf } from '../spec/lan-index.ts'
 import type { Mac } from '../base/ids.ts'
 import { formatIpv4, parseSubnet } from '../ip/ipv4.ts'
 import { addressOf } from '../layout/addresses.ts'
@@ -53,7 +54,7 @@ export function dnsmasqServices(spec: Spec, self: SpecEntity): string[] {
 }
 
 function servedLans(spec: Spec, self: SpecEntity): ServedLan[] {
-  return spec.lans.flatMap((lan): ServedLan[] => {
+  return lansOf(spec.lans, self).flatMap((lan): ServedLan[] => {
     const nic = self.nics.find((candidate) => candidate.lan === lan.name)
     const services = lanServices.filter((service) => lan.services?.[service] === self.name)
     return nic === undefined || services.length === 0 ? [] : [{ lan, nic, services }]
@@ -114,9 +115,10 @@ function dhcpHosts(spec: Spec, lan: SpecLan, macOf: MacOf): string[] {
  */
 function routerOption(spec: Spec, lan: SpecLan): string {
   const nics = nicsOn(spec, lan)
+  const addresses = new Set(nics.map(({ ip }) => ip))
   const router = spec.entities
     .flatMap(({ kind, routes }) => (kind === 'host' ? routes : []))
-    .find(({ via }) => nics.some(({ ip }) => ip === via))?.via
+    .find(({ via }) => addresses.has(via))?.via
   const gateway = router ?? nics.find(({ entity }) => entity.jetway?.mode === 'nat')?.ip
   return `tag:${lan.name},option:router${gateway === undefined ? '' : `,${gateway}`}`
 }
@@ -125,7 +127,7 @@ function nicsOn(
   spec: Spec,
   lan: SpecLan
 ): { readonly entity: SpecEntity; readonly nic: SpecNic; readonly ip: string | undefined }[] {
-  return spec.entities.flatMap((entity) =>
+  return entitiesOn(spec.entities, lan.name).flatMap((entity) =>
     entity.nics
       .filter((nic) => nic.lan === lan.name)
       .map((nic) => ({ entity, nic, ip: addressOf(nic, false) }))

@@ -1,3 +1,5 @@
+import { lansOf } from '../spec/lan-index.ts'
+import { findByName } from '../base/find-by-name.ts'
 import { isMachine } from '../spec/drivers.ts'
 import { withoutPrefixLength } from '../layout/addresses.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
@@ -13,10 +15,10 @@ export function resolverConf(spec: Spec, self: SpecEntity): string | null {
 }
 
 function serversOf(spec: Spec, self: SpecEntity): string[] {
-  const lans = spec.lans.filter(({ name }) => self.nics.some(({ lan }) => lan === name))
+  const lans = lansOf(spec.lans, self)
   const addresses = lans.flatMap(({ name, services }) => {
     if (services?.dns === undefined) return []
-    const server = spec.entities.find((entity) => entity.name === services.dns)
+    const server = findByName(spec.entities, services.dns)
     return server?.nics.find(({ lan }) => lan === name)?.ips.map(withoutPrefixLength) ?? []
   })
   return [...new Set(addresses)].slice(0, maxServers)

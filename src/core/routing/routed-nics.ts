@@ -1,4 +1,6 @@
 /** Determines the routing protocol of an entity, and its neighbours on each vLAN. Pure. */
+import { indexOfName } from '../base/find-by-name.ts'
+import { entitiesOn } from '../spec/lan-index.ts'
 import { addressOf } from '../layout/addresses.ts'
 import type { Spec, SpecEntity, SpecNic } from '../spec/spec.ts'
 import type { RoutingMode } from '../spec/words.ts'
@@ -33,13 +35,8 @@ export function protocolOf(spec: Spec, entity: SpecEntity): Protocol | null {
   if (entity.kind === 'router') return isProtocol(entity.routing) ? entity.routing : null
   if (entity.anycast === undefined) return null
   for (const { lan } of entity.nics)
-    for (const router of spec.entities)
-      if (
-        router.kind === 'router' &&
-        isProtocol(router.routing) &&
-        router.nics.some((nic) => nic.lan === lan)
-      )
-        return router.routing
+    for (const router of entitiesOn(spec.entities, lan))
+      if (router.kind === 'router' && isProtocol(router.routing)) return router.routing
   return null
 }
 
@@ -53,18 +50,17 @@ export function routedNicsOf(
   self: SpecEntity,
   speaks: (other: SpecEntity) => boolean
 ): RoutedNic[] {
-  const others = spec.entities.filter((other) => other.name !== self.name && speaks(other))
-  return self.nics.map((nic) => ({
-    ...addresses(nic),
-    name: nic.name,
-    mayHaveUnknownRouters: spec.entities.some(
-      (other) =>
-        other.name !== self.name && hasUnknownRouting(other) && other.nics.some(({ lan }) => lan === nic.lan)
-    ),
-    neighbours: others.flatMap((entity) =>
-      entity.nics.filter(({ lan }) => lan === nic.lan).map((otherNic) => ({ entity, ...addresses(otherNic) }))
-    )
-  }))
+  return self.nics.map((nic) => {
+    const others = entitiesOn(spec.entities, nic.lan).filter(({ name }) => name !== self.name)
+    return {
+      ...addresses(nic),
+      name: nic.name,
+      mayHaveUnknownRouters: others.some(hasUnknownRouting),
+      neighbours: others.filter(speaks).flatMap((entity) =>
+        entity.nics.filter(({ lan }) => lan === nic.lan).map((otherNic) => ({ entity, ...addresses(otherNic) }))
+      )
+    }
+  })
 }
 
 function hasUnknownRouting({ jetway, files }: SpecEntity): boolean {
@@ -84,11 +80,14 @@ export function isDefaultGateway({ kind, routes }: SpecEntity): boolean {
  * Returns the position of an entity in the topology, from 1. Routers come first, so that a new vHost does not change
  * their numbers.
  */
-export function entityNumber(spec: Spec, { name }: SpecEntity): number {
-  const isRouter = ({ kind }: SpecEntity): boolean => kind === 'router'
-  const others = spec.entities.filter((entity) => !isRouter(entity))
-  return [...spec.entities.filter(isRouter), ...others].findIndex((entity) => entity.name === name) + 1
+export function entityNumber({ entities }: Spec, { name }: SpecEntity): number {
+  const rank = ({ kind }: SpecEntity): number => Number(kind !== 'router')
+  const ordered = routersFirst.get(entities) ?? entities.toSorted((a, b) => rank(a) - rank(b))
+  routersFirst.set(entities, ordered)
+  return indexOfName(ordered, name) + 1
 }
+
+const routersFirst = new WeakMap<Spec['entities'], Spec['entities']>()
 
 /** Returns the router id: the first IPv4 address, or the entity's number without one. */
 export function routerId(spec: Spec, entity: SpecEntity): string {

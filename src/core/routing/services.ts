@@ -3,6 +3,7 @@
  * Files of the user have the same effect as generated ones: /etc/frr/frr.conf starts FRR's daemons, /etc/nftables.conf
  * is loaded, and /etc/dnsmasq.conf starts dnsmasq. Pure.
  */
+import { findByName } from '../base/find-by-name.ts'
 import type { EntityFile, Spec, SpecEntity } from '../spec/spec.ts'
 import { dnsmasqFiles, dnsmasqServices, type MacOf } from './dnsmasq.ts'
 import { frrConf, frrDaemons } from './frr.ts'
@@ -127,7 +128,7 @@ export function servicesOf(spec: Spec, entity: SpecEntity, macOf: MacOf): Servic
 /** Lists the MTUs as services, because a machine must restart to apply a new MTU of its vLAN. */
 function mtuServices({ lans }: Spec, { nics }: SpecEntity): string[] {
   return nics.flatMap(({ name, lan }) => {
-    const mtu = lans.find((candidate) => candidate.name === lan)?.mtu
+    const mtu = findByName(lans, lan)?.mtu
     return mtu === undefined ? [] : [`mtu ${name} ${mtu}`]
   })
 }

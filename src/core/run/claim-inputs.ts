@@ -2,6 +2,7 @@
  * Collects the inputs of claims.ts for the entities of one VIOLIN: published claims, this host's own, and its contact
  * with peers.
  */
+import { findByName } from '../base/find-by-name.ts'
 import {
   type ClaimInput,
   generationOf,
@@ -52,7 +53,7 @@ export function restoreFormerClaims(
   self: HostId
 ): void {
   for (const [name, claim] of formerClaims) {
-    const entity = listed.find((candidate) => candidate.name === name)
+    const entity = findByName(listed, name)
     const mayRestart = entity?.restart === 'on-failure' && entity.generation === generationOf(claim)
     if (!mayRestart || local.has(name)) formerClaims.delete(name)
     else claimsOn(name, claims).set(self, { claim, state: 'stopped' })

@@ -2,6 +2,7 @@
  * Keeps the claims of one host across decisions, restarts and publications. The daemon and the simulator each wrap it:
  * they supply records, time and contact with peers, and run the machines.
  */
+import { findByName } from '../base/find-by-name.ts'
 import type { HostId, ViolinId } from '../base/ids.ts'
 import type { RunState, RunsBody } from '../records/format/bodies.ts'
 import type { MeshView } from '../records/view.ts'
@@ -166,7 +167,7 @@ export class ClaimLedger {
     this.#restoredVersions.set(violin, formerRecord.version)
     for (const { name, claim, state, reason } of formerRecord.body.entities) {
       if (entries.has(name)) continue
-      const restart = violins.get(violin)?.spec?.entities.find((entity) => entity.name === name)?.restart
+      const restart = findByName(violins.get(violin)?.spec?.entities ?? [], name)?.restart
       const restored = stateAfterRestart(state, restart)
       if (restored === 'failed') {
         const why = restart === 'never' ? neverRestartsReason : reason

@@ -1,4 +1,5 @@
 /** Describes what an `apply` would change, by comparing two specs. */
+import { findByName } from '../base/find-by-name.ts'
 import type { HostId, Mac } from '../base/ids.ts'
 import type { Placement } from '../layout/resolve.ts'
 import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
@@ -32,14 +33,7 @@ export function planChanges(
   runnerOf: (entity: SpecEntity) => HostId | null = ({ hosts }) => hosts[0] ?? null
 ): Change[] {
   const changes = violinChanges(before, after)
-  for (const lan of after.lans)
-    changes.push(
-      lanChange(
-        before?.lans.find(({ name }) => name === lan.name),
-        lan,
-        placement
-      )
-    )
+  for (const lan of after.lans) changes.push(lanChange(findByName(before?.lans ?? [], lan.name), lan, placement))
   const formerEntities = new Map(before?.entities.map((entity) => [entity.name, entity]))
   for (const entity of after.entities) {
     const former = formerEntities.get(entity.name)
@@ -59,7 +53,7 @@ export function planChanges(
     }
   }
   for (const lan of before?.lans ?? [])
-    if (!after.lans.some(({ name }) => name === lan.name))
+    if (findByName(after.lans, lan.name) === undefined)
       changes.push({
         kind: 'remove',
         what: 'lan',
@@ -68,7 +62,7 @@ export function planChanges(
         why: 'no longer in the file'
       })
   for (const entity of before?.entities ?? [])
-    if (!after.entities.some(({ name }) => name === entity.name))
+    if (findByName(after.entities, entity.name) === undefined)
       changes.push(
         withKeptFiles(
           {

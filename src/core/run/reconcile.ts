@@ -2,6 +2,8 @@
  * Compares the records with the slices that run here, and returns the necessary steps, which can be repeated.
  * daemon/runtime/reconciler.ts carries them out.
  */
+import { entitiesOn } from '../spec/lan-index.ts'
+import { findByName } from '../base/find-by-name.ts'
 import { maxClaimOf } from './claims.ts'
 import type { MachineSpec } from './machine-change.ts'
 import type { HostId, ViolinId } from '../base/ids.ts'
@@ -84,9 +86,12 @@ export function reconcile(
 /** Returns whether two configurations are equal. Even for the same record, claims, revoked hosts and settings can differ. */
 function isSamePart(part: LocalPart, applied: LocalPart | null): boolean {
   if (applied?.hash !== part.hash || applied.relays !== part.relays) return false
-  const claims = ({ entities }: LocalPart): unknown => entities.map(({ name, claim }) => [name, claim])
+  const hasClaim = ({ name, claim }: LocalPart['entities'][number], index: number): boolean =>
+    applied.entities[index]?.name === name && applied.entities[index].claim === claim
+  if (part.entities.length !== applied.entities.length || !part.entities.every(hasClaim)) return false
+  if (part.lans === applied.lans && part.peers === applied.peers) return true
   const hosts = ({ peers, lans }: LocalPart): unknown => [peers, lans.map((lan) => [lan.hosts, lan.members])]
-  return isDeepEqual(claims(part), claims(applied)) && isDeepEqual(hosts(part), hosts(applied))
+  return isDeepEqual(hosts(part), hosts(applied))
 }
 
 /** Returns the part of host `self` in a VIOLIN, with the entities that the host claims; null: it has no part. */
@@ -146,12 +151,13 @@ function withoutUnknownFields<T extends { readonly unknown?: unknown }>(part: T)
 }
 
 function withLanSettings(nic: SpecNic, lans: readonly SpecLan[]): SpecNic {
-  const { mtu, cable } = lans.find(({ name }) => name === nic.lan) ?? {}
+  const { mtu, cable } = findByName(lans, nic.lan) ?? {}
   return { ...nic, ...(mtu === undefined ? {} : { mtu }), ...(cable === undefined ? {} : { cable }) }
 }
 
 /** Returns the configuration without revoked hosts, which get no trunk, no vote and no vSwitch. */
 export function withoutHosts(part: LocalPart, out: ReadonlySet<HostId>): LocalPart {
+  if (out.size === 0) return part
   const stays = (host: HostId): boolean => !out.has(host)
   return {
     ...part,
@@ -166,14 +172,13 @@ export function withoutHosts(part: LocalPart, out: ReadonlySet<HostId>): LocalPa
 
 /** Returns the hosts that have, or may get, a port on the vLAN or its vSwitch. */
 export function lanMembers(spec: Spec, lan: string): HostId[] {
-  const members = new Set<HostId>(spec.lans.find(({ name }) => name === lan)?.hosts)
-  for (const entity of spec.entities)
-    if (entity.nics.some((nic) => nic.lan === lan)) for (const host of entity.hosts) members.add(host)
+  const members = new Set<HostId>(findByName(spec.lans, lan)?.hosts)
+  for (const entity of entitiesOn(spec.entities, lan)) for (const host of entity.hosts) members.add(host)
   return [...members].toSorted()
 }
 
 function portsOn(spec: Spec, lan: string): LocalPart['lans'][number]['ports'] {
-  return spec.entities.flatMap(({ name, nics, hosts, generation }) =>
+  return entitiesOn(spec.entities, lan).flatMap(({ name, nics, hosts, generation }) =>
     nics
       .filter((nic) => nic.lan === lan)
       .map((nic) => ({ entity: name, nic: nic.name, hosts, maxClaim: maxClaimOf(generation) }))

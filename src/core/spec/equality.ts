@@ -3,7 +3,7 @@ import type { SpecNic } from './spec.ts'
 
 /** Compares by value; the order of keys does not matter. */
 export function isDeepEqual(a: unknown, b: unknown): boolean {
-  return JSON.stringify(a, canonical) === JSON.stringify(b, canonical)
+  return a === b || JSON.stringify(a, canonical) === JSON.stringify(b, canonical)
 }
 
 function canonical(_key: string, value: unknown): unknown {

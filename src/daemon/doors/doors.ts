@@ -4,6 +4,7 @@
  * entity. A door that is no longer permitted closes at once, even if the slice does not cooperate. The door
  * of a private network has a lease (lease.ts), within which the next daemon adopts it.
  */
+import { findByName } from '#core/base/find-by-name.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { isAttached, openJetways } from '#core/layout/doors.ts'
@@ -297,7 +298,7 @@ export class Doors {
   /** Returns the entity if its door may be open; null: it may not. */
   #permitted(violin: ViolinId, name: string): Pick<DoorPlan, 'entity' | 'lan'> | null {
     const view = this.#parts.records.view.violins.get(violin)
-    const entity = view?.spec?.entities.find((one) => one.name === name)
+    const entity = findByName(view?.spec?.entities ?? [], name)
     const isPlacedHere = entity !== undefined && view !== undefined && entity.hosts[0] === this.#parts.self
     const lan = view?.spec?.lans.find((one) => one.name === entity?.nics[0]?.lan)
     const isPermitted =
@@ -315,7 +316,7 @@ export class Doors {
   #settingsOf(violin: ViolinId, entity: string): DoorSettings {
     const view = this.#parts.records.view.violins.get(violin)
     const permission = view === undefined ? null : this.#permissionOf(view)
-    const jetway = view?.spec?.entities.find(({ name }) => name === entity)?.jetway
+    const jetway = findByName(view?.spec?.entities ?? [], entity)?.jetway
     return {
       reach: this.#reserved.get(keyOf(violin, entity))?.reach ?? permission?.reach ?? [],
       ports: jetway?.ports ?? []

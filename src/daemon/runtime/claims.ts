@@ -113,7 +113,8 @@ export class Claims {
 
   /** Returns the claim under which this host runs an entity or will start it; 0: none. */
   activeClaim(violin: ViolinId, entity: string): number {
-    return this.#claimsToRun(violin).get(entity) ?? 0
+    const entry = this.entities(violin).get(entity)
+    return entry !== undefined && shouldRun(entry) ? entry.claim : 0
   }
 
   /** Forgets this host's claim on an entity. The next decision makes a new one. */
@@ -141,7 +142,7 @@ export class Claims {
     const spec = this.#records.view.violins.get(violin)?.spec
     for (const [name, entry] of this.#ledger.entities(violin)) {
       if (entry.state !== 'running' && entry.state !== 'booting') continue
-      const isOver = spec?.entities.find((entity) => entity.name === name)?.restart === 'never'
+      const isOver = findByName(spec?.entities ?? [], name)?.restart === 'never'
       Object.assign(entry, isOver ? { state: 'failed', reason: neverRestartsReason } : { state: 'pending' })
     }
   }

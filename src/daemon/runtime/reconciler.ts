@@ -432,10 +432,10 @@ export class Reconciler {
     running.gap = describeSliceGap(slice, part)
     const toRun = this.#parts.claims.entities(violin)
     for (const name of running.entities.keys())
-      if (!part.entities.some((entity) => entity.name === name) && !toRun.has(name))
+      if (findByName(part.entities, name) === undefined && !toRun.has(name))
         running.entities.delete(name)
     for (const name of running.switches.keys())
-      if (!part.lans.some((lan) => lan.name === name)) running.switches.delete(name)
+      if (findByName(part.lans, name) === undefined) running.switches.delete(name)
     // The answer arrives as an event, in order with the slice's other events.
     await slice.call('status', {})
     running.error = ''

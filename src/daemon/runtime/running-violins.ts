@@ -1,4 +1,5 @@
 /** State of the VIOLINs on this host, as their slices report it. Logs the changes. */
+import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { LocalPart } from '#core/run/reconcile.ts'
 import type { EntityStatus, SwitchStatus } from '#slice/status.ts'
@@ -184,7 +185,7 @@ export class RunningViolins {
   removePending(violin: ViolinId, part: LocalPart | null): void {
     const entities = this.#running.get(violin)?.entities
     for (const { name, state } of entities?.values() ?? [])
-      if (state === 'pending' && part?.entities.some((entity) => entity.name === name) !== true)
+      if (state === 'pending' && findByName(part?.entities ?? [], name) === undefined)
         entities?.delete(name)
   }
 

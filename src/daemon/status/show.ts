@@ -1,6 +1,7 @@
 /**
  * Combines a VIOLIN's record and the statuses of its hosts into the output of `violin show`. All functions are pure.
  */
+import { entitiesOn } from '#core/spec/lan-index.ts'
 import { selfAssigned } from '#core/layout/addresses.ts'
 import { publishedClaimHolder } from '#core/run/claims.ts'
 import { macOf } from '#core/base/derive.ts'
@@ -17,7 +18,7 @@ import { servicesOf } from '#core/routing/services.ts'
 import type { Jetway, Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import type { EntityConfig, Show, ShowEntity, ShowJetway, ShowLan, ViolinState } from '#api/results.ts'
 import { crypto } from '../local/crypto.ts'
-import type { EntityStatus } from '#slice/status.ts'
+import type { EntityStatus, SwitchStatus } from '#slice/status.ts'
 import { describeLost } from '../records/superseded-versions.ts'
 import type { HostStatus } from './statuses.ts'
 
@@ -101,7 +102,7 @@ export function guestView(show: Show, guest: string): Show {
       .filter(({ name }) => offers.some(({ lan }) => lan === name))
       .map((lan) => ({
         ...lan,
-        ports: lan.ports.filter(({ entity }) => entities.some(({ name }) => name === entity))
+        ports: lan.ports.filter(({ entity }) => findByName(entities, entity) !== undefined)
       })),
     entities,
     jetways: [],
@@ -149,9 +150,8 @@ export function lansWithoutUplink(violin: ViolinView, statuses: StatusMap): Map<
   for (const entity of violin.spec?.entities ?? []) {
     const { host, state } = entityState(violin, entity, statuses)
     if (host === null || state !== 'running') continue
-    const switches = statuses.get(host)?.switches ?? []
     for (const { lan } of entity.nics)
-      if (!switches.some((report) => report.lan === lan && report.active !== null))
+      if ((switchReport(statuses.get(host), lan)?.active ?? null) === null)
         found.set(host, (found.get(host) ?? new Set<string>()).add(lan))
   }
   return found
@@ -258,6 +258,15 @@ function waitingReason(violin: ViolinView, entity: SpecEntity, statuses: StatusM
 /** Prefix of the reason in the status of a refused entity. */
 const refusedMark = 'refused: '
 
+const switchReports = new WeakMap<HostStatus, ReadonlyMap<string, SwitchStatus>>()
+
+function switchReport(status: HostStatus | null | undefined, lan: string): SwitchStatus | undefined {
+  if (status == null) return undefined
+  const byLan = switchReports.get(status) ?? new Map(status.switches.map((report) => [report.lan, report]))
+  switchReports.set(status, byLan)
+  return byLan.get(lan)
+}
+
 /** Returns the vSwitch of a vLAN, from the report with the highest term. */
 export function switchOf(
   lan: string,
@@ -265,7 +274,7 @@ export function switchOf(
 ): { readonly active: HostId | null; readonly standby: HostId | null; readonly term: number | null } {
   let best: { active: HostId | null; standby: HostId | null; term: number } | null = null
   for (const status of statuses.values()) {
-    const report = status?.switches.find((one) => one.lan === lan)
+    const report = switchReport(status, lan)
     // Within a term, prefer a report that names the standby: it is newer.
     if (report === undefined || report.active === null) continue
     if (best === null || report.term > best.term || (report.term === best.term && best.standby === null)) {
@@ -369,7 +378,7 @@ function showLan(
     ipv6: ipv6 ?? null,
     ...(switching === undefined ? {} : { switching }),
     vswitch: { active: named(active), standby: named(standby), term },
-    ports: spec.entities.flatMap((entity) =>
+    ports: entitiesOn(spec.entities, name).flatMap((entity) =>
       entity.nics
         .filter((nic) => nic.lan === name)
         .map((nic) => ({

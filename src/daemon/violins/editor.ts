@@ -1,4 +1,5 @@
 /** Creates, changes and deletes the VIOLINs of this host's owner. Signs their versions one after the other. */
+import { findByName } from '#core/base/find-by-name.ts'
 import { expectedRunner } from '#core/run/claims.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { withGuests } from '#core/layout/doors.ts'
@@ -171,7 +172,7 @@ export class ViolinEditor {
     yield* this.distribute(violin, planned.existing)
     const { away } = planned
     for (const [name, why] of away) {
-      const host = planned.spec.entities.find((entity) => entity.name === name)?.hosts[0]
+      const host = findByName(planned.spec.entities, name)?.hosts[0]
       // The host may be reachable but draining, and may be this host.
       const later =
         host !== undefined && this.#parts.peers.isConnected(host)

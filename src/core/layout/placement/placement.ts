@@ -2,6 +2,8 @@
  * Decides where entities run and which hosts can switch a vLAN, from the topology, the state of the hosts and the
  * former version. Pure. Runs on the owner's host during `apply`, never in the background.
  */
+import { entitiesOn } from '../../spec/lan-index.ts'
+import { findByName } from '../../base/find-by-name.ts'
 import { findBestPlaces, type Quality } from './best-places.ts'
 import { isGuest } from '../doors.ts'
 import { ViolinError } from '../../base/errors.ts'
@@ -384,7 +386,7 @@ function placeSwitch(
       why: 'set in the file'
     }
   const ports = new Map<HostId, number>()
-  const onLan = topology.entities.filter(({ nics }) => nics.some((nic) => nic.lan === lan.name))
+  const onLan = entitiesOn(topology.entities, lan.name)
   const nonGuests = onLan.filter((entity) => !isGuest(entity))
   // Guests only switch vLANs without other entities: they come and go, and could read all frames.
   for (const entity of nonGuests.length > 0 ? nonGuests : onLan) {
@@ -392,9 +394,10 @@ function placeSwitch(
     for (const [index, host] of entities.get(entity.name)?.hosts.entries() ?? [])
       if (count > 0) ports.set(host, (ports.get(host) ?? 0) + (index === 0 ? count : 0))
   }
-  const formerCandidates = previous?.lans.find(({ name }) => name === lan.name)?.hosts ?? []
+  const formerCandidates = findByName(previous?.lans ?? [], lan.name)?.hosts ?? []
   const keptCandidates = formerCandidates.filter((host) => ports.has(host))
-  const added = [...ports.keys()].filter((host) => !keptCandidates.includes(host))
+  const kept = new Set(keptCandidates)
+  const added = [...ports.keys()].filter((host) => !kept.has(host))
   const delay = new Map(bySwitchDelay(ports, roundTrip ?? (() => 0)).map(({ host, ms }) => [host, ms]))
   added.sort(
     (a, b) =>

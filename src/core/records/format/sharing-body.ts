@@ -62,7 +62,7 @@ export const maxLostChanges = 32
 /** Grants, and hosts of a version vector. The surplus is for owners who reach {@link maxSharedHosts} concurrently. */
 export const maxGrants = 128
 export const maxSerial: number = 2 ** 48
-const maxStamps = 16_384
+const maxStamps = 131_072
 const maxPartLength = 160
 
 export function sharingToWire({ creator, grants, seen, stamps, lost }: Sharing): unknown {

@@ -1,4 +1,5 @@
 /** Checks the result of a merge: two changes of different parts can contradict each other. */
+import { findByName } from '../../base/find-by-name.ts'
 import { MalformedDataError } from '../../base/cbor.ts'
 import { formatIpv4 } from '../../ip/ipv4.ts'
 import { formatIpv6 } from '../../ip/ipv6.ts'
@@ -54,7 +55,7 @@ export function withFreeAddresses(spec: Spec, movable: ReadonlySet<string>): Spe
     const nics = entity.nics.map((nic) => {
       const ips = nic.ips.map((ip) => {
         const [address = '', length] = ip.split('/')
-        const { subnet, ipv6 } = spec.lans.find(({ name }) => name === nic.lan) ?? {}
+        const { subnet, ipv6 } = findByName(spec.lans, nic.lan) ?? {}
         const network = [subnet, ipv6].find((one) => contains(one, address))
         if (network === undefined || !taken.has(keyOf({ lan: nic.lan, address }))) return ip
         const free = freeAddress(network, (one) => used.has(keyOf({ lan: nic.lan, address: one }))) ?? address

@@ -2,6 +2,7 @@
  * Merges concurrent versions of a shared VIOLIN part by part. Each version has a version vector, and a stamp for each
  * changed part. These show whether one side knew the other's change, so the merge needs no clock and no common ancestor.
  */
+import { findByName } from '../../base/find-by-name.ts'
 import type { HostId } from '../../base/ids.ts'
 import type { Spec } from '../../spec/spec.ts'
 import { type History, type LostChange, type Stamp, maxLostChanges } from '../format/sharing-body.ts'
@@ -160,7 +161,7 @@ function withoutFormerHosts(spec: Spec, sides: readonly Spec[]): Spec {
   const current = new Set(runners(spec))
   const former = new Set(sides.flatMap(runners).filter((host) => !current.has(host)))
   const lans = spec.lans.map((lan) => {
-    const lists = sides.flatMap((side) => side.lans.filter(({ name }) => name === lan.name))
+    const lists = sides.flatMap((side) => findByName(side.lans, lan.name) ?? [])
     const isRemoved = (host: HostId): boolean =>
       former.has(host) && lists.some(({ hosts }) => !hosts.includes(host))
     return { ...lan, hosts: lan.hosts.filter((host) => !isRemoved(host)) }

@@ -29,6 +29,18 @@ export interface Resolved {
 /** Merges valid records in any order, of which at least one is shared; null: none is from a current owner. */
 export function resolveShared(unordered: readonly ViolinRecord[]): Resolved | null {
   const all = unordered.toSorted((a, b) => (a.hash < b.hash ? -1 : 1))
+  const [first, hashes] = [all[0] as ViolinRecord, all.map(({ hash }) => hash).join()]
+  const cached = merges.get(first)
+  if (cached?.hashes === hashes) return cached.resolved
+  const resolved = resolveSorted(all)
+  merges.set(first, { hashes, resolved })
+  return resolved
+}
+
+/** The last merge by its first record. The view asks again after every `runs` record, and a large merge takes long. */
+const merges = new WeakMap<ViolinRecord, { readonly hashes: string; readonly resolved: Resolved | null }>()
+
+function resolveSorted(all: readonly ViolinRecord[]): Resolved | null {
   const founders = (all[0] as ViolinRecord).body.founding.owners
   const roles = resolveRoles(
     founders,
