@@ -184,7 +184,7 @@ export const maxDiscovered = 32
 /** Minimum time before a discovered peer is dialled again after either side refused the other's membership. */
 export const refusedRedialMs = 60_000
 
-/** Maximum size of a gossip message; a record has at most 64 KiB. */
+/** Maximum size of a gossip message; a record or delta in it has at most 64 KiB. */
 export const maxGossipBytes: number = 72 * 1024
 /** Maximum size of a gossip packet with several messages. */
 export const maxGossipPacketBytes: number = 4 * 1024 * 1024

@@ -2,6 +2,7 @@
  * Doors between a VIOLIN and real hosts: jetways, which its owner opens and closes, and attached hosts. Both are
  * entities without a machine, so claims, ports and elections treat them like other entities.
  */
+import { entitiesOn } from '../spec/lan-index.ts'
 import { isMachine } from '../spec/drivers.ts'
 import { withoutPrefixLength, isIpv6 } from './addresses.ts'
 import { ViolinError } from '../base/errors.ts'
@@ -110,10 +111,7 @@ export function withOffer(spec: Spec, { lan, to }: Offer): Spec {
 export function withoutOffer(spec: Spec, { lan, to }: Offer): Spec {
   const { offers = [], ...rest } = spec
   const others = offers.filter((offer) => offer.lan !== lan || offer.to !== to)
-  const guestsOfOffer = spec.entities.filter(
-    ({ by, nics }) => by === to && nics.some((nic) => nic.lan === lan)
-  )
-  const withoutGuests = guestsOfOffer.reduce<Spec>((before, { name }) => withoutEntity(before, name), rest)
+  const withoutGuests = withoutEntities(rest, ({ by, nics }) => by === to && nics.some((nic) => nic.lan === lan))
   return others.length === 0 ? withoutGuests : { ...withoutGuests, offers: others }
 }
 
@@ -145,25 +143,34 @@ export function topologyOf(entity: SpecEntity, lans: readonly SpecLan[]): Topolo
   }
 }
 
-/** Returns a spec with another guest. On a vLAN with no other entities, guests are candidates for the vSwitch. */
+/** Returns a spec with another guest. */
 export function withEntity(spec: Spec, entity: SpecEntity): Spec {
-  const [host] = entity.hosts
+  return withEntities(spec, [entity])
+}
+
+/** Returns a spec with more guests. On a vLAN with no other entities, guests are candidates for the vSwitch. */
+export function withEntities(spec: Spec, added: readonly SpecEntity[]): Spec {
   const lans = spec.lans.map((lan) => {
-    const joins = entity.nics.some((nic) => nic.lan === lan.name) && isOfGuests(spec, lan)
-    return joins && host !== undefined && !lan.hosts.includes(host)
-      ? { ...lan, hosts: [...lan.hosts, host] }
-      : lan
+    const joining = entitiesOn(added, lan.name).flatMap(({ hosts }) => hosts.slice(0, 1))
+    const hosts = [...new Set([...lan.hosts, ...joining])]
+    return hosts.length > lan.hosts.length && isOfGuests(spec, lan) ? { ...lan, hosts } : lan
   })
-  return { ...spec, lans, entities: [...spec.entities, entity] }
+  return { ...spec, lans, entities: [...spec.entities, ...added] }
 }
 
 /** Returns a spec without a guest. */
 export function withoutEntity(spec: Spec, name: string): Spec {
-  const entities = spec.entities.filter((entity) => entity.name !== name)
+  return withoutEntities(spec, (entity) => entity.name === name)
+}
+
+/** Returns a spec without some guests; the same object if it has none of them. */
+export function withoutEntities(spec: Spec, isGone: (entity: SpecEntity) => boolean): Spec {
+  const entities = spec.entities.filter((entity) => !isGone(entity))
+  if (entities.length === spec.entities.length) return spec
   const rest = { ...spec, entities }
   const lans = spec.lans.map((lan) => {
     if (!isOfGuests(spec, lan)) return lan
-    const remainingHosts = new Set(portHosts(rest, lan))
+    const remainingHosts = portHosts(rest, lan)
     return { ...lan, hosts: lan.hosts.filter((host) => remainingHosts.has(host)) }
   })
   return { ...rest, lans }
@@ -171,13 +178,10 @@ export function withoutEntity(spec: Spec, name: string): Spec {
 
 /** Returns whether only guests have ports on a vLAN and are candidates for its vSwitch. */
 function isOfGuests(spec: Spec, lan: SpecLan): boolean {
-  const onLan = spec.entities.filter(({ nics }) => nics.some((nic) => nic.lan === lan.name))
-  const hosts = new Set(portHosts(spec, lan))
-  return onLan.every(isGuest) && lan.hosts.every((host) => hosts.has(host))
+  const hosts = portHosts(spec, lan)
+  return entitiesOn(spec.entities, lan.name).every(isGuest) && lan.hosts.every((host) => hosts.has(host))
 }
 
-function portHosts(spec: Spec, lan: SpecLan): HostId[] {
-  return spec.entities
-    .filter(({ nics }) => nics.some((nic) => nic.lan === lan.name))
-    .flatMap(({ hosts }) => hosts)
+function portHosts(spec: Spec, lan: SpecLan): ReadonlySet<HostId> {
+  return new Set(entitiesOn(spec.entities, lan.name).flatMap(({ hosts }) => hosts))
 }

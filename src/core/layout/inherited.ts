@@ -41,7 +41,8 @@ export function findInherited(
   images: ReadonlyMap<string, ImageHash>
 ): Inherited[] {
   const imported = findImported(topology, former)
-  const others = topology.entities.filter(({ name }) => !imported.some(({ entity }) => entity.name === name))
+  const names = new Set(imported.map(({ entity }) => entity.name))
+  const others = topology.entities.filter(({ name }) => !names.has(name))
   return [...imported, ...findSameEntries(others, former, images)]
 }
 
@@ -130,7 +131,7 @@ export function withInherited(
   })
   const entities = topology.entities.map((entity) => {
     const one = kept.get(entity.name) ?? entity
-    return imported.includes(one) ? one : withoutNewAddresses(one)
+    return findByName(imported, one.name) === one ? one : withoutNewAddresses(one)
   })
   // That release left out the vNICs above its limit, and their vLANs.
   const used = new Set(entities.flatMap(({ nics }) => nics.map(({ lan }) => lan)))
@@ -138,7 +139,7 @@ export function withInherited(
   // A large lab has another order now. Kept machines stay in theirs, so an unchanged lab gives the same specification.
   const order = new Map(topology.former?.entities.map(({ name }, index) => [name, index]))
   const rank = (entity: TopologyEntity): number =>
-    (imported.includes(entity) ? order.get(entity.name) : undefined) ?? order.size
+    (findByName(imported, entity.name) === entity ? order.get(entity.name) : undefined) ?? order.size
   return { ...topology, lans, entities: entities.toSorted((one, other) => rank(one) - rank(other)) }
 }
 

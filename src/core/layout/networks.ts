@@ -9,7 +9,7 @@ import { formatIpv4, parseSubnet } from '../ip/ipv4.ts'
 import { type Network, overlaps, parseNetwork } from '../ip/networks.ts'
 import type { Spec, SpecEntity, SpecRoute, Topology } from '../spec/spec.ts'
 import { withoutPrefixLength } from './addresses.ts'
-import { isAttached, withoutEntity } from './doors.ts'
+import { isAttached, withoutEntities } from './doors.ts'
 
 /** The vLAN of a network. */
 export const networkLan = 'lan'
@@ -54,14 +54,19 @@ export function mayJoin({ admit, offers = [] }: Spec, host: HostId): boolean {
 
 /** Returns the entry of a host in a private network. */
 export function entryOf(spec: Spec | null, host: HostId): SpecEntity | undefined {
-  return spec?.entities.find((entity) => isAttached(entity) && entity.hosts[0] === host)
+  if (spec === null) return undefined
+  const { entities } = spec
+  const byHost =
+    entries.get(entities) ?? new Map(entities.filter(isAttached).toReversed().map((entity) => [entity.hosts[0], entity]))
+  entries.set(entities, byHost)
+  return byHost.get(host)
 }
+
+const entries = new WeakMap<Spec['entities'], ReadonlyMap<HostId | undefined, SpecEntity>>()
 
 /** Returns a spec without the entries of some hosts; the same object if it has none of them. */
 export function withoutAttachedHosts(spec: Spec, isGone: (host: HostId) => boolean): Spec {
-  return spec.entities
-    .filter((entity) => isAttached(entity) && entity.hosts.some(isGone))
-    .reduce((before, { name }) => withoutEntity(before, name), spec)
+  return withoutEntities(spec, (entity) => isAttached(entity) && entity.hosts.some(isGone))
 }
 
 /** Returns the routes that a member can offer, as written in records. Throws ViolinError `usage`. */

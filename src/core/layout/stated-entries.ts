@@ -9,11 +9,11 @@ import { isDeepEqual } from '../spec/equality.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
 import { isIpv6, withoutPrefixLength } from './addresses.ts'
 import { attachedEntity, freeName } from './attached-entity.ts'
-import { withEntity } from './doors.ts'
+import { isAttached, withEntities } from './doors.ts'
 import { entryOf, offeredRoutes, withOfferedRoutes, withoutAttachedHosts } from './networks.ts'
 
 /** Size up to which hosts can join without an owner. The owner's record must have room for all of them. */
-export const maxStatedMembers = 200
+export const maxStatedMembers = 2_000
 
 export interface StatedEntry {
   readonly name: string
@@ -66,11 +66,9 @@ export function withStatedEntries(signed: Spec, statements: readonly Statement[]
       ? signed
       : { ...signed, entities: signed.entities.map((one) => changed.get(one) ?? one) }
   const left = new Set(statements.flatMap(({ host, entry }) => (entry === 'left' ? [host] : [])))
+  const remaining = withoutAttachedHosts(renamed, (host) => left.has(host))
   // Sorted by address, so that a new confirmation does not reorder the candidates for the vSwitch.
-  return added.toSorted(byAddress).reduce(
-    withEntity,
-    withoutAttachedHosts(renamed, (host) => left.has(host))
-  )
+  return added.length === 0 ? remaining : withEntities(remaining, sortedByAddress(added))
 }
 
 /**
@@ -160,13 +158,22 @@ function newEntity(
   const [ip, ipv6] = [addresses.find((one) => !isIpv6(one)), addresses.find(isIpv6)]
   const stated = { ...(ip === undefined ? {} : { ip }), ...(ipv6 === undefined ? {} : { ipv6 }) }
   try {
-    const entity = attachedEntity(signed, { name, host, by: host, lan, ...stated })
+    const entity = attachedEntity(withoutMembers(signed), { name, host, by: host, lan, ...stated })
     // Another spelling of an address would escape the comparison above.
     return isDeepEqual(addressesOf(entity), addresses) ? entity : null
   } catch (error: unknown) {
     if (error instanceof ViolinError) return null
     throw error
   }
+}
+
+const specsWithoutMembers = new WeakMap<Spec, Spec>()
+
+/** Returns what the entity of a new member depends on, once its addresses are known to be free. */
+function withoutMembers(signed: Spec): Spec {
+  const spec = specsWithoutMembers.get(signed) ?? { ...signed, entities: signed.entities.filter((one) => !isAttached(one)) }
+  specsWithoutMembers.set(signed, spec)
+  return spec
 }
 
 /** Returns the entities of all other hosts. A renamed one is there twice, first with its reserved former name. */
@@ -192,7 +199,9 @@ function byPrecedence(a: Statement, b: Statement): number {
   return b.confirmedAt - a.confirmedAt || (a.host < b.host ? -1 : 1)
 }
 
-function byAddress(a: SpecEntity, b: SpecEntity): number {
-  const number = (entity: SpecEntity): number => parseIpv4(addressesOf(entity)[0] ?? '') ?? 0
-  return number(a) - number(b) || (a.name < b.name ? -1 : 1)
+function sortedByAddress(entities: readonly SpecEntity[]): SpecEntity[] {
+  return entities
+    .map((entity) => ({ entity, number: parseIpv4(addressesOf(entity)[0] ?? '') ?? 0 }))
+    .toSorted((a, b) => a.number - b.number || (a.entity.name < b.entity.name ? -1 : 1))
+    .map(({ entity }) => entity)
 }

@@ -3,7 +3,7 @@
  * nothing by creating many keys.
  */
 import type { PublicKey } from '../base/ids.ts'
-import type { SignedRecord } from './record.ts'
+import { isLargeRecord, type SignedRecord } from './record.ts'
 
 /** VIOLINs of one owner key. */
 export const maxViolinsPerOwner = 64
@@ -18,8 +18,12 @@ export const maxBytesPerBranch: number = 64 * 1024 * 1024
  */
 export const maxUnknownBytesPerAuthor: number = 1024 * 1024
 export const maxUnknownBytesPerBranch: number = 16 * 1024 * 1024
+/** Bytes of large records. They count separately, so that older hosts reach the other limits at the same time. */
+export const maxLargeBytesPerAuthor: number = 16 * 1024 * 1024
+const maxLargeBytesPerBranch: number = 64 * 1024 * 1024
 
 interface Used {
+  readonly largeBytes: number
   readonly bytes: number
   readonly unknownBytes: number
   readonly violins: number
@@ -27,15 +31,17 @@ interface Used {
 
 const limitsOfAuthor: Used = {
   bytes: maxBytesPerAuthor,
+  largeBytes: maxLargeBytesPerAuthor,
   unknownBytes: maxUnknownBytesPerAuthor,
   violins: maxViolinsPerOwner
 }
 const limitsOfBranch: Used = {
   bytes: maxBytesPerBranch,
+  largeBytes: maxLargeBytesPerBranch,
   unknownBytes: maxUnknownBytesPerBranch,
   violins: maxViolinsPerBranch
 }
-const nothing: Used = { bytes: 0, unknownBytes: 0, violins: 0 }
+const nothing: Used = { bytes: 0, largeBytes: 0, unknownBytes: 0, violins: 0 }
 
 export class Quota {
   /** Host records are not counted: each key has at most one, so most keys need no entry. */
@@ -67,18 +73,19 @@ export class Quota {
 /** Returns whether a value exceeds its limit by growing; smaller and equal values are always accepted. */
 function exceeds(used: Used, more: Used, limits: Used): boolean {
   const isAbove = (what: keyof Used): boolean => more[what] > 0 && used[what] + more[what] > limits[what]
-  return isAbove('bytes') || isAbove('unknownBytes') || isAbove('violins')
+  return isAbove('bytes') || isAbove('largeBytes') || isAbove('unknownBytes') || isAbove('violins')
 }
 
 function add(all: Map<PublicKey, Used>, key: PublicKey, record: SignedRecord, sign: 1 | -1): void {
   const used = sum(all.get(key) ?? nothing, useOf(record), sign)
-  if (used.bytes + used.unknownBytes === 0) all.delete(key)
+  if (used.bytes + used.largeBytes + used.unknownBytes === 0) all.delete(key)
   else all.set(key, used)
 }
 
 function sum(used: Used, more: Used, sign: 1 | -1): Used {
   return {
     bytes: used.bytes + sign * more.bytes,
+    largeBytes: used.largeBytes + sign * more.largeBytes,
     unknownBytes: used.unknownBytes + sign * more.unknownBytes,
     violins: used.violins + sign * more.violins
   }
@@ -88,7 +95,7 @@ function useOf(record: SignedRecord): Used {
   const { length } = record.bytes
   return record.kind === 'unknown'
     ? { ...nothing, unknownBytes: length }
-    : { ...nothing, bytes: length, violins: liveViolins(record) }
+    : { ...nothing, [isLargeRecord(record) ? 'largeBytes' : 'bytes']: length, violins: liveViolins(record) }
 }
 
 /** Returns the hosts and tokens above an author, except the founding host, whose branch is the whole mesh. */

@@ -4,6 +4,9 @@
  *
  *     [format, kind, author, key, version, issuedAt, expiresAt, chain, body, signature]
  */
+import { specToWire } from './format/spec-body.ts'
+import { fitsSmallRecord, type Packing } from './format/packed-spec.ts'
+import { formerLimits } from '../spec/limits.ts'
 import {
   type Chain,
   earliestDate,
@@ -53,9 +56,10 @@ import {
 } from '../base/cbor.ts'
 import { assertShared } from './sharing/grants.ts'
 
-/** Longest record that all releases read and that is gossiped, bytes. */
+/** Longest record that all releases read, and longest that is gossiped whole, bytes. */
 export const maxRecordBytes: number = 64 * 1024
-/** Longest `violin` or `runs` record, bytes. */
+/** The kinds whose records may be longer, and their limit in bytes. */
+export const largeKinds = ['violin', 'runs'] as const
 export const maxLargeRecordBytes: number = 2 * 1024 * 1024
 /** Numbers of kinds, including those of newer releases. */
 export const maxRecordKinds = 16
@@ -183,7 +187,7 @@ export function signRecord(
   crypto: Crypto
 ): SignedRecord {
   const fields = fieldsOf(draft, signer.publicKey, crypto)
-  const signature = signer.sign(signedBytes(root, recordKinds.indexOf(draft.kind), fields))
+  const signature = signer.sign(signedBytes(root, recordKinds.indexOf(draft.kind), encodeCbor(fields)))
   const bytes = encodeCbor([...fields, signature])
   const { spec = null } = draft.kind === 'violin' ? draft.body : {}
   const maxBytes = maxBytesOf(draft.kind)
@@ -208,7 +212,7 @@ export function signRecord(
 }
 
 function maxBytesOf(kind: RecordKind | undefined): number {
-  return kind === 'violin' || kind === 'runs' ? maxLargeRecordBytes : maxRecordBytes
+  return largeKinds.some((one) => one === kind) ? maxLargeRecordBytes : maxRecordBytes
 }
 
 /** Returns the fields of a record, except the signature. */
@@ -231,9 +235,24 @@ function fieldsOf(draft: RecordDraft, author: PublicKey, crypto: Crypto): readon
  * because older hosts cannot read packed ones.
  */
 export function packedIfLarge(draft: ViolinDraft, author: PublicKey, crypto: Crypto): ViolinDraft {
-  if (draft.body.spec === null) return draft
-  const bytes = encodeCbor([...fieldsOf(draft, author, crypto), new Uint8Array(signatureBytes)])
-  return bytes.length <= maxRecordBytes ? draft : { ...draft, body: { ...draft.body, packed: true } }
+  const { spec } = draft.body
+  if (spec === null) return draft
+  const packedAs = (packed: Packing): ViolinDraft => ({ ...draft, body: { ...draft.body, packed } })
+  const fits = (one: ViolinDraft): boolean =>
+    encodeCbor([...fieldsOf(one, author, crypto), new Uint8Array(signatureBytes)]).length <= maxRecordBytes
+  if (spec.lans.length > formerLimits.lans || spec.entities.length > formerLimits.entities) return packedAs('large')
+  const wire = specToWire(spec) as { readonly hosts: readonly unknown[] }
+  if (wire.hosts.length > formerLimits.hosts) return packedAs('large')
+  if (fits(draft)) return draft
+  return packedAs(fits(packedAs(true)) && fitsSmallRecord(wire) ? true : 'large')
+}
+
+/** Returns whether only hosts with the capability `largeRecords` accept a record. */
+export function isLargeRecord(record: SignedRecord): boolean {
+  if (record.bytes.length > maxRecordBytes) return true
+  if (record.kind === 'runs') return record.body.switches.length > formerLimits.lans
+  if (record.kind !== 'violin') return false
+  return record.body.packed === 'large' || (record.body.ended?.hosts.length ?? 0) > formerLimits.hosts
 }
 
 /**
@@ -255,8 +274,7 @@ export function verifyRecord(
 }
 
 function open(bytes: Uint8Array, root: PublicKey, crypto: Crypto, linkCrypto: Crypto): SignedRecord {
-  // The kind is the third byte, after the head of the list and the format.
-  const wire = readList(decodeCbor(bytes, maxBytesOf(recordKinds[bytes[2] ?? -1])), 'record', 10, 10)
+  const wire = readList(decodeCbor(bytes, maxBytesOf(recordKinds[kindNumberIn(bytes)])), 'record', 10, 10)
   readInteger(wire[0], 'format', recordFormat, recordFormat)
   const kindNumber = readInteger(wire[1], 'kind', 0, maxRecordKinds - 1)
   const kind = recordKinds[kindNumber]
@@ -274,6 +292,18 @@ function open(bytes: Uint8Array, root: PublicKey, crypto: Crypto, linkCrypto: Cr
   return authorised({ ...frame, kind, key, body, endsAt } as KnownRecord, root, linkCrypto)
 }
 
+/** Returns the third byte, which follows the head of the list and the format. */
+function kindNumberIn(bytes: Uint8Array): number {
+  return bytes[2] ?? 0
+}
+
+/** Checks the signature in the bytes of a record, without decoding them. */
+export function isSignedBy(bytes: Uint8Array, author: PublicKey, root: PublicKey, crypto: Crypto): boolean {
+  // The signed list has nine fields (0x89). The tenth is the signature, with a head of two bytes.
+  const fields = [Uint8Array.of(0x89), bytes.subarray(1, -signatureBytes - 2)]
+  return crypto.verify(author, signedBytes(root, kindNumberIn(bytes), ...fields), bytes.subarray(-signatureBytes))
+}
+
 type KnownRecord = Exclude<SignedRecord, UnknownRecord>
 
 /** Reads and verifies what all kinds have in common. */
@@ -288,9 +318,9 @@ function openFrame(
   const key = String.fromCharCode(...readBytes(wire[3], 'key', 0, 64))
   const issuedAt = readInteger(wire[5], 'issuedAt', 0, maxTime) as WallTime
   const expiresAt = readInteger(wire[6], 'expiresAt', issuedAt + 1, maxTime) as WallTime
-  const signature = readBytes(wire[9], 'signature', signatureBytes, signatureBytes)
+  readBytes(wire[9], 'signature', signatureBytes, signatureBytes)
   // Verified before the chain, so that a forged record costs only one verification.
-  if (!crypto.verify(author, signedBytes(root, wire[1] as number, wire.slice(0, 9)), signature)) {
+  if (!isSignedBy(bytes, author, root, crypto)) {
     throw new MalformedDataError('the signature does not verify')
   }
   const chain = openChain(wire[7], author, root, linkCrypto)
@@ -451,7 +481,7 @@ function keyOfBody<K extends RecordKind>(kind: K, body: Bodies[K], crypto: Crypt
  */
 const namedKinds = ['host', 'revocation', 'violin', 'runs'] as const
 
-function signedBytes(root: PublicKey, kindNumber: number, fields: readonly unknown[]): Uint8Array {
+function signedBytes(root: PublicKey, kindNumber: number, ...fields: readonly Uint8Array[]): Uint8Array {
   const kind = namedKinds[kindNumber] ?? kindNumber
-  return concatBytes(ascii(`violin record ${kind} 1\0`), keyBytes(root), encodeCbor(fields))
+  return concatBytes(ascii(`violin record ${kind} 1\0`), keyBytes(root), ...fields)
 }

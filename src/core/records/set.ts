@@ -9,19 +9,9 @@ import { type Chain, inviteOf } from '../admission/chain.ts'
 import { withSignatureCache } from '../admission/signature-cache.ts'
 import type { Crypto, PublicKey, ViolinId, WallTime } from '../base/ids.ts'
 import type { RecordKind } from './format/bodies.ts'
+import { RecordHistory } from './delta.ts'
 import { Quota } from './quota.ts'
-import {
-  type HandoverRecord,
-  type InvalidRecord,
-  type RecordName,
-  type RevocationRecord,
-  type Scope,
-  type SignedRecord,
-  type ViolinRecord,
-  isInvalidRecord,
-  maxRecordKinds,
-  verifyRecord
-} from './record.ts'
+import { type HandoverRecord, type InvalidRecord, type RecordName, type RevocationRecord, type Scope, type SignedRecord, type ViolinRecord, isInvalidRecord, maxRecordKinds, verifyRecord, maxRecordBytes } from './record.ts'
 import { Revocations, isRevoking } from './revocation/revocations.ts'
 import { SlotClaims } from './slots.ts'
 import { type ShareNode, type Tree, expiringBy, find, insert, recordsOf, remove, subtree } from './tree.ts'
@@ -30,6 +20,7 @@ import { type ShareNode, type Tree, expiringBy, find, insert, recordsOf, remove,
 export const clockToleranceMs: number = 10 * 60_000
 /** Remembered versions of VIOLINs that this host no longer holds; the oldest are dropped first. */
 const maxDropped = 1024
+const maxDroppedBytes = maxDropped * maxRecordBytes
 
 export type IgnoredReason = 'known' | 'not-newer' | 'expired' | 'too-new' | 'revoked' | 'quota' | 'unwanted'
 
@@ -73,6 +64,7 @@ export interface RecordSetOptions {
 export class RecordSet {
   readonly root: PublicKey
   readonly crypto: Crypto
+  readonly history: RecordHistory
   readonly #options: RecordSetOptions
   readonly #open: (bytes: Uint8Array) => SignedRecord | InvalidRecord
   readonly #share: ShareNode
@@ -91,6 +83,7 @@ export class RecordSet {
     const { root, crypto, verify: open, share } = options
     this.root = root
     this.crypto = crypto
+    this.history = from?.history ?? new RecordHistory()
     this.#options = options
     this.#share = share ?? ((node) => node)
     this.#trees = new Map(from === undefined ? [] : from.#trees)
@@ -133,9 +126,9 @@ export class RecordSet {
 
   /**
    * Checks the bytes of a record and stores it if it is new and `isWanted` (default: every valid one). Never throws for
-   * hostile bytes.
+   * hostile bytes. A record that `signRecord` returned is not checked again.
    */
-  merge(bytes: Uint8Array, now: WallTime, isWanted?: (record: SignedRecord) => boolean): MergeResult {
+  merge(bytes: Uint8Array | SignedRecord, now: WallTime, isWanted?: (record: SignedRecord) => boolean): MergeResult {
     const result = this.#merge(bytes, now, isWanted)
     if (result.verdict !== 'accepted' || !isRevoking(result.record)) return result
     return { ...result, removed: [...result.removed, ...this.#removeRevoked()] }
@@ -155,8 +148,8 @@ export class RecordSet {
     return { results, revoked: this.#revocations === before ? [] : this.#removeRevoked() }
   }
 
-  #merge(bytes: Uint8Array, now: WallTime, isWanted?: (record: SignedRecord) => boolean): MergeResult {
-    const record = this.#open(bytes)
+  #merge(bytes: Uint8Array | SignedRecord, now: WallTime, isWanted?: (record: SignedRecord) => boolean): MergeResult {
+    const record = bytes instanceof Uint8Array ? this.#open(bytes) : bytes
     if (isInvalidRecord(record)) return { verdict: 'rejected', reason: record.reason, record: null }
     const formerRecord = find(this.tree(domainOf(record)), treeKeyOf(record), treeKeyOf)
     const reason =
@@ -164,7 +157,10 @@ export class RecordSet {
         ? 'unwanted'
         : this.#rejectionReason(record, formerRecord, now, isWanted !== undefined)
     if (reason !== null) return { verdict: 'ignored', reason, record }
-    if (formerRecord !== null) this.#delete(formerRecord)
+    if (formerRecord !== null) {
+      this.#delete(formerRecord)
+      this.history.noteReplaced(formerRecord, record)
+    }
     if (record.kind === 'violin') this.#dropped.delete(nameOf(record))
     this.#store(record)
     if (isRevoking(record)) this.#addRevoking(record)
@@ -218,7 +214,10 @@ export class RecordSet {
       this.#delete(record)
       if (record.kind === 'violin') this.#dropped.set(nameOf(record), record)
     }
-    const excess = this.dropped.slice(0, -maxDropped)
+    let bytes = 0
+    const isExcess = (record: ViolinRecord, newer: number): boolean =>
+      (bytes += record.bytes.length) > maxDroppedBytes || newer >= maxDropped
+    const excess = this.dropped.toReversed().filter(isExcess).toReversed()
     for (const record of excess) this.#dropped.delete(nameOf(record))
     return [...records, ...excess]
   }

@@ -8,7 +8,11 @@
  * ids. The other side sends the records that are not listed, and requests those that it lacks. Handovers come first, then
  * revocations, hosts and VIOLINs. If a message reaches its maximum size, the next round continues. Fingerprints omit
  * records that expire within ten minutes, so that clocks may differ.
+ *
+ * Format 3 adds large records and deltas. A first request has format 2, which all releases read, and offers format 3 in a
+ * field that older ones ignore. So a host that was rolled back gets no large record, whatever its host record still says.
  */
+import { type Delta, deltaToWire, expandedBytes, mayHaveDelta, minDeltaBytes, readDelta, rebuildRecord, type RecordHistory } from './delta.ts'
 import { hex, unhex } from '../base/derive.ts'
 import { ViolinError } from '../base/errors.ts'
 import type { WallTime } from '../base/ids.ts'
@@ -23,7 +27,7 @@ import {
   readList,
   readText
 } from '../base/cbor.ts'
-import { type Scope, type SignedRecord, maxLargeRecordBytes, maxTime } from './record.ts'
+import { type Scope, type SignedRecord, maxLargeRecordBytes, maxTime, isLargeRecord } from './record.ts'
 import {
   type Domain,
   type RecordSet,
@@ -58,20 +62,25 @@ type IdBytes = typeof shortBytes | typeof longBytes
 
 /** A statement about the records whose key begins with `prefix`. */
 type Item = { readonly domain: Domain; readonly prefix: string } & (
-  | { readonly kind: 'range'; readonly fingerprint: string }
+  /** `offers`: the highest format of the sender. */
+  | { readonly kind: 'range'; readonly fingerprint: string; readonly offers?: number }
   /** Fingerprints of the 16 parts, by the next digit. */
   | { readonly kind: 'parts'; readonly fingerprints: readonly string[] }
-  /** All records of the range: beginnings of their hashes, hex. */
-  | { readonly kind: 'list'; readonly idBytes: IdBytes; readonly ids: readonly string[] }
+  /** All records of the range: beginnings of their hashes, hex. `have` answers a `list`, and asks for deltas. */
+  | { readonly kind: 'list' | 'have'; readonly idBytes: IdBytes; readonly ids: readonly string[] }
   /** Records that the other side should send. */
   | { readonly kind: 'want'; readonly idBytes: IdBytes; readonly ids: readonly string[] }
 )
 
+type Listing = Extract<Item, { kind: 'list' | 'have' }>
+
 interface Message {
+  readonly format: number
   /** The sender's time, for the comparison of clocks. */
   readonly now: WallTime
   readonly items: readonly Item[]
   readonly records: readonly Uint8Array[]
+  readonly deltas: readonly Delta[]
 }
 
 /** Changes that one message caused here. */
@@ -114,8 +123,11 @@ export function syncRequest(
     ? ['handovers', 'revocations', 'hosts']
     : ['revocations', 'hosts']
   const domains = scopes.flatMap((scope) => (scope === 'mesh' ? ofMesh : [scope]))
-  const items = domains.map((domain) => digest.range(domain, '', set.tree(domain)))
-  return encodeMessage({ now, items: items.slice(0, maxItems), records: [] })
+  const items = domains.slice(0, maxItems).map((domain, index) => ({
+    ...digest.range(domain, '', set.tree(domain)),
+    ...(index === 0 ? { offers: syncFormat } : {})
+  }))
+  return encodeMessage({ format: formerFormat, now, items, records: [], deltas: [] })
 }
 
 /**
@@ -143,7 +155,7 @@ export function applySync(
   access: SyncAccess
 ): SyncResult & { readonly next: Uint8Array | null } {
   const { synced, reply } = handleMessage(set, bytes, now, access)
-  const isComplete = reply.items.length + reply.records.length === 0
+  const isComplete = reply.items.length + reply.records.length + reply.deltas.length === 0
   return { ...synced, next: isComplete ? null : encodeMessage(reply) }
 }
 
@@ -157,8 +169,14 @@ function handleMessage(
   const allowed = (domain: Domain): boolean => access.allows(isMeshDomain(domain) ? 'mesh' : domain)
   const isAcceptable = (record: SignedRecord): boolean =>
     (allowed(domainOf(record)) || access.provesHolder(record)) && access.wants(record)
-  const { outdated, beaten, ...taken } = mergeRecords(set, message.records, now, isAcceptable)
-  const reply = new Reply(set, now, access.isOlder === true)
+  const deltas = message.deltas.filter(({ violin }) => allowed(violin))
+  const rebuilt = refusingMalformed(() => deltas.map((delta) => rebuildRecord(set, delta)))
+  const records = [...rebuilt.filter((one) => one !== null), ...message.records]
+  const { outdated, beaten, ...taken } = mergeRecords(set, records, now, isAcceptable)
+  const isOffered = message.items.some((item) => item.kind === 'range' && (item.offers ?? 0) >= syncFormat)
+  const reply = new Reply(set, now, isOffered ? syncFormat : message.format, access.isOlder === true)
+  // The base of such a delta was replaced after this host had listed it.
+  for (const [index, { violin }] of deltas.entries()) if (rebuilt[index] === null) reply.compareAgain(violin)
   for (const record of beaten) reply.beaten(record)
   for (const item of message.items) {
     if (allowed(item.domain)) reply.answer(item)
@@ -245,13 +263,18 @@ const nothing = '0'.repeat(2 * shortBytes)
 class Reply implements Message {
   readonly items: Item[] = []
   readonly records: Uint8Array[] = []
+  readonly deltas: Delta[] = []
+  readonly format: number
   readonly now: WallTime
   readonly #digest: Digest
+  readonly #history: RecordHistory
   readonly #isForOlder: boolean
   readonly #sent = new Set<string>()
   #bytes = 0
 
-  constructor(set: RecordSet, now: WallTime, isForOlder: boolean) {
+  constructor(set: RecordSet, now: WallTime, format: number, isForOlder: boolean) {
+    this.format = format
+    this.#history = set.history
     this.now = now
     this.#isForOlder = isForOlder
     this.#digest = new Digest(set, now)
@@ -271,6 +294,7 @@ class Reply implements Message {
         return
       }
       case 'list':
+      case 'have':
         return this.#answerList(item, tree)
       case 'want':
         return this.#answerWant(item, tree)
@@ -297,6 +321,10 @@ class Reply implements Message {
     this.#add(record)
   }
 
+  compareAgain(domain: Domain): void {
+    this.#addItem(this.#digest.range(domain, '', this.#digest.tree(domain, '')))
+  }
+
   #compare(domain: Domain, prefix: string, tree: Tree | null, theirs: string): void {
     if (this.#digest.fingerprint(tree) === theirs) return
     if (theirs === nothing) this.#sendRecords(domain, prefix, tree, () => true)
@@ -312,29 +340,50 @@ class Reply implements Message {
     } else this.#list(domain, prefix, tree, shortBytes)
   }
 
-  #list(domain: Domain, prefix: string, tree: Tree | null, idBytes: IdBytes): void {
+  #list(domain: Domain, prefix: string, tree: Tree | null, idBytes: IdBytes, kind: Listing['kind'] = 'list'): void {
     const ids = Array.from(this.#digest.visibleRecords(tree), ({ hash }) => hash.slice(0, 2 * idBytes))
-    this.#addItem({ kind: 'list', domain, prefix, idBytes, ids })
+    this.#addItem({ kind, domain, prefix, idBytes, ids })
   }
 
-  #answerList(item: Extract<Item, { kind: 'list' }>, tree: Tree | null): void {
+  #answerList(item: Listing, tree: Tree | null): void {
     const { domain, prefix, idBytes } = item
-    if (item.ids.length === 0) return this.#sendRecords(domain, prefix, tree, () => true)
+    if (item.ids.length === 0) return void this.#sendRecords(domain, prefix, tree, () => true)
     if ((tree?.count ?? 0) > maxCompared) return this.#sendFingerprints(domain, prefix, tree)
     const theirs = new Set(item.ids)
     const ownIds = new Set(Array.from(recordsOf(tree), ({ hash }) => hash.slice(0, 2 * idBytes)))
-    const ids = item.ids.filter((id) => !ownIds.has(id))
-    if (ids.length > 0) this.#addItem({ kind: 'want', domain, prefix, idBytes, ids })
     const isLacking = ({ hash }: SignedRecord): boolean => !theirs.has(hash.slice(0, 2 * idBytes))
     const lacking = Array.from(this.#digest.visibleRecords(tree)).filter(isLacking)
+    const deltas = this.#deltasOf(lacking, theirs)
+    for (const { base } of deltas.values()) ownIds.add(base)
+    const ids = item.ids.filter((id) => !ownIds.has(id))
+    // An unknown record may be a later version of a long one here. The other side then has a delta for this host's list.
+    const mayBeOutdated = ids.length > 0 && lacking.some((one) => mayHaveDelta(one) && !deltas.has(one))
+    if (mayBeOutdated && item.kind === 'list' && this.format === syncFormat) {
+      if ((tree?.count ?? 0) > maxListed) return this.#sendFingerprints(domain, prefix, tree)
+      if (this.#sendRecords(domain, prefix, tree, (record) => deltas.has(record), deltas))
+        this.#list(domain, prefix, tree, idBytes, 'have')
+      return
+    }
+    if (ids.length > 0) this.#addItem({ kind: 'want', domain, prefix, idBytes, ids })
     // The short ids are equal but the records differ: two records have the same short id.
     if (
       ids.length + lacking.length === 0 &&
+      item.kind === 'list' &&
       idBytes === shortBytes &&
       theirs.size === countOf(this.#digest.visibleRecords(tree))
     )
       return this.#list(domain, prefix, tree, longBytes)
-    this.#sendRecords(domain, prefix, tree, isLacking)
+    this.#sendRecords(domain, prefix, tree, isLacking, deltas)
+  }
+
+  /** Returns the deltas of those records of which the other side has listed a former version. */
+  #deltasOf(records: readonly SignedRecord[], theirs: ReadonlySet<string>): Map<SignedRecord, Delta> {
+    const deltas = new Map<SignedRecord, Delta>()
+    for (const record of this.format === syncFormat ? records : []) {
+      const delta = this.#history.deltaOf(record, (id) => theirs.has(id))
+      if (delta !== null) deltas.set(record, delta)
+    }
+    return deltas
   }
 
   #answerWant({ domain, prefix, idBytes, ids }: Extract<Item, { kind: 'want' }>, tree: Tree | null): void {
@@ -343,26 +392,33 @@ class Reply implements Message {
     this.#sendRecords(domain, prefix, tree, ({ hash }) => wantedIds.has(hash.slice(0, 2 * idBytes)))
   }
 
-  /** Sends records of a range; the next round continues if not all fit. */
+  /** Sends records of a range, and returns whether all fit. Otherwise the next round continues. */
   #sendRecords(
     domain: Domain,
     prefix: string,
     tree: Tree | null,
-    chosen: (record: SignedRecord) => boolean
-  ): void {
+    chosen: (record: SignedRecord) => boolean,
+    deltas?: ReadonlyMap<SignedRecord, Delta>
+  ): boolean {
     for (const record of this.#digest.visibleRecords(tree)) {
-      if (!chosen(record) || this.#add(record)) continue
-      return this.#addItem(this.#digest.range(domain, prefix, tree))
+      if (!chosen(record) || this.#add(record, deltas?.get(record))) continue
+      this.#addItem(this.#digest.range(domain, prefix, tree))
+      return false
     }
+    return true
   }
 
-  #add(record: SignedRecord): boolean {
+  #add(record: SignedRecord, delta?: Delta): boolean {
     // Records that the other side ignores would fill every message.
     if (this.#sent.has(record.hash) || (this.#isForOlder && record.expiresAt <= this.now)) return true
-    if (this.#bytes > 0 && this.#bytes + record.bytes.length > recordsPage) return false
+    if (this.format === formerFormat && isLargeRecord(record)) return true
+    // A delta takes as long to verify as its record.
+    const bytes = delta === undefined ? record.bytes.length : expandedBytes(delta)
+    if (this.#bytes > 0 && this.#bytes + bytes > recordsPage) return false
     this.#sent.add(record.hash)
-    this.records.push(record.bytes)
-    this.#bytes += record.bytes.length
+    if (delta === undefined) this.records.push(record.bytes)
+    else this.deltas.push(delta)
+    this.#bytes += bytes
     return true
   }
 
@@ -377,25 +433,39 @@ function countOf(records: Iterable<SignedRecord>): number {
   return count
 }
 
-export const syncFormat = 2
+export const syncFormat = 3
+const formerFormat = 2
 /** In wire order: the index is the number. */
-const itemKinds = ['range', 'parts', 'list', 'want'] as const
+const itemKinds = ['range', 'parts', 'list', 'want', 'have'] as const
 
-function encodeMessage({ now, items, records }: Message): Uint8Array {
-  return encodeCbor([syncFormat, Math.floor(now), items.map(itemToWire), records])
+function encodeMessage({ format, now, items, records, deltas }: Message): Uint8Array {
+  const added = format === syncFormat ? [deltas.map(deltaToWire)] : []
+  return encodeCbor([format, Math.floor(now), items.map(itemToWire), records, ...added])
 }
 
 function decodeMessage(bytes: Uint8Array): Message {
-  try {
-    const wire = readList(decodeCbor(bytes, maxSyncBytes), 'message', 4, 4)
-    readInteger(wire[0], 'format', syncFormat, syncFormat)
+  return refusingMalformed(() => {
+    const wire = readList(decodeCbor(bytes, maxSyncBytes), 'message', 4, 5)
+    const format = wire.length === 5 ? syncFormat : formerFormat
+    readInteger(wire[0], 'format', format, format)
+    const deltas = readList(format === syncFormat ? wire[4] : [], 'deltas', 0, recordsPage / minDeltaBytes).map(readDelta)
+    if (deltas.reduce((sum, delta) => sum + expandedBytes(delta), 0) > maxLargeRecordBytes)
+      throw new MalformedDataError(`the results of its deltas exceed ${maxLargeRecordBytes} bytes`)
     return {
+      format,
       now: readInteger(wire[1], 'now', 0, maxTime) as WallTime,
       items: readList(wire[2], 'items', 0, maxItems).map(itemFromWire),
       records: readList(wire[3], 'records', 0, recordsPage).map((item) =>
         readBytes(item, 'record', 1, maxLargeRecordBytes)
-      )
+      ),
+      deltas
     }
+  })
+}
+
+function refusingMalformed<T>(read: () => T): T {
+  try {
+    return read()
   } catch (error: unknown) {
     if (!(error instanceof MalformedDataError)) throw error
     throw new ViolinError(
@@ -406,15 +476,16 @@ function decodeMessage(bytes: Uint8Array): Message {
   }
 }
 
-/** [kind, domain, prefix, bytes], and for ids the length of each. */
+/** [kind, domain, prefix, bytes], and for ids the length of each, or for a range the offered format. */
 function itemToWire(item: Item): unknown {
   const head = [itemKinds.indexOf(item.kind), domainToWire(item.domain), item.prefix]
   switch (item.kind) {
     case 'range':
-      return [...head, joined([item.fingerprint])]
+      return [...head, joined([item.fingerprint]), ...(item.offers === undefined ? [] : [item.offers])]
     case 'parts':
       return [...head, joined(item.fingerprints)]
     case 'list':
+    case 'have':
     case 'want':
       return [...head, joined(item.ids), item.idBytes]
   }
@@ -427,11 +498,14 @@ function itemFromWire(value: unknown): Item {
   const prefix = readText(wire[2], 'prefix', maxPrefix)
   if (!/^[0-9a-f]*$/.test(prefix)) throw new MalformedDataError('prefix is not hex')
   switch (kind) {
-    case 'range':
-      return { kind, domain, prefix, fingerprint: readParts(wire[3], shortBytes, 1, 1)[0] as string }
+    case 'range': {
+      const offers = typeof wire[4] === 'number' ? wire[4] : formerFormat
+      return { kind, domain, prefix, offers, fingerprint: readParts(wire[3], shortBytes, 1, 1)[0] as string }
+    }
     case 'parts':
       return { kind, domain, prefix, fingerprints: readParts(wire[3], shortBytes, 16, 16) }
     case 'list':
+    case 'have':
     case 'want': {
       const idBytes = wire[4] === longBytes ? longBytes : shortBytes
       return { kind, domain, prefix, idBytes, ids: readParts(wire[3], idBytes, 0, maxListed) }

@@ -106,17 +106,22 @@ export function viewRecords(set: RecordSet, now: WallTime): MeshView {
   }
 }
 
-/** Private networks by the view of their owners' records, with the revocations that were applied. */
-const networks = new WeakMap<ViolinView, readonly [MeshView['revoked'], ViolinView]>()
+/** The last view of each private network, by the spec of its owners. It stays valid when `runs` records change. */
+const networks = new WeakMap<Spec, { readonly revoked: MeshView['revoked']; readonly from: ViolinView; readonly view: ViolinView }>()
 
 function withNetwork(violin: ViolinView, revoked: MeshView['revoked'], crypto: Crypto): ViolinView {
-  const cached = networks.get(violin)
-  if (cached?.[0] === revoked) return cached[1]
-  const network = viewNetwork(violin.spec, violin.entries, revoked, crypto)
-  if (network === null) return violin
-  const effective = { ...violin, network, spec: network.effective }
-  networks.set(violin, [revoked, effective])
-  return effective
+  const { spec, entries } = violin
+  if (spec?.admit === undefined) return violin
+  const last = networks.get(spec)
+  if (last?.revoked === revoked && last.from === violin) return last.view
+  const isSame =
+    last?.revoked === revoked &&
+    last.from.entries.size === entries.size &&
+    [...entries].every(([host, record]) => last.from.entries.get(host) === record)
+  const network = (isSame ? last.view.network : viewNetwork(spec, entries, revoked, crypto)) as NetworkView
+  const view = { ...violin, network, spec: network.effective }
+  networks.set(spec, { revoked, from: violin, view })
+  return view
 }
 
 /** Returns when the next valid record expires. */

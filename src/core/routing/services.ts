@@ -3,6 +3,7 @@
  * Files of the user have the same effect as generated ones: /etc/frr/frr.conf starts FRR's daemons, /etc/nftables.conf
  * is loaded, and /etc/dnsmasq.conf starts dnsmasq. Pure.
  */
+import { ascii } from '../base/derive.ts'
 import { findByName } from '../base/find-by-name.ts'
 import type { EntityFile, Spec, SpecEntity } from '../spec/spec.ts'
 import { dnsmasqFiles, dnsmasqServices, type MacOf } from './dnsmasq.ts'
@@ -181,5 +182,5 @@ export function latin1Text(bytes: Uint8Array): string {
 }
 
 function encode(text: string): Uint8Array {
-  return Uint8Array.from(text, (character) => character.charCodeAt(0) & 0x7f)
+  return ascii(text).map((byte) => byte & 0x7f)
 }

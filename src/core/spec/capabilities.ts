@@ -22,7 +22,7 @@ export const hostCapabilities = {
   sharedViolins: { release: '0.3.0', name: 'record', version: 8 },
   /** Older hosts would switch a hub. They reject over 16 vNICs and an MTU over 9000, and never remove a carrier. */
   labWiring: { release: '0.3.0', name: 'record', version: 9 },
-  /** Older hosts reject a record of over 64 KiB or with more parts than `formerLimits`, and blame its sender. */
+  /** Older hosts reject a record of over 64 KiB, or above `formerLimits`, and blame its sender. */
   largeRecords: { release: '0.3.0', name: 'record', version: 11 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },

@@ -1,15 +1,22 @@
 /** Compares the desired state with the running one. */
 import type { SpecNic } from './spec.ts'
 
-/** Compares by value; the order of keys does not matter. */
+/** Compares plain data by value. The order of keys does not matter, and an undefined field equals an absent one. */
 export function isDeepEqual(a: unknown, b: unknown): boolean {
-  return a === b || JSON.stringify(a, canonical) === JSON.stringify(b, canonical)
+  if (a === b) return true
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false
+  if (isList(a) || isList(b))
+    return isList(a) && isList(b) && a.length === b.length && a.every((one, at) => isDeepEqual(one, b[at]))
+  const [ofA, ofB] = [a as Fields, b as Fields]
+  for (const key in ofA) if (!isDeepEqual(ofA[key], ofB[key])) return false
+  for (const key in ofB) if (ofB[key] !== undefined && !Object.hasOwn(ofA, key)) return false
+  return true
 }
 
-function canonical(_key: string, value: unknown): unknown {
-  if (value instanceof Uint8Array) return Array.from(value)
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
-  return Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1)))
+type Fields = Readonly<Record<string, unknown>>
+
+function isList(value: object): value is readonly unknown[] {
+  return Array.isArray(value) || value instanceof Uint8Array
 }
 
 /** Returns vNICs without their link settings, which only concern the forwarder. */

@@ -24,6 +24,9 @@ export const specLimits = {
   memoryMiB: 1_048_576
 } as const
 
+/** The lower limits of hosts without the capability `largeRecords`. */
+export const formerLimits = { lans: 1_024, entities: 4_096, hosts: 1_000 } as const
+
 /** Shortest and longest interval of `snapshot:`. */
 export const minSnapshotMs = 10_000
 export const maxSnapshotMs: number = 7 * 24 * 3600 * 1_000

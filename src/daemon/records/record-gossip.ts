@@ -1,9 +1,14 @@
-/** Gossips records. Each VIOLIN has its own topic, to which only the hosts that keep its records subscribe. */
+/**
+ * Gossips records. Each VIOLIN has its own topic, to which only the hosts that keep its records subscribe. A
+ * VIOLIN with large records has a second one for their deltas.
+ */
+import { type GossipMessage, gossipOf } from '#core/records/delta.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
-import { maxRecordBytes, scopeOf, type SignedRecord } from '#core/records/record.ts'
+import { isLargeRecord, scopeOf, type SignedRecord } from '#core/records/record.ts'
+import type { RecordSet } from '#core/records/set.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
 import { crypto } from '../local/crypto.ts'
 
@@ -11,7 +16,8 @@ import { crypto } from '../local/crypto.ts'
 export const meshTopic = 'mesh'
 
 export interface RecordGossipOptions {
-  readonly receive: (bytes: Uint8Array, from: HostId) => Verdict
+  readonly set: RecordSet
+  readonly receive: (message: GossipMessage, from: HostId) => Verdict
   /** Returns whether a member would reject a handover, and blame its sender. Such meshes only synchronise them. */
   readonly hasOlderHosts: () => boolean
   readonly log: Log
@@ -19,7 +25,8 @@ export interface RecordGossipOptions {
 
 export class RecordGossip {
   readonly #options: RecordGossipOptions
-  #topics: ReadonlySet<string> = new Set()
+  /** True: the topic carries deltas. */
+  #topics: ReadonlyMap<string, boolean> = new Map()
   #mesh: Mesh | null = null
 
   constructor(options: RecordGossipOptions) {
@@ -30,23 +37,28 @@ export class RecordGossip {
     this.#mesh = mesh
   }
 
-  /** Subscribes to the topics of the mesh and of these VIOLINs, and unsubscribes from all others. */
-  subscribe(violins: Iterable<ViolinId>): void {
+  /** Subscribes to the topics of the mesh and of the set's VIOLINs, and unsubscribes from all others. */
+  subscribe(): void {
     const mesh = this.#mesh
     if (mesh === null) return
-    const topics = new Set([meshTopic, ...Array.from(violins, topicOf)])
-    for (const topic of this.#topics) if (!topics.has(topic)) mesh.unsubscribe(topic)
-    for (const topic of topics)
-      if (!this.#topics.has(topic)) mesh.subscribe(topic, (bytes, from) => this.#options.receive(bytes, from))
+    const { set, receive } = this.#options
+    const topics = new Map([[meshTopic, false]])
+    for (const violin of set.violins()) {
+      topics.set(topicOf(violin, false), false)
+      if (set.entries(violin).some(isLargeRecord)) topics.set(topicOf(violin, true), true)
+    }
+    for (const topic of this.#topics.keys()) if (!topics.has(topic)) mesh.unsubscribe(topic)
+    for (const [topic, isDelta] of topics)
+      if (!this.#topics.has(topic)) mesh.subscribe(topic, (bytes, from) => receive({ bytes, isDelta }, from))
     this.#topics = topics
   }
 
   async publish(record: SignedRecord): Promise<void> {
-    if (record.bytes.length > maxRecordBytes) return
-    if (record.kind === 'handover' && this.#options.hasOlderHosts()) return
+    const message = gossipOf(this.#options.set, record)
+    if (message === null || (record.kind === 'handover' && this.#options.hasOlderHosts())) return
     const scope = scopeOf(record)
-    const topic = scope === 'mesh' ? meshTopic : topicOf(scope)
-    await this.#mesh?.publish(topic, record.bytes).catch((error: unknown) => {
+    const topic = scope === 'mesh' ? meshTopic : topicOf(scope, message.isDelta)
+    await this.#mesh?.publish(topic, message.bytes).catch((error: unknown) => {
       this.#options.log.debug('publishing a record failed; the next synchronisation retries it', {
         reason: errorData(error).message
       })
@@ -55,6 +67,6 @@ export class RecordGossip {
 }
 
 /** Returns a VIOLIN's topic, which does not reveal the VIOLIN's id to other hosts. */
-function topicOf(violin: ViolinId): string {
-  return hex(crypto.sha256(ascii(`violin topic ${violin}`)).subarray(0, 16))
+function topicOf(violin: ViolinId, isDelta: boolean): string {
+  return hex(crypto.sha256(ascii(`violin ${isDelta ? 'deltas' : 'topic'} ${violin}`)).subarray(0, 16))
 }

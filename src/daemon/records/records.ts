@@ -2,6 +2,7 @@
  * Merges this host's records with those of its peers, stores them, and provides the current view. Synchronisation
  * guarantees that records become consistent; gossip only spreads them faster.
  */
+import { type GossipMessage, recordInGossip } from '#core/records/delta.ts'
 import type { Chain } from '#core/admission/chain.ts'
 import { publicKeyOf } from '#core/admission/host-id.ts'
 import { claimSameSlot } from '#core/admission/slot.ts'
@@ -12,7 +13,7 @@ import { isLivenessMessage } from '#core/liveness/message.ts'
 import { AuthorRateLimit } from '#core/records/budget.ts'
 import { holdersOf, wantsRecord } from '#core/records/holders.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
-import { maxBytesPerAuthor, maxViolinsPerOwner } from '#core/records/quota.ts'
+import { maxBytesPerAuthor, maxViolinsPerOwner, maxLargeBytesPerAuthor } from '#core/records/quota.ts'
 import {
   type RecordDraft,
   type RevocationRecord,
@@ -106,7 +107,8 @@ export class Records {
     this.#eventLog = options.eventLog
     this.#clocks = new NeighbourClocks(options.eventLog, () => this.now)
     this.#gossip = new RecordGossip({
-      receive: (bytes, from) => this.#receiveGossip(bytes, from),
+      set: this.set,
+      receive: (message, from) => this.#receiveGossip(message, from),
       hasOlderHosts: () => this.lackingCapability('equalAdmins').length > 0,
       log: options.log
     })
@@ -251,7 +253,7 @@ export class Records {
   attach(mesh: Mesh): void {
     this.#mesh = mesh
     this.#gossip.attach(mesh)
-    this.#gossip.subscribe(this.set.violins())
+    this.#gossip.subscribe()
     this.sync.attach(mesh)
     this.#timer = setInterval(() => this.tick(), syncEveryMs)
   }
@@ -266,7 +268,7 @@ export class Records {
     if (record.kind === 'violin')
       this.unread.assertNewestReadable(record, this.set.get(record.kind, record.author, record.key))
     if (record.kind === 'violin' || isRevoking(record))
-      this.#assertAccepted(draft, this.set.fork().merge(record.bytes, this.now))
+      this.#assertAccepted(draft, this.set.fork().merge(record, this.now))
     return record
   }
 
@@ -283,7 +285,7 @@ export class Records {
         record.kind === 'violin' ? [change, this.superseded.changeFor(record)] : [change]
       )
     }
-    const merged = this.set.merge(record.bytes, this.now)
+    const merged = this.set.merge(record, this.now)
     if (record.kind === 'violin' && merged.reason === 'not-newer') {
       // While this record was written, a record that outranks it arrived. That record is written after this one.
       this.superseded.noteSigned(record)
@@ -317,7 +319,7 @@ export class Records {
     if (merged.reason === 'quota')
       throw new ViolinError(
         'refused',
-        `this owner has ${maxViolinsPerOwner} VIOLINs, or ${maxBytesPerAuthor / 2 ** 20} MiB of records`,
+        `this owner has ${maxViolinsPerOwner} VIOLINs, ${maxBytesPerAuthor / 2 ** 20} MiB of small records, or ${maxLargeBytesPerAuthor / 2 ** 20} MiB of large ones`,
         'delete some of them (violin list)'
       )
     throw new Error(`this host's ${kind} record was rejected: ${merged.reason}`)
@@ -434,12 +436,12 @@ export class Records {
     this.#livenessListener = listener
   }
 
-  #receiveGossip(bytes: Uint8Array, from: HostId): Verdict {
-    if (isLivenessMessage(bytes)) return this.#livenessListener(bytes, from)
-    if (bytes.length > maxRecordBytes) return 'reject'
-    const merged = this.receive(bytes, (record) => this.#wants(record))
+  #receiveGossip(message: GossipMessage, from: HostId): Verdict {
+    if (!message.isDelta && isLivenessMessage(message.bytes)) return this.#livenessListener(message.bytes, from)
+    const bytes = recordInGossip(this.set, message)
+    const merged = typeof bytes === 'string' ? { verdict: bytes } : this.receive(bytes, (record) => this.#wants(record))
     if (merged.verdict === 'rejected') return 'reject'
-    if (merged.verdict === 'ignored') return 'ignore'
+    if (merged.verdict !== 'accepted') return 'ignore'
     return this.#budget.take(merged.record.chain, performance.now()) ? 'accept' : 'ignore'
   }
 
@@ -480,7 +482,7 @@ export class Records {
       ...accepted.map((record) => ({ key: storeKey(record), value: record.bytes }))
     ]
     const written = this.#store.write(writes, durably)
-    this.#gossip.subscribe(this.set.violins())
+    this.#gossip.subscribe()
     const restored = accepted.some(isRevoking) ? this.former.restorable(this.now) : []
     const added = this.add(restored.map(({ bytes }) => bytes))
     this.#notify([...accepted, ...removed])

@@ -3,6 +3,7 @@
  * names the hosts of the VIOLIN. To a member that does not keep the VIOLIN's records, these hosts reveal only a
  * summary: state, version and hosts.
  */
+import { specLimits } from '#core/spec/limits.ts'
 import * as z from 'zod'
 import { isHostId } from '#core/admission/host-id.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
@@ -50,7 +51,7 @@ const summary = z.strictObject({
   version: z.int(),
   state: z.enum(['starting', 'running', 'degraded', 'stopping', 'gone']),
   expiresAt: z.string().max(40),
-  hosts: z.array(z.string().max(128)).max(1_024)
+  hosts: z.array(z.string().max(128)).max(2 * specLimits.hosts)
 })
 type Summary = DeepReadonly<z.infer<typeof summary>>
 

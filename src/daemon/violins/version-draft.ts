@@ -152,7 +152,7 @@ function assertReadable(
     )
   throw new ViolinError(
     'refused',
-    `${names} would not understand ${words.join(', ')}`,
-    `upgrade violin there, or ${packed === true ? 'split the VIOLIN' : 'omit the keyword'}`
+    `${names} would not understand ${packed === 'large' ? words[0] : words.join(', ')}`,
+    `upgrade violin there, or ${packed === undefined ? 'omit the keyword' : 'split the VIOLIN'}`
   )
 }

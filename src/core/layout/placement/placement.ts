@@ -281,6 +281,7 @@ function addSpares(
 ): EntityPlace {
   const isUsable = (id: HostId): boolean => rooms.some(({ host }) => host.id === id && runsOn(entity, host))
   const hosts = new Set([...placed.hosts, ...before.filter(isUsable)])
+  if (hosts.size >= hostsPerEntity) return { ...placed, hosts: [...hosts].slice(0, hostsPerEntity) }
   const first = placed.hosts[0] as HostId
   const delay = ({ host }: Room): number => roundTrip?.(host.id, first) ?? 0
   // The sort is stable: hosts of one site keep their order.
@@ -294,14 +295,12 @@ function bestFirst(
   rooms: readonly Room[],
   rank: (name: string, host: HostId) => string
 ): Room[] {
+  const ranks = new Map<Room, string>()
+  const rankOf = (room: Room): string =>
+    ranks.get(room) ?? (ranks.set(room, rank(entity.name, room.host.id)).get(room) as string)
   return rooms
     .filter((room) => unsuitableReason(entity, room) === null)
-    .toSorted(
-      (a, b) =>
-        a.load - b.load ||
-        b.freeMiB - a.freeMiB ||
-        compare(rank(entity.name, a.host.id), rank(entity.name, b.host.id))
-    )
+    .toSorted((a, b) => a.load - b.load || b.freeMiB - a.freeMiB || compare(rankOf(a), rankOf(b)))
 }
 
 /**

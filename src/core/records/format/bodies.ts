@@ -28,7 +28,7 @@ import { type EntryBody, entryBodyFromWire, entryBodyToWire } from './entry-body
 import { hostsFromWire, hostsToWire } from './host-list.ts'
 import { type Sharing, sharingFromWire, sharingToWire } from './sharing-body.ts'
 import { specFromWire, specToWire } from './spec-body.ts'
-import { packSpec, unpackSpec } from './packed-spec.ts'
+import { type Packing, packSpec, unpackSpec } from './packed-spec.ts'
 import { specLimits } from '../../spec/limits.ts'
 
 /**
@@ -102,7 +102,7 @@ export type ViolinBody = {
   /** The versions on which this one is based, the latest first; absent in the first version. */
   readonly upon?: readonly LineageEntry[]
   /** Whether the record lists only the differences between entities, to have space for more (packed-spec.ts). */
-  readonly packed?: true
+  readonly packed?: Packing
   /** Absent: it was never shared. */
   readonly sharing?: Sharing
   readonly unknown?: UnknownFields
@@ -219,15 +219,15 @@ const toWire: { readonly [K in RecordKind]: (body: Bodies[K]) => unknown } = {
   }),
   violin: (body) => ({
     ...body.unknown,
-    ...(body.packed === true ? { packed: true } : {}),
+    ...(body.packed === undefined ? {} : { packed: body.packed }),
     ...(body.sharing === undefined ? {} : { sharing: sharingToWire(body.sharing) }),
     founding: foundingToWire(body.founding),
     spec:
       body.spec === null
         ? null
-        : body.packed === true
-          ? packSpec(specToWire(body.spec))
-          : specToWire(body.spec),
+        : body.packed === undefined
+          ? specToWire(body.spec)
+          : packSpec(specToWire(body.spec), body.packed),
     ended: body.ended === null ? null : { name: body.ended.name, hosts: hostsToWire(body.ended.hosts) },
     ...(body.upon === undefined || body.upon.length === 0
       ? {}
@@ -334,16 +334,17 @@ function violinFromWire(value: unknown): ViolinBody {
   const founding = foundingFromWire(wire.founding)
   // The first version of a VIOLIN is based on no other one, so it has no `upon` field.
   const { upon: lineage, packed, sharing, ...others } = unknown
-  const isPacked = Object.hasOwn(unknown, 'packed')
-  if (isPacked && (packed !== true || wire.spec === null)) throw new MalformedDataError('packed is not valid')
+  const packing = packed === true || packed === 'large' ? packed : null
+  if (Object.hasOwn(unknown, 'packed') && (packing === null || wire.spec === null))
+    throw new MalformedDataError('packed is not valid')
   const optionalFields = {
-    ...(isPacked ? { packed: true as const } : {}),
+    ...(packing === null ? {} : { packed: packing as Packing }),
     ...(Object.hasOwn(unknown, 'upon') ? { upon: uponFromWire(lineage) } : {}),
     ...(Object.hasOwn(unknown, 'sharing') ? { sharing: sharingFromWire(sharing) } : {}),
     ...(Object.keys(others).length > 0 ? { unknown: others } : {})
   }
   if (wire.ended === null) {
-    const spec = specFromWire(isPacked ? unpackSpec(wire.spec) : wire.spec)
+    const spec = specFromWire(packing === null ? wire.spec : unpackSpec(wire.spec, packing))
     return { founding, spec, ended: null, ...optionalFields }
   }
   if (wire.spec !== null) throw new MalformedDataError('a deleted VIOLIN cannot have a spec')

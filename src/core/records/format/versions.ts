@@ -6,6 +6,7 @@ import { type HostCapability, hostCapabilities } from '../../spec/capabilities.t
 import { formerMaxNics, type Spec, type SpecEntity } from '../../spec/spec.ts'
 import { wordList, type Words } from '../../spec/word-types.ts'
 import { containerWords, entityWords, lanWords, violinWords } from '../../spec/words.ts'
+import type { Packing } from './packed-spec.ts'
 
 /**
  * Returns the version of the format that a VIOLIN's record needs, with the settings of the topology file that require
@@ -13,17 +14,16 @@ import { containerWords, entityWords, lanWords, violinWords } from '../../spec/w
  */
 export function recordVersionOf(
   spec: Spec,
-  packed?: true,
+  packed?: Packing,
   isShared = false
 ): { readonly version: number; readonly words: readonly string[] } {
+  const packing = hostCapabilities[packed === 'large' ? 'largeRecords' : 'packedRecords']
   const needs = [
     ...spec.lans.flatMap((lan) => needsOfWords(lanWords, lan, ` of ${lan.name}`)),
     ...spec.entities.flatMap(needsOfEntity),
     ...needsOfWords(violinWords, spec, ''),
     ...(isShared ? [{ version: hostCapabilities.sharedViolins.version, word: 'a shared VIOLIN' }] : []),
-    ...(packed === true
-      ? [{ version: hostCapabilities.packedRecords.version, word: 'a record of this size' }]
-      : [])
+    ...(packed === undefined ? [] : [{ version: packing.version, word: 'a record of this size' }])
   ].toSorted((a, b) => b.version - a.version)
   return { version: needs[0]?.version ?? 1, words: needs.map(({ word }) => word) }
 }
