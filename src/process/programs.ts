@@ -1,5 +1,5 @@
 /** Finds the programs of the host, which distributions install in different folders. */
-import { accessSync, constants, realpathSync, statSync } from 'node:fs'
+import { accessSync, constants, existsSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import { type HostProgram, installCommand, packageManagers } from '#core/base/packages.ts'
@@ -46,6 +46,8 @@ function searchedFolders(): readonly string[] {
 function isUsable(path: string): boolean {
   if (!plainPath.test(path)) return false
   try {
+    // Most paths do not exist, and an exception takes longer than all other checks.
+    if (!existsSync(path)) return false
     accessSync(path, constants.X_OK)
     const file = realpathSync(path)
     if (!statSync(file).isFile()) return false

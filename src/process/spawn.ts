@@ -3,9 +3,15 @@
  * inherited or that native code, such as LevelDB, opened without close-on-exec. Therefore each child starts as a small
  * shell that closes all other descriptors and then executes the program.
  */
-import { execFile, execFileSync, spawn as spawnDirectly, type SpawnOptions } from 'node:child_process'
+import {
+  type ChildProcess,
+  execFile,
+  execFileSync,
+  spawn as spawnDirectly,
+  type SpawnOptions
+} from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { isAbsolute } from 'node:path'
+import { isAbsolute, join } from 'node:path'
 import { promisify } from 'node:util'
 import { busyboxPath } from './guest-system.ts'
 import { systemFolders } from './programs.ts'
@@ -22,8 +28,9 @@ export const systemEnvironment: Readonly<Record<string, string>> = {
 /** Other shells, such as Debian's /bin/sh, cannot close descriptors above 9. */
 const shellPath = busyboxPath
 /**
- * Script with two arguments: the number of descriptors to keep, and the command. The script also resets a lowered OOM
- * score, which must protect only the daemon, and removes the shell's own variables.
+ * Script with these arguments: the number of descriptors to keep, the lists of control groups to enter, `--`, and the
+ * command. The script also resets a lowered OOM score, which must protect only the daemon, and removes the shell's own
+ * variables.
  */
 const launcher = `read -r score </proc/self/oom_score_adj
 [ "$score" -ge 0 ] || echo 0 >/proc/self/oom_score_adj
@@ -31,6 +38,8 @@ for fd in /proc/self/fd/*; do
   fd=\${fd##*/}
   [ "$fd" -lt "$1" ] || eval "exec $fd>&-"
 done
+shift
+while [ "$1" != -- ]; do echo 0 >"$1" || exit; shift; done
 shift
 unset PWD SHLVL
 exec "$@"`
@@ -44,10 +53,21 @@ export const spawn: typeof spawnDirectly = ((
   program: string,
   args: readonly string[],
   options: SpawnOptions
-) => {
+) => spawnInGroups([], program, args, options)) as typeof spawnDirectly
+
+/** As {@link spawn}, in the control groups of these folders. The program never runs outside of them. */
+export function spawnInGroups(
+  groups: readonly string[],
+  program: string,
+  args: readonly string[],
+  options: SpawnOptions
+): ChildProcess {
   const descriptors = Array.isArray(options.stdio) ? options.stdio.length : 3
-  return spawnDirectly(...launchCommand(program, args, descriptors), { env: systemEnvironment, ...options })
-}) as typeof spawnDirectly
+  return spawnDirectly(...launchCommand(program, args, descriptors, groups), {
+    env: systemEnvironment,
+    ...options
+  })
+}
 
 export interface RunOptions {
   readonly input?: string
@@ -89,9 +109,15 @@ export function runSync(program: string, args: readonly string[], timeoutMs = 0)
 }
 
 /** Returns the command that starts a program with only its first `descriptors` open. */
-function launchCommand(program: string, args: readonly string[], descriptors: number): [string, string[]] {
+function launchCommand(
+  program: string,
+  args: readonly string[],
+  descriptors: number,
+  groups: readonly string[] = []
+): [string, string[]] {
   if (!isAbsolute(program)) throw new TypeError(`${program} is not an absolute path`)
   // A missing program must fail with ENOENT. Without busybox, there are no slices and machines to protect.
   if (!existsSync(program) || !existsSync(shellPath)) return [program, [...args]]
-  return [shellPath, ['sh', '-c', launcher, 'sh', String(descriptors), program, ...args]]
+  const lists = groups.map((group) => join(group, 'cgroup.procs'))
+  return [shellPath, ['sh', '-c', launcher, 'sh', String(descriptors), ...lists, '--', program, ...args]]
 }

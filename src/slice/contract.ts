@@ -110,6 +110,8 @@ export interface SliceSpec {
   readonly names: readonly { readonly name: string; readonly ip: string }[]
   /** Its vLANs stop their beats while they are idle; absent: they never do. */
   readonly mayRest?: true
+  /** Factor for the times of all elections (core/election/slow-clock.ts); absent: 1. */
+  readonly slowdown?: number
   /** The host's operator forbids relaying frames between other hosts; absent: it is permitted. */
   readonly relays?: false
   /** Most space for the files of a machine with `keep:` that starts from now on, MiB. */
@@ -204,3 +206,6 @@ export type SliceReplyLine =
 
 /** Maximum length of a line. Byte arrays are encoded as `{"$base64": "…"}` (json-lines.ts). */
 export const maxLineBytes: number = 32 * 1024 * 1024
+
+/** Below this folder of its jail, a slice sees its own folder again, read-only. */
+export const readOnlyView = '/read-only'

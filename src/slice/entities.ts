@@ -90,7 +90,8 @@ export class Entities {
   }: Pick<SliceSpec, 'entities' | 'names' | 'version' | 'keptMiB'>): void {
     this.#keptMiB = keptMiB ?? this.#keptMiB
     const namesChanged = !isDeepEqual(this.#names, names)
-    this.#names = names
+    // Machines compare the lists by identity.
+    if (namesChanged) this.#names = names
     this.#version = version
     const desired = new Map(entities.map((entity) => [entity.name, entity]))
     for (const entry of this.#entries.values()) if (!desired.has(entry.name)) entry.desired = null

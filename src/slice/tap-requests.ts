@@ -98,6 +98,7 @@ export class TapRequests {
         pending.resolve(received.fd)
       } else close(received.fd)
     }
+    if (!this.#pending.has(keyOf(entity, nic))) return
     this.handleRefusal(
       entity,
       nic,

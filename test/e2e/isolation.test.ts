@@ -79,6 +79,11 @@ test('slices and machines have no file of the host open except the log', async (
   session.kill()
 })
 
+test('a namespace cannot change the commands that it shares with the other machines of its host', async () => {
+  const script = 'mount -o remount,rw,bind /bin; ln -s /usr/bin/busybox /bin/planted; ls /bin/planted /bin/ls'
+  assert.equal((await exec(h1, 'green/c', 'sh', '-c', script)).stdout, '/bin/ls\n')
+})
+
 test('a namespace reaches no socket of its host, and no system call that concerns the whole machine', async () => {
   const listen = `const { createServer } = require('net')
 createServer((one) => one.end()).listen(18080, '127.0.0.1', () => createServer().listen('\\0violin-test', () => console.log('up')))`

@@ -47,7 +47,17 @@ const protocol = 'moved-files'
 /** Part of the error output of a failed program that is reported. */
 const maxProblemLength = 200
 /** Paths that every start creates anew. */
-const ownPaths = ['/proc', '/sys', '/dev', '/run', '/violin', '/etc/hosts', '/etc/hostname', '/etc/motd']
+const ownPaths = [
+  '/proc',
+  '/sys',
+  '/dev',
+  '/run',
+  '/violin',
+  '/.names',
+  '/etc/hosts',
+  '/etc/hostname',
+  '/etc/motd'
+]
 /** The programs of the image `tiny`. Busybox is a file of the host, whose ctime changes when a slice starts. */
 const tinyPrograms = ['/bin', '/lib', usualBusyboxPath]
 

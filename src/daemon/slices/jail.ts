@@ -10,7 +10,7 @@ import { tinyNames } from '#images/layout.ts'
 import { busyboxPath, systemFiles, usualBusyboxPath } from '#process/guest-system.ts'
 import { findProgram } from '#process/programs.ts'
 import { moduleFolders } from '#process/native-modules.ts'
-import type { SliceStart } from '#slice/contract.ts'
+import { readOnlyView, type SliceStart } from '#slice/contract.ts'
 import { groupsFolder } from '#slice/machines/control-groups.ts'
 import { jailNode, libraryFolders, nodeArguments } from './node-runtime.ts'
 import { systemCallFilter } from './seccomp.ts'
@@ -104,6 +104,7 @@ export function jailArguments(options: SliceJailOptions): string[] {
     [...program.modules].flatMap(([name, path]) => ['--ro-bind', path, join(inside.program, moduleAt(name))]),
     ['--dev', '/dev', '--perms', '1777', '--tmpfs', '/tmp'],
     ['--bind', folder, inside.folder, '--ro-bind', daemon, inside.daemon],
+    ['--dir', readOnlyView, '--ro-bind', folder, join(readOnlyView, inside.folder)],
     kept === null ? [] : ['--bind', kept, inside.kept],
     ['--dir', groupsFolder],
     [...groups].flatMap(([name, path]) => ['--bind', path, join(groupsFolder, name)]),

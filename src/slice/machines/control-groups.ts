@@ -6,7 +6,6 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { removeGroup } from '#process/control-groups.ts'
-import { busyboxPath } from '#process/guest-system.ts'
 
 /** Folder in the slice's jail that contains the VIOLIN's group in each hierarchy: `cpu` and `memory`, or `unified`. */
 export const groupsFolder = '/groups'
@@ -14,24 +13,16 @@ const processorGroup = join(groupsFolder, 'cpu')
 const memoryGroups = ['memory', 'unified'].map((name) => join(groupsFolder, name))
 /** Minimum memory with which a jail starts, MiB. */
 const leastMiB = 16
-/** Script that enters the groups given before `--` and then executes the command after `--`. */
-const enterGroups = 'while [ "$1" != -- ]; do echo 0 > "$1" || exit; shift; done; shift; exec "$@"'
 
-/**
- * Returns the command prefix that puts a machine's processes into the VIOLIN's processor group; empty if there are no
- * groups.
- */
-export function processorGroupCommand(): readonly string[] {
-  return prefixOf(existsSync(processorGroup) ? [processorGroup] : [])
+/** Returns the folder of the VIOLIN's processor group, if there is one. */
+export function processorGroups(): readonly string[] {
+  return existsSync(processorGroup) ? [processorGroup] : []
 }
 
-/**
- * Limits the memory of an entity; null: only the limit of its VIOLIN applies. Returns the command prefix that puts its processes into the processor and memory
- * groups.
- */
+/** Limits the memory of an entity; null: only the limit of its VIOLIN applies. Returns the groups for its processes. */
 export function limitMemory(entity: string, memoryMiB: number | null): readonly string[] {
   const group = memoryGroupOf(entity)
-  if (group === null) return processorGroupCommand()
+  if (group === null) return processorGroups()
   // The entity can see and change only the inner group, which is the root of its own cgroup namespace.
   const inner = join(group, 'inner')
   mkdirSync(inner, { recursive: true })
@@ -46,7 +37,7 @@ export function limitMemory(entity: string, memoryMiB: number | null): readonly 
   ] as const
   for (const [name, value] of limits)
     if (existsSync(join(group, name))) writeFileSync(join(group, name), value)
-  return prefixOf(existsSync(processorGroup) ? [processorGroup, inner] : [inner])
+  return [...processorGroups(), inner]
 }
 
 /** Returns the file that counts the entity's killed programs; null: it has no memory group. */
@@ -67,9 +58,4 @@ export async function removeMemoryGroup(entity: string): Promise<void> {
 function memoryGroupOf(entity: string): string | null {
   const parent = memoryGroups.find((path) => existsSync(path))
   return parent === undefined ? null : join(parent, `entity-${entity}`)
-}
-
-function prefixOf(groups: readonly string[]): readonly string[] {
-  const tasks = groups.map((group) => join(group, 'cgroup.procs'))
-  return tasks.length === 0 ? [] : [busyboxPath, 'sh', '-c', enterGroups, 'sh', ...tasks, '--']
 }

@@ -19,6 +19,8 @@ import type { SliceSpec } from '#slice/contract.ts'
 /** File with the last change of FRR's configuration. */
 const changePath = '/run/frr/change.conf'
 
+export const hostsPath = '/etc/hosts'
+
 /** PATH inside a machine. */
 export const guestPath = '/bin:/sbin:/usr/bin:/usr/sbin'
 
@@ -159,10 +161,10 @@ function script(lines: readonly string[]): string {
 
 /**
  * Returns /etc/hosts. The DNS server of an entity publishes this file, so the machine's own name gets its real address
- * if there is one.
+ * if there is one. `self` is null for a file that machines share.
  */
-export function hostsFile(self: string, names: SliceSpec['names']): string {
+export function hostsFile(self: string | null, names: SliceSpec['names']): string {
   const rows = names.map(({ name, ip }) => `${ip}\t${name}`)
-  const ownLine = names.some(({ name }) => name === self) ? [] : [`127.0.1.1\t${self}`]
+  const ownLine = self === null || names.some(({ name }) => name === self) ? [] : [`127.0.1.1\t${self}`]
   return ['127.0.0.1\tlocalhost', ...ownLine, '::1\tlocalhost', ...rows, ''].join('\n')
 }

@@ -14,11 +14,14 @@ const folder = mkdtempSync(join(tmpdir(), 'violin-inside-'))
 after(() => rmSync(folder, { recursive: true }))
 symlinkSync(busyboxPath, join(folder, 'sh'))
 
-/** Skips nsenter and its arguments, so that programs run on the host. */
+// An nsenter that skips its arguments, so that programs run on the host.
+const nsenter = join(folder, 'nsenter')
+writeFileSync(nsenter, '#!/bin/sh\nwhile [ "$1" != -- ]; do shift; done; shift; exec "$@"\n', { mode: 0o755 })
 const jail = {
   pid: process.pid,
   tools: folder,
-  prefix: ['/bin/sh', '-c', 'while [ "$1" != -- ]; do shift; done; shift; exec "$@"', 'sh'],
+  nsenter,
+  groups: [],
   ended: new Promise<void>(() => undefined)
 } as unknown as Jail
 const options = { env: { PATH: '/usr/bin:/bin' }, timeoutMs: 60_000 }

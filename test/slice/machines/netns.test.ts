@@ -50,7 +50,8 @@ async function start(
   context: TestContext,
   more: Partial<SpecEntity & Pick<SliceEntity, 'start'>> = {},
   name = 'm1',
-  movedMemory: string | null = null
+  movedMemory: string | null = null,
+  names = [{ name: 'other', ip: '192.168.9.9' }]
 ): Promise<Started> {
   const root = await mkdtemp(join(tmpdir(), 'vn-'))
   const folder = join(root, name)
@@ -63,7 +64,7 @@ async function start(
     violin,
     entity,
     macs: new Map(entity.nics.map((nic, index) => [nic.name, `02:00:00:00:00:0${index}` as Mac])),
-    names: [{ name: 'other', ip: '192.168.9.9' }],
+    names,
     folder,
     images: root,
     movedFiles: null,
@@ -231,6 +232,32 @@ test(
     await again.end()
     assert.match(again.stdout.toString(), /renamed/)
     assert.doesNotMatch(again.stdout.toString(), /other/)
+  }
+)
+
+test(
+  'the machines of a large VIOLIN share /etc/hosts, except those that change it',
+  needs,
+  async (context) => {
+    const names = Array.from({ length: 1_001 }, (_, at) => ({
+      name: `m${at}`,
+      ip: `10.0.${at >> 8}.${at & 255}`
+    }))
+    const shared = await start(context, {}, 'm1', null, names)
+    const own = await start(context, { run: 'echo 10.9.9.9 added >> /etc/hosts' }, 'm2', null, names)
+    await Promise.all([shared.settled, own.settled])
+    const output = async ({ machine }: Started, script: string): Promise<string> => {
+      const caller = await Caller.open(machine, { argv: ['sh', '-c', script] })
+      await caller.end()
+      return caller.stdout.toString()
+    }
+    assert.equal(await output(own, 'tail -n 2 /etc/hosts'), '10.0.3.232\tm1000\n10.9.9.9 added\n')
+    assert.equal(
+      await output(shared, 'readlink /etc/hosts; tail -n 1 /etc/hosts'),
+      '/.names/hosts\n10.0.3.232\tm1000\n'
+    )
+    await shared.machine.updateNames([...names, { name: 'later', ip: '10.1.0.1' }])
+    assert.equal(await output(shared, 'tail -n 1 /etc/hosts'), '10.1.0.1\tlater\n')
   }
 )
 

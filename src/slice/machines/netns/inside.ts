@@ -5,8 +5,7 @@ import type { ChildProcess, StdioOptions } from 'node:child_process'
 import { closeSync, readSync, writeFileSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { ViolinError } from '#core/base/errors.ts'
-import { programPath } from '#process/programs.ts'
-import { spawn } from '#process/spawn.ts'
+import { spawnInGroups } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
 import { openPipe, pipeBytes } from '#syscalls/files/pipe.ts'
 import type { Jail } from './jail.ts'
@@ -41,11 +40,8 @@ export function spawnInside(
   ]
   const launch = launchInside(jail.tools, argv, env)
   const inside = hasTerminal === true ? [`${jail.tools}/setsid`, '-c', ...launch.argv] : launch.argv
-  const [program, ...args] = [...jail.prefix, programPath('nsenter'), ...join, ...inside] as [
-    string,
-    ...string[]
-  ]
-  const child = spawn(program, args, { stdio, env: launch.env, detached: true, cwd: '/' })
+  const options = { stdio, env: launch.env, detached: true, cwd: '/' }
+  const child = spawnInGroups(jail.groups, jail.nsenter, [...join, ...inside], options)
   if (child.pid !== undefined) preferForOomKill(child.pid)
   return child
 }

@@ -4,7 +4,7 @@
  * processes of ended programs.
  */
 import type { ChildProcessByStdio } from 'node:child_process'
-import { closeSync, constants, openSync, readdirSync, readlinkSync } from 'node:fs'
+import { closeSync, constants, existsSync, openSync, readdirSync, readlinkSync } from 'node:fs'
 import { mkdir, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
@@ -15,11 +15,13 @@ import type { ImageProgram } from '#images/container/program.ts'
 import { toolsFolder } from '#images/layout.ts'
 import { busyboxPath, usualBusyboxPath } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
-import { spawn } from '#process/spawn.ts'
+import { spawnInGroups } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
+import { readOnlyView } from '#slice/contract.ts'
 import { limitMemory, removeMemoryGroup } from '../control-groups.ts'
 import { keptMount, keptRootScript } from './kept-root.ts'
 import { memoryMounts, type SavedMemory } from './memory.ts'
+import { sharedHostsMount } from './shared-hosts.ts'
 
 /** Time for a jail to start. */
 const startTimeoutMs = 20_000
@@ -43,8 +45,10 @@ export interface Jail {
   readonly terminals: number
   /** Folder with busybox's commands, inside the jail. */
   readonly tools: string
-  /** Prefix of commands that run in the jail ({@link limitMemory}). */
-  readonly prefix: readonly string[]
+  /** The program that enters the jail. */
+  readonly nsenter: string
+  /** Control groups of the programs in the jail. */
+  readonly groups: readonly string[]
   /** Resolves when all its processes have ended. */
   readonly ended: Promise<void>
   /** Kills all its processes. */
@@ -68,16 +72,15 @@ export interface JailOptions {
   readonly memory: SavedMemory | null
   /** Folder on the host's disk for the changed files; absent: they are in the tmpfs. */
   readonly kept?: string | undefined
+  /** Folder with the shared /etc/hosts; absent: none. */
+  readonly sharedHosts?: string | undefined
 }
 
 /** Starts a jail and waits until its root file system is ready. Throws ViolinError `boot-failed`, `tool-missing`. */
 export async function startJail(options: JailOptions): Promise<Jail> {
-  const prefix = limitMemory(options.hostname, options.limitMiB)
-  const [program, ...args] = [...prefix, programPath('bwrap'), ...jailArguments(options)] as [
-    string,
-    ...string[]
-  ]
-  const init = spawn(program, args, {
+  const nsenter = programPath('nsenter')
+  const groups = limitMemory(options.hostname, options.limitMiB)
+  const init = spawnInGroups(groups, programPath('bwrap'), jailArguments(options), {
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
     cwd: '/'
   }) as unknown as Init
@@ -92,6 +95,8 @@ export async function startJail(options: JailOptions): Promise<Jail> {
   })
   try {
     const pid = await firstProcess(init)
+    // A slice has thousands of jails, and each start of a program copies its descriptors.
+    for (const stream of init.stdio) stream?.destroy()
     const network = openSync(`/proc/${pid}/ns/net`, 'r')
     const terminals = openSync(`/proc/${pid}/root/dev/pts`, constants.O_RDONLY | constants.O_DIRECTORY)
     const closed = ended.then(() => {
@@ -104,7 +109,7 @@ export async function startJail(options: JailOptions): Promise<Jail> {
       isKilled = true
       if (!exited) killPid(pid)
     }
-    return { pid, network, terminals, tools, prefix, ended: closed, kill, isKilled: () => isKilled }
+    return { pid, network, terminals, tools, nsenter, groups, ended: closed, kill, isKilled: () => isKilled }
   } catch (error: unknown) {
     init.kill('SIGKILL')
     await ended
@@ -137,6 +142,7 @@ function jailArguments(options: JailOptions): string[] {
     ['--perms', '1777', '--dir', '/tmp', '--dir', '/sys', '--chdir', '/'],
     options.memory === null ? [] : memoryMounts(options.memory),
     options.kept === undefined ? [] : ['--bind', options.kept, keptMount],
+    options.sharedHosts === undefined ? [] : mountShared(options.sharedHosts, sharedHostsMount),
     options.image === null ? tinyRoot(options) : imageRoot(options.image, options)
   ].flat()
 }
@@ -152,12 +158,20 @@ function firstProcessScript(tools: string, { kept }: JailOptions): string {
   return `${prepare}echo up; exec < /dev/null > /dev/null 2>&1; trap exit USR1 USR2 TERM; ${wait}`
 }
 
+/**
+ * Returns the arguments that mount a folder of the slice which several machines share. A guest can make its own mounts
+ * writable again, but not one that was read-only in the slice already.
+ */
+function mountShared(folder: string, target: string): string[] {
+  return ['--ro-bind', existsSync(readOnlyView) ? join(readOnlyView, folder) : folder, target]
+}
+
 /** Returns bubblewrap's arguments for a root with only busybox, and for the first process. */
 function tinyRoot(options: JailOptions): string[] {
   return [
     // Create the parent folders here: bubblewrap would create them without access for other users.
     ['--dir', '/usr', '--dir', '/usr/bin', '--ro-bind', busyboxPath, usualBusyboxPath],
-    ['--ro-bind', options.tools, '/bin', '--symlink', 'bin', '/sbin'],
+    [...mountShared(options.tools, '/bin'), '--symlink', 'bin', '/sbin'],
     [
       '--dir',
       '/etc',

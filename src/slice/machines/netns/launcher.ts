@@ -2,7 +2,6 @@
  * Builds the command that sets a program's environment inside the jail. Variables such as LD_PRELOAD must not reach the
  * programs that enter the jail, and values must not appear in a command line, which all users of the host can read.
  */
-import { systemEnvironment } from '#process/spawn.ts'
 
 /** Variables have this prefix while they pass the programs outside. */
 const prefix = 'VIOLIN_INSIDE_'
@@ -22,7 +21,7 @@ case $name in */*) ;; *)
   [ -n "$path" ] || { echo "$name: not found" >&2; exit 127; }
 esac
 set -- "$name" "$path" "$@"
-unset PWD SHLVL ${Object.keys(systemEnvironment).join(' ')}`
+unset PWD SHLVL PATH`
 
 /** Returns the command to run inside the jail, and the environment for the programs that enter it. */
 export function launchInside(
@@ -36,6 +35,6 @@ export function launchInside(
   const script = [findProgram, ...exports, 'exec -a "$@"'].join('\n')
   return {
     argv: [`${tools}/sh`, '-c', script, 'sh', ...argv],
-    env: { ...systemEnvironment, ...Object.fromEntries(renamed) }
+    env: Object.fromEntries(renamed) as Record<string, string>
   }
 }

@@ -22,13 +22,14 @@ import {
   type StartMachine,
   warningsFrom
 } from '../contract.ts'
-import { temporaryName, writeInside } from './files.ts'
+import { linkInside, temporaryName, writeInside } from './files.ts'
 import { type ProgramContext, runInside } from './inside.ts'
 import { type Jail, makeTools, startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { serveSession } from './session.ts'
+import { sharedHostsPath, usesSharedHosts, writeSharedHosts } from './shared-hosts.ts'
 import { failSession } from '#process/fail-session.ts'
-import { changeScript, environmentOf, hostsFile, networkScript } from '../guest-setup.ts'
+import { changeScript, environmentOf, hostsFile, hostsPath, networkScript } from '../guest-setup.ts'
 import { limitMemory } from '../control-groups.ts'
 import { watchMemoryKills } from '../memory-kills.ts'
 import { keptSetup } from '../kept-setup.ts'
@@ -60,8 +61,9 @@ class NetnsMachine implements Machine {
   #running = false
   #stopping = false
   #failed = false
-  /** The last written content of /etc/hosts. */
-  #hosts = ''
+  /** The names in /etc/hosts; null: it was not written yet. */
+  #names: SliceSpec['names'] | null = null
+  #hasSharedHosts = false
 
   constructor(setup: MachineSetup) {
     this.#setup = setup
@@ -117,8 +119,10 @@ class NetnsMachine implements Machine {
   }
 
   async #start(): Promise<void> {
-    const { entity, folder, events } = this.#setup
+    const { entity, folder, events, names } = this.#setup
     events.state('booting', '')
+    this.#hasSharedHosts = usesSharedHosts(entity, names)
+    const sharedHosts = this.#hasSharedHosts ? writeSharedHosts(dirname(folder), names) : undefined
     this.#program = imageProgram(this.#setup)
     this.#env = environmentOf(entity, this.#program)
     const tools = await sharedTools(dirname(folder))
@@ -135,7 +139,8 @@ class NetnsMachine implements Machine {
       image,
       program: this.#program,
       memory,
-      kept: this.#setup.kept
+      kept: this.#setup.kept,
+      sharedHosts
     })
     this.#jail = jail
     if (this.#stopping) return jail.kill()
@@ -270,12 +275,18 @@ class NetnsMachine implements Machine {
   }
 
   async #writeNames(jail: Jail, names: SliceSpec['names']): Promise<void> {
-    const { name } = this.#setup.entity
-    const text = hostsFile(name, names)
-    if (text === this.#hosts) return
-    this.#hosts = text
+    if (names === this.#names) return
+    this.#names = names
+    const { entity, folder } = this.#setup
     const step = { env: this.#env, timeoutMs: stepTimeoutMs }
-    await writeFile(jail, { path: '/etc/hosts', mode: 0o644, data: Buffer.from(text) }, step)
+    if (this.#hasSharedHosts && usesSharedHosts(entity, names)) {
+      // During the boot the names may be outdated. They must not replace newer ones for all machines.
+      if (this.#running) writeSharedHosts(dirname(folder), names)
+      linkInside(jail, hostsPath, sharedHostsPath)
+    } else {
+      const data = Buffer.from(hostsFile(entity.name, names))
+      await writeFile(jail, { path: hostsPath, mode: 0o644, data }, step)
+    }
     // A DNS server in the entity reloads /etc/hosts on SIGHUP.
     if (this.#running && this.#setup.entity.start !== undefined)
       await runInside(jail, ['/bin/sh', '-c', 'killall -q -HUP dnsmasq; true'], step)

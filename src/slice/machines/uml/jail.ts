@@ -9,8 +9,8 @@ import type { Readable } from 'node:stream'
 import type { MachineKernel } from '#images/find-kernel.ts'
 import { debianKernel } from '#images/system.ts'
 import { programPath } from '#process/programs.ts'
-import { spawn } from '#process/spawn.ts'
-import { processorGroupCommand } from '../control-groups.ts'
+import { spawnInGroups } from '#process/spawn.ts'
+import { processorGroups } from '../control-groups.ts'
 import { commandKernel } from './mconsole.ts'
 
 export interface JailOptions {
@@ -76,11 +76,8 @@ export function startJail(options: JailOptions): Jail {
     '-R',
     programPath('bwrap')
   ]
-  const [program, ...argv] = [...processorGroupCommand(), ...start, ...jailArguments(options)] as [
-    string,
-    ...string[]
-  ]
-  const child = spawn(program, argv, {
+  const [program, ...argv] = [...start, ...jailArguments(options)] as [string, ...string[]]
+  const child = spawnInGroups(processorGroups(), program, argv, {
     stdio: ['ignore', 'pipe', 'pipe'],
     cwd: '/'
   })
