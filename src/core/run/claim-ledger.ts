@@ -14,7 +14,7 @@ import {
   type PeerContact,
   restoreFormerClaims
 } from './claim-inputs.ts'
-import { type ClaimInput, type HostView, stateAfterRestart } from './claims.ts'
+import { type ClaimInput, type HostView, isFirstRun, stateAfterRestart } from './claims.ts'
 
 /** An entity that this host claims, refused or failed to start. */
 export interface LedgerEntry extends LocalEntity {
@@ -142,15 +142,16 @@ export class ClaimLedger {
     this.#publishedVersions.set(violin, version)
   }
 
-  /** Reduces the rows to the changes that peers need at once: the claims, and whether each entity still starts. */
+  /**
+   * Reduces the rows to the changes that peers need at once: the claims, and whether each entity still starts. First runs
+   * count as starting until the last of them boots. Otherwise each of thousands would cost every host a whole record.
+   */
   #summary(violin: ViolinId): string {
-    return JSON.stringify(
-      this.#rows(violin).map(({ name, claim, state }) => [
-        name,
-        claim,
-        state === 'pending' || state === 'booting' ? 'starting' : state
-      ])
-    )
+    const rows = this.#rows(violin)
+    const hasQueue = rows.some((row) => isFirstRun(row) && row.state === 'pending')
+    const isStarting = (row: (typeof rows)[number]): boolean =>
+      row.state === 'pending' || row.state === 'booting' || (hasQueue && isFirstRun(row))
+    return JSON.stringify(rows.map((row) => [row.name, row.claim, isStarting(row) ? 'starting' : row.state]))
   }
 
   /**

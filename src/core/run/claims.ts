@@ -362,6 +362,14 @@ export function nextClaim({ hosts, generation, claims, local }: ClaimInput): num
   return generationOf(highest + 1) > generation ? null : highest + 1
 }
 
+/**
+ * Returns whether an entity starts or runs under its very first claim. No other host has run it, so none waits for its
+ * progress.
+ */
+export function isFirstRun({ claim, state }: PeerClaim): boolean {
+  return claim === 1 && isActive(state)
+}
+
 export function generationOf(claim: number): number {
   return Math.floor(claim / claimsPerGeneration)
 }

@@ -437,9 +437,11 @@ export class Records {
   }
 
   #receiveGossip(message: GossipMessage, from: HostId): Verdict {
-    if (!message.isDelta && isLivenessMessage(message.bytes)) return this.#livenessListener(message.bytes, from)
+    if (!message.isDelta && isLivenessMessage(message.bytes))
+      return this.#livenessListener(message.bytes, from)
     const bytes = recordInGossip(this.set, message)
-    const merged = typeof bytes === 'string' ? { verdict: bytes } : this.receive(bytes, (record) => this.#wants(record))
+    const merged =
+      typeof bytes === 'string' ? { verdict: bytes } : this.receive(bytes, (record) => this.#wants(record))
     if (merged.verdict === 'rejected') return 'reject'
     if (merged.verdict !== 'accepted') return 'ignore'
     return this.#budget.take(merged.record.chain, performance.now()) ? 'accept' : 'ignore'

@@ -16,6 +16,7 @@ import {
 } from '#core/run/reconcile.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { EntityStatus, SliceStatus } from '#slice/status.ts'
+import { isFirstRun } from '#core/run/claims.ts'
 import { Backoff } from '../local/backoff.ts'
 import type { Claims } from './claims.ts'
 import { SliceSpecs } from './slice-specs.ts'
@@ -36,6 +37,8 @@ import type { Slices } from '../slices/slices.ts'
 
 /** Delay after an entity's report, so that one reconciliation handles the reports of many entities. */
 const reportsDelayMs = 20
+/** First runs are not urgent. Their delay grows with the number of entities, as the work of a reconciliation does. */
+const firstRunDelayPerEntityMs = 20
 
 interface ReconcilerParts {
   readonly host: Host
@@ -60,6 +63,7 @@ export class Reconciler {
   readonly #backoff = new Backoff<ViolinId>(() => this.reconcile())
   #retryTimer: NodeJS.Timeout | null = null
   #reportsTimer: NodeJS.Timeout | null = null
+  #reportsDueAt = 0
   readonly #specs: SliceSpecs
   #retryInMs: number | null = null
   /** Whether all running slices were adopted. Reconciling earlier could stop their entities, or start them twice. */
@@ -82,7 +86,7 @@ export class Reconciler {
       running: (violin) => this.violins.get(violin)
     })
     records.onChange(() => this.reconcile())
-    this.violins.watch(() => this.#publisher.publishSoon())
+    this.violins.watch((violin) => this.#publisher.publishSoon(this.violins.get(violin)?.entities.size))
     doors.onChange((violin) => this.violins.changed(violin))
   }
 
@@ -243,11 +247,20 @@ export class Reconciler {
     // Fetch the other host's records, because it may have given up that claim meanwhile.
     if (supersededBy !== null)
       void this.#parts.records.sync.runInBackground(supersededBy).then(() => this.reconcile())
-    if (changed || supersededBy !== null)
-      this.#reportsTimer ??= setTimeout(() => {
-        this.#reportsTimer = null
-        this.reconcile()
-      }, reportsDelayMs)
+    if (!changed && supersededBy === null) return
+    const count = supersededBy === null && isFirstRun(entity) ? this.#parts.claims.entities(violin).size : 0
+    this.#reconcileWithin(Math.max(reportsDelayMs, count * firstRunDelayPerEntityMs))
+  }
+
+  #reconcileWithin(ms: number): void {
+    const at = performance.now() + ms
+    if (this.#reportsTimer !== null && this.#reportsDueAt <= at) return
+    if (this.#reportsTimer !== null) clearTimeout(this.#reportsTimer)
+    this.#reportsDueAt = at
+    this.#reportsTimer = setTimeout(() => {
+      this.#reportsTimer = null
+      this.reconcile()
+    }, ms)
   }
 
   #handleRunning(id: ViolinId, entity: EntityStatus): void {
@@ -432,8 +445,7 @@ export class Reconciler {
     running.gap = describeSliceGap(slice, part)
     const toRun = this.#parts.claims.entities(violin)
     for (const name of running.entities.keys())
-      if (findByName(part.entities, name) === undefined && !toRun.has(name))
-        running.entities.delete(name)
+      if (findByName(part.entities, name) === undefined && !toRun.has(name)) running.entities.delete(name)
     for (const name of running.switches.keys())
       if (findByName(part.lans, name) === undefined) running.switches.delete(name)
     // The answer arrives as an event, in order with the slice's other events.

@@ -16,6 +16,8 @@ import type { Records } from '../records/records.ts'
 
 /** Minimum interval for changes without urgency; live state is requested directly. */
 const normalDelayMs = 6_000
+/** The same for each entity, if that is longer: every host of the VIOLIN verifies the whole record. */
+const delayPerEntityMs = 50
 /** Delay for changed claims, so that simultaneous changes go into one record. */
 const urgentDelayMs = 50
 
@@ -50,8 +52,8 @@ export class RunStatePublisher {
   }
 
   /** Publishes soon: the state changed, or its record may expire. */
-  publishSoon(): void {
-    this.#schedule(normalDelayMs)
+  publishSoon(entities = 0): void {
+    this.#schedule(Math.max(normalDelayMs, entities * delayPerEntityMs))
   }
 
   /** Publishes at once: claims changed. */

@@ -185,8 +185,7 @@ export class RunningViolins {
   removePending(violin: ViolinId, part: LocalPart | null): void {
     const entities = this.#running.get(violin)?.entities
     for (const { name, state } of entities?.values() ?? [])
-      if (state === 'pending' && findByName(part?.entities ?? [], name) === undefined)
-        entities?.delete(name)
+      if (state === 'pending' && findByName(part?.entities ?? [], name) === undefined) entities?.delete(name)
   }
 
   /** Returns a VIOLIN as the subject of an event. */

@@ -17,6 +17,8 @@ const maxLongPollMs = 10_000
 const answerTimeoutMs = 2_000
 /** Delay before a host that did not answer is asked again. */
 const retryAfterMs = 500
+/** Pause after an answer. While many machines wait to boot, a status changes all the time, and takes long to send. */
+const pause = { perRowMs: 0.25, perPendingMs: 15, maxMs: 4_000 } as const
 
 /** Status of a VIOLIN on one host. */
 export interface HostStatus {
@@ -108,6 +110,7 @@ export class Statuses {
         update.resolve()
         // Pause, because a host may answer at once although nothing changed.
         if (next === null || next.digest === knownDigest) await sleep(retryAfterMs, stopped)
+        else await sleep(pauseAfter(next), stopped)
       }
     }
     const loops = hosts.map(poll)
@@ -152,12 +155,11 @@ export class Statuses {
     const now = this.#now(violin)
     if (now.digest !== knownDigest || holdMs === 0) return now
     const changed = new AbortController()
-    const unwatch = this.#reconciler.violins.watch((which) => {
-      if (which === violin && this.#now(violin).digest !== knownDigest) changed.abort()
-    })
-    const unlisten = this.#records.onChange(() => {
-      if (this.#now(violin).digest !== knownDigest) changed.abort()
-    })
+    const check = (): void => {
+      if (!changed.signal.aborted && this.#now(violin).digest !== knownDigest) changed.abort()
+    }
+    const unwatch = this.#reconciler.violins.watch((which) => which === violin && check())
+    const unlisten = this.#records.onChange(check)
     try {
       await sleep(holdMs, AbortSignal.any([signal, changed.signal]))
     } finally {
@@ -180,6 +182,14 @@ export class Statuses {
     }
     return { ...content, digest: hex(crypto.sha256(encodeJson(content)).subarray(0, 8)) }
   }
+}
+
+function pauseAfter({ entities, switches }: HostStatus): number {
+  const pending = entities.filter(({ state }) => state === 'pending').length
+  return Math.min(
+    pause.maxMs,
+    pause.perRowMs * (entities.length + switches.length) + pause.perPendingMs * pending
+  )
 }
 
 function withWarning(entity: EntityStatus, warning: string): EntityStatus {
