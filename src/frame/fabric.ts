@@ -11,12 +11,6 @@ import { isGroup, macHigh, macLow } from './ethernet.ts'
 import { MacTable, unknownLocation } from './mac-table.ts'
 import { ShortcutTable } from './shortcut-table.ts'
 
-/**
- * Maximum number of ports and downlinks of one vLAN on one host, which is also the maximum number of targets of a
- * flood.
- */
-export const maxTargets = 2560
-
 /** A trunk and the tag under which it carries the vLAN. */
 export interface TrunkTag {
   readonly trunk: number
@@ -24,10 +18,10 @@ export interface TrunkTag {
 }
 
 export class Fabric {
-  /** Locations of the last decision. */
-  readonly targets: Int32Array = new Int32Array(maxTargets)
+  /** Locations of the last decision. There is room for all ports and trunks. */
+  targets: Int32Array = new Int32Array(1)
   /** The tag for each target that is a trunk. */
-  readonly targetTags: Uint16Array = new Uint16Array(maxTargets)
+  targetTags: Uint16Array = new Uint16Array(1)
   /** Whether the frame of the last decision also goes to the distant sites ({@link setDistant}). */
   toSites = false
   /** Whether all destinations count as unknown, so that every frame is flooded. Sources are still checked. */
@@ -52,6 +46,11 @@ export class Fabric {
   constructor(drops: DropCounters, entries?: number) {
     this.#drops = drops
     this.#macs = new MacTable(entries)
+  }
+
+  /** Makes room for the MACs of the vLAN's vNICs, besides those behind bridges. */
+  setSize(nics: number): void {
+    this.#macs.reserve(nics)
   }
 
   /** Makes this host an edge. `uplink` is null while the vLAN has no vSwitch; local ports still reach one another. */
@@ -81,8 +80,8 @@ export class Fabric {
 
   /** Adds a port with the MAC of its machine. Frames with this source MAC from any other location are dropped. */
   addPort(port: number, macUpper: number, macLower: number): void {
-    const ports = [...this.#ports, port]
-    this.#ports = Int32Array.from(ports.slice(0, maxTargets / 2))
+    this.#ports = Int32Array.from([...this.#ports, port])
+    this.#reserveTargets()
     this.#macs.setStatic(macUpper, macLower, port)
   }
 
@@ -219,7 +218,6 @@ export class Fabric {
   }
 
   #put(count: number, index: number, tag: number): number {
-    if (count === maxTargets) return count
     this.targets[count] = index
     this.targetTags[count] = tag
     return count + 1
@@ -238,8 +236,15 @@ export class Fabric {
     this.#distant = new Set()
     this.#uplink = uplink?.trunk ?? -1
     this.#uplinkTag = uplink?.tag ?? 0
-    const bounded = downlinks.slice(0, maxTargets / 2)
-    this.#downlinks = Int32Array.from(bounded, (downlink) => downlink.trunk)
-    this.#downlinkTags = Uint16Array.from(bounded, (downlink) => downlink.tag)
+    this.#downlinks = Int32Array.from(downlinks, (downlink) => downlink.trunk)
+    this.#downlinkTags = Uint16Array.from(downlinks, (downlink) => downlink.tag)
+    this.#reserveTargets()
+  }
+
+  #reserveTargets(): void {
+    const needed = this.#ports.length + this.#downlinks.length + 1
+    if (needed <= this.targets.length) return
+    this.targets = new Int32Array(2 * needed)
+    this.targetTags = new Uint16Array(2 * needed)
   }
 }

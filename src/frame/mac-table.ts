@@ -1,38 +1,43 @@
 /**
  * The forwarding database of a switch: maps each MAC to the location where it was last seen. The table is
- * set-associative and uses typed arrays: its size is fixed, and look-ups allocate nothing. IEEE 802.1Q 8.8: learned
+ * set-associative and uses typed arrays: it grows up to a limit, and look-ups allocate nothing. IEEE 802.1Q 8.8: learned
  * entries age, static ones stay.
  */
 
-/** Entries per set; a full set replaces its oldest learned entry. */
+/** Entries per set. */
 const ways = 8
+/** Entries for each expected MAC, so that almost no set is full. */
+const entriesPerMac = 8
+/** Size at which even static entries no longer make the table grow. Only MACs that were chosen to collide need more. */
+const maxEntries: number = 2 ** 20
 
 /** Age at which a learned entry expires (IEEE 802.1Q's default). */
 export const macAgeingMs = 300_000
 
-/** Default number of entries of one vLAN's table. */
+/** Default limit of one vLAN's table for learned MACs. At the limit, a full set replaces its oldest learned entry. */
 export const macTableEntries = 4096
 
 /** Returned for a MAC that is not in the table. */
 export const unknownLocation: number = -0x80000000
 
 export class MacTable {
-  readonly #sets: number
-  readonly #high: Int32Array
-  readonly #low: Uint32Array
-  readonly #value: Int32Array
+  readonly #entries: number
+  #limit: number
+  #sets = 1
+  #high = new Int32Array(ways)
+  #low = new Uint32Array(ways)
+  #value = new Int32Array(ways)
   /** Time when the MAC was last seen, ms; Infinity: static. Invariant: a free entry has -Infinity. */
-  readonly #seen: Float64Array
+  #seen = new Float64Array(ways).fill(-Infinity)
 
   /** `entries` is rounded up to a power of two, at least one set. */
   constructor(entries: number = macTableEntries) {
-    let sets = 1
-    while (sets * ways < entries) sets *= 2
-    this.#sets = sets
-    this.#high = new Int32Array(sets * ways)
-    this.#low = new Uint32Array(sets * ways)
-    this.#value = new Int32Array(sets * ways)
-    this.#seen = new Float64Array(sets * ways).fill(-Infinity)
+    this.#entries = this.#limit = entries
+  }
+
+  /** Raises the limit for this number of expected MACs. */
+  reserve(macs: number): void {
+    this.#limit = Math.min(maxEntries, Math.max(this.#entries, entriesPerMac * macs))
   }
 
   /** Returns a MAC's location, or {@link unknownLocation} if it has no entry or an expired one. */
@@ -100,18 +105,37 @@ export class MacTable {
     return -1
   }
 
-  /** Replaces a free entry of the set, or the oldest one if none is free. */
+  /** Replaces a free entry of the set. If none is free, grows, or replaces the oldest learned entry. */
   #insert(high: number, low: number, value: number, seen: number): void {
     const first = this.#set(high, low)
     let oldest = first
     for (let entry = first + 1; entry < first + ways; entry++) {
       if ((this.#seen[entry] as number) < (this.#seen[oldest] as number)) oldest = entry
     }
-    if (this.#seen[oldest] === Infinity) return
+    const isStatic = this.#seen[oldest] === Infinity
+    const limit = isStatic && seen === Infinity ? maxEntries : this.#limit
+    if (this.#seen[oldest] !== -Infinity && this.#seen.length < limit) {
+      this.#grow()
+      return this.#insert(high, low, value, seen)
+    }
+    if (isStatic) return
     this.#high[oldest] = high
     this.#low[oldest] = low
     this.#value[oldest] = value
     this.#seen[oldest] = seen
+  }
+
+  /** Doubles the table. Each set is divided into two, so all entries fit. */
+  #grow(): void {
+    const [high, low, value, seen] = [this.#high, this.#low, this.#value, this.#seen]
+    this.#sets *= 2
+    this.#high = new Int32Array(this.#sets * ways)
+    this.#low = new Uint32Array(this.#sets * ways)
+    this.#value = new Int32Array(this.#sets * ways)
+    this.#seen = new Float64Array(this.#sets * ways).fill(-Infinity)
+    for (const [entry, time] of seen.entries())
+      if (time !== -Infinity)
+        this.#insert(high[entry] as number, low[entry] as number, value[entry] as number, time)
   }
 
   /** Returns the first entry of a MAC's set, chosen by a multiplicative hash (Knuth) of all 48 bits. */

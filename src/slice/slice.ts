@@ -276,6 +276,7 @@ export class Slice {
       isCable: lan.cable === true,
       isHub: lan.switching === 'hub',
       mayRest: spec.mayRest === true,
+      slowdown: spec.slowdown ?? 1,
       thread: lan.thread ?? 0
     }
   }

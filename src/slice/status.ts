@@ -9,13 +9,14 @@ import { printable } from '#core/base/printable.ts'
 import { maxHistoryRuns, runIdPattern } from '#core/run/file-history.ts'
 import { sliceCapabilities, type SliceFlags } from '#core/spec/capabilities.ts'
 import { maxThreads } from '#core/spec/words.ts'
+import { maxHostNics } from '#core/spec/limits.ts'
 import { maxWarnings } from './machines/contract.ts'
 import { kemText } from './trunk-kem.ts'
 
 type Infer<Schema> = DeepReadonly<z.output<Schema>>
 
-/** Maximum number of rows in a list. No VIOLIN has as many entities or vLANs, and no forwarder as many ports. */
-const maxRows = 1_024
+/** Maximum number of rows in a list. No VIOLIN has as many entities or vLANs, and no slice as many ports. */
+const maxRows = 2 * maxHostNics
 /** The latest time that a Date can have. */
 const maxTime = 8.64e15
 

@@ -185,3 +185,13 @@ test('a shared VIOLIN gets only what the operator permits to every owner', () =>
   assert.equal(refusal('ports', [ofB]), '')
   assert.match(refusal('nat', [ofA, ofB]), /fewer networks/)
 })
+
+test('a host refuses the entities whose vNICs its forwarder could not hold', () => {
+  const nics = Array.from({ length: 64 }, (_, at) => ({ name: `eth${at}`, lan: 'lan', ips: [] }))
+  const entities = Array.from({ length: 257 }, (_, at) => specEntity(`m${at}`, { driver: 'netns', nics }))
+  const refused = refusals([claimOf('a', 'x', entities)], { ...machine(65_536), vms: 5_000 })
+  assert.deepEqual(
+    [...(refused.get('a' as ViolinId) ?? [])],
+    [['m256', '16448 vNICs of one VIOLIN exceed the limit of 16384 on one host']]
+  )
+})

@@ -1,7 +1,7 @@
 /** Tests what labs expect of interfaces and wires, with both drivers and between hosts. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { apply, inside, meshOf, refused, until } from './world.ts'
+import { apply, inside, meshOf, refused, remove, show, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2', 'p3')
 after(() => lab[Symbol.asyncDispose]())
@@ -145,4 +145,25 @@ hosts:
     await home.runViolin(['nic', 'add', 'wide/b', '--lan', 'l40']),
     /41 vNICs, but the driver uml supports 40/
   )
+})
+
+test('a host carries frames of more than 1,024 vNICs and vLANs, also over a link with a delay', async () => {
+  const lans = Array.from({ length: 17 * 64 }, (_, at) => `l${at}`)
+  const nicsOf = (machine: number) =>
+    lans.slice(64 * machine, 64 * machine + 64).map((lan) => ({ lan, link: { delay: '1ms' } }))
+  const many = Array.from({ length: 17 }, (_, at) => [`m${at}`, { on: 'p1', nics: nicsOf(at) }])
+  const probe = { on: 'p2', nics: [63, 1_087].map((at) => ({ lan: `l${at}` })) }
+  const subnetOf = (at: number) => `10.${at >> 8}.${at & 255}`
+  const file = {
+    name: 'many',
+    driver: 'netns',
+    defaults: { restart: 'never' },
+    lans: Object.fromEntries(lans.map((lan, at) => [lan, { subnet: `${subnetOf(at)}.0/24` }])),
+    hosts: { ...Object.fromEntries(many), probe }
+  }
+  await apply(home, JSON.stringify(file))
+  const { entities } = await show(home, 'many')
+  for (const { ips } of ['m0', 'm16'].map((name) => entities.find((one) => one.name === name)!.nics.at(-1)!))
+    await inside(home, 'many/probe', 'ping', '-c', '1', '-w', '10', ips[0]!.replace(/\/.*/, ''))
+  await remove(home, 'many')
 })

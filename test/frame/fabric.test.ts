@@ -182,3 +182,11 @@ test('never returns a frame to its source', () => {
     })
   )
 })
+
+test('a broadcast reaches each of 5,000 ports and 2,000 downlinks', () => {
+  const fabric = new Fabric(new DropCounters())
+  for (let port = 0; port < 5_000; port++) fabric.addPort(port, high, port)
+  fabric.setActive(Array.from({ length: 2_000 }, (_, trunk) => ({ trunk, tag: 2 })))
+  assert.equal(new Set(fromPort(fabric, 0, broadcast, 0)).size, 6_999)
+  assert.deepEqual(fromPort(fabric, 0, [high, 4_999], 0), ['p4999'])
+})

@@ -49,3 +49,22 @@ test('always knows the newest MAC and all static ones', () => {
     })
   )
 })
+
+test('keeps every static MAC, however small its limit for learned ones is', () => {
+  const table = new MacTable(16)
+  const lows = Array.from({ length: 20_000 }, (_, i) => Math.imul(i, 0x2545f491) >>> 0)
+  for (const [port, low] of lows.entries()) table.setStatic(0x200, low, port)
+  assert.ok(lows.every((low, port) => table.find(0x200, low, 0) === port))
+})
+
+test('learns the MACs for which it has reserved room, and no more than its limit', () => {
+  const known = (table: MacTable, macs: number): number => {
+    const lows = Array.from({ length: macs }, (_, i) => Math.imul(i, 0x2545f491) >>> 0)
+    for (const low of lows) table.learn(0x200, low, 1, 0)
+    return lows.filter((low) => table.find(0x200, low, 0) === 1).length
+  }
+  assert.ok(known(new MacTable(), 20_000) <= 4_096)
+  const table = new MacTable()
+  table.reserve(5_000)
+  assert.equal(known(table, 5_000), 5_000)
+})

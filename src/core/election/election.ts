@@ -21,6 +21,7 @@ import { Peer } from './peer.ts'
 import { type MacOwners, type Port, PortTable } from './ports.ts'
 import type { ActiveTerm } from './active-term.ts'
 import { Rest } from './rest.ts'
+import { SlowClock } from './slow-clock.ts'
 import { ActiveRole } from './active.ts'
 import type {
   Deadline,
@@ -65,6 +66,7 @@ export class Election {
   readonly #rest: Rest
   readonly #announcements = new Map<HostKey, Announcement>()
   readonly #ports: PortTable
+  readonly #clock = new SlowClock()
   #configured = false
   #role: ForwardingRole = { kind: 'edge', uplink: null }
   /** Inputs of the current role. */
@@ -84,10 +86,12 @@ export class Election {
   get deadline(): Deadline | null {
     const { isResting, lagMs } = this.#rest
     const deadline = isResting ? null : this.#context.deadline
+    if (deadline === null) return null
     // Whole milliseconds: the sum must not be rounded to before the deadline.
-    return deadline === null || lagMs === 0
-      ? deadline
-      : { ...deadline, at: (Math.floor(deadline.at + lagMs) + 1) as Instant }
+    const at = this.#clock.toReal(
+      lagMs === 0 ? deadline.at : ((Math.floor(deadline.at + lagMs) + 1) as Instant)
+    )
+    return at === deadline.at ? deadline : { ...deadline, at }
   }
 
   /** Whether the vLAN is idle, and the election sends nothing until its next input. */
@@ -99,8 +103,10 @@ export class Election {
     return this.#view
   }
 
-  /** Processes an input and returns the effects in order. `now` must not decrease. */
-  handle(input: ElectionInput<ElectionMessage>, now: Instant): readonly ElectionEffect<ElectionMessage>[] {
+  /** Processes an input and returns the effects in order. The time must not decrease. */
+  handle(input: ElectionInput<ElectionMessage>, time: Instant): readonly ElectionEffect<ElectionMessage>[] {
+    if (input.kind === 'configure') this.#clock.setSlowdown(input.slowdown ?? 1, time)
+    const now = this.#clock.toSlow(time)
     const context = this.#context
     this.#rest.advance(now)
     if (input.kind === 'alive') return this.#recordContact(input.from)
@@ -196,7 +202,7 @@ export class Election {
     const peer = context.peers.get(input.peer)
     if (peer === undefined) return
     peer.up = input.up
-    peer.rttMs = input.rttMs ?? peer.rttMs
+    if (input.rttMs !== null) peer.rttMs = input.rttMs / this.#clock.slowdown
     if (!input.up) {
       // A session that ended regularly counts like a refusal by the kernel.
       peer.recordRefusal(context.now)

@@ -6,6 +6,7 @@
  *     term: present u8 [│ counter u32 │ host 8]        key: present u8 [│ host 8]
  */
 import type { HostKey } from '../base/ids.ts'
+import { maxHostNics } from '../spec/limits.ts'
 import type { Port, SupersededPort } from './ports.ts'
 import { maxWitnesses } from './settings.ts'
 import type { Tag, Term } from './types.ts'
@@ -17,8 +18,8 @@ import { Reader, Writer } from './bytes.ts'
  */
 export const maxPortsPerMessage = 80
 export const maxClosedPerMessage = 40
-/** Maximum messages of one port announcement. */
-export const maxParts = 32
+/** Maximum messages of one port announcement. Releases before 0.3.0 accept 32, and have at most 1,024 ports. */
+export const maxParts: number = Math.ceil(maxHostNics / maxPortsPerMessage)
 
 export interface Header {
   /** Random number, drawn when the sender starts: a new number shows that it restarted and lost its state. */

@@ -56,6 +56,8 @@ export type ElectionInput<M> =
       readonly owners?: MacOwners
       /** Whether the election stops its beats while the vLAN is idle (rest.ts). */
       readonly mayRest?: boolean
+      /** Factor for all intervals and time-outs (slow-clock.ts); absent: 1. */
+      readonly slowdown?: number
     }
   /** This host has handled a frame of the vLAN. Required only with `mayRest`. */
   | { readonly kind: 'busy' }

@@ -111,7 +111,10 @@ export function withOffer(spec: Spec, { lan, to }: Offer): Spec {
 export function withoutOffer(spec: Spec, { lan, to }: Offer): Spec {
   const { offers = [], ...rest } = spec
   const others = offers.filter((offer) => offer.lan !== lan || offer.to !== to)
-  const withoutGuests = withoutEntities(rest, ({ by, nics }) => by === to && nics.some((nic) => nic.lan === lan))
+  const withoutGuests = withoutEntities(
+    rest,
+    ({ by, nics }) => by === to && nics.some((nic) => nic.lan === lan)
+  )
   return others.length === 0 ? withoutGuests : { ...withoutGuests, offers: others }
 }
 

@@ -2,6 +2,7 @@
 import type { HostId, PublicKey, ViolinId } from '../base/ids.ts'
 import { driverTraits } from '../spec/drivers.ts'
 import { type ImageRef, kernelImageName, tinyImage } from '../spec/image.ts'
+import { maxHostNics } from '../spec/limits.ts'
 import type { Jetway, SpecEntity } from '../spec/spec.ts'
 
 /**
@@ -85,7 +86,9 @@ export interface Owners extends Owner {
 /** The entities that a VIOLIN asks this host to run. */
 export interface ResourceClaim extends Owners {
   readonly violin: ViolinId
-  readonly entities: readonly (EntitySize & Pick<SpecEntity, 'name' | 'jetway'>)[]
+  readonly entities: readonly (EntitySize &
+    Pick<SpecEntity, 'name' | 'jetway'> &
+    Partial<Pick<SpecEntity, 'nics'>>)[]
   /** Whether the entities already run here; absent: they do not. */
   readonly running?: boolean
 }
@@ -203,7 +206,7 @@ export function refusals(
   claims: readonly ResourceClaim[],
   limits: Limits
 ): ReadonlyMap<ViolinId, ReadonlyMap<string, string>> {
-  const used: UsedCapacity = { vms: 0, memoryMiB: 0, byOwner: new Map() }
+  const used: UsedCapacity = { vms: 0, memoryMiB: 0, byOwner: new Map(), nicsByViolin: new Map() }
   const refused = new Map<ViolinId, Map<string, string>>()
   const inOrder = claims.toSorted(
     (a, b) => Number(b.running === true) - Number(a.running === true) || (a.violin < b.violin ? -1 : 1)
@@ -213,8 +216,7 @@ export function refusals(
     const reasons = refused.get(claim.violin) ?? new Map<string, string>()
     for (const entity of claim.entities) {
       const jetwayReason = entity.jetway === undefined ? null : jetwayRefusal(claim, entity.jetway, limits)
-      const reason =
-        ownerReason ?? jetwayReason ?? reserveCapacity(used, claim.ownerHost, memoryOf(entity), limits)
+      const reason = ownerReason ?? jetwayReason ?? reserveCapacity(used, claim, entity, limits)
       if (reason !== null) reasons.set(entity.name, reason)
     }
     if (reasons.size > 0) refused.set(claim.violin, reasons)
@@ -226,10 +228,18 @@ interface UsedCapacity {
   vms: number
   memoryMiB: number
   readonly byOwner: Map<HostId, number>
+  readonly nicsByViolin: Map<ViolinId, number>
 }
 
 /** Adds an entity to the totals if it fits. Otherwise returns the reason; null: it fits. */
-function reserveCapacity(used: UsedCapacity, owner: HostId, sizeMiB: number, limits: Limits): string | null {
+function reserveCapacity(
+  used: UsedCapacity,
+  { violin, ownerHost: owner }: ResourceClaim,
+  entity: ResourceClaim['entities'][number],
+  limits: Limits
+): string | null {
+  const sizeMiB = memoryOf(entity)
+  const nics = (used.nicsByViolin.get(violin) ?? 0) + (entity.nics?.length ?? 0)
   const vms = used.vms + 1
   const memoryMiB = used.memoryMiB + sizeMiB
   const ownerMiB = (used.byOwner.get(owner) ?? 0) + sizeMiB
@@ -238,6 +248,8 @@ function reserveCapacity(used: UsedCapacity, owner: HostId, sizeMiB: number, lim
     return `${ownerMiB} MiB for one owner exceed the limit of ${limits.ownerMemoryMiB} on this host`
   if (memoryMiB > limits.memoryMiB)
     return `${memoryMiB} MiB for all owners exceed the limit of ${limits.memoryMiB} on this host`
+  if (nics > maxHostNics) return `${nics} vNICs of one VIOLIN exceed the limit of ${maxHostNics} on one host`
+  used.nicsByViolin.set(violin, nics)
   used.vms = vms
   used.memoryMiB = memoryMiB
   used.byOwner.set(owner, ownerMiB)

@@ -57,7 +57,13 @@ export function entryOf(spec: Spec | null, host: HostId): SpecEntity | undefined
   if (spec === null) return undefined
   const { entities } = spec
   const byHost =
-    entries.get(entities) ?? new Map(entities.filter(isAttached).toReversed().map((entity) => [entity.hosts[0], entity]))
+    entries.get(entities) ??
+    new Map(
+      entities
+        .filter(isAttached)
+        .toReversed()
+        .map((entity) => [entity.hosts[0], entity])
+    )
   entries.set(entities, byHost)
   return byHost.get(host)
 }

@@ -171,7 +171,10 @@ const specsWithoutMembers = new WeakMap<Spec, Spec>()
 
 /** Returns what the entity of a new member depends on, once its addresses are known to be free. */
 function withoutMembers(signed: Spec): Spec {
-  const spec = specsWithoutMembers.get(signed) ?? { ...signed, entities: signed.entities.filter((one) => !isAttached(one)) }
+  const spec = specsWithoutMembers.get(signed) ?? {
+    ...signed,
+    entities: signed.entities.filter((one) => !isAttached(one))
+  }
   specsWithoutMembers.set(signed, spec)
   return spec
 }

@@ -90,7 +90,10 @@ export function expandedBytes({ patches }: Delta): number {
 }
 
 /** Returns the bytes of the record; null: the set lacks the base. Throws {@link MalformedDataError}. */
-export function rebuildRecord(set: RecordSet, { kind, author, violin, base, patches }: Delta): Uint8Array | null {
+export function rebuildRecord(
+  set: RecordSet,
+  { kind, author, violin, base, patches }: Delta
+): Uint8Array | null {
   const former = set.get(kind, author, violin)
   if (former?.hash.startsWith(base) !== true) return null
   const bytes = patches.reduce(applyPatch, former.bytes)

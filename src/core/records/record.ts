@@ -240,7 +240,8 @@ export function packedIfLarge(draft: ViolinDraft, author: PublicKey, crypto: Cry
   const packedAs = (packed: Packing): ViolinDraft => ({ ...draft, body: { ...draft.body, packed } })
   const fits = (one: ViolinDraft): boolean =>
     encodeCbor([...fieldsOf(one, author, crypto), new Uint8Array(signatureBytes)]).length <= maxRecordBytes
-  if (spec.lans.length > formerLimits.lans || spec.entities.length > formerLimits.entities) return packedAs('large')
+  if (spec.lans.length > formerLimits.lans || spec.entities.length > formerLimits.entities)
+    return packedAs('large')
   const wire = specToWire(spec) as { readonly hosts: readonly unknown[] }
   if (wire.hosts.length > formerLimits.hosts) return packedAs('large')
   if (fits(draft)) return draft
@@ -301,7 +302,11 @@ function kindNumberIn(bytes: Uint8Array): number {
 export function isSignedBy(bytes: Uint8Array, author: PublicKey, root: PublicKey, crypto: Crypto): boolean {
   // The signed list has nine fields (0x89). The tenth is the signature, with a head of two bytes.
   const fields = [Uint8Array.of(0x89), bytes.subarray(1, -signatureBytes - 2)]
-  return crypto.verify(author, signedBytes(root, kindNumberIn(bytes), ...fields), bytes.subarray(-signatureBytes))
+  return crypto.verify(
+    author,
+    signedBytes(root, kindNumberIn(bytes), ...fields),
+    bytes.subarray(-signatureBytes)
+  )
 }
 
 type KnownRecord = Exclude<SignedRecord, UnknownRecord>

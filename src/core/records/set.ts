@@ -11,7 +11,19 @@ import type { Crypto, PublicKey, ViolinId, WallTime } from '../base/ids.ts'
 import type { RecordKind } from './format/bodies.ts'
 import { RecordHistory } from './delta.ts'
 import { Quota } from './quota.ts'
-import { type HandoverRecord, type InvalidRecord, type RecordName, type RevocationRecord, type Scope, type SignedRecord, type ViolinRecord, isInvalidRecord, maxRecordKinds, verifyRecord, maxRecordBytes } from './record.ts'
+import {
+  type HandoverRecord,
+  type InvalidRecord,
+  type RecordName,
+  type RevocationRecord,
+  type Scope,
+  type SignedRecord,
+  type ViolinRecord,
+  isInvalidRecord,
+  maxRecordKinds,
+  verifyRecord,
+  maxRecordBytes
+} from './record.ts'
 import { Revocations, isRevoking } from './revocation/revocations.ts'
 import { SlotClaims } from './slots.ts'
 import { type ShareNode, type Tree, expiringBy, find, insert, recordsOf, remove, subtree } from './tree.ts'
@@ -128,7 +140,11 @@ export class RecordSet {
    * Checks the bytes of a record and stores it if it is new and `isWanted` (default: every valid one). Never throws for
    * hostile bytes. A record that `signRecord` returned is not checked again.
    */
-  merge(bytes: Uint8Array | SignedRecord, now: WallTime, isWanted?: (record: SignedRecord) => boolean): MergeResult {
+  merge(
+    bytes: Uint8Array | SignedRecord,
+    now: WallTime,
+    isWanted?: (record: SignedRecord) => boolean
+  ): MergeResult {
     const result = this.#merge(bytes, now, isWanted)
     if (result.verdict !== 'accepted' || !isRevoking(result.record)) return result
     return { ...result, removed: [...result.removed, ...this.#removeRevoked()] }
@@ -148,7 +164,11 @@ export class RecordSet {
     return { results, revoked: this.#revocations === before ? [] : this.#removeRevoked() }
   }
 
-  #merge(bytes: Uint8Array | SignedRecord, now: WallTime, isWanted?: (record: SignedRecord) => boolean): MergeResult {
+  #merge(
+    bytes: Uint8Array | SignedRecord,
+    now: WallTime,
+    isWanted?: (record: SignedRecord) => boolean
+  ): MergeResult {
     const record = bytes instanceof Uint8Array ? this.#open(bytes) : bytes
     if (isInvalidRecord(record)) return { verdict: 'rejected', reason: record.reason, record: null }
     const formerRecord = find(this.tree(domainOf(record)), treeKeyOf(record), treeKeyOf)

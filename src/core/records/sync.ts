@@ -12,7 +12,16 @@
  * Format 3 adds large records and deltas. A first request has format 2, which all releases read, and offers format 3 in a
  * field that older ones ignore. So a host that was rolled back gets no large record, whatever its host record still says.
  */
-import { type Delta, deltaToWire, expandedBytes, mayHaveDelta, minDeltaBytes, readDelta, rebuildRecord, type RecordHistory } from './delta.ts'
+import {
+  type Delta,
+  deltaToWire,
+  expandedBytes,
+  mayHaveDelta,
+  minDeltaBytes,
+  readDelta,
+  rebuildRecord,
+  type RecordHistory
+} from './delta.ts'
 import { hex, unhex } from '../base/derive.ts'
 import { ViolinError } from '../base/errors.ts'
 import type { WallTime } from '../base/ids.ts'
@@ -61,16 +70,17 @@ export const maxSyncRounds = 256
 type IdBytes = typeof shortBytes | typeof longBytes
 
 /** A statement about the records whose key begins with `prefix`. */
-type Item = { readonly domain: Domain; readonly prefix: string } & (
+type Item = { readonly domain: Domain; readonly prefix: string } &
   /** `offers`: the highest format of the sender. */
-  | { readonly kind: 'range'; readonly fingerprint: string; readonly offers?: number }
-  /** Fingerprints of the 16 parts, by the next digit. */
-  | { readonly kind: 'parts'; readonly fingerprints: readonly string[] }
-  /** All records of the range: beginnings of their hashes, hex. `have` answers a `list`, and asks for deltas. */
-  | { readonly kind: 'list' | 'have'; readonly idBytes: IdBytes; readonly ids: readonly string[] }
-  /** Records that the other side should send. */
-  | { readonly kind: 'want'; readonly idBytes: IdBytes; readonly ids: readonly string[] }
-)
+  (
+    | { readonly kind: 'range'; readonly fingerprint: string; readonly offers?: number }
+    /** Fingerprints of the 16 parts, by the next digit. */
+    | { readonly kind: 'parts'; readonly fingerprints: readonly string[] }
+    /** All records of the range: beginnings of their hashes, hex. `have` answers a `list`, and asks for deltas. */
+    | { readonly kind: 'list' | 'have'; readonly idBytes: IdBytes; readonly ids: readonly string[] }
+    /** Records that the other side should send. */
+    | { readonly kind: 'want'; readonly idBytes: IdBytes; readonly ids: readonly string[] }
+  )
 
 type Listing = Extract<Item, { kind: 'list' | 'have' }>
 
@@ -340,7 +350,13 @@ class Reply implements Message {
     } else this.#list(domain, prefix, tree, shortBytes)
   }
 
-  #list(domain: Domain, prefix: string, tree: Tree | null, idBytes: IdBytes, kind: Listing['kind'] = 'list'): void {
+  #list(
+    domain: Domain,
+    prefix: string,
+    tree: Tree | null,
+    idBytes: IdBytes,
+    kind: Listing['kind'] = 'list'
+  ): void {
     const ids = Array.from(this.#digest.visibleRecords(tree), ({ hash }) => hash.slice(0, 2 * idBytes))
     this.#addItem({ kind, domain, prefix, idBytes, ids })
   }
@@ -448,7 +464,12 @@ function decodeMessage(bytes: Uint8Array): Message {
     const wire = readList(decodeCbor(bytes, maxSyncBytes), 'message', 4, 5)
     const format = wire.length === 5 ? syncFormat : formerFormat
     readInteger(wire[0], 'format', format, format)
-    const deltas = readList(format === syncFormat ? wire[4] : [], 'deltas', 0, recordsPage / minDeltaBytes).map(readDelta)
+    const deltas = readList(
+      format === syncFormat ? wire[4] : [],
+      'deltas',
+      0,
+      recordsPage / minDeltaBytes
+    ).map(readDelta)
     if (deltas.reduce((sum, delta) => sum + expandedBytes(delta), 0) > maxLargeRecordBytes)
       throw new MalformedDataError(`the results of its deltas exceed ${maxLargeRecordBytes} bytes`)
     return {

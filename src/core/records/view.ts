@@ -107,7 +107,10 @@ export function viewRecords(set: RecordSet, now: WallTime): MeshView {
 }
 
 /** The last view of each private network, by the spec of its owners. It stays valid when `runs` records change. */
-const networks = new WeakMap<Spec, { readonly revoked: MeshView['revoked']; readonly from: ViolinView; readonly view: ViolinView }>()
+const networks = new WeakMap<
+  Spec,
+  { readonly revoked: MeshView['revoked']; readonly from: ViolinView; readonly view: ViolinView }
+>()
 
 function withNetwork(violin: ViolinView, revoked: MeshView['revoked'], crypto: Crypto): ViolinView {
   const { spec, entries } = violin
@@ -390,7 +393,11 @@ export function hostsNamedIn(spec: Spec): ReadonlySet<HostId> {
   if (cached !== undefined) return cached
   const offered = (spec.offers ?? []).map(({ to }) => to)
   const keeping = spec.entities.flatMap(({ keptOn }) => keptOn ?? [])
-  const hosts = new Set([...[...spec.lans, ...spec.entities].flatMap((part) => part.hosts), ...offered, ...keeping])
+  const hosts = new Set([
+    ...[...spec.lans, ...spec.entities].flatMap((part) => part.hosts),
+    ...offered,
+    ...keeping
+  ])
   namedHosts.set(spec, hosts)
   return hosts
 }

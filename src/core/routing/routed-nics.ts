@@ -56,9 +56,13 @@ export function routedNicsOf(
       ...addresses(nic),
       name: nic.name,
       mayHaveUnknownRouters: others.some(hasUnknownRouting),
-      neighbours: others.filter(speaks).flatMap((entity) =>
-        entity.nics.filter(({ lan }) => lan === nic.lan).map((otherNic) => ({ entity, ...addresses(otherNic) }))
-      )
+      neighbours: others
+        .filter(speaks)
+        .flatMap((entity) =>
+          entity.nics
+            .filter(({ lan }) => lan === nic.lan)
+            .map((otherNic) => ({ entity, ...addresses(otherNic) }))
+        )
     }
   })
 }

@@ -33,7 +33,8 @@ export function planChanges(
   runnerOf: (entity: SpecEntity) => HostId | null = ({ hosts }) => hosts[0] ?? null
 ): Change[] {
   const changes = violinChanges(before, after)
-  for (const lan of after.lans) changes.push(lanChange(findByName(before?.lans ?? [], lan.name), lan, placement))
+  for (const lan of after.lans)
+    changes.push(lanChange(findByName(before?.lans ?? [], lan.name), lan, placement))
   const formerEntities = new Map(before?.entities.map((entity) => [entity.name, entity]))
   for (const entity of after.entities) {
     const former = formerEntities.get(entity.name)

@@ -10,6 +10,7 @@ import type { HostId, ViolinId } from '../base/ids.ts'
 import type { MacOf } from '../routing/dnsmasq.ts'
 import { servicesOf } from '../routing/services.ts'
 import { isDeepEqual } from '../spec/equality.ts'
+import { slowdownOf } from '../election/slow-clock.ts'
 import { mayRest } from '../records/quiet.ts'
 import { hostsNamedIn } from '../records/view.ts'
 import { fullMeshHosts } from '../layout/limits.ts'
@@ -51,6 +52,7 @@ export interface LocalPart {
   /** As in {@link Spec}. */
   readonly threads?: number
   readonly mayRest?: true
+  readonly slowdown?: number
   /** The host's operator forbids relaying frames between other hosts; absent: it is permitted. */
   readonly relays?: false
 }
@@ -109,6 +111,7 @@ export function localPart(
   const membersOf = new Map(spec.lans.map((lan) => [lan.name, lanMembers(spec, lan.name)]))
   const lans = spec.lans.filter(({ name }) => membersOf.get(name)?.includes(self))
   if (entities.length === 0 && lans.length === 0) return null
+  const slowdown = slowdownOf([...membersOf.values()])
   const peers = new Set<HostId>()
   for (const lan of lans)
     for (const peer of trunkPeers(self, lan.hosts, membersOf.get(lan.name) ?? [])) peers.add(peer)
@@ -125,7 +128,8 @@ export function localPart(
     names: namesOf(spec),
     peers: [...peers].toSorted(),
     ...(spec.threads === undefined ? {} : { threads: spec.threads }),
-    ...(mayRest(spec) ? { mayRest: true } : {})
+    ...(mayRest(spec) ? { mayRest: true } : {}),
+    ...(slowdown === 1 ? {} : { slowdown })
   }
 }
 

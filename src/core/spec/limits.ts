@@ -24,6 +24,9 @@ export const specLimits = {
   memoryMiB: 1_048_576
 } as const
 
+/** vNICs of one VIOLIN that run on one host. */
+export const maxHostNics = 16_384
+
 /** The lower limits of hosts without the capability `largeRecords`. */
 export const formerLimits = { lans: 1_024, entities: 4_096, hosts: 1_000 } as const
 

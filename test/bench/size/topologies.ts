@@ -22,7 +22,12 @@ export function machinesOnLans(count: number, lanSize: number): SizedTopology {
     routers: { r: { nics: sizes.map((_, i) => ({ lan: `lan${i}` })) } }
   }
   const pings = sizes.map((size, i) => ['m0-1', `m${i}-${size}`] as const)
-  return { name: 'machines', files: { 'machines.violin.yaml': JSON.stringify(topology) }, entities: count, pings }
+  return {
+    name: 'machines',
+    files: { 'machines.violin.yaml': JSON.stringify(topology) },
+    entities: count,
+    pings
+  }
 }
 
 /** Returns routers with an AS each. Cables connect them to a ring, with a chord from every second router. */
@@ -54,7 +59,9 @@ export function bgpRouters(count: number): SizedTopology {
   const topology = {
     name: 'routers',
     driver: 'netns',
-    lans: Object.fromEntries(cables.map((_, i) => [`c${i}`, { subnet: `${address(i, -1)}/30`, cable: true }])),
+    lans: Object.fromEntries(
+      cables.map((_, i) => [`c${i}`, { subnet: `${address(i, -1)}/30`, cable: true }])
+    ),
     routers: Object.fromEntries(upTo(count).map((i) => [`r${i}`, { frr: `r${i}.conf`, nics: nicsOf(i) }]))
   }
   const files = Object.fromEntries(upTo(count).map((i) => [`r${i}.conf`, configuration(i)]))

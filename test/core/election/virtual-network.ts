@@ -33,6 +33,8 @@ export interface NetworkOptions {
   readonly owners?: MacOwners
   /** Hosts that start at once; default: all. */
   readonly started?: readonly number[]
+  /** The slowdown of each host's election; default: none. */
+  readonly slowdowns?: readonly number[]
 }
 
 export interface Frame {
@@ -58,6 +60,8 @@ export class VirtualHost {
   /** Peers that its trunks reach. */
   readonly paths: Set<HostKey> = new Set()
   instance = 0
+  /** Takes effect with the next configuration. */
+  slowdown = 1
   /** Offset of this host's clock: a random start, minus the time it was stalled. */
   clockMs: number
   stalledUntil = 0
@@ -98,6 +102,7 @@ export class Network {
     this.#state = options.seed >>> 0
     for (let index = 0; index < options.hosts; index++) {
       this.hosts.push(new VirtualHost(index, 1_000 + this.random() * 100_000))
+      this.host(index).slowdown = options.slowdowns?.[index] ?? 1
     }
     const indices = options.candidates ?? this.hosts.map((host) => host.index)
     this.#candidates = indices.map((index) => this.host(index).key)
@@ -151,7 +156,14 @@ export class Network {
   /** Sets which hosts may announce each MAC, as known to one host. */
   setOwners(index: number, owners: MacOwners): void {
     const members = this.hosts.map((other) => other.key)
-    this.#feed(this.host(index), { kind: 'configure', candidates: this.#candidates, members, owners })
+    const { slowdown } = this.host(index)
+    this.#feed(this.host(index), {
+      kind: 'configure',
+      candidates: this.#candidates,
+      members,
+      owners,
+      slowdown
+    })
   }
 
   /** Replaces the ports of a host. */

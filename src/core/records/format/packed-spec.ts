@@ -48,7 +48,8 @@ export function unpackSpec(value: unknown, packing: Packing = true): unknown {
 /** Returns whether a record that is not large may have this encoded specification. */
 export function fitsSmallRecord(wire: unknown): boolean {
   const { lans, entities } = wire as Lists
-  const bytesOf = (items: readonly Item[]): number => items.reduce((sum, one) => sum + encodeCbor(one).length, 0)
+  const bytesOf = (items: readonly Item[]): number =>
+    items.reduce((sum, one) => sum + encodeCbor(one).length, 0)
   return Math.max(bytesOf(lans), bytesOf(entities)) <= maxSmallUnpackedBytes
 }
 
@@ -136,7 +137,10 @@ function isSame(a: unknown, b: unknown): boolean {
     return a.length === b.length && a.every((one, index) => isSame(one, b[index]))
   if (!isItem(a) || !isItem(b)) return false
   const keys = Object.keys(a)
-  return keys.length === Object.keys(b).length && keys.every((key) => Object.hasOwn(b, key) && isSame(a[key], b[key]))
+  return (
+    keys.length === Object.keys(b).length &&
+    keys.every((key) => Object.hasOwn(b, key) && isSame(a[key], b[key]))
+  )
 }
 
 function isItem(value: unknown): value is Item {

@@ -8,7 +8,10 @@ export type Patch = readonly (Uint8Array | readonly [offset: number, length: num
 const blockBytes = 24
 const hashFactor = 0x0100_0193
 /** Weight of the byte that leaves the rolling hash. */
-const leavingFactor = Array.from({ length: blockBytes }).reduce<number>((one) => Math.imul(one, hashFactor), 1)
+const leavingFactor = Array.from({ length: blockBytes }).reduce<number>(
+  (one) => Math.imul(one, hashFactor),
+  1
+)
 
 /** Returns the patch that turns `base` into `target`. */
 export function createPatch(base: Uint8Array, target: Uint8Array): Patch {

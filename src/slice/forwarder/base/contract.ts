@@ -83,6 +83,7 @@ export type Command =
       readonly isCable?: boolean
       /** Whether its hosts stop their beats while it is idle (core/election/rest.ts). */
       readonly mayRest?: boolean
+      readonly slowdown?: number
       /** The forwarding threads that send its frames, its own first; absent: only its own. */
       readonly threads?: readonly number[]
     }

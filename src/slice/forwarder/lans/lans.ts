@@ -18,10 +18,7 @@ import type { Shortcuts } from '#core/shortcuts/shortcuts.ts'
 import { createShortcuts } from './shortcuts.ts'
 import type { SiteLink } from './replication.ts'
 import type { Trunk } from '../trunks/trunk.ts'
-import type { Trunks } from '../trunks/trunks.ts'
-
-/** Maximum number of vLANs of one worker. */
-export const maxLans = 1024
+import { aliveIntervalMs, type Trunks } from '../trunks/trunks.ts'
 
 /** The election of one vLAN. */
 export interface Elector {
@@ -71,6 +68,8 @@ export interface Lan {
   switches: boolean
   /** From this time on, the election must learn of the next frame; Infinity: the vLAN never rests. */
   reportBusyAt: number
+  /** The earlier deadline of its election and its shortcuts. */
+  dueAt: number
 }
 
 export class Lans {
@@ -86,6 +85,10 @@ export class Lans {
   #deadlineMs = -Infinity
   /** Computed with the deadline. */
   #allRest = false
+  #earliest: Lan | null = null
+  /** All vLANs of a VIOLIN have the same one. */
+  #slowdown = 1
+  readonly #aliveAt = new Map<HostKey, Instant>()
 
   constructor(
     self: HostKey,
@@ -123,7 +126,15 @@ export class Lans {
 
   /** Changes the configuration of a vLAN. Creates the vLAN if it does not exist. */
   configure(command: Extract<Command, { kind: 'lan' }>): void {
-    const { lan: key, candidates, members, usesFec = false, mayRest = false, threads = [] } = command
+    const {
+      lan: key,
+      candidates,
+      members,
+      usesFec = false,
+      mayRest = false,
+      slowdown = 1,
+      threads = []
+    } = command
     const owners = command.owners === undefined ? null : new Map(command.owners)
     let lan = this.#byKey.get(key)
     const known = lan !== undefined
@@ -132,14 +143,17 @@ export class Lans {
     lan.hosts = new Set([...candidates, ...members])
     lan.candidates = new Set(candidates)
     lan.owners = owners
+    const usedFec = lan.usesFec
     lan.usesFec = usesFec
     lan.threads = threads
+    this.#slowdown = slowdown
+    lan.fabric.setSize(owners?.size ?? 0)
     lan.fabric.isHub = command.isHub === true
     lan.reportBusyAt = mayRest ? this.now : Infinity
-    this.#updateRepairs(new Set([...before, ...lan.hosts]))
+    if (usedFec || usesFec) this.#updateRepairs(new Set([...before, ...lan.hosts]))
     // Of two hosts, one is the vSwitch.
     this.#permitShortcuts(lan, command.hasShortcuts === true && lan.hosts.size > 2)
-    this.#feed(lan, { kind: 'configure', candidates, members, owners, mayRest })
+    this.#feed(lan, { kind: 'configure', candidates, members, owners, mayRest, slowdown })
     for (const peer of lan.hosts) {
       if (peer === this.#self || (known && before.has(peer))) continue
       const trunk = this.#trunks.toPeer(peer)
@@ -153,8 +167,9 @@ export class Lans {
     this.#permitShortcuts(lan, false)
     this.#feed(lan, { kind: 'leave' })
     this.#byKey.delete(key)
+    this.#deadlineMs = -Infinity
     for (const peer of lan.hosts) if (peer !== this.#self) this.#trunks.toPeer(peer).tags.forget(key)
-    this.#updateRepairs(lan.hosts)
+    if (lan.usesFec) this.#updateRepairs(lan.hosts)
   }
 
   /** Removes all vLANs. */
@@ -188,8 +203,7 @@ export class Lans {
     if (type === controlType.shortcut) {
       const message = decodeShortcutMessage(body)
       if (message !== null) lan.shortcuts.receive(peer, message, this.now)
-      this.#deadlineMs = -Infinity
-      return
+      return this.#updateDeadline(lan)
     }
     const message = this.#elections.decode(body)
     if (message !== null) this.#feed(lan, { kind: 'message', from: peer, message })
@@ -202,6 +216,9 @@ export class Lans {
   }
 
   peerAlive(peer: HostKey): void {
+    const isRecent = this.now - (this.#aliveAt.get(peer) ?? -Infinity) < aliveIntervalMs * this.#slowdown
+    if (this.#slowdown > 1 && isRecent) return
+    this.#aliveAt.set(peer, this.now)
     for (const lan of this.#byKey.values()) {
       if (lan.hosts.has(peer)) this.#feed(lan, { kind: 'alive', from: peer })
     }
@@ -239,7 +256,7 @@ export class Lans {
       let deadline = Infinity
       this.#allRest = this.#byKey.size > 0
       for (const lan of this.#byKey.values()) {
-        deadline = Math.min(deadline, lan.election.deadline?.at ?? Infinity, lan.shortcuts.deadline)
+        if (lan.dueAt < deadline) [deadline, this.#earliest] = [lan.dueAt, lan]
         this.#allRest &&= lan.election.isResting === true
       }
       this.#deadlineMs = deadline
@@ -253,18 +270,28 @@ export class Lans {
     this.#trunks.setResting(this.#allRest)
     if (!isDue) return
     for (const lan of this.#byKey.values()) {
+      if (lan.dueAt > this.now) continue
       const deadline = lan.election.deadline
       if (deadline !== null && deadline.at <= this.now) this.#feed(lan, { kind: 'tick' })
       if (lan.shortcuts.deadline <= this.now) lan.shortcuts.tick(this.now)
+      this.#updateDeadline(lan)
     }
-    this.#deadlineMs = -Infinity
   }
 
-  #permitShortcuts({ fabric, shortcuts, hosts }: Lan, isPermitted: boolean): void {
+  /** Call it after each input of a vLAN. Most inputs spare the search of all vLANs. */
+  #updateDeadline(lan: Lan): void {
+    lan.dueAt = Math.min(lan.election.deadline?.at ?? Infinity, lan.shortcuts.deadline)
+    const concernsRest = this.#allRest || lan.election.isResting === true
+    if (lan === this.#earliest || concernsRest) this.#deadlineMs = -Infinity
+    else if (lan.dueAt < this.#deadlineMs) [this.#deadlineMs, this.#earliest] = [lan.dueAt, lan]
+  }
+
+  #permitShortcuts(lan: Lan, isPermitted: boolean): void {
+    const { fabric, shortcuts, hosts } = lan
     shortcuts.setMembers(isPermitted ? hosts : new Set())
     const onDetour = (mac: string): void => {
       shortcuts.noteDetour(mac as Mac, this.now)
-      this.#deadlineMs = -Infinity
+      this.#updateDeadline(lan)
     }
     fabric.shortcuts.onDetour = isPermitted ? onDetour : null
   }
@@ -279,7 +306,6 @@ export class Lans {
   }
 
   #make(key: LanKey): Lan {
-    if (this.#byKey.size === maxLans) throw new RangeError(`more than ${maxLans} vLANs`)
     const tags: Tags = {
       allocate: (peer) => this.#trunks.toPeer(peer).tags.allocate(),
       release: (peer, tag) => this.#trunks.toPeer(peer).tags.release(tag)
@@ -310,7 +336,8 @@ export class Lans {
       fdb: new Map(),
       ports: new Map(),
       switches: false,
-      reportBusyAt: Infinity
+      reportBusyAt: Infinity,
+      dueAt: Infinity
     }
     this.#byKey.set(key, lan)
     return lan
@@ -326,8 +353,8 @@ export class Lans {
   }
 
   #feed(lan: Lan, input: ElectionInput<ElectionMessage>): void {
-    this.#deadlineMs = -Infinity
     for (const effect of lan.election.handle(input, this.now)) this.#apply(lan, effect)
+    this.#updateDeadline(lan)
   }
 
   #apply(lan: Lan, effect: ElectionEffect<ElectionMessage>): void {

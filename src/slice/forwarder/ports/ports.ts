@@ -16,14 +16,16 @@ import {
   offloadHeaderBytes
 } from '#frame/offload.ts'
 import type { LanKey, Mac } from '#core/base/ids.ts'
+import { maxHostNics } from '#core/spec/limits.ts'
 import type { PortCaptures } from './captures.ts'
 import type { Command, PortImpairment, PortReport, PortSource } from '../base/contract.ts'
 import { delayedFrames, type Buffers, portBatch } from '../base/buffers.ts'
 import { type Port, type PortEvents, type DescriptorWatcher } from '../base/port.ts'
 import { WakeModeration } from './wake-moderation.ts'
 
-/** Maximum number of ports of one worker. */
-export const maxPorts = 1024
+/** A delayed frame names its port by an index of this many bits. Machines that still stop have ports beyond the limit. */
+const indexBits = Math.log2(maxHostNics) + 1
+const maxPorts = 2 ** indexBits
 
 /**
  * Interval of the calls of `receive` for polled ports. At 8 Gbit/s a machine sends 500 KB in this time, half of what its
@@ -190,7 +192,7 @@ export class MachinePorts {
     if (entry === undefined) return null
     this.#byId.delete(id)
     this.#entries[entry.index] = null
-    this.#generation[entry.index] = ((this.#generation[entry.index] as number) + 1) & 0x7ffff
+    this.#generation[entry.index] = ((this.#generation[entry.index] as number) + 1) % 2 ** (30 - indexBits)
     entry.port?.close()
     entry.port = null
     return entry
@@ -227,7 +229,7 @@ export class MachinePorts {
       if (slot < 0) return
       const target = frames.target(slot)
       const entry = this.#entries[(target >>> 1) & (maxPorts - 1)] ?? null
-      if (entry === null || this.#generation[entry.index] !== target >>> 11) {
+      if (entry === null || this.#generation[entry.index] !== target >>> (indexBits + 1)) {
         this.#buffers.drops.add(dropReason['port-closed'])
       } else {
         const at = frames.offset(slot)
@@ -398,9 +400,9 @@ export class MachinePorts {
     this.#readable.push(entry)
   }
 
-  /** Packs generation (from bit 11), index (from bit 1) and direction (1: to the machine) into a number. */
+  /** Packs generation, index and direction (1: to the machine) into a number. */
   #target(entry: PortEntry, direction: 0 | 1): number {
-    return ((this.#generation[entry.index] as number) << 11) | (entry.index << 1) | direction
+    return ((this.#generation[entry.index] as number) << (indexBits + 1)) | (entry.index << 1) | direction
   }
 
   #freeIndex(): number {
