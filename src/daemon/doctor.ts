@@ -1,6 +1,12 @@
 /** Checks whether this machine can run VIOLINs, by trying it. Temporary changes to the machine are undone at the end. */
 import type { Check } from '#api/tasks.ts'
-import { checkClock, checkDoors, checkOptionalFeatures, checkPrograms } from './checks/features.ts'
+import {
+  checkClock,
+  checkDoors,
+  checkKernel,
+  checkOptionalFeatures,
+  checkPrograms
+} from './checks/features.ts'
 import { checkFolder } from './checks/folder.ts'
 import { runTrial } from './checks/trial.ts'
 import { findMissingDrivers } from './peers/drivers.ts'
@@ -19,5 +25,9 @@ export async function doctor(dir: string): Promise<Check[]> {
   const trial = await runTrial({ dir, missing, limits: settings?.groupLimits(1) ?? null, signal })
   signal.throwIfAborted()
   const doors = await checkDoors(missing.get('tap'), (settings?.limits.jetways.length ?? 0) > 0)
-  return [...checks, checkClock(), ...checkPrograms(), ...trial, ...doors, ...(await checkOptionalFeatures())]
+  const optional = [
+    ...(missing.has('netns') ? [] : [await checkKernel()]),
+    ...(await checkOptionalFeatures())
+  ]
+  return [...checks, checkClock(), ...checkPrograms(), ...trial, ...doors, ...optional]
 }

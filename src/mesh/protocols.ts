@@ -20,6 +20,7 @@ export interface Protocols {
   load: 'the load of a host, and its free memory for an owner'
   'round-trips': 'the round trips from a host to others, measured now'
   refusals: 'which entities a host would refuse'
+  'kernel-gaps': 'the features that the kernels of a host lack'
   'owner-check': 'whether a host would refuse a VIOLIN with a further owner'
   handoff: 'moves a vSwitch'
   // Trunks

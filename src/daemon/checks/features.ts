@@ -3,9 +3,11 @@ import { existsSync } from 'node:fs'
 import { errorData } from '#core/base/errors.ts'
 import { attachedRules } from '#core/doors/jetway-rules.ts'
 import { describeGap, type DriverGap } from '#core/spec/driver-gaps.ts'
+import { kernelFeatures } from '#core/spec/kernel-features.ts'
 import { findProgram, installRemedy } from '#process/programs.ts'
 import { testNat } from '../doors/nat.ts'
 import { OwnedTable } from '../doors/tools.ts'
+import { probeKernel } from '../peers/kernel-probe.ts'
 import { criuProblem } from '../slices/frozen-machine.ts'
 import { failed, limited, passed } from './check.ts'
 import type { Check } from '#api/tasks.ts'
@@ -43,6 +45,19 @@ export async function checkOptionalFeatures(): Promise<readonly Check[]> {
     await movingMemory(),
     imageBuilder()
   ]
+}
+
+/** Never fails: virtual machines have a kernel of their own. */
+export async function checkKernel(): Promise<Check> {
+  const name = 'kernel features'
+  try {
+    const missing = (await probeKernel()).map((feature) => kernelFeatures[feature]?.label)
+    if (missing.length === 0)
+      return passed(name, 'netns machines can use VLANs, VRFs, bonds, tunnels, MPLS and netem')
+    return limited(name, `netns machines lack ${missing.join(', ')} (docs/guides/kernel.md)`)
+  } catch (error: unknown) {
+    return limited(name, `not tested: ${errorData(error).message}`)
+  }
 }
 
 export function checkClock(): Check {

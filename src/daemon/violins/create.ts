@@ -14,6 +14,7 @@ import type { Handoffs } from '../runtime/handoff.ts'
 import { ViolinEditor } from './editor.ts'
 import { EntityChanges } from './entity-changes.ts'
 import { Jetways } from './jetways.ts'
+import { KernelChecks } from './kernel-checks.ts'
 import { Moves } from './moves.ts'
 import { OrderedStarts } from './ordered-starts.ts'
 import { SharedCopies } from './shared-copies.ts'
@@ -60,6 +61,7 @@ export function createEditing(
     waiting,
     loads,
     roundTrips: needs.roundTrips,
+    kernels: new KernelChecks(needs),
     images,
     eventLog
   })

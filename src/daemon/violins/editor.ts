@@ -40,6 +40,7 @@ import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import { conflictError, refusalError, type StateWaiter } from '../status/state-waiter.ts'
 import { DefinedMachines } from './defined-machines.ts'
+import type { KernelChecks } from './kernel-checks.ts'
 import { LabFolders } from './lab-folders.ts'
 import { readersOf } from './outdated-hosts.ts'
 import { entityState } from '../status/show.ts'
@@ -81,6 +82,8 @@ interface Planned {
   /** A warning for each host that is skipped as too old. */
   readonly skipped: readonly string[]
   readonly notes: readonly string[]
+  /** `plan` lists these among its notes. */
+  readonly warnings: readonly string[]
   /** Entities on unreachable hosts, each with the reason to report. */
   readonly away: ReadonlyMap<string, string>
 }
@@ -93,6 +96,7 @@ export interface ViolinEditorParts {
   readonly waiting: StateWaiter
   readonly loads: Loads
   readonly roundTrips: RoundTrips
+  readonly kernels: KernelChecks
   readonly eventLog: EventLog
   readonly images: Images
   readonly store: Store
@@ -126,7 +130,7 @@ export class ViolinEditor {
     const folder = existing === null ? undefined : this.#labFolders.get(existing.id)
     const isOtherLab = folder !== undefined && (topology.labFolder ?? folder) !== folder
     const plan = {
-      ...this.#formatPlan(topology, { ...planned, notes: [...planned.notes, ...nameWarnings(topology)] }),
+      ...this.#formatPlan(topology, { ...planned, notes: [...planned.notes, ...planned.warnings] }),
       ...(isOtherLab ? { replacesLab: folder } : {})
     }
     if (refusal === null) return plan
@@ -165,7 +169,7 @@ export class ViolinEditor {
         text: `${unable.join(', ')}: no IPv6 multicast, because the kernel of virtual machines does not support it; use \`driver: netns\``
       }
     for (const warning of [
-      ...nameWarnings(topology),
+      ...planned.warnings,
       ...(await this.#parts.images.warningsOf(planned.spec.entities))
     ])
       yield { kind: 'warning', text: warning }
@@ -484,7 +488,12 @@ export class ViolinEditor {
     for (const [name, one] of placement.entities) if (one.away) away.set(name, one.why)
     const notes = [...planNotes(topology, changes, inherited), ...this.#sharingNotes(existing)]
     const { quality = null } = placement
-    return { existing, spec, changes, quality, skipped: readers.skipped, notes, away }
+    const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
+    const warnings = [
+      ...nameWarnings(topology),
+      ...(await this.#parts.kernels.warningsOf(spec.entities, hostOf))
+    ]
+    return { existing, spec, changes, quality, skipped: readers.skipped, notes, warnings, away }
   }
 
   #sharingNotes(violin: ViolinView | null): string[] {

@@ -4,6 +4,7 @@
 const behaviourKinds = [
   'images',
   'nodes',
+  'programs',
   'services',
   'start-up commands',
   'routing',

@@ -4,6 +4,7 @@ import { type EntityKind, maxCableEnds, noAddress, noGateway } from '#core/spec/
 import { lanMtu, type LanWords } from '#core/spec/words.ts'
 import { maxRecordBytes } from '#core/records/record.ts'
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
+import { featuresOf } from '#core/run/kernel-needs.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { formatYaml } from '../output/format.ts'
 import { maxEntities } from '../schema.ts'
@@ -19,6 +20,7 @@ import { addressesOf, ipv4Of, ipv6Of, type Networks, networksOf, statedNetworks 
 import { jetwaysOf, noteOutsideLinks, portNetwork } from './real-network.ts'
 import { labFunctions, labScript, usesIpv6 } from './script.ts'
 import { isBashScript, needsRouterImage, startCommandOf } from './services.ts'
+import { noteMissingPrograms } from './stand-in.ts'
 import { startOrderOf } from './start-order.ts'
 import {
   type Address,
@@ -308,6 +310,7 @@ function entityOf(
       )
     entity['memory'] = `${Math.max(minMemoryMiB, Math.min(foreign.memoryMiB, 999_999))}M`
   }
+  noteMissingPrograms(node, notes)
   const env = variablesOf(node, notes)
   if (env !== null) entity['env'] = env
   const hasPrefix = node.nics.some(({ network }) => networks.prefixes.has(network))
@@ -340,19 +343,18 @@ function replacementImage(
   return needsPrograms ? { image: 'router' } : {}
 }
 
-/** `isVirtual`: the node has its own kernel, whose modules only the image `router` contains. */
+/** `isVirtual`: the node has its own kernel, whose module for IPv6 only the image `router` contains. */
 function commandsNeedRouterImage(node: Node, isVirtual: boolean): boolean {
-  const needsModule = /^[^#]*\b(?:brctl\s|ip\s+l\w*\s+add\s)/
   return (
     (isVirtual && usesIpv6(node)) ||
     node.commands.lines.some(({ text, parsed, isInHereDoc }) => {
       if (text.startsWith('#!') && !isInHereDoc) return false
       const command = parsed.kind === 'service' ? (startCommandOf(parsed.service) ?? text) : text
-      // The `tc` of busybox cannot add a queue.
+      // `tiny` has no modules. Its `tc` cannot add a queue, and its `ip` ignores options of devices.
       return (
         needsRouterImage(command) ||
         /^[^#]*\btc\s+(?:qdisc|class|filter)\s/.test(text) ||
-        (isVirtual && needsModule.test(text))
+        featuresOf(text, 'command').length > 0
       )
     })
   )

@@ -6,6 +6,7 @@
 import { ViolinError } from '#core/base/errors.ts'
 import { quote } from '#core/base/shell.ts'
 import type { Mac } from '#core/base/ids.ts'
+import { prepareKernel } from '#core/run/kernel-needs.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { tinyFolders, tinyLinks } from '#images/layout.ts'
@@ -34,7 +35,10 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   const { entity } = input
   const scripts = [
     text('violin/hostname', `${entity.name}\n`),
-    text('violin/network', namingScript(input) + networkScript(entity) + cableScript(entity)),
+    text(
+      'violin/network',
+      namingScript(input) + prepareKernel(entity) + networkScript(entity) + cableScript(entity)
+    ),
     text('violin/env', environmentScript(entity, input.program))
   ]
   if (entity.start !== undefined) scripts.push(text('violin/start', entity.start))

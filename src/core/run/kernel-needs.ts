@@ -1,0 +1,113 @@
+/** Finds the kernel features that the scripts and FRR configurations of a machine use, and describes those that are missing. */
+import { latin1Text } from '../routing/services.ts'
+import type { MachineDriver } from '../spec/drivers.ts'
+import { tinyImage } from '../spec/image.ts'
+import { type KernelFeature, kernelFeatures } from '../spec/kernel-features.ts'
+import type { EntityFile, SpecEntity } from '../spec/spec.ts'
+
+/** Longest line that is searched, characters: the patterns need cubic time. */
+const maxLine = 300
+/** Larger files are programs or data, and are not searched. */
+const maxFileBytes = 256 * 1024
+/** Number of machines that one warning names. */
+const maxNames = 3
+
+type Scripted = Pick<SpecEntity, 'run' | 'files'>
+
+/** The names of the features that the kernels of a host lack. */
+export interface KernelGaps extends Readonly<Record<MachineDriver, readonly string[]>> {
+  /** Its virtual machines have the kernel of `violin kernel build`, which needs no modules. */
+  readonly hasBuiltKernel: boolean
+}
+
+interface Line {
+  readonly text: string
+  readonly place: string
+  readonly language: 'command' | 'frr'
+}
+
+/** Returns the names of the features that a machine uses, each with the first place, such as `r1.startup:4`. */
+export function kernelNeedsOf({ run, files }: Scripted): Map<string, string> {
+  const needs = new Map<string, string>()
+  for (const { text, place, language } of [...scriptLines(run), ...files.flatMap(fileLines)])
+    for (const name of featuresOf(text, language)) if (!needs.has(name)) needs.set(name, place)
+  return needs
+}
+
+/** Returns the names of the features that one line uses. */
+export function featuresOf(line: string, language: Line['language']): string[] {
+  const text = line.slice(0, maxLine).replace(/(?:^|\s)#.*/, '')
+  return Object.keys(kernelFeatures).filter((name) => kernelFeatures[name]?.[language]?.test(text) === true)
+}
+
+/** Returns the lines of `run:`. Those of an imported lab have their places in the lab (topology/import/script.ts). */
+function scriptLines(run: string): Line[] {
+  let lab: { readonly name: string; readonly end: string; readonly start: number } | null = null
+  return run.split('\n').map((text, index): Line => {
+    const [, name, end = ''] = /^script (\S+) <<'(\w+)'$/.exec(text) ?? []
+    if (lab === null) lab = name === undefined ? null : { name, end, start: index }
+    else if (text === lab.end) lab = null
+    const own = text.startsWith('run ') ? `\`${text.slice(4, 100)}\`` : `run:${index + 1}`
+    return { text, place: lab === null ? own : `${lab.name}:${index - lab.start}`, language: 'command' }
+  })
+}
+
+function fileLines({ path, data }: EntityFile): Line[] {
+  const isFrr = /^\/etc\/frr\/\w+\.conf$/.test(path)
+  const isScript =
+    path.endsWith('.sh') || path === '/etc/network/interfaces' || latin1Text(data.subarray(0, 2)) === '#!'
+  if (!(isFrr || isScript) || data.length > maxFileBytes) return []
+  return latin1Text(data)
+    .split('\n')
+    .map((text, index) => ({ text, place: `${path}:${index + 1}`, language: isFrr ? 'frr' : 'command' }))
+}
+
+/** Returns the commands that prepare the kernel of a virtual machine. They ignore failures: `tiny` has no modules. */
+export function prepareKernel(entity: Scripted): string {
+  return [...kernelNeedsOf(entity).keys()]
+    .flatMap((name) => kernelFeatures[name]?.prepare ?? [])
+    .map((commands) => `{ ${commands}; } 2>/dev/null || :\n`)
+    .join('')
+}
+
+/** A machine with the kernels of the host that runs it. */
+export interface PlacedNeeds {
+  readonly entity: Pick<SpecEntity, 'name' | 'driver' | 'image'>
+  readonly needs: ReadonlyMap<string, string>
+  readonly host: string
+  readonly gaps: KernelGaps
+}
+
+/** Returns one warning for each feature that machines use and do not get. */
+export function kernelWarnings(machines: readonly PlacedNeeds[]): string[] {
+  const missing = machines.flatMap((machine) =>
+    [...machine.needs].flatMap(([name, place]) => {
+      const text = describeGap(name, machine)
+      return text === null ? [] : [{ text, user: `${machine.entity.name} (${place})` }]
+    })
+  )
+  return Array.from(
+    Map.groupBy(missing, ({ text }) => text),
+    ([text, group]) => {
+      const users = group.slice(0, maxNames).map(({ user }) => user)
+      return `${users.join(', ')}${group.length > maxNames ? ` and ${group.length - maxNames} more` : ''}: ${text}`
+    }
+  )
+}
+
+function describeGap(name: string, { entity: { driver, image }, host, gaps }: PlacedNeeds): string | null {
+  const { label, module, isLoadedByHand } = kernelFeatures[name] as KernelFeature
+  const build = `run \`violin kernel build\` on ${host}`
+  const lacksModules = image.name === tinyImage.name && !gaps.hasBuiltKernel
+  if (driver === 'uml') {
+    if (gaps.uml.includes(name)) return `the default kernel of virtual machines lacks ${label}; ${build}`
+    return lacksModules ? `the image tiny has no kernel module for ${label}; use \`image: router\`` : null
+  }
+  if (!gaps.netns.includes(name)) return null
+  const remedies = [
+    `use \`--driver uml\` or \`driver: uml\`${lacksModules ? ' with `image: router`' : ''}`,
+    ...(gaps.uml.includes(name) ? [`and ${build}`] : []),
+    ...(isLoadedByHand === true ? [`or try \`modprobe ${module}\` on ${host}`] : [])
+  ]
+  return `the kernel of ${host} lacks ${label}; ${remedies.join(', ')}`
+}
