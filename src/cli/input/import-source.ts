@@ -4,10 +4,14 @@ import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { looksLikeContainerlab, readContainerlab } from '#topology/import/formats/containerlab.ts'
+import { readCoreImn } from '#topology/import/formats/core-imn.ts'
+import { looksLikeCoreXml, readCoreXml } from '#topology/import/formats/core-xml.ts'
+import { readGns3 } from '#topology/import/formats/gns3.ts'
 import type { Folder, ForeignLab, Notes } from '#topology/import/foreign.ts'
 import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { readKathara } from '#topology/import/formats/kathara.ts'
 import { readTopotest } from '#topology/import/formats/topotest.ts'
+import { readZipFolder } from './zip-folder.ts'
 
 /** Maximum size of the main file of a lab; the largest graph of the Topology Zoo has half a MiB. */
 const maxSourceBytes: number = 4 * 1024 * 1024
@@ -17,16 +21,19 @@ const maxFileBytes: number = 256 * 1024
 const maxEntries = 10_000
 const maxDepth = 24
 
-const remedy = 'choose a Kathará folder, a *.clab.yml or a .graphml file'
+const remedy = 'choose a Kathará folder, a *.clab.yml, a GNS3 project, a CORE scenario or a .graphml file'
 
 /** Reads a lab of any supported format. A containerlab file can bind the files below `root`. Throws ViolinError. */
 export function readSource(source: string, notes: Notes, root?: string): ForeignLab {
   const path = isFolder(source) ? mainFileOf(source) : source
   const folder = dirname(path)
   if (isKathara(path)) return readKathara(readFolder(folder), folder, notes, basename(resolve(folder)))
+  if (/\.gns3p(?:roject)?$/i.test(path)) return readPortableGns3(path, notes)
   const data = readBounded(path)
-  if (isGraph(path)) return readGraphml(decodeXml(data, path), path, notes)
+  if (isGraph(path)) return readXml(decodeXml(data, path), path, notes)
   const text = decodeText(data, path)
+  if (/\.gns3$/i.test(path)) return readGns3(text, path, readFolder(folder), folder, notes)
+  if (/\.imn$/i.test(path)) return readCoreImn(text, path, notes)
   if (isTopotest(path)) return readTopotest(text, path, readFolder(folder), folder, notes)
   if (isContainerlab(path, text))
     return readContainerlab(
@@ -39,6 +46,27 @@ export function readSource(source: string, notes: Notes, root?: string): Foreign
   throw new ViolinError('usage', `${source} is not a supported lab`, remedy)
 }
 
+function readXml(text: string, path: string, notes: Notes): ForeignLab {
+  return (looksLikeCoreXml(text.slice(0, 4_096)) ? readCoreXml : readGraphml)(text, path, notes)
+}
+
+function readPortableGns3(path: string, notes: Notes): ForeignLab {
+  const main = 'project.gns3'
+  let folder: Folder
+  let data: Uint8Array
+  try {
+    folder = readZipFolder(path, (file) => (file === main ? maxSourceBytes : maxFileBytes))
+    data = folder.read(main).data
+  } catch (error: unknown) {
+    throw new ViolinError(
+      'usage',
+      `${path} cannot be read: ${reasonOf(error)}`,
+      `unpack it, and choose its ${main}`
+    )
+  }
+  return readGns3(decodeText(data, path), `${path}/${main}`, folder, path, notes)
+}
+
 /** Returns the real path of the folder of a lab. */
 export function labFolderOf(source: string): string {
   return realpathSync(isFolder(source) ? source : dirname(source))
@@ -47,7 +75,8 @@ export function labFolderOf(source: string): string {
 /** Reads a lab from standard input, with the files of this folder; null: it is no lab. Throws ViolinError. */
 export function readLabInput(data: Uint8Array, name: string, notes: Notes): ForeignLab | null {
   const head = new TextDecoder('latin1').decode(data.subarray(0, 4_096))
-  if (/<graphml[\s>]/.test(head)) return readGraphml(decodeXml(data, name), name, notes)
+  if (/<graphml[\s>]|^\s*(?:<\?.*\s*)?<scenario[\s>]/.test(head))
+    return readXml(decodeXml(data, name), name, notes)
   const text = decodeText(data, name)
   if (looksLikeContainerlab(text)) return readContainerlab(text, name, readFolder('.'), notes, process.env)
   if (!/^[\w.-]+\[\d+\]\s*=/m.test(text)) return null
@@ -58,9 +87,11 @@ export function readLabInput(data: Uint8Array, name: string, notes: Notes): Fore
   )
 }
 
-/** Returns whether a file has the name of a Kathará lab, a graph or an FRR topology test. */
+/** Returns whether a file has the name of a lab. That of containerlab can have any name. */
 export function isNamedAsLab(path: string): boolean {
-  return isKathara(path) || isGraph(path) || isTopotest(path)
+  return (
+    isKathara(path) || isGraph(path) || isTopotest(path) || /\.(?:gns3|gns3p|gns3project|imn)$/i.test(path)
+  )
 }
 
 export function isContainerlab(path: string, text: string): boolean {
@@ -93,7 +124,7 @@ function mainFileOf(folder: string): string {
   const names = readdirSync(folder)
   const found = names.includes('lab.conf')
     ? ['lab.conf']
-    : names.filter((name) => /\.clab\.ya?ml$|\.graphml$|^test_.*\.py$/.test(name))
+    : names.filter((name) => /\.clab\.ya?ml$|\.(?:graphml|gns3|imn)$|^test_.*\.py$/.test(name))
   const [single] = found
   if (single !== undefined && found.length === 1) return join(folder, single)
   throw new ViolinError(

@@ -118,6 +118,8 @@ export interface ForeignNode {
   /** Ports of the host that lead to this node, which then has a vNIC on {@link portNetwork}; absent: none. */
   readonly ports?: readonly ForeignPort[]
   readonly commands: readonly ForeignCommand[]
+  /** Commands that its commands cause, such as those of `ifup`. They are read, but not run. */
+  readonly implied?: readonly ForeignCommand[]
   /** Absent: the node has IPv6. */
   readonly disablesIpv6?: boolean
   readonly env: Readonly<Record<string, string>>
@@ -125,7 +127,7 @@ export interface ForeignNode {
   readonly files: readonly ForeignFile[]
 }
 
-export type LabTool = 'kathara' | 'containerlab' | 'topotest'
+export type LabTool = 'kathara' | 'containerlab' | 'topotest' | 'gns3' | 'core'
 
 export interface ForeignLab {
   readonly name: string

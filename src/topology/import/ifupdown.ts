@@ -35,7 +35,9 @@ export function withInterfaces({
 }
 
 /** Returns the interfaces of a node that ask for DHCP, with the place of its file. */
-export function dhcpInterfaces({ files }: ForeignNode): { readonly nic: string; readonly place: Place }[] {
+export function dhcpInterfaces({
+  files
+}: Pick<ForeignNode, 'files'>): { readonly nic: string; readonly place: Place }[] {
   const file = files.find(({ path }) => path === interfacesPath)
   if (file === undefined) return []
   return readInterfaces(file).interfaces.flatMap(({ nic, method }) =>

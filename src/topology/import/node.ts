@@ -89,7 +89,7 @@ export function readNode(
     isFormer === true
   )
   const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
-  const commands = readCommands(withInterfaces(foreign), names)
+  const commands = readCommands([...withInterfaces(foreign), ...(foreign.implied ?? [])], names)
   return {
     foreign,
     name: naming.entityName(foreign.name, 'node'),

@@ -24,7 +24,10 @@ const kernelSettings: Readonly<Record<LabTool, readonly string[]>> = {
     `${forwardIpv6}; echo 0 >ipv6/icmp/ratelimit`
   ],
   containerlab: [],
-  topotest: [forwardIpv6]
+  topotest: [forwardIpv6],
+  gns3: [],
+  // Only the service IPForward enables it.
+  core: ['echo 0 >ipv4/ip_forward']
 }
 const disableIpv6 = 'echo 1 2>/dev/null >/proc/sys/net/ipv6/conf/all/disable_ipv6'
 
@@ -162,7 +165,7 @@ function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
   }
   if (tool === 'kathara' && node.frr !== null && !startsFrr)
     notes.add(node.frr.place, 'services', `FRR runs in ${node.name}, although no command starts it`)
-  for (const { nic, place } of dhcpInterfaces(foreign))
+  for (const { nic, place } of tool === 'gns3' ? [] : dhcpInterfaces(foreign))
     notes.add(
       place,
       'services',

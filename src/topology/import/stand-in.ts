@@ -1,5 +1,5 @@
 /** Notes the programs of a lab that the images of VIOLIN lack. Other missing programs are reported when they fail. */
-import type { Notes } from './foreign.ts'
+import type { LabTool, Notes } from './foreign.ts'
 import type { Node } from './node.ts'
 
 /** Programs of usual lab images. */
@@ -40,8 +40,23 @@ const missingProgram = new RegExp(
 )
 
 /** Adds a note for the first use of each program, if an image of VIOLIN replaces that of the node. */
-export function noteMissingPrograms({ name, image, commands, files }: Node, notes: Notes): void {
+export function noteMissingPrograms(
+  { name, image, commands, files, foreign }: Node,
+  tool: LabTool | null,
+  notes: Notes
+): void {
   if (image !== null) return
+  const start = foreign.image?.settings.command?.join(' ') ?? 'sh'
+  if (tool === 'gns3' && !/^\S*sh$/.test(start))
+    notes.add(
+      foreign.place,
+      'programs',
+      `the start command of ${name} does not run without its image: ${start}`
+    )
+  const remedy =
+    foreign.image === null
+      ? 'build an image with it (docs/guides/images.md)'
+      : "import the lab's own image: violin image import FILE"
   const known = new Set(files.map(({ path }) => path.slice(path.lastIndexOf('/') + 1)))
   for (const { text, place, isInHereDoc } of commands.lines) {
     const program = isInHereDoc
@@ -49,10 +64,6 @@ export function noteMissingPrograms({ name, image, commands, files }: Node, note
       : missingProgram.exec(text.slice(0, 300).replace(/#.*|["'].*/, ''))?.[1]
     if (program === undefined || known.has(program)) continue
     known.add(program)
-    notes.add(
-      place,
-      'programs',
-      `${name} runs ${program}, which the images of VIOLIN lack; import the lab's own image: violin image import FILE`
-    )
+    notes.add(place, 'programs', `${name} runs ${program}, which the images of VIOLIN lack; ${remedy}`)
   }
 }

@@ -310,7 +310,7 @@ function entityOf(
       )
     entity['memory'] = `${Math.max(minMemoryMiB, Math.min(foreign.memoryMiB, 999_999))}M`
   }
-  noteMissingPrograms(node, notes)
+  noteMissingPrograms(node, tool, notes)
   const env = variablesOf(node, notes)
   if (env !== null) entity['env'] = env
   const hasPrefix = node.nics.some(({ network }) => networks.prefixes.has(network))
