@@ -4,9 +4,10 @@ import { tmpdir } from 'node:os'
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
+import { coreXml, gns3, zipOf } from '../topology/import/drawn-samples.ts'
 import { containerlab, containerlabFiles, kathara } from '../topology/import/samples.ts'
 import { giveRouterImage } from '../images/router-image.ts'
-import { exec, inside, meshOf, show, succeeded, until } from './world.ts'
+import { exec, inside, meshOf, remove, show, succeeded, until } from './world.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-import-'))
 const lab = await meshOf('p1', 'p2')
@@ -283,4 +284,92 @@ test('a containerlab file is imported and routes', async () => {
     /192\.168\.12\.0\/24.*via 192\.168\.1\.2.*proto ospf/
   )
   assert.equal(await inside(home, 'frr01/pc1', 'cat', '/hello'), 'hello')
+})
+
+const reaches = (machine: string, address: string): Promise<unknown> =>
+  until(
+    `an answer of ${address}`,
+    () => exec(home, machine, 'ping', '-c', '1', '-W', '1', address),
+    ({ status }) => status === 0
+  )
+
+test('a portable GNS3 project runs: a container routes between virtual PCs on a switch and a hub', async () => {
+  const file = join(work, 'campus.gns3project')
+  writeFileSync(file, zipOf(gns3))
+  const output = await apply(file)
+  await reaches('campus/pc1', '10.2.0.2')
+  // The warning agrees with the kernel.
+  const hasVlan = (await exec(home, 'campus/gw', 'ip', 'link', 'show', 'eth2.30')).status === 0
+  assert.equal(/gw \(\S+interfaces:9\): the kernel of p\d lacks VLANs/.test(output), !hasVlan, output)
+  await remove(home, 'campus')
+})
+
+test('a CORE scenario runs: OSPF converges, and a custom service finds its files', async () => {
+  assert.doesNotMatch(
+    await apply(join(lay('core', { 'line.xml': coreXml }), 'line.xml')),
+    /refused|with status/
+  )
+  await reaches('line/left', '10.0.2.20')
+  assert.equal(await inside(home, 'line/right', 'cat', '/tmp/hello'), 'good & well')
+  await remove(home, 'line')
+})
+
+test('virtual machines forward MPLS over a VLAN of a bond', async () => {
+  const script = (own: number, other: number): string => `ip link add bond0 type bond
+ip link set eth0 down
+ip link set eth0 master bond0
+ip link set bond0 up
+ip link add link bond0 name v10 up type vlan id 10
+ip address add 10.1.0.${own}/24 dev v10
+ip address add 10.2.0.${own}/32 dev lo
+sysctl -w net.mpls.platform_labels=1000 net.mpls.conf.v10.input=1
+ip route add 10.2.0.${other} encap mpls 10${other} via 10.1.0.${other}
+ip -f mpls route add 10${own} dev lo
+`
+  const files = { 'lab.conf': 'a[0]=w\nb[0]=w\n', 'a.startup': script(1, 2), 'b.startup': script(2, 1) }
+  const { stderr } = succeeded(await home.runViolin(['apply', lay('labels', files), '--pull', 'never']))
+  assert.doesNotMatch(stderr, /startup:\d/)
+  await reaches('labels/a', '10.2.0.2')
+  await remove(home, 'labels')
+})
+
+test('OSPF reroutes before its dead interval when a cable between two hosts loses its carrier', async () => {
+  const frr = (id: number): string => {
+    const timers = ['network point-to-point', 'hello-interval 1', 'dead-interval 600'].map(
+      (word) => ` ip ospf ${word}\n`
+    )
+    const nics = ['eth1', 'eth2'].map((nic) => `interface ${nic}\n${timers.join('')}`).join('')
+    return `${nics}interface lo\n ip address 10.9.0.${id}/32\nrouter ospf\n network 10.0.0.0/8 area 0\n timers throttle lsa all 0\n timers lsa min-arrival 0\n`
+  }
+  const topology = `name: ring
+routers:
+  r1: { on: p1, frr: r1.conf }
+  r2: { on: p2, frr: r2.conf }
+  r3: { on: p1, frr: r3.conf }
+defaults: { routing: none }
+links:
+  direct: { ends: [r1:eth1, r2:eth1], subnet: 10.0.1.0/30 }
+  first: { ends: [r1:eth2, r3:eth1], subnet: 10.0.2.0/30 }
+  second: { ends: [r2:eth2, r3:eth2], subnet: 10.0.3.0/30 }
+`
+  await apply(
+    lay('ring', { 'ring.violin.yaml': topology, 'r1.conf': frr(1), 'r2.conf': frr(2), 'r3.conf': frr(3) })
+  )
+  // The other end's new advertisement alone would also reroute, so the neighbour must be gone, too.
+  const routesVia = async (nic: string, neighbours: number): Promise<void> => {
+    const state = 'ip route get 10.9.0.2; vtysh -c "show ip ospf neighbor"'
+    await until(
+      `a route via ${nic}`,
+      () => exec(home, 'ring/r1', 'sh', '-c', state),
+      ({ stdout }) => stdout.includes(`dev ${nic}`) && stdout.match(/Full/g)?.length === neighbours
+    )
+    await reaches('ring/r1', '10.9.0.2')
+  }
+  await routesVia('eth1', 2)
+  await home.violin('link', 'down', 'ring/r2:eth1', '--carrier')
+  await routesVia('eth2', 1)
+  await home.violin('link', 'up', 'ring/r2:eth1')
+  await routesVia('eth1', 2)
+  await inside(home, 'ring/r2', 'ip', 'link', 'set', 'eth1', 'down')
+  await routesVia('eth2', 1)
 })

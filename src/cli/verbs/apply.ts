@@ -50,7 +50,7 @@ export const apply: Command<Context> = buildCommand<Flags, [file?: string], Cont
   docs: {
     brief: 'Create or change a VIOLIN to match a topology file',
     fullDescription:
-      'Create or change a VIOLIN to match a topology file. FILE can also be a lab of another tool: a Kathará folder, a containerlab file (*.clab.yml), a GraphML file, or a folder with one of them.'
+      'Create or change a VIOLIN to match a topology file. FILE can also be a lab of another tool: a Kathará folder, a containerlab file (*.clab.yml), a GNS3 project, a CORE scenario, a GraphML file, or a folder with one of them.'
   },
   parameters: {
     flags: {

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import assert from 'node:assert/strict'
 import { isIP } from 'node:net'
+import { listZip } from '#archive/zip.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { isName } from '#core/base/name.ts'
 import { parsePublishedPort } from '#core/spec/published-port.ts'
@@ -16,12 +17,16 @@ import { MalformedDataError } from '#core/base/cbor.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { expandVariables, parseEnvFile } from '#topology/import/formats/containerlab-variables.ts'
 import { Notes } from '#topology/import/foreign.ts'
+import { readCoreImn } from '#topology/import/formats/core-imn.ts'
+import { readCoreXml } from '#topology/import/formats/core-xml.ts'
+import { readGns3 } from '#topology/import/formats/gns3.ts'
 import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { parseMac } from '#topology/import/mac.ts'
 import { formatAddress6, parseAddress, parseAddress6 } from '#topology/import/subnets.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { parseScenario } from '#topology/scenario/scenario.ts'
-import { graphml } from '../../topology/import/samples.ts'
+import { coreImn, coreXml, gns3, zipOf } from '../../topology/import/drawn-samples.ts'
+import { folderOf, graphml } from '../../topology/import/samples.ts'
 import { bytesOf, same, type Target, text } from '../target.ts'
 
 /** Returns whether a reader accepts a file; checks that an error is one line with the place. */
@@ -111,6 +116,46 @@ const graphs: Target = {
   maxBytes: 4096,
   weight: 0.5,
   decode: (bytes) => taken(() => readGraphml(text(bytes), 'g.graphml', new Notes()))
+}
+
+const drawnLabs: Target = {
+  name: 'GNS3 project and CORE scenario',
+  enters: [
+    'topology/import/formats/gns3-file.ts parseGns3',
+    'topology/import/formats/core-xml.ts readCoreXml',
+    'topology/import/formats/core-imn.ts readCoreImn'
+  ],
+  form: 'text',
+  samples: [JSON.stringify(JSON.parse(gns3['project.gns3'] as string)), coreXml, coreImn].map(bytesOf),
+  maxBytes: 4_096,
+  weight: 0.5,
+  decode: (bytes) =>
+    [
+      taken(() => readGns3(text(bytes), 'p.gns3', folderOf(gns3), '.', new Notes())),
+      taken(() => readCoreXml(text(bytes), 's.xml', new Notes())),
+      taken(() => readCoreImn(text(bytes), 's.imn', new Notes()))
+    ].includes(true)
+}
+
+const zipArchives: Target = {
+  name: 'ZIP archive',
+  enters: ['archive/zip.ts listZip'],
+  form: 'bytes',
+  samples: [new Uint8Array(zipOf({ 'project.gns3': '{}', 'a/b': 'text '.repeat(20) }))],
+  maxBytes: 1_024,
+  weight: 1,
+  decode(bytes) {
+    const zip = Buffer.from(bytes)
+    try {
+      for (const entry of listZip((at, length) => zip.subarray(at, at + length), zip.length))
+        if (entry.read().length !== entry.bytes) throw new TypeError('an entry has another size')
+      return true
+    } catch (error: unknown) {
+      const isOfZlib = /^(?:Z_|ZSTD_|ERR_BUFFER_TOO_LARGE)/.test((error as NodeJS.ErrnoException).code ?? '')
+      if (!isOfZlib && (error as Error).constructor !== Error) throw error
+      return false
+    }
+  }
 }
 
 const words: Target = {
@@ -209,6 +254,8 @@ export const files: readonly Target[] = [
   manifests,
   scenarios,
   graphs,
+  drawnLabs,
+  zipArchives,
   words,
   publishedPorts,
   texts,

@@ -10,10 +10,14 @@ import { parseCommand } from '#topology/import/commands.ts'
 import { imagesOf, type MissingImages } from '#topology/import/container.ts'
 import { readContainerlab } from '#topology/import/formats/containerlab.ts'
 import { type ForeignLab, Notes } from '#topology/import/foreign.ts'
+import { readCoreImn } from '#topology/import/formats/core-imn.ts'
+import { readCoreXml } from '#topology/import/formats/core-xml.ts'
+import { readGns3 } from '#topology/import/formats/gns3.ts'
 import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { readKathara } from '#topology/import/formats/kathara.ts'
 import { writeTopology } from '#topology/import/write.ts'
 import { parseTopology } from '#topology/parse.ts'
+import { coreImn, coreXml, gns3 } from './drawn-samples.ts'
 import { containerlab, containerlabFiles, folderOf, graphml, kathara } from './samples.ts'
 
 /** What our own language and its addresses make of a lab; a refusal of the lab is an answer, too. */
@@ -177,6 +181,12 @@ test('any containerlab file is imported or rejected with a ViolinError', () => {
 
 test('valid labs with random edits are imported or rejected with a ViolinError', () => {
   const samples = [
+    [coreXml, (text: string, notes: Notes) => readCoreXml(text, 'x.xml', notes)],
+    [coreImn, (text: string, notes: Notes) => readCoreImn(text, 'x.imn', notes)],
+    [
+      gns3['project.gns3'] as string,
+      (text: string, notes: Notes) => readGns3(text, 'x.gns3', folderOf(gns3), '.', notes)
+    ],
     [graphml, (text: string, notes: Notes) => readGraphml(text, 'x.graphml', notes)],
     [
       containerlab,

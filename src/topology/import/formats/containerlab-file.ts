@@ -10,7 +10,7 @@ const stage = z.looseObject({
 })
 const settings = z.looseObject({
   kind: z.string().optional(),
-  group: z.string().optional(),
+  group: z.string().nullish(),
   image: z.string().nullish(),
   entrypoint: z.string().nullish(),
   cmd: z.string().nullish(),
@@ -70,7 +70,7 @@ interface Stage {
 export interface Settings {
   readonly [key: string]: unknown
   readonly kind?: string | undefined
-  readonly group?: string | undefined
+  readonly group?: Optional<string>
   readonly image?: Optional<string>
   readonly entrypoint?: Optional<string>
   readonly cmd?: Optional<string>
@@ -198,7 +198,7 @@ export class ContainerlabFile {
   settingsOf(name: string): Found<Settings>[] {
     const { defaults, kinds, groups, nodes } = this.content.topology
     const own = pick(nodes, name)
-    const group = own.group ?? defaults?.group
+    const group = own.group ?? defaults?.group ?? undefined
     const grouped = pick(groups, group)
     const kind = own.kind ?? grouped.kind ?? defaults?.kind
     return [

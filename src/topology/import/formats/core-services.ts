@@ -168,7 +168,8 @@ export function servicesOf(
       files.push(fileOf(path.startsWith('/') ? path : `/root/${path}`, text, place))
   }
   // Services start in the folder of their files.
-  if (files.some(({ path }) => path.startsWith('/root/'))) commands.unshift({ text: 'cd /root', place, role: 'setting' })
+  if (files.some(({ path }) => path.startsWith('/root/')))
+    commands.unshift({ text: 'cd /root', place, role: 'setting' })
   return { commands, files }
 }
 

@@ -1,0 +1,183 @@
+/** Tests the import of GNS3 projects and CORE scenarios, and what labs need of kernels and images. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { listZip } from '#archive/zip.ts'
+import { kernelNeedsOf } from '#core/run/kernel-needs.ts'
+import type { TopologyEntity } from '#core/spec/spec.ts'
+import { imagesOf } from '#topology/import/container.ts'
+import { type ForeignLab, Notes } from '#topology/import/foreign.ts'
+import { readContainerlab } from '#topology/import/formats/containerlab.ts'
+import { readCoreImn } from '#topology/import/formats/core-imn.ts'
+import { readCoreXml } from '#topology/import/formats/core-xml.ts'
+import { readGns3 } from '#topology/import/formats/gns3.ts'
+import { readKathara } from '#topology/import/formats/kathara.ts'
+import { vpcsCommands } from '#topology/import/formats/vpcs.ts'
+import { writeTopology } from '#topology/import/write.ts'
+import { parseTopology } from '#topology/parse.ts'
+import { coreImn, coreXml, gns3, zipOf } from './drawn-samples.ts'
+import { folderOf } from './samples.ts'
+
+function imported(read: (notes: Notes) => ForeignLab, hasImages = false) {
+  const notes = new Notes()
+  const lab = read(notes)
+  const missingImages = new Map(hasImages ? [] : imagesOf(lab).map((image) => [image, 'gone']))
+  const { yaml, files } = writeTopology(lab, notes, { filesFolder: 'f', missingImages, driver: 'netns' })
+  const topology = parseTopology(yaml, {
+    file: 'x',
+    readFile: (path) => files.get(path) ?? assert.fail(path)
+  })
+  const entity = (name: string): TopologyEntity =>
+    topology.entities.find((one) => one.name === name) ?? assert.fail(name)
+  const wiring = Object.fromEntries(
+    topology.entities.map(({ name, nics }) => [name, nics.map(({ lan }) => lan).join(' ')])
+  )
+  return {
+    topology,
+    entity,
+    wiring,
+    notes: notes.all.map(({ text }) => text).filter((text) => !text.includes('renamed'))
+  }
+}
+
+const project = gns3['project.gns3'] as string
+const campus = (text = project, hasImages = false) =>
+  imported((notes) => readGns3(text, 'p.gns3', folderOf(gns3), '.', notes), hasImages)
+const textOf = ({ files }: TopologyEntity, path: string): string =>
+  new TextDecoder().decode(files.find((file) => file.path === path)?.data)
+
+test('GNS3: access VLANs are separate vLANs, a hub floods, and a switch with a trunk port is a machine', () => {
+  const { wiring, topology, entity } = campus()
+  assert.deepEqual(wiring, {
+    pc1: 'sw',
+    pc2: 'hub',
+    pc3: 'sw-vlan7',
+    pc4: 'trunk-pc4',
+    trunk: 'gw-trunk trunk-pc4',
+    gw: 'sw hub gw-trunk',
+    ios: 'hub cloud'
+  })
+  assert.deepEqual(
+    topology.lans.flatMap(({ name, switching }) => (switching === 'hub' ? [name] : [])),
+    ['hub']
+  )
+  assert.match(entity('trunk').run ?? '', /bridge vlan add dev eth1 vid 30 pvid untagged/)
+  assert.deepEqual(
+    [entity('pc1').nics[0]?.link, entity('ios').nics[0]?.link],
+    [{ delayUs: 20_000 }, { down: true }]
+  )
+})
+
+test('GNS3: a container keeps its image, command, variables and persisted files', () => {
+  const gw = campus(project, true).entity('gw')
+  assert.equal(gw.image, 'example/gateway')
+  assert.deepEqual(gw.container?.command, ['sh', '-c', 'sleep 1000'])
+  assert.deepEqual(gw.env, { SITE: 'north', WHERE: 'north wing' })
+  assert.equal(gw.files.find(({ path }) => path.endsWith('/mark'))?.mode, 0o755)
+  assert.deepEqual(gw.assigns, ['eth0=10.1.0.1/24', 'eth1=10.2.0.1/16'])
+})
+
+test('GNS3: each part that is not imported has a note', () => {
+  assert.deepEqual(
+    campus().notes.map((text) => text.replace(/[:,] .*/, '')),
+    [
+      'the filter corrupt of the link is not imported',
+      'GW lacks its unused adapters',
+      'is not imported',
+      'IOS is of type dynamips',
+      'CLOUD is not imported',
+      'an image of VIOLIN replaces example/gateway',
+      'the start command of gw does not run without its image'
+    ]
+  )
+  assert.throws(
+    () => campus('{"name":"old","topology":{"nodes":[{"id":1}]}}'),
+    /p\.gns3 is not a project of GNS3 2/
+  )
+})
+
+test('GNS3: a virtual PC takes the mask and the gateway in any order', () => {
+  const commands = (line: string): string[] => vpcsCommands(line, 'x', new Notes()).map(({ text }) => text)
+  for (const words of ['/26 10.0.0.1', ' 10.0.0.1 26', ' 10.0.0.1 /26', ' 255.255.255.192 10.0.0.1'])
+    assert.deepEqual(commands(`ip 10.0.0.2${words}`), [
+      'ip address add 10.0.0.2/26 dev eth0',
+      'ip route replace default via 10.0.0.1'
+    ])
+  assert.deepEqual(commands('ip 10.0.0.2 0.0.0.0\r\nip 2001:db8::2/48'), [
+    'ip address add 10.0.0.2/24 dev eth0',
+    'ip address add 2001:db8::2/48 dev eth0'
+  ])
+})
+
+test('a ZIP archive returns its files, and rejects one with a wrong checksum', () => {
+  const list = (zip: Buffer) => listZip((at, length) => zip.subarray(at, at + length), zip.length)
+  const zip = zipOf(gns3)
+  assert.deepEqual(Object.fromEntries(list(zip).map(({ path, read }) => [path, read().toString()])), gns3)
+  zip.writeUInt32LE(0, zip.indexOf('PK\x01\x02') + 16)
+  assert.throws(() => list(zip)[0]?.read(), /damaged/)
+})
+
+const line = (text = coreXml) => imported((notes) => readCoreXml(text, 'line.xml', notes))
+
+test('CORE: nodes get their addresses, link conditions, and the services of their models', () => {
+  const { entity, wiring, notes } = line()
+  assert.deepEqual(wiring, { left: 'desk', right: 'r2-right', r1: 'r1-r2 desk', r2: 'r1-r2 r2-right' })
+  assert.deepEqual(
+    [entity('r1').nics[0]?.link, entity('r2').nics[0]?.link],
+    [{ delayUs: 25_000, rateBps: 10_000_000 }, undefined]
+  )
+  const frr = textOf(entity('r1'), '/etc/frr/frr.conf')
+  assert.match(
+    frr,
+    /router-id 10\.0\.0\.1\n network 10\.0\.0\.1\/24 area 0\n network 10\.0\.1\.1\/24 area 0\n/
+  )
+  assert.deepEqual(frr.match(/interface .*\n ip ospf \S+/g), [
+    'interface eth0\n ip ospf network',
+    'interface eth1\n ip ospf hello-interval'
+  ])
+  assert.match(entity('right').run ?? '', /default via 10\.0\.2\.1\nip -6 route add default via 2001:2::1\n/)
+  assert.equal(textOf(entity('right'), '/root/words'), 'good & well\n')
+  assert.deepEqual(
+    notes.map((text) => text.replace(/[:;] .*/, '')),
+    ['SSH of left is not started', 'plug of type RJ45 is not imported']
+  )
+})
+
+test('CORE: both formats of a scenario give the same topology, also with the line ends of Windows', () => {
+  for (const text of [coreImn, coreImn.replaceAll('\n', '\r\n')])
+    assert.deepEqual(imported((notes) => readCoreImn(text, 'line.imn', notes)).topology, line().topology)
+  assert.throws(() => readCoreImn('\nnode n1 {\n', 'x.imn', new Notes()), /x\.imn:2: a brace has no partner/)
+})
+
+test('CORE: a custom configuration replaces the generated one, unless it is a template', () => {
+  const withCustom = (text: string) =>
+    line(
+      coreXml.replace(
+        '</service_configurations>',
+        `<service name="zebra" node="1"><templates><template name="/usr/local/etc/quagga/Quagga.conf">${text}</template></templates></service>$&`
+      )
+    )
+  assert.equal(textOf(withCustom('router rip').entity('r1'), '/etc/frr/frr.conf'), 'router rip\n')
+  assert.match(
+    withCustom('% for iface in ifaces:').notes[0] ?? '',
+    /Quagga\.conf is not imported: it is a Mako template/
+  )
+})
+
+test('the needs of a lab have their places in its own files, and choose the image with full tools', () => {
+  const files = {
+    'lab.conf': 'a[0]=w',
+    'a.startup': '#!/bin/sh\n\nip link add b0 type bond\nnginx && echo "python3 x"\n'
+  }
+  const { entity, notes } = imported((all) => readKathara(folderOf(files), 'lab', all))
+  assert.deepEqual([...kernelNeedsOf({ run: '', ...entity('a') })], [['bond', 'a.startup:3']])
+  assert.deepEqual(notes.join().match(/runs \w+/g), ['runs nginx'])
+  // netlab writes an empty group.
+  const stp =
+    'name: x\ntopology:\n  nodes:\n    sw: { kind: linux, group: , exec: [ip link add br0 type bridge stp_state 1] }'
+  const sw = imported((all) => readContainerlab(stp, 'x', folderOf({}), all)).entity('sw')
+  assert.deepEqual(
+    [...kernelNeedsOf({ run: '', ...sw }).values()],
+    ['`ip link add br0 type bridge stp_state 1`']
+  )
+  assert.equal(sw.image, 'router')
+})
