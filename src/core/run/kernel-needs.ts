@@ -5,8 +5,8 @@ import { tinyImage } from '../spec/image.ts'
 import { type KernelFeature, kernelFeatures } from '../spec/kernel-features.ts'
 import type { EntityFile, SpecEntity } from '../spec/spec.ts'
 
-/** Longest line that is searched, characters: the patterns need cubic time. */
-const maxLine = 300
+/** Characters of a line that are searched. */
+const maxLine = 1_000
 /** Larger files are programs or data, and are not searched. */
 const maxFileBytes = 256 * 1024
 /** Number of machines that one warning names. */

@@ -19,10 +19,10 @@ export interface KernelFeature {
   readonly needsBuiltKernel?: true
 }
 
-/** Returns a pattern for `ip link add … type TYPE` or `ip tunnel add … mode TYPE`, or for `others`. */
+/** Returns a pattern for `ip link add … type TYPE` or `ip tunnel add … mode TYPE`, or for `others`. Lookaheads keep its time linear. */
 function device(types: string, ...others: readonly string[]): RegExp {
   return new RegExp(
-    [String.raw`\bip\s.*\sa(?:dd?)?\s(?:.*\s)?(?:type|mode)\s+(?:${types})\b`, ...others].join('|')
+    [String.raw`^(?=.*\bip\s)(?=.*\sa(?:dd?)?\s).*\s(?:type|mode)\s+(?:${types})\b`, ...others].join('|')
   )
 }
 
@@ -34,7 +34,7 @@ function queue(name: string, options: string = ''): KernelFeature {
   return {
     label: name === 'netem' ? name : `the queue ${name}`,
     module: `sch_${name}`,
-    command: new RegExp(String.raw`\btc\s+q\w*\s+(?:add|replace|change)\s.*\s${name}\b`),
+    command: new RegExp(String.raw`^(?=.*\btc\s+q\w*\s+(?:add|replace|change)\s).*\s${name}\b`),
     probe: `! command -v tc || tc qdisc replace dev probe root ${name} ${options}`
   }
 }
@@ -51,6 +51,11 @@ export const kernelFeatures: Readonly<Record<string, KernelFeature>> = {
     module: '8021q',
     command: device('vlan', String.raw`\bvconfig\s+add\s|^\s*vlan[-_]raw[-_]device\s`),
     probe: 'ip link add link probe name vlan9 type vlan id 9'
+  },
+  filtering: {
+    ...link('VLANs in bridges', 'bridge'),
+    command: /\bvlan_filtering\s+1\b/,
+    probe: 'ip link add filter9 type bridge vlan_filtering 1'
   },
   vrf: { ...link('VRFs', 'vrf', 'vrf', 'table 9'), frr: /^vrf\s+(?!default\b)\S/ },
   // These two modules create a device, whose name the script could not use.

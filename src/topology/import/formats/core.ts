@@ -120,9 +120,10 @@ function readMachine(
   if (services === undefined)
     notes.add(place, 'services', `${name} has no services: CORE has no model ${JSON.stringify(model)}`)
   const { commands, files } = servicesOf({ ...node, services: services ?? [] }, served, notes)
+  // FRR starts first, and its configuration can have the same addresses.
   const addresses = served.flatMap((nic) =>
     nic.addresses.map((address): ForeignCommand => ({
-      text: `ip address add ${address} dev ${nic.name}`,
+      text: `ip address replace ${address} dev ${nic.name}`,
       place,
       role: 'setting'
     }))

@@ -29,7 +29,7 @@ const modesName = '.gns3_perms'
 
 /** GNS3 configures every container with the `ifup` of busybox. Container images have it in /usr/lib/violin. */
 const ifup = [
-  'for d in pre-up up down post-down; do mkdir -p /etc/network/if-$d.d; done',
+  'for d in pre-up up down post-down; do mkdir -p /var/run /etc/network/if-$d.d; done',
   'PATH=$PATH:/usr/lib/violin busybox ifup -a -f'
 ]
 
