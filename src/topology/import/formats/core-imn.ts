@@ -105,7 +105,10 @@ function customServices(fields: Fields, node: string, notes: Notes): Map<string,
     }
     const service: CustomService = all.get(name) ?? { files: new Map(), startups: [] }
     all.set(name, service)
-    const text = `${(own.get('config')?.[0]?.text ?? '').replace(/^\n/, '').replaceAll(/^\t/gm, '').trimEnd()}\n`
+    const text = `${(own.get('config')?.[0]?.text ?? '')
+      .replace(/^[ \t]*\n/, '')
+      .replaceAll(/^\t/gm, '')
+      .trimEnd()}\n`
     const startups = /^[ \t]*cmdup=(.*)/m.exec(text)?.[1]?.matchAll(/'([^']*)'|"([^"]*)"/g) ?? []
     if (path === undefined)
       service.startups.push(...Array.from(startups, ([, single, double]) => single ?? double ?? ''))
