@@ -2153,7 +2153,7 @@ components:
           minLength: 1
           maxLength: 256
         lans:
-          maxItems: 1024
+          maxItems: 10000
           type: array
           items:
             type: object
@@ -2213,7 +2213,7 @@ components:
               - vswitch
             additionalProperties: false
         entities:
-          maxItems: 1024
+          maxItems: 5000
           type: array
           items:
             type: object
@@ -2249,21 +2249,21 @@ components:
                 minLength: 1
                 maxLength: 256
               after:
-                maxItems: 4096
+                maxItems: 5000
                 type: array
                 items:
                   type: string
                   minLength: 1
                   maxLength: 256
               near:
-                maxItems: 4096
+                maxItems: 5000
                 type: array
                 items:
                   type: string
                   minLength: 1
                   maxLength: 256
               apart:
-                maxItems: 4096
+                maxItems: 5000
                 type: array
                 items:
                   type: string
@@ -2435,7 +2435,7 @@ components:
                       maximum: 4095
                     data:
                       type: string
-                      maxLength: 1048576
+                      maxLength: 16777216
                       format: base64
                       contentEncoding: base64
                       pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
@@ -2465,7 +2465,7 @@ components:
                           maximum: 4095
                         data:
                           type: string
-                          maxLength: 1048576
+                          maxLength: 16777216
                           format: base64
                           contentEncoding: base64
                           pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
@@ -2554,7 +2554,7 @@ components:
           type: object
           properties:
             lans:
-              maxItems: 1024
+              maxItems: 10000
               type: array
               items:
                 type: object
@@ -2614,7 +2614,7 @@ components:
                   - vswitch
                 additionalProperties: false
             entities:
-              maxItems: 1024
+              maxItems: 5000
               type: array
               items:
                 type: object
@@ -2650,21 +2650,21 @@ components:
                     minLength: 1
                     maxLength: 256
                   after:
-                    maxItems: 4096
+                    maxItems: 5000
                     type: array
                     items:
                       type: string
                       minLength: 1
                       maxLength: 256
                   near:
-                    maxItems: 4096
+                    maxItems: 5000
                     type: array
                     items:
                       type: string
                       minLength: 1
                       maxLength: 256
                   apart:
-                    maxItems: 4096
+                    maxItems: 5000
                     type: array
                     items:
                       type: string
@@ -2836,7 +2836,7 @@ components:
                           maximum: 4095
                         data:
                           type: string
-                          maxLength: 1048576
+                          maxLength: 16777216
                           format: base64
                           contentEncoding: base64
                           pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
@@ -2866,7 +2866,7 @@ components:
                               maximum: 4095
                             data:
                               type: string
-                              maxLength: 1048576
+                              maxLength: 16777216
                               format: base64
                               contentEncoding: base64
                               pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
