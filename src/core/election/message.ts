@@ -6,7 +6,6 @@
  *     term: present u8 [│ counter u32 │ host 8]        key: present u8 [│ host 8]
  */
 import type { HostKey } from '../base/ids.ts'
-import { maxHostNics } from '../spec/limits.ts'
 import type { Port, SupersededPort } from './ports.ts'
 import { maxWitnesses } from './settings.ts'
 import type { Tag, Term } from './types.ts'
@@ -18,8 +17,11 @@ import { Reader, Writer } from './bytes.ts'
  */
 export const maxPortsPerMessage = 80
 export const maxClosedPerMessage = 40
-/** Maximum messages of one port announcement. Releases before 0.3.0 accept 32, and have at most 1,024 ports. */
-export const maxParts: number = Math.ceil(maxHostNics / maxPortsPerMessage)
+/**
+ * Maximum messages of one port announcement, enough for all vNICs of a host. Releases before 0.3.0 accept 32, and have at
+ * most 1,024 ports.
+ */
+export const maxParts = 255
 
 export interface Header {
   /** Random number, drawn when the sender starts: a new number shows that it restarted and lost its state. */

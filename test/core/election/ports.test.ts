@@ -4,6 +4,8 @@ import * as fc from 'fast-check'
 import { type MacOwners, PortTable, type Port } from '#core/election/ports.ts'
 import { beatMs } from '#core/election/settings.ts'
 import type { HostKey, Mac } from '#core/base/ids.ts'
+import { maxHostNics } from '#core/spec/limits.ts'
+import { formatMac } from '#frame/ethernet.ts'
 import { macOf, Network } from './virtual-network.ts'
 
 const shared = '02:00:00:00:00:aa' as Mac
@@ -152,4 +154,16 @@ test('a MAC belongs to at most one host: the highest valid claim, then the first
       }
     })
   )
+})
+
+test('the active learns all ports of a host that has as many as it may have', () => {
+  const made = new Network({ hosts: 2, seed: 1 })
+  made.until('one active', 3_000, () => made.settled)
+  const macs = Array.from({ length: maxHostNics }, (_, at) => formatMac(0x0201, at) as Mac)
+  made.setPorts(
+    1,
+    macs.map((mac) => ({ mac, claim: 1 }))
+  )
+  made.run(10)
+  assert.equal(made.host(0).fdb.get(made.host(1).key)?.length, maxHostNics)
 })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { slowdownOf } from '#core/election/slow-clock.ts'
+import { slowdownOf } from '#core/run/slowdown.ts'
 import { Network } from './virtual-network.ts'
 
 const seeds = fc.integer({ min: 0, max: 0xffffffff })
