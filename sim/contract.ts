@@ -2,6 +2,7 @@
  * The parts of a simulated world, as they see one another. Faults, invariants and measurements use the same view. Each part
  * is a class `Virtual…` in a file of its own, and imports only the parts that it creates.
  */
+import type { Spec } from '#core/spec/spec.ts'
 import type { Chain } from '#core/admission/chain.ts'
 import type { Token } from '#core/admission/token.ts'
 import type { HostId, HostKey, Instant, Mac, PublicKey, ViolinId, WallTime } from '#core/base/ids.ts'
@@ -252,6 +253,8 @@ export interface ViolinOwner {
   violinId(index: number): ViolinId
   /** Publishes a version of a VIOLIN with a machine on each of these hosts; none ends the VIOLIN. */
   publishVersion(index: number, hosts: readonly HostId[]): void
+  /** Publishes a version with this spec. `isSent` false: no host gets it directly. */
+  publishSpec(index: number, spec: Spec, isSent?: boolean): void
   /** Moves an entity to a reachable host that accepts it, as the daemon does. */
   migrate(index: number, entity: number, to: Host): void
   /** Stops or starts an entity, as the daemon does. */

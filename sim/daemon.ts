@@ -5,7 +5,7 @@
 import { type Chain, slotOf } from '#core/admission/chain.ts'
 import type { HostId, PublicKey, ViolinId, WallTime } from '#core/base/ids.ts'
 import type { HostBody, LocalOwnerKey } from '#core/records/format/bodies.ts'
-import { holdersOf, wantsRecord } from '#core/records/holders.ts'
+import { wantsRecord } from '#core/records/holders.ts'
 import { type RecordDraft, type SignedRecord, maxLifetimeMs, signRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import { isPostdated } from '#core/records/republish.ts'
@@ -223,7 +223,8 @@ export class VirtualDaemon implements Daemon {
       this.#world.emit({ kind: 'record', host: this.#host.index, record })
       this.joining.recordReceived(record)
       this.#supersedeOwn(record)
-      if (record.kind === 'violin') this.#updateHolders(record.key as ViolinId)
+      if (record.kind === 'violin' || (record.kind === 'entry' && this.#holders.has(record.body.violin)))
+        this.#updateHolders(record.key as ViolinId)
     }
     for (const record of removed) if (record.kind === 'violin') this.#updateHolders(record.key as ViolinId)
     if (records.some(isRevoking) && !this.#world.hasBug('shut-out-stays')) this.#disconnectRevoked()
@@ -242,7 +243,7 @@ export class VirtualDaemon implements Daemon {
 
   /** Updates the holders of a VIOLIN and forgets a VIOLIN that this host no longer holds. */
   #updateHolders(violin: ViolinId): void {
-    const holders = holdersOf(this.set, violin, this.wallNow)
+    const holders = this.#world.sharedResults.holders(this.set, violin, this.wallNow)
     if (holders.has(this.#host.id)) {
       this.#holders.set(violin, holders)
       this.connections.setHolders(violin, holders)

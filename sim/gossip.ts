@@ -2,8 +2,9 @@
  * Gossip of new records: mesh records along gossipsub's mesh, a VIOLIN's records among its connected holders.
  * Each relay limits each author by a budget.
  */
+import { type GossipMessage, gossipMessageOf, recordInGossip } from '#core/records/delta.ts'
 import { AuthorRateLimit } from '#core/records/budget.ts'
-import { isInvalidRecord, scopeOf } from '#core/records/record.ts'
+import { isInvalidRecord, type Scope, scopeOf } from '#core/records/record.ts'
 import { GossipMesh } from './gossip-mesh.ts'
 import type { Gossip, Host, World } from './contract.ts'
 
@@ -41,21 +42,22 @@ export class VirtualGossip implements Gossip {
 
   publish(bytes: Uint8Array, from: number | null): void {
     if (!this.#world.gossipEnabled) return
-    for (const index of this.#targets(bytes, from === null)) {
+    const record = this.#world.recordCache.open(bytes)
+    const message = isInvalidRecord(record) ? { bytes, isDelta: false } : gossipMessageOf(this.#host.daemon.set, record, () => true)
+    if (message === null) return
+    for (const index of this.#targets(isInvalidRecord(record) ? 'mesh' : scopeOf(record), from === null)) {
       if (index === from) continue
-      this.#host.sent.gossipBytes += bytes.length
+      this.#host.sent.gossipBytes += message.bytes.length
       const peer = this.#world.host(index)
       this.#world.network.sendStream(this.#host.index, index, 'gossip', () => {
-        peer.threads.daemon.run('datagram', () => gossipOf(peer).#receive(bytes, this.#host.index))
+        peer.threads.daemon.run('datagram', () => gossipOf(peer).#receive(message, this.#host.index))
       })
     }
   }
 
   /** Own records go to all connected subscribers (flood publishing), forwarded ones along the mesh. */
-  #targets(bytes: Uint8Array, own: boolean): Iterable<number> {
+  #targets(scope: Scope, own: boolean): Iterable<number> {
     const { connections } = this.#host.daemon
-    const record = this.#world.recordCache.open(bytes)
-    const scope = isInvalidRecord(record) ? 'mesh' : scopeOf(record)
     if (scope === 'mesh') return own ? connections.connected : this.#mesh.peers
     return connections.topicPeers(scope).filter((index) => connections.connected.has(index))
   }
@@ -75,12 +77,14 @@ export class VirtualGossip implements Gossip {
     })
   }
 
-  #receive(bytes: Uint8Array, from: number): void {
-    if (this.#host.daemon.chain === null) return
-    const record = this.#host.daemon.merge(bytes)
+  #receive(message: GossipMessage, from: number): void {
+    const { daemon } = this.#host
+    if (daemon.chain === null) return
+    const bytes = recordInGossip(daemon.set, message)
+    const record = typeof bytes === 'string' ? null : daemon.merge(bytes)
     if (record === null) return
     this.#budget ??= new AuthorRateLimit()
-    if (this.#budget.take(record.chain, this.#world.clock.now)) this.publish(bytes, from)
+    if (this.#budget.take(record.chain, this.#world.clock.now)) this.publish(record.bytes, from)
   }
 }
 

@@ -68,6 +68,7 @@ export class RecordCache {
     const kept = bytes.slice()
     const record = verifyRecord(kept, this.#root, this.#crypto)
     this.#own.set(kept, record)
+    if ('bytes' in record) this.#own.set(record.bytes, record)
     if (known === undefined) this.#opened.set(index, [{ bytes: kept, record }])
     else known.push({ bytes: kept, record })
     return record

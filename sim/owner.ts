@@ -1,4 +1,6 @@
 /** The owner of a VIOLIN: signs its versions and sends them to all hosts concerned. */
+import { directRecipients } from '#core/records/holders.ts'
+import { hostsNamedIn } from '#core/records/view.ts'
 import { type Chain, issueOwnerChain } from '#core/admission/chain.ts'
 import { ownerProofBytes } from '#core/admission/link.ts'
 import { renewedViolinEnd } from '#core/records/renewal.ts'
@@ -9,7 +11,7 @@ import type { HostId, ViolinId, WallTime } from '#core/base/ids.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { type FoundingBlock, type LocalOwnerKey, violinIdOf } from '#core/records/format/bodies.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'
-import { type ViolinRecord, maxLifetimeMs } from '#core/records/record.ts'
+import { type ViolinDraft, type ViolinRecord, maxLifetimeMs, packedIfLarge } from '#core/records/record.ts'
 import { type Spec, type SpecEntity, hostsPerEntity } from '#core/spec/spec.ts'
 import type { Host, ViolinOwner, World } from './contract.ts'
 import { type VirtualSigner, signerNamed, virtualCrypto } from './keys.ts'
@@ -72,6 +74,12 @@ export class VirtualViolinOwner implements ViolinOwner {
     this.#sign(index, spec, hosts)
   }
 
+  publishSpec(index: number, spec: Spec, isSent: boolean = true): void {
+    const { daemon, id } = this.#host
+    const before = daemon.holdersOf(this.violinId(index))
+    this.#sign(index, spec, isSent ? directRecipients({ holders: hostsNamedIn(spec), spec }, before, id) : [], false)
+  }
+
   migrate(index: number, entity: number, to: Host): void {
     const { connections } = this.#host.daemon
     const move = (): void => {
@@ -124,17 +132,17 @@ export class VirtualViolinOwner implements ViolinOwner {
   }
 
   /**
-   * Signs the next version and sends it to the hosts of this and the previous one. A null spec ends the
-   * VIOLIN.
+   * Signs the next version and sends it to these hosts, and with `toFormer` to those of the previous one. A null
+   * spec ends the VIOLIN.
    */
-  #sign(index: number, spec: Spec | null, hosts: readonly HostId[]): void {
+  #sign(index: number, spec: Spec | null, hosts: readonly HostId[], toFormer: boolean = true): void {
     const { daemon, wallNow } = this.#host
     if (daemon.chain === null) return
     const chain = this.#chainOn(daemon.chain)
     const founding = this.#foundingOf(index)
     const id = this.violinId(index)
     const before = [...daemon.holdersOf(id)].filter((host) => host !== this.#host.id)
-    daemon.publishRecord(this.#signer, {
+    const draft: ViolinDraft = {
       kind: 'violin',
       version: (this.#currentVersion(index)?.version ?? 0) + 1,
       issuedAt: wallNow,
@@ -144,8 +152,9 @@ export class VirtualViolinOwner implements ViolinOwner {
         spec === null
           ? { founding, spec, ended: { name: `violin-${index}`, hosts: before } }
           : { founding, spec, ended: null }
-    })
-    if (!daemon.disk.isFull) this.#sendToHosts(id, new Set([...hosts, ...before]))
+    }
+    daemon.publishRecord(this.#signer, packedIfLarge(draft, this.#signer.publicKey, virtualCrypto))
+    if (!daemon.disk.isFull) this.#sendToHosts(id, new Set([...hosts, ...(toFormer ? before : [])]))
   }
 
   renewSignatures(): void {

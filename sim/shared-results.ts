@@ -3,7 +3,8 @@
  * synchronization and the answers to it. They expire after a minute, because records leave the digests with
  * time.
  */
-import type { WallTime } from '#core/base/ids.ts'
+import type { HostId, ViolinId, WallTime } from '#core/base/ids.ts'
+import { holdersOf } from '#core/records/holders.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import type { Tree } from '#core/records/tree.ts'
 import type { MeshView } from '#core/records/view.ts'
@@ -23,6 +24,7 @@ interface CachedResults {
 
 export class SharedResults {
   readonly #cached = new WeakMap<Tree, CachedResults>()
+  readonly #holders = new WeakMap<Tree, { readonly hosts: Tree | null; readonly holders: ReadonlySet<HostId> }>()
   /** Requests about mesh records only: answers about VIOLINs depend on the sender. */
   readonly #meshRequests = new WeakSet<Uint8Array>()
 
@@ -50,6 +52,16 @@ export class SharedResults {
     const remembered = this.#resultsFor(set, now)
     if (remembered === null) return make()
     return (remembered.view ??= make())
+  }
+
+  /** Returns the holders of a VIOLIN. Hosts with equal records share one set, because it can have thousands. */
+  holders(set: RecordSet, violin: ViolinId, now: WallTime): ReadonlySet<HostId> {
+    const [tree, hosts] = [set.tree(violin), set.tree('hosts')]
+    if (tree === null || tree.endsAt <= now) return holdersOf(set, violin, now)
+    const known = this.#holders.get(tree)
+    const holders = known?.hosts === hosts ? known.holders : holdersOf(set, violin, now)
+    this.#holders.set(tree, { hosts, holders })
+    return holders
   }
 
   #resultsFor(set: RecordSet, now: WallTime): CachedResults | null {

@@ -1,9 +1,9 @@
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import { namesHost } from '#core/records/holders.ts'
+import { provesHolder } from '#core/records/holders.ts'
 import type { ViolinRecord } from '#core/records/record.ts'
 import type { Invariant } from './invariant.ts'
 
-/** VIOLINs are isolated: frames stay on their vLAN, and records reach only hosts that they name. */
+/** VIOLINs are isolated: frames stay on their vLAN, and records reach only hosts that they name or admit. */
 export const noCrossing: Invariant = {
   name: 'no-crossing',
   why: 'VIOLINs share hosts and trunks but must be isolated as if each had its own',
@@ -41,7 +41,7 @@ export const noCrossing: Invariant = {
         // All holders share the object of a version.
         const known = versions.get(violin) ?? new Set()
         versions.set(violin, known.add(event.record))
-        for (const version of known) if (!hosts.has(id) && namesHost(version, id)) hosts.add(id)
+        for (const version of known) if (!hosts.has(id) && provesHolder(version, id)) hosts.add(id)
         if (!hosts.has(id))
           world.violate(
             'no-crossing',

@@ -1,6 +1,7 @@
 /** The command line of `violin-sim`. */
 import { exit, runProgram } from '#process/program.ts'
 import { listCommand } from './list.ts'
+import { membersCommand } from './members.ts'
 import { runCommand } from './run.ts'
 import { reportCommand } from './report.ts'
 import { swarmCommand } from './swarm.ts'
@@ -29,6 +30,8 @@ function run(options: Options): number | Promise<number> {
       return swarmCommand(options)
     case 'years':
       return yearsCommand(options)
+    case 'members':
+      return membersCommand(options)
     case 'report':
       return reportCommand(options)
     case 'list':

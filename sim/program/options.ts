@@ -20,7 +20,7 @@ export class UsageError extends Error {
 }
 
 export interface Options {
-  readonly command: 'run' | 'swarm' | 'years' | 'report' | 'list' | 'help'
+  readonly command: 'run' | 'swarm' | 'years' | 'members' | 'report' | 'list' | 'help'
   /** Name or file of the scenario, for `run`. */
   readonly scenario: string
   /** Null: random. */
@@ -41,6 +41,7 @@ const allowedOptions: Record<Options['command'], readonly string[]> = {
   run: ['hosts', 'seed', 'runs', 'plant'],
   swarm: ['hosts', 'seed', 'seeds', 'seconds', 'plant'],
   years: ['hosts', 'seed'],
+  members: ['hosts', 'seed'],
   report: ['only', 'long', 'html'],
   list: [],
   help: []
@@ -51,7 +52,7 @@ export function parseOptions(args: readonly string[]): Options {
   const { positionals, values } = parseArguments(args)
   const [word, ...more] = positionals
   const isCommand =
-    word === 'swarm' || word === 'years' || word === 'report' || word === 'list' || word === 'help'
+    word === 'swarm' || word === 'years' || word === 'members' || word === 'report' || word === 'list' || word === 'help'
   const command = values.help === true || word === undefined ? 'help' : isCommand ? word : 'run'
   if (word === undefined && values.help !== true) throw new UsageError('no scenario given')
   if (more.length > 0) throw new UsageError(`unexpected argument "${more[0]}"`)
@@ -111,7 +112,7 @@ function parseNumber(option: string, text: string, least = 1, most = maxNumber):
 
 function checkScenario(name: string): void {
   if (name.endsWith('.json') || families.some((one) => one.name === name)) return
-  const words = [...families.map((one) => one.name), 'swarm', 'years', 'report', 'list']
+  const words = [...families.map((one) => one.name), 'swarm', 'years', 'members', 'report', 'list']
   throw new UsageError(`unknown scenario "${name}"${suggestion(name, words)}`)
 }
 
@@ -139,6 +140,8 @@ export const help: string = `violin-sim: virtual meshes that run VIOLIN's own co
       Run random scenarios with consecutive seeds until one violates an invariant (default: 100 seeds).
   violin-sim years [--hosts N] [--seed N|random] [--json]
       Play five years of a mesh that loses its founder, with partitions and hostile members.
+  violin-sim members [--hosts N] [--seed N|random] [--json]
+      Let all hosts join one private network, and measure what a change costs.
   violin-sim report [--only SECTION]... [--long] [--html FILE] [--json]
       Measure the control plane; takes some minutes, and longer but more precisely with --long.
       Sections: ${sectionNames.join(', ')}

@@ -168,7 +168,7 @@ export interface NetworkMember {
   readonly host: string
   readonly self: boolean
   readonly address: string | null
-  /** Path of the frames to this member; null: the member is this host. */
+  /** Path of the frames to this member; null: it is this host, or was not probed in a large network. */
   readonly path: ShowPath['path'] | null
   /** Name of the relaying member. */
   readonly via: string | null

@@ -99,9 +99,9 @@ export const maxStreams = 128
 
 /**
  * Maximum connections. A member watches eight hosts and talks to a few dozen, but the only public member of a mesh has a
- * connection to every other one.
+ * connection to every other one, and so has a vSwitch of a private network to its 2,000 members.
  */
-export const maxConnections = 1_024
+export const maxConnections = 4_096
 /**
  * Time-out of libp2p's identify, which runs once on a connection. If it fails, gossip and the DHT never use the peer. So
  * it is far above the time that a busy host needs; the pings detect a dead one.
@@ -188,8 +188,8 @@ export const refusedRedialMs = 60_000
 export const maxGossipBytes: number = 72 * 1024
 /** Maximum size of a gossip packet with several messages. */
 export const maxGossipPacketBytes: number = 4 * 1024 * 1024
-/** Memory for the topics of one peer, at 1 KiB plus the name each: some 250 topics. */
-export const maxTopicBytesPerPeer: number = 256 * 1024
+/** Memory for the topics of one peer, at 1 KiB plus the name each: some 250 VIOLINs with two each. */
+export const maxTopicBytesPerPeer: number = 512 * 1024
 
 /**
  * Rate limit for messages from one neighbour: when a rack fails, thousands arrive at once. Each costs some

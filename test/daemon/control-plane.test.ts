@@ -114,14 +114,14 @@ test('plan and apply reject a topology with the same error', async () => {
     )
     return error instanceof ViolinError ? `${error.message}; ${error.remedy}` : assert.fail(String(error))
   }
-  // The limit of a record is 64 KiB after packing, which does not shorten random texts.
+  // The limit of a record is 2 MiB after packing, which does not shorten random texts.
   const small = { ...(unpinned('many').entities[0] as Topology['entities'][0]), memoryMiB: 1 }
   const entities = Array.from({ length: 400 }, (_, n) => {
-    return { ...small, name: `h${n}`, env: { KEY: randomBytes(200).toString('hex') } }
+    return { ...small, name: `h${n}`, env: { KEY: randomBytes(2_800).toString('hex') } }
   })
   const many = { ...unpinned('many'), lans: [{ name: 'lan1', subnet: '10.1.0.0/16', vswitch: [] }], entities }
   const tooLarge = await messageOf(owner.changes.plan(many))
-  assert.match(tooLarge, /^many with 400 entities needs a record of \d+ bytes; the limit is 65536; /)
+  assert.match(tooLarge, /^many with 400 entities needs a record of \d+ bytes; the limit is 2097152; /)
   assert.equal(await messageOf(collect(owner.changes.apply(many, true, 20_000))), tooLarge)
   // The kernel of a virtual machine mounts its own files there.
   const hidden = oneLan('hidden', ['purdue'])

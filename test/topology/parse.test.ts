@@ -587,18 +587,18 @@ describe('a topology file is rejected with place and remedy for', () => {
     const groups = Array.from({ length: 3_000 }, (_, i) => `  h${i}-: { count: 1000 }`)
     assert.match(
       refusal(lines(...head, 'hosts:', ...groups)),
-      /: 3000000 entities exceed the limit of 1000; /
+      /: 3000000 entities exceed the limit of 5000; /
     )
     const env = `defaults: { env: { A: ${'x'.repeat(30_000)} } }`
     assert.match(
       refusal(lines(...head, env, 'hosts: { h: { count: 1000 } }')),
-      /: the variables and commands of all entities have 30001000 bytes; the limit is 2097152; /
+      /: the variables and commands of all entities have 30001000 bytes; the limit is 8388608; /
     )
   })
 
   it('too many entities', () => {
-    const text = lines(...head, 'hosts: { a: { count: 1000 }, b: {} }')
-    assert.match(refusal(text), /^t\.yaml:1:7: 1001 entities exceed the limit of 1000; /)
+    const text = lines(...head, 'hosts: { a: { count: 5000 }, b: {} }')
+    assert.match(refusal(text), /^t\.yaml:1:7: 5001 entities exceed the limit of 5000; /)
   })
 
   it('files that are too large for its record, counted for every copy', () => {
@@ -706,7 +706,7 @@ describe('variables of a topology file', () => {
   })
 
   it('are checked at the place that uses them', () => {
-    assert.throws(() => read({ n: '1001' }), { message: /^t\.yaml:8:12: `count`: above the limit of 1000/ })
+    assert.throws(() => read({ n: '5001' }), { message: /^t\.yaml:8:12: `count`: above the limit of 5000/ })
     assert.throws(() => read({ n: 'x'.repeat(257) }), { message: /257 characters; the limit is 256/ })
     assert.match(refusal(lines(...head, 'vars: { a: [1] }')), /`a`: is not a text, a number or a boolean/)
     assert.match(refusal(lines(...head, 'vars: { a: }')), /^t\.yaml:4:\d+: `a:` has no value/)

@@ -17,6 +17,11 @@ function isEntry(record: Uint8Array): boolean {
   return recordKinds[kind] === 'entry'
 }
 
+/** A host uses format 3 of the exchange only with a host that has offered it. */
+function isOffered(message: Uint8Array): boolean {
+  return (decodeCbor(message, message.length) as [number])[0] === 3
+}
+
 for (const version of versions)
   test(`release ${version} reads every message that this one sends to it`, async () => {
     using release = buildRelease(version)
@@ -27,7 +32,7 @@ for (const version of versions)
     for (const [at, { name, samples, decode }] of today.entries()) {
       if (version === '0.1.0' && announced.has(name)) continue
       const read = samples.filter(
-        (bytes) => decode(bytes) === true && !(version === '0.1.0' && name === 'record' && isEntry(bytes))
+        (bytes) => decode(bytes) === true && !(name === 'reconciliation' && isOffered(bytes)) && !(version === '0.1.0' && name === 'record' && isEntry(bytes))
       )
       assert.ok(read.length > 0, name)
       for (const [place, bytes] of read.entries())

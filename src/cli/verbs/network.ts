@@ -240,7 +240,7 @@ function textOf({
 
 function connectionOf({ self, path, via, vswitch = null }: NetworkMember): string {
   if (self) return 'this host'
-  return describePath({ path: path ?? 'none', via, vswitch })
+  return path === null ? 'not probed' : describePath({ path, via, vswitch })
 }
 
 function nameOf({ name }: OptionFlags): { readonly name?: string } {

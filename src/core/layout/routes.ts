@@ -24,7 +24,7 @@ export interface Addressed {
   readonly nics: readonly SpecNic[]
 }
 
-/** Returns the routes of an entity, those of IPv4 first. Throws ViolinError `topology-invalid` if there are too many. */
+/** Returns the routes of an entity, those of IPv4 first. Throws ViolinError `too-large` if there are too many. */
 export function routesOf(
   entity: TopologyEntity,
   nics: readonly SpecNic[],
@@ -34,7 +34,7 @@ export function routesOf(
   const routes = [false, true].flatMap((ipv6) => familyRoutes(entity, nics, topology, addressed, ipv6))
   if (routes.length <= specLimits.routes) return routes
   throw new ViolinError(
-    'topology-invalid',
+    'too-large',
     `${entity.name} needs ${routes.length} static routes; the limit is ${specLimits.routes}`,
     isMachine(entity) ? 'set `routing: ospf` on the routers' : 'use fewer vLANs'
   )

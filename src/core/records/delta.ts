@@ -125,12 +125,20 @@ export interface GossipMessage {
   readonly isDelta: boolean
 }
 
-/** Returns the message that gossips a record of the set; null: only synchronisation can spread it. */
-export function gossipOf(set: RecordSet, record: SignedRecord): GossipMessage | null {
-  if (!isLargeRecord(record)) return { bytes: record.bytes, isDelta: false }
+/**
+ * Returns the message that gossips a record of the set; null: only synchronisation can spread it. A host that lacks the
+ * base of a delta waits for its next synchronisation. Claims are urgent, so `runs` records stay whole if they can.
+ */
+export function gossipMessageOf(
+  set: RecordSet,
+  record: SignedRecord,
+  holdersReadDeltas: () => boolean
+): GossipMessage | null {
+  const whole = isLargeRecord(record) ? null : { bytes: record.bytes, isDelta: false }
   const delta = set.history.deltaOf(record, () => true)
-  const bytes = delta === null ? null : encodeCbor(deltaToWire(delta))
-  return bytes === null || bytes.length > maxRecordBytes ? null : { bytes, isDelta: true }
+  if (delta === null || (whole !== null && (record.kind !== 'violin' || !holdersReadDeltas()))) return whole
+  const bytes = encodeCbor(deltaToWire(delta))
+  return bytes.length > maxRecordBytes ? whole : { bytes, isDelta: true }
 }
 
 /** Returns the bytes of the record in a gossiped message, or the verdict on a message that gives none. */

@@ -8,10 +8,16 @@ import { entriesAmong } from './entries.ts'
 import { hostsOfOwner } from './owners.ts'
 import type { SignedRecord, ViolinRecord } from './record.ts'
 import type { RecordSet } from './set.ts'
-import { hostsNamedIn, hostsOfOwners, resolveViolin } from './view.ts'
+import { hostsNamedIn, hostsOfOwners, resolveViolin, type ViolinView } from './view.ts'
 
 /** Up to this number of holders, every pair is connected. With more, each holder connects to six others. */
 export const fullyConnectedHolders = 7
+
+/**
+ * Above this number of holders, a host exchanges records only with its neighbours among them. Connections stay open, so it
+ * would otherwise collect one to every holder.
+ */
+export const maxDirectHolders = 256
 
 /** Returns the holders of a VIOLIN by its records; none if it has no valid version. */
 export function holdersOf(set: RecordSet, violin: ViolinId, now: WallTime): ReadonlySet<HostId> {
@@ -73,10 +79,26 @@ export function chooseSyncPartner(
   self: HostId,
   randomNumber: number
 ): HostId | null {
-  const others = [...holders].filter((host) => host !== self)
+  const others =
+    holders.size > maxDirectHolders ? holderNeighbours(holders, self) : [...holders].filter((host) => host !== self)
   const chosen = others.filter((host) => owners.has(host))
   const from = randomNumber < 0.5 && chosen.length > 0 ? chosen : others
   return from[Math.floor(((2 * randomNumber) % 1) * from.length)] ?? null
+}
+
+/**
+ * Returns the hosts to which the signer sends a version itself. In a large private network, gossip reaches all but the
+ * hosts that the version adds or removes. `before`: the holders of the previous version; null: they are not known.
+ */
+export function directRecipients(
+  { holders, spec }: Pick<ViolinView, 'holders' | 'spec'>,
+  before: ReadonlySet<HostId> | null,
+  self: HostId
+): HostId[] {
+  const all = [...new Set([...holders, ...(before ?? [])])].filter((host) => host !== self)
+  if (spec?.admit === undefined || holders.size <= maxDirectHolders) return all
+  const neighbours = holderNeighbours(holders, self)
+  return all.filter((host) => neighbours.includes(host) || holders.has(host) !== (before ?? holders).has(host))
 }
 
 /**
@@ -105,7 +127,8 @@ export function provesHolder(record: SignedRecord, host: HostId): boolean {
  * the connections.
  */
 export function holderNeighbours(holders: ReadonlySet<HostId>, self: HostId): readonly HostId[] {
-  const ring = [...holders].toSorted((a, b) => (a < b ? -1 : 1))
+  const ring = rings.get(holders) ?? [...holders].toSorted((a, b) => (a < b ? -1 : 1))
+  rings.set(holders, ring)
   const ownIndex = ring.indexOf(self)
   if (ownIndex < 0) return []
   if (ring.length <= fullyConnectedHolders) return ring.filter((host) => host !== self)
@@ -115,3 +138,5 @@ export function holderNeighbours(holders: ReadonlySet<HostId>, self: HostId): re
   chosen.delete(self)
   return [...chosen]
 }
+
+const rings = new WeakMap<ReadonlySet<HostId>, readonly HostId[]>()

@@ -112,7 +112,7 @@ export function servicesOf(spec: Spec, entity: SpecEntity, macOf: MacOf): Servic
   const files = generated.flatMap(([path, text]): EntityFile[] =>
     text === null || entity.files.some((file) => file.path === path)
       ? []
-      : [{ path, mode: 0o644, data: encode(text) }]
+      : [{ path, mode: 0o644, data: ascii(text) }]
   )
   const isGenerated = (wantedPath: string): boolean => files.some(({ path }) => path === wantedPath)
   const services = [
@@ -179,8 +179,4 @@ export function latin1Text(bytes: Uint8Array): string {
   let text = ''
   for (const byte of bytes) text += String.fromCharCode(byte)
   return text
-}
-
-function encode(text: string): Uint8Array {
-  return ascii(text).map((byte) => byte & 0x7f)
 }

@@ -58,15 +58,19 @@ export type Words<T> = { readonly [Field in keyof T]-?: Word<TypeOf<Exclude<T[Fi
 /** The words of T as a file has them. */
 export type Written<T> = { readonly [Field in keyof T]?: unknown }
 
+type WordList<T> = readonly (Word & { readonly field: keyof T & string; readonly key: string })[]
+
+/** Each entity of a record needs the same lists. */
+const wordLists = new WeakMap<object, unknown>()
+
 /** Returns the declarations with their fields and their keys in a file. */
-export function wordList<T>(
-  words: Words<T>
-): (Word & { readonly field: keyof T & string; readonly key: string })[] {
-  return Object.entries(words as WordTable).map(([field, word]) => ({
-    key: field,
-    ...word,
-    field: field as keyof T & string
-  }))
+export function wordList<T>(words: Words<T>): WordList<T> {
+  if (!wordLists.has(words))
+    wordLists.set(
+      words,
+      Object.entries(words as WordTable).map(([field, word]) => ({ key: field, ...word, field }))
+    )
+  return wordLists.get(words) as WordList<T>
 }
 
 /** Returns the object with a value for each word. Undefined values are omitted. */

@@ -1,4 +1,5 @@
 /** Lists networks, and shows the paths from this host to the members of a network. */
+import { maxDirectHolders } from '#core/records/holders.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { withoutPrefixLength } from '#core/layout/addresses.ts'
@@ -77,7 +78,7 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
   const hasTrunk = (host: HostId, { trunks }: SliceStatus): boolean =>
     trunks.some(({ peer, path }) => peer === host && path === 'direct')
   const detours = slice === null ? null : await findDetours(slice, parts.mesh.self, records.view, hasTrunk)
-  const members = await Promise.all(attached.map((entity) => memberOf(parts, entity, detours)))
+  const members = await Promise.all(attached.map((entity) => memberOf(parts, entity, detours, attached.length <= maxDirectHolders)))
   const warnings = meshWarnings(parts, violin)
   return {
     ...rowOf(violin, parts),
@@ -115,7 +116,8 @@ function rowOf(violin: ViolinView, { peers, joined, memberships, host }: Parts):
 async function memberOf(
   { mesh, records, peers }: Parts,
   entity: SpecEntity,
-  detours: Detours | null
+  detours: Detours | null,
+  mayDial: boolean
 ): Promise<NetworkMember> {
   const host = entity.hosts[0] as HostId
   const self = host === mesh.self
@@ -135,6 +137,7 @@ async function memberOf(
       rttMs: way.rttMs,
       routes
     }
+  if (!mayDial && !mesh.isMember(host)) return { ...knownMember, path: null, via: null, rttMs: null, routes }
   // The ping throws if the host left the mesh and so has no record.
   const answer = await pingHost({ mesh, records, peers }, host).catch(() => null)
   const { path = 'none', via = null, rttMs = null } = answer ?? {}

@@ -24,7 +24,7 @@ import type { Violins } from '../status/violins.ts'
 import { jsonProtocol } from '../local/wire.ts'
 
 /**
- * Maximum number of guests per host in one VIOLIN. Each guest takes space in the record, which is limited to 64 KiB.
+ * Maximum number of guests per host in one VIOLIN. Each guest takes space in the record.
  */
 const maxGuests = 64
 /** Time limit for the owner's host to sign a new version and to send it to all hosts. */

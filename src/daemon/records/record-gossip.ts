@@ -1,13 +1,13 @@
 /**
  * Gossips records. Each VIOLIN has its own topic, to which only the hosts that keep its records subscribe. A
- * VIOLIN with large records has a second one for their deltas.
+ * VIOLIN with long records has a second one for their deltas.
  */
-import { type GossipMessage, gossipOf } from '#core/records/delta.ts'
+import { type GossipMessage, gossipMessageOf, mayHaveDelta } from '#core/records/delta.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
-import { isLargeRecord, scopeOf, type SignedRecord } from '#core/records/record.ts'
+import { scopeOf, type SignedRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
 import { crypto } from '../local/crypto.ts'
@@ -20,6 +20,7 @@ export interface RecordGossipOptions {
   readonly receive: (message: GossipMessage, from: HostId) => Verdict
   /** Returns whether a member would reject a handover, and blame its sender. Such meshes only synchronise them. */
   readonly hasOlderHosts: () => boolean
+  readonly holdersReadDeltas: (violin: ViolinId) => boolean
   readonly log: Log
 }
 
@@ -45,7 +46,7 @@ export class RecordGossip {
     const topics = new Map([[meshTopic, false]])
     for (const violin of set.violins()) {
       topics.set(topicOf(violin, false), false)
-      if (set.entries(violin).some(isLargeRecord)) topics.set(topicOf(violin, true), true)
+      if (set.entries(violin).some(mayHaveDelta)) topics.set(topicOf(violin, true), true)
     }
     for (const topic of this.#topics.keys()) if (!topics.has(topic)) mesh.unsubscribe(topic)
     for (const [topic, isDelta] of topics)
@@ -54,7 +55,8 @@ export class RecordGossip {
   }
 
   async publish(record: SignedRecord): Promise<void> {
-    const message = gossipOf(this.#options.set, record)
+    const { set, holdersReadDeltas } = this.#options
+    const message = gossipMessageOf(set, record, () => holdersReadDeltas(record.key as ViolinId))
     if (message === null || (record.kind === 'handover' && this.#options.hasOlderHosts())) return
     const scope = scopeOf(record)
     const topic = scope === 'mesh' ? meshTopic : topicOf(scope, message.isDelta)

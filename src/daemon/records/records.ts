@@ -110,6 +110,8 @@ export class Records {
       set: this.set,
       receive: (message, from) => this.#receiveGossip(message, from),
       hasOlderHosts: () => this.lackingCapability('equalAdmins').length > 0,
+      holdersReadDeltas: (violin) =>
+        [...(this.view.violins.get(violin)?.holders ?? [])].every((host) => this.hasCapability(host, 'largeRecords')),
       log: options.log
     })
     this.sync = new RecordSync({

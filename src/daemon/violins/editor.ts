@@ -1,4 +1,5 @@
 /** Creates, changes and deletes the VIOLINs of this host's owner. Signs their versions one after the other. */
+import { directRecipients } from '#core/records/holders.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { expectedRunner } from '#core/run/claims.ts'
 import { ascii, hex } from '#core/base/derive.ts'
@@ -404,17 +405,17 @@ export class ViolinEditor {
     return others.toSorted((a, b) => isOwn(b) - isOwn(a)).slice(0, maxDeletionHolders)
   }
 
-  /** Sends the records to all holders of a version and of the previous version; reports hosts that were not reached. */
+  /** Sends the records to the holders of a version and of the previous version; reports hosts that were not reached. */
   async *distribute(
     violin: ViolinView,
     before: ViolinView | null = null,
     later = 'it gets the version when it is reachable again'
   ): AsyncGenerator<Progress, void, void> {
-    const hosts = new Set([...violin.holders, ...(before?.holders ?? [])])
+    const hosts = directRecipients(violin, before?.holders ?? null, this.#parts.host.identity.id)
     const signal = answerTimeout(distributeTimeoutMs)
     const failures = await Promise.all(
-      [...hosts]
-        .filter((host) => host !== this.#parts.host.identity.id && this.#parts.peers.stateOf(host) !== 'left')
+      hosts
+        .filter((host) => this.#parts.peers.stateOf(host) !== 'left')
         .map(async (host) => {
           // The creator of a shared VIOLIN stays a holder for ever.
           if (this.#parts.peers.isRevoked(host))

@@ -3,11 +3,11 @@ import { hostIdOf, keyFromBytes } from '#core/admission/host-id.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import { encodeCbor } from '#core/base/cbor.ts'
 import { maxRecordBytes } from '#core/records/record.ts'
-import { specLimits } from '#core/spec/limits.ts'
+import { errorData } from '#core/base/errors.ts'
 import { specToWire } from '#core/records/format/spec-body.ts'
 import { packSpec } from '#core/records/format/packed-spec.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
-import { hostsPerEntity } from '#core/spec/spec.ts'
+import { hostsPerEntity, type Spec } from '#core/spec/spec.ts'
 import type { LocalFile } from '../files.ts'
 import { parseTopology } from '../parse.ts'
 
@@ -41,8 +41,14 @@ export function recordSizeOf(yaml: string, files: ReadonlyMap<string, LocalFile>
     lans: new Map(topology.lans.map(({ name }) => [name, anyHosts]))
   }
   const images = new Map(topology.entities.map(({ image }) => [image, anyHash]))
-  const spec = resolveTopology(topology, placement, null, images)
-  if (spec.entities.some(({ routes }) => routes.length > specLimits.routes)) return unlimited
+  let spec: Spec
+  try {
+    spec = resolveTopology(topology, placement, null, images)
+  } catch (error: unknown) {
+    if (errorData(error).code === 'too-large') return unlimited
+    throw error
+  }
+
   const wire = specToWire(spec)
   return {
     packed: encodeCbor(packSpec(wire)).length + reservedBytes,

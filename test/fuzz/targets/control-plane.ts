@@ -1,4 +1,6 @@
 /** Decoders of libp2p messages: records, chains, invites, joins, synchronisation, small JSON. */
+import { createPatch } from '#core/records/format/patch.ts'
+import { deltaToWire } from '#core/records/delta.ts'
 import assert from 'node:assert/strict'
 import * as z from 'zod'
 import { hostIdOf, publicKeyOf } from '#core/admission/host-id.ts'
@@ -442,6 +444,14 @@ const opening = syncRequest(mesh, scopes, start)
 const reply = answerSync(behind, opening, start, accessToScopes(scopes)).answer
 const further = applySync(mesh, reply, start, accessToScopes(scopes)).next
 
+/** The opening of a release that offers no newer format. */
+const [, , ranges] = decodeCbor(opening, maxSyncBytes) as [number, number, unknown[][]]
+const formerOpening = encodeCbor([2, start, ranges.map((range) => range.slice(0, 4)), []])
+const formerReply = answerSync(behind, formerOpening, start, accessToScopes(scopes)).answer
+const deltas = mesh.entries(violin).filter(({ kind }) => kind === 'violin').map(({ author, hash, bytes }) =>
+  deltaToWire({ kind: 'violin', author, violin, base: hash.slice(0, 32), patches: [createPatch(bytes, bytes)] })
+)
+
 const reconciliation: Target = {
   name: 'reconciliation',
   enters: [
@@ -450,7 +460,7 @@ const reconciliation: Target = {
     'core/records/format/bodies.ts readViolin'
   ],
   form: 'cbor',
-  samples: [opening, reply, ...(further === null ? [] : [further])],
+  samples: [opening, reply, formerReply, encodeCbor([3, start, [], [], deltas]), ...(further === null ? [] : [further])],
   maxBytes: 32 * 1024,
   weight: 4,
   decode(bytes) {

@@ -1,0 +1,65 @@
+/** A VIOLIN whose record exceeds 64 KiB, in a mesh with release 0.2.0. */
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import type { HostRow } from '#api/results.ts'
+import { type LabHost, violinProgram } from '#lab/host.ts'
+import { joinMesh, Lab } from '#lab/lab.ts'
+import { apply, inside, nearMs, refused, show, until } from '../e2e/world.ts'
+import { buildRelease } from './release.ts'
+
+const values = ['a', 'b', 'c'].map(() => randomBytes(15_000).toString('hex'))
+const topology = `
+name: big
+driver: netns
+lans: { lan1: { subnet: 10.0.0.0/24 } }
+hosts:
+  a: { lan: lan1, on: h1, ip: 10.0.0.1, env: { NOISE: x${values[0]} } }
+  b: { lan: lan1, on: h2, ip: 10.0.0.2, env: { NOISE: x${values[1]} } }
+  c: { lan: lan1, on: h1, ip: 10.0.0.3, env: { NOISE: x${values[2]} } }
+`
+
+test('a large record is refused with a host of release 0.2.0, is shared and changed without it, and outlasts a rollback and a restore', async () => {
+  using release = buildRelease('0.2.0')
+  await using lab = await Lab.create(['h1', 'h2', 'spare'].map((name) => ({ name, delayMs: nearMs })))
+  const [h1, h2, spare] = [lab.host('h1'), lab.host('h2'), lab.host('spare')]
+  await h1.violin('init', '--name', 'h1')
+  await h1.startDaemon()
+  await joinMesh(h2, await lab.invite(1))
+  const restart = async (host: LabHost, program: string): Promise<void> => {
+    await host.stopDaemon()
+    host.program = program
+    await host.startDaemon()
+  }
+  await apply(h1, topology)
+  await h1.violin('share', 'big', '--with', 'h2', '--role', 'owner')
+  await h2.violin('link', 'set', 'big/a:eth0', '--delay', '1ms')
+  await inside(h1, 'big/a', 'ping', '-c', '1', '10.0.0.2')
+  const { version } = await show(h1, 'big')
+  const file = join(h1.folder, 'recovery')
+  await h1.violin('backup', file)
+
+  await restart(h2, release.program)
+  await until(
+    'the former release in the record of h2',
+    () => h1.json('hosts') as Promise<HostRow[]>,
+    (rows) => rows.some(({ name, software }) => name === 'h2' && software === '0.2.0')
+  )
+  refused(
+    await h1.runViolin(['apply', '-'], { input: topology.replace('name: big', 'name: other') }),
+    /h2 would not understand a record of this size; upgrade violin there/
+  )
+  assert.doesNotMatch(readFileSync(h2.log, 'utf8'), /invalid records|cannot compare records/)
+
+  // Only its own store can give h2 the record now.
+  await h1.stopDaemon()
+  await restart(h2, violinProgram())
+  assert.equal((await show(h2, 'big')).version, version)
+
+  await h2.stopDaemon()
+  await spare.violin('restore', file)
+  await spare.startDaemon()
+  assert.equal((await show(spare, 'big')).version, version)
+})
