@@ -43,7 +43,9 @@ export class VirtualGossip implements Gossip {
   publish(bytes: Uint8Array, from: number | null): void {
     if (!this.#world.gossipEnabled) return
     const record = this.#world.recordCache.open(bytes)
-    const message = isInvalidRecord(record) ? { bytes, isDelta: false } : gossipMessageOf(this.#host.daemon.set, record, () => true)
+    const message = isInvalidRecord(record)
+      ? { bytes, isDelta: false }
+      : gossipMessageOf(this.#host.daemon.set, record, () => true)
     if (message === null) return
     for (const index of this.#targets(isInvalidRecord(record) ? 'mesh' : scopeOf(record), from === null)) {
       if (index === from) continue

@@ -77,7 +77,12 @@ export class VirtualViolinOwner implements ViolinOwner {
   publishSpec(index: number, spec: Spec, isSent: boolean = true): void {
     const { daemon, id } = this.#host
     const before = daemon.holdersOf(this.violinId(index))
-    this.#sign(index, spec, isSent ? directRecipients({ holders: hostsNamedIn(spec), spec }, before, id) : [], false)
+    this.#sign(
+      index,
+      spec,
+      isSent ? directRecipients({ holders: hostsNamedIn(spec), spec }, before, id) : [],
+      false
+    )
   }
 
   migrate(index: number, entity: number, to: Host): void {

@@ -7,7 +7,13 @@ import { attachedEntity, freeName } from '#core/layout/attached-entity.ts'
 import { withEntity } from '#core/layout/doors.ts'
 import { withLink } from '#core/layout/edits.ts'
 import { entryOf, networkLan, withoutAttachedHosts } from '#core/layout/networks.ts'
-import { addressesOf, chooseEntry, entryState, isEntryFree, type StatedEntry } from '#core/layout/stated-entries.ts'
+import {
+  addressesOf,
+  chooseEntry,
+  entryState,
+  isEntryFree,
+  type StatedEntry
+} from '#core/layout/stated-entries.ts'
 import { confirmEntry, type NetworkView } from '#core/records/entries.ts'
 import { maxLifetimeMs } from '#core/records/record.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -90,11 +96,17 @@ class PrivateNetwork {
     clock.at(0, () => this.#found(hosts.slice(0, -statingHosts)))
     at(0, () => this.#measure('no change', null))
     at(1, () => this.#measure('one join', (spec) => admit(spec, late)))
-    at(2, () => this.#measure('one link', (spec) => withLink(spec, { entity: nameOf(spec), nic: 'eth0', down: true })))
-    at(3, () => this.#measure('one leave', (spec) => withoutAttachedHosts(spec, (host) => host === leaving.id)))
+    at(2, () =>
+      this.#measure('one link', (spec) => withLink(spec, { entity: nameOf(spec), nic: 'eth0', down: true }))
+    )
+    at(3, () =>
+      this.#measure('one leave', (spec) => withoutAttachedHosts(spec, (host) => host === leaving.id))
+    )
     for (let round = 0; round < statingHosts; round++)
       at(4.1 + round, () => this.#stateEntries([leaving, ...stating]))
-    at(7 + statingHosts, () => this.#owner.daemon.owner.publishSpec(0, this.#viewOn(this.#owner).spec as Spec))
+    at(7 + statingHosts, () =>
+      this.#owner.daemon.owner.publishSpec(0, this.#viewOn(this.#owner).spec as Spec)
+    )
   }
 
   /** Returns how a host's view differs from a network with one name and one address for each host; null: none does. */
@@ -132,9 +144,11 @@ class PrivateNetwork {
 
   #measure(step: string, change: ((spec: Spec) => Spec) | null): void {
     const { clock, hosts } = this.#world
-    const sent = (): number => hosts.reduce((sum, host) => sum + host.sent.gossipBytes + host.sent.syncBytes, 0)
+    const sent = (): number =>
+      hosts.reduce((sum, host) => sum + host.sent.gossipBytes + host.sent.syncBytes, 0)
     const [before, startedAt] = [sent(), clock.now]
-    if (change !== null) this.#owner.daemon.owner.publishSpec(0, change(this.#viewOn(this.#owner).spec as Spec))
+    if (change !== null)
+      this.#owner.daemon.owner.publishSpec(0, change(this.#viewOn(this.#owner).spec as Spec))
     clock.after(stepMs - 1, () => {
       const spreadMs = change === null ? null : this.#lastVersionAt - startedAt
       this.costs.push({ step, bytesPerHost: Math.round((sent() - before) / hosts.length), spreadMs })
@@ -159,13 +173,20 @@ class PrivateNetwork {
         issuedAt: wallNow,
         expiresAt: (wallNow + maxLifetimeMs.entry) as WallTime,
         chain: daemon.chain,
-        body: { violin: this.#id, entry, confirmation: confirmEntry(this.#id, host.id, entry, wallNow, witness.signer) }
+        body: {
+          violin: this.#id,
+          entry,
+          confirmation: confirmEntry(this.#id, host.id, entry, wallNow, witness.signer)
+        }
       })
       // As in the daemon, the host and its witness exchange their records.
       witness.daemon.merge(record.bytes)
       witness.daemon.gossip.publish(record.bytes, null)
       const { record: version } = this.#viewOn(witness)
-      daemon.recordsChanged(daemon.set.merge(version.bytes, wallNow).verdict === 'accepted' ? [version] : [], [])
+      daemon.recordsChanged(
+        daemon.set.merge(version.bytes, wallNow).verdict === 'accepted' ? [version] : [],
+        []
+      )
     }
   }
 

@@ -24,7 +24,10 @@ interface CachedResults {
 
 export class SharedResults {
   readonly #cached = new WeakMap<Tree, CachedResults>()
-  readonly #holders = new WeakMap<Tree, { readonly hosts: Tree | null; readonly holders: ReadonlySet<HostId> }>()
+  readonly #holders = new WeakMap<
+    Tree,
+    { readonly hosts: Tree | null; readonly holders: ReadonlySet<HostId> }
+  >()
   /** Requests about mesh records only: answers about VIOLINs depend on the sender. */
   readonly #meshRequests = new WeakSet<Uint8Array>()
 

@@ -20,9 +20,17 @@ export function membersCommand(options: Options): number {
     { name: 'record', unit: 'bytes', values: [recordBytes], ...about },
     ...costs.flatMap(({ step, bytesPerHost, spreadMs }) => [
       { name: `${step}: sent by each host`, unit: 'bytes', values: [bytesPerHost], ...about },
-      ...(spreadMs === null ? [] : [{ name: `${step}: known to all`, unit: 'ms', values: [spreadMs], ...about }])
+      ...(spreadMs === null
+        ? []
+        : [{ name: `${step}: known to all`, unit: 'ms', values: [spreadMs], ...about }])
     ]),
-    { name: 'invariants violated', unit: '', values: [Number(violation !== null)], goal: { atMost: 0 }, ...about }
+    {
+      name: 'invariants violated',
+      unit: '',
+      values: [Number(violation !== null)],
+      goal: { atMost: 0 },
+      ...about
+    }
   ]
   printRows(options, rows, null)
   return violation === null ? 0 : 1

@@ -52,7 +52,12 @@ export function parseOptions(args: readonly string[]): Options {
   const { positionals, values } = parseArguments(args)
   const [word, ...more] = positionals
   const isCommand =
-    word === 'swarm' || word === 'years' || word === 'members' || word === 'report' || word === 'list' || word === 'help'
+    word === 'swarm' ||
+    word === 'years' ||
+    word === 'members' ||
+    word === 'report' ||
+    word === 'list' ||
+    word === 'help'
   const command = values.help === true || word === undefined ? 'help' : isCommand ? word : 'run'
   if (word === undefined && values.help !== true) throw new UsageError('no scenario given')
   if (more.length > 0) throw new UsageError(`unexpected argument "${more[0]}"`)

@@ -7,5 +7,6 @@ test('all members of a private network agree on distinct names and addresses, an
   assert.equal(violation, null)
   const [, join, link] = costs
   // Each host gossips to up to six others.
-  for (const cost of [join, link]) assert.ok((cost?.bytesPerHost ?? Infinity) < recordBytes / 2, JSON.stringify(cost))
+  for (const cost of [join, link])
+    assert.ok((cost?.bytesPerHost ?? Infinity) < recordBytes / 2, JSON.stringify(cost))
 })

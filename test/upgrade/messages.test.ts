@@ -32,7 +32,10 @@ for (const version of versions)
     for (const [at, { name, samples, decode }] of today.entries()) {
       if (version === '0.1.0' && announced.has(name)) continue
       const read = samples.filter(
-        (bytes) => decode(bytes) === true && !(name === 'reconciliation' && isOffered(bytes)) && !(version === '0.1.0' && name === 'record' && isEntry(bytes))
+        (bytes) =>
+          decode(bytes) === true &&
+          !(name === 'reconciliation' && isOffered(bytes)) &&
+          !(version === '0.1.0' && name === 'record' && isEntry(bytes))
       )
       assert.ok(read.length > 0, name)
       for (const [place, bytes] of read.entries())

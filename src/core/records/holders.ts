@@ -80,7 +80,9 @@ export function chooseSyncPartner(
   randomNumber: number
 ): HostId | null {
   const others =
-    holders.size > maxDirectHolders ? holderNeighbours(holders, self) : [...holders].filter((host) => host !== self)
+    holders.size > maxDirectHolders
+      ? holderNeighbours(holders, self)
+      : [...holders].filter((host) => host !== self)
   const chosen = others.filter((host) => owners.has(host))
   const from = randomNumber < 0.5 && chosen.length > 0 ? chosen : others
   return from[Math.floor(((2 * randomNumber) % 1) * from.length)] ?? null
@@ -98,7 +100,9 @@ export function directRecipients(
   const all = [...new Set([...holders, ...(before ?? [])])].filter((host) => host !== self)
   if (spec?.admit === undefined || holders.size <= maxDirectHolders) return all
   const neighbours = holderNeighbours(holders, self)
-  return all.filter((host) => neighbours.includes(host) || holders.has(host) !== (before ?? holders).has(host))
+  return all.filter(
+    (host) => neighbours.includes(host) || holders.has(host) !== (before ?? holders).has(host)
+  )
 }
 
 /**

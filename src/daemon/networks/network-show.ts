@@ -78,7 +78,9 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
   const hasTrunk = (host: HostId, { trunks }: SliceStatus): boolean =>
     trunks.some(({ peer, path }) => peer === host && path === 'direct')
   const detours = slice === null ? null : await findDetours(slice, parts.mesh.self, records.view, hasTrunk)
-  const members = await Promise.all(attached.map((entity) => memberOf(parts, entity, detours, attached.length <= maxDirectHolders)))
+  const members = await Promise.all(
+    attached.map((entity) => memberOf(parts, entity, detours, attached.length <= maxDirectHolders))
+  )
   const warnings = meshWarnings(parts, violin)
   return {
     ...rowOf(violin, parts),

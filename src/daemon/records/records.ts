@@ -111,7 +111,9 @@ export class Records {
       receive: (message, from) => this.#receiveGossip(message, from),
       hasOlderHosts: () => this.lackingCapability('equalAdmins').length > 0,
       holdersReadDeltas: (violin) =>
-        [...(this.view.violins.get(violin)?.holders ?? [])].every((host) => this.hasCapability(host, 'largeRecords')),
+        [...(this.view.violins.get(violin)?.holders ?? [])].every((host) =>
+          this.hasCapability(host, 'largeRecords')
+        ),
       log: options.log
     })
     this.sync = new RecordSync({

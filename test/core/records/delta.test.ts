@@ -31,19 +31,42 @@ const owner = founder()
 const founding = foundingOf(owner.owner.publicKey)
 const id = violinId(founding)
 const access = accessToScopes(['mesh', id])
-const empty: Spec = { name: 'all', admit: 'members', lans: [{ name: 'lan', subnet: '10.0.0.0/16', hosts: [] }], entities: [] }
+const empty: Spec = {
+  name: 'all',
+  admit: 'members',
+  lans: [{ name: 'lan', subnet: '10.0.0.0/16', hosts: [] }],
+  entities: []
+}
 const hostOf = (n: number): HostId => hostIdOf(keyFromBytes(crypto.sha256(ascii(`host ${n}`))))
 
 function networkOf(members: number): Spec {
   const member = (_: unknown, n: number) =>
-    attachedEntity(empty, { name: `m${n}`, host: hostOf(n), by: hostOf(n), lan: 'lan', ip: `10.0.${1 + (n >> 8)}.${n & 255}` })
+    attachedEntity(empty, {
+      name: `m${n}`,
+      host: hostOf(n),
+      by: hostOf(n),
+      lan: 'lan',
+      ip: `10.0.${1 + (n >> 8)}.${n & 255}`
+    })
   return withEntities(empty, Array.from({ length: members }, member))
 }
 
 function signed(spec: Spec, version: number): ViolinRecord {
   const { issuedAt, expiresAt, chain } = violinRecord(owner, founding, empty)
-  const draft = { kind: 'violin', version, issuedAt, expiresAt, chain, body: { founding, spec, ended: null } } as const
-  return signRecord(packedIfLarge(draft, owner.owner.publicKey, crypto), root.publicKey, owner.owner, crypto) as ViolinRecord
+  const draft = {
+    kind: 'violin',
+    version,
+    issuedAt,
+    expiresAt,
+    chain,
+    body: { founding, spec, ended: null }
+  } as const
+  return signRecord(
+    packedIfLarge(draft, owner.owner.publicKey, crypto),
+    root.publicKey,
+    owner.owner,
+    crypto
+  ) as ViolinRecord
 }
 
 function setWith(...records: readonly Parameters<RecordSet['merge']>[0][]): RecordSet {
@@ -74,8 +97,11 @@ test('a patch rebuilds any bytes from any base', () => {
   fc.assert(
     fc.property(pieces, fc.array(fc.nat()), fc.uint8Array({ minLength: 1 }), (parts, order, added) => {
       const base = Uint8Array.from(parts.flatMap((part) => [...part]))
-      const target = Uint8Array.from([...order.flatMap((n) => [...(parts[n % parts.length] ?? [])]), ...added])
-      const patch = readPatch(decodeCbor(encodeCbor(createPatch(base, target)), 2 ** 20), target.length)
+      const target = Uint8Array.from([
+        ...order.flatMap((n) => [...(parts[n % parts.length] ?? [])]),
+        ...added
+      ])
+      const patch = readPatch(decodeCbor(encodeCbor(createPatch(base, target)), 2 ** 20), 2 ** 20)
       assert.deepEqual(applyPatch(base, patch), target)
     })
   )
@@ -101,8 +127,15 @@ test('a join, a leave and a changed link among 2,000 members each send less than
 })
 
 test('two hosts exchange deltas in both directions at once', () => {
-  const rows = Array.from({ length: 2_000 }, (_, n) => ({ name: `m${n}`, claim: 1, state: 'running' as const, reason: '' }))
-  const runs = [rows, rows.slice(1)].map((entities, n) => runsRecord(owner, id, { entities }, { version: n + 1 }))
+  const rows = Array.from({ length: 2_000 }, (_, n) => ({
+    name: `m${n}`,
+    claim: 1,
+    state: 'running' as const,
+    reason: ''
+  }))
+  const runs = [rows, rows.slice(1)].map((entities, n) =>
+    runsRecord(owner, id, { entities }, { version: n + 1 })
+  )
   assert.ok(runs.every(isLargeRecord))
   assert.ok(bytesToSync(setWith(first, second, ...runs.slice(0, 1)), setWith(first, ...runs)) < 2_048)
 })
@@ -117,15 +150,25 @@ test('a host that missed some versions gets their patches, and the whole record 
 })
 
 test('a large record is never gossiped whole, and a small one is unless all holders read deltas', () => {
-  assert.equal(gossipMessageOf(setWith(first), first, () => true), null)
+  assert.equal(
+    gossipMessageOf(setWith(first), first, () => true),
+    null
+  )
   const [a, b] = [1, 2].map((version) => signed(networkOf(100), version)) as [ViolinRecord, ViolinRecord]
-  assert.deepEqual(gossipMessageOf(setWith(a, b), b, () => false), { bytes: b.bytes, isDelta: false })
+  assert.deepEqual(
+    gossipMessageOf(setWith(a, b), b, () => false),
+    { bytes: b.bytes, isDelta: false }
+  )
   assert.equal(gossipMessageOf(setWith(a, b), b, () => true)?.isDelta, true)
 })
 
 test('a host that does not offer the newer format gets small records only', () => {
   const host = hostRecord(owner)
-  const [, now, items] = decodeCbor(syncRequest(emptySet(), ['mesh', id], start), maxSyncBytes) as [2, number, unknown[][]]
+  const [, now, items] = decodeCbor(syncRequest(emptySet(), ['mesh', id], start), maxSyncBytes) as [
+    2,
+    number,
+    unknown[][]
+  ]
   const request = encodeCbor([2, now, items.map((item) => item.slice(0, 4)), []])
   const { answer } = answerSync(setWith(host, first), request, start, access)
   assert.deepEqual(decodeCbor(answer, maxSyncBytes), [2, now, [], [host.bytes]])
@@ -144,10 +187,15 @@ test('a delta is ignored without its base, and rejected if it is forged or stand
   for (const patches of wrong) {
     const delta = [...head, patches]
     assert.equal(recordInGossip(setWith(first), { bytes: encodeCbor(delta), isDelta: true }), 'rejected')
-    assert.throws(() => answerSync(setWith(first), encodeCbor([3, start, [], [], [delta]]), start, access), { code: 'refused' })
+    assert.throws(() => answerSync(setWith(first), encodeCbor([3, start, [], [], [delta]]), start, access), {
+      code: 'refused'
+    })
   }
   const many = Array.from({ length: 30 }, () => [...head, [[whole]]])
-  assert.throws(() => answerSync(setWith(first), encodeCbor([3, start, [], [], many]), start, access), /deltas exceed/)
+  assert.throws(
+    () => answerSync(setWith(first), encodeCbor([3, start, [], [], many]), start, access),
+    /deltas exceed/
+  )
 })
 
 test('a record above its limit is refused, and so are large records above their quota', () => {
@@ -155,7 +203,10 @@ test('a record above its limit is refused, and so are large records above their 
     Array.from({ length: 500 }, (_, n) => hex(crypto.sha256(ascii(`${seed} ${n}`)))).join('')
   const base = networkOf(70)
   const heavy = { ...base, entities: base.entities.map((one) => ({ ...one, run: noise(one.name) })) }
-  assert.throws(() => signed(heavy, 1), { code: 'too-large', message: new RegExp(`the limit is ${maxLargeRecordBytes}`) })
+  assert.throws(() => signed(heavy, 1), {
+    code: 'too-large',
+    message: new RegExp(`the limit is ${maxLargeRecordBytes}`)
+  })
   const { issuedAt, expiresAt, chain } = first
   const set = emptySet()
   const reasons = Array.from({ length: 9 }, (_, n) => {
@@ -176,5 +227,7 @@ test('in a large private network a host contacts only its neighbours, and the ho
     new Set([...neighbours, hostOf(7), hostOf(2_000)])
   )
   for (const draw of [0.1, 0.4, 0.6, 0.9])
-    assert.ok(neighbours.includes(chooseSyncPartner(holders, new Set([hostOf(1)]), hostOf(0), draw) as HostId))
+    assert.ok(
+      neighbours.includes(chooseSyncPartner(holders, new Set([hostOf(1)]), hostOf(0), draw) as HostId)
+    )
 })

@@ -1,3 +1,5 @@
+import { ascii } from '#core/base/derive.ts'
+import { hostIdOf, keyFromBytes } from '#core/admission/host-id.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { issueFoundingChain, issueOwnerChain } from '#core/admission/chain.ts'
@@ -195,13 +197,18 @@ test('entries are obsolete once the owner has signed the effective spec', () => 
 })
 
 test('the owner can sign the largest network that entries can make', () => {
-  const hosts = Array.from({ length: maxStatedMembers }, (_, n) => founder(`host ${n}`))
+  const hosts = Array.from({ length: maxStatedMembers }, (_, n) =>
+    hostIdOf(keyFromBytes(crypto.sha256(ascii(`host ${n}`))))
+  )
   const statements = hosts.map((host, n) => ({
-    host: idOf(host),
-    entry: entry(`${n}`.padStart(40, 'h'), n + 3),
+    host,
+    entry: { name: `${n}`.padStart(40, 'h'), addresses: [`10.64.${1 + (n >> 8)}.${n & 255}`], routes: [] },
     confirmedAt: 0
   }))
-  const effective = withStatedEntries(signedSpec(), statements)
+  const effective = withStatedEntries(
+    { ...signedSpec(), lans: [{ name: 'lan', subnet: '10.64.0.0/16', hosts: [] }], entities: [] },
+    statements
+  )
   assert.equal(effective.entities.length, maxStatedMembers)
   const body = { founding, spec: effective, ended: null }
   const times = { version: 2, issuedAt: start, expiresAt: version.expiresAt }

@@ -7,7 +7,13 @@ import type { HostId } from '#core/base/ids.ts'
 import { hostIdOf, keyFromBytes } from '#core/admission/host-id.ts'
 import { recordVersionOf } from '#core/records/format/versions.ts'
 import { packList, unpackList } from '#core/records/format/packed-spec.ts'
-import { type ViolinDraft, type ViolinRecord, packedIfLarge, signRecord } from '#core/records/record.ts'
+import {
+  type ViolinDraft,
+  type ViolinRecord,
+  packedIfLarge,
+  signRecord,
+  isLargeRecord
+} from '#core/records/record.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { parseTopology } from '#topology/parse.ts'
@@ -60,9 +66,9 @@ test('a record that fits is not packed, because older hosts read it', () => {
     if (packedIfLarge(draft(middle), author, crypto).body.packed === true) smallestPacked = middle
     else largestPlain = middle
   }
-  signRecord(draft(largestPlain), root.publicKey, owner.owner, crypto)
-  const sign = (): unknown => signRecord(draft(smallestPacked), root.publicKey, owner.owner, crypto)
-  assert.throws(sign, { code: 'too-large' })
+  const isLarge = (count: number): boolean =>
+    isLargeRecord(signRecord(draft(count), root.publicKey, owner.owner, crypto))
+  assert.deepEqual([largestPlain, smallestPacked].map(isLarge), [false, true])
 })
 
 test('a packed list is unpacked to the same items, whatever their fields are', () => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { encode, rfc8949EncodeOptions } from 'cborg'
 import * as fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, Signer, ViolinId, WallTime } from '#core/base/ids.ts'
@@ -269,7 +270,9 @@ test('reports a record above the size limit to its author', () => {
     () =>
       violinRecord(first, founding, {
         ...spec,
-        entities: [{ ...entity, files: [file, { ...file, path: '/big2' }] }]
+        entities: [
+          { ...entity, files: Array.from({ length: 33 }, (_, n) => ({ ...file, path: `/big${n}` })) }
+        ]
       }),
     (error: unknown) => error instanceof ViolinError && error.code === 'too-large'
   )
@@ -392,3 +395,8 @@ test('accepts names and addresses in canonical form only', () => {
 function hostRecordId(label: string): HostId {
   return founder(label).chain.host as HostId
 }
+
+test('orders the keys of a map as RFC 8949 and all releases do', () => {
+  const maps = fc.dictionary(fc.string({ unit: 'binary', maxLength: 30, size: 'max' }), fc.nat())
+  fc.assert(fc.property(maps, (map) => assert.deepEqual(encodeCbor(map), encode(map, rfc8949EncodeOptions))))
+})

@@ -283,8 +283,8 @@ test('counts and ignores forged records in an answer', () => {
     accessToScopes(['mesh'])
   )
   const forged = Uint8Array.from(answer)
-  // The last byte is in the last record's signature.
-  forged[forged.length - 1] = (forged.at(-1) as number) ^ 1
+  // The last record's signature ends before the empty list of deltas.
+  forged[forged.length - 2] = (forged.at(-2) as number) ^ 1
   const set = emptySet()
   const { accepted, rejected } = applySync(set, forged, start, accessToScopes(['mesh']))
   assert.equal(rejected, 1)

@@ -448,9 +448,18 @@ const further = applySync(mesh, reply, start, accessToScopes(scopes)).next
 const [, , ranges] = decodeCbor(opening, maxSyncBytes) as [number, number, unknown[][]]
 const formerOpening = encodeCbor([2, start, ranges.map((range) => range.slice(0, 4)), []])
 const formerReply = answerSync(behind, formerOpening, start, accessToScopes(scopes)).answer
-const deltas = mesh.entries(violin).filter(({ kind }) => kind === 'violin').map(({ author, hash, bytes }) =>
-  deltaToWire({ kind: 'violin', author, violin, base: hash.slice(0, 32), patches: [createPatch(bytes, bytes)] })
-)
+const deltas = mesh
+  .entries(violin)
+  .filter(({ kind }) => kind === 'violin')
+  .map(({ author, hash, bytes }) =>
+    deltaToWire({
+      kind: 'violin',
+      author,
+      violin,
+      base: hash.slice(0, 32),
+      patches: [createPatch(bytes, bytes)]
+    })
+  )
 
 const reconciliation: Target = {
   name: 'reconciliation',
@@ -460,7 +469,13 @@ const reconciliation: Target = {
     'core/records/format/bodies.ts readViolin'
   ],
   form: 'cbor',
-  samples: [opening, reply, formerReply, encodeCbor([3, start, [], [], deltas]), ...(further === null ? [] : [further])],
+  samples: [
+    opening,
+    reply,
+    formerReply,
+    encodeCbor([3, start, [], [], deltas]),
+    ...(further === null ? [] : [further])
+  ],
   maxBytes: 32 * 1024,
   weight: 4,
   decode(bytes) {

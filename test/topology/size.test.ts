@@ -1,0 +1,37 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { resolveTopology } from '#core/layout/resolve.ts'
+import { frrConf } from '#core/routing/frr.ts'
+import type { ImageHash } from '#core/spec/image.ts'
+import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import { parseTopology } from '#topology/parse.ts'
+
+/** Returns routers in a row, joined by cables. */
+function rowOf(count: number, routing: string): Spec {
+  const numbers = Array.from({ length: count }, (_, n) => n)
+  const cable = (n: number): string =>
+    `  l${n}: { ends: [r${n - 1}:eth1, r${n}:eth0], subnet: 10.${n >> 8}.${n & 255}.0/31 }`
+  const text = [
+    ...['name: row', 'driver: netns', 'lans: {}', 'routers:'],
+    ...numbers.map((n) => `  r${n}: { routing: ${routing} }`),
+    ...['links:', ...numbers.slice(1).map(cable)]
+  ]
+  const topology = parseTopology(text.join('\n'), { file: 't.yaml', readFile: () => assert.fail('no file') })
+  const images = new Map([['router', 'ab'.repeat(32) as ImageHash]])
+  return resolveTopology(topology, { entities: new Map(), lans: new Map() }, null, images)
+}
+
+test('too many static routes are refused with the first router that needs them', () => {
+  assert.equal(rowOf(66, 'static').entities[0]?.routes.length, 64)
+  assert.throws(() => rowOf(67, 'static'), {
+    message: 'r0 needs 65 static routes; the limit is 64',
+    remedy: 'set `routing: ospf` on the routers'
+  })
+})
+
+test('routers beyond the 1,023 private AS numbers of two bytes get private ones of four', () => {
+  const spec = rowOf(1_024, 'bgp')
+  const asOf = (entity: SpecEntity): string | undefined =>
+    /^router bgp (\d+)/m.exec(frrConf(spec, entity) ?? '')?.[1]
+  assert.deepEqual(spec.entities.slice(-2).map(asOf), ['65534', '4200001023'])
+})
