@@ -184,7 +184,7 @@ class PrivateNetwork {
       witness.daemon.gossip.publish(record.bytes, null)
       const { record: version } = this.#viewOn(witness)
       daemon.recordsChanged(
-        daemon.set.merge(version.bytes, wallNow).verdict === 'accepted' ? [version] : [],
+        daemon.set.merge(version.bytes, wallNow, () => true).verdict === 'accepted' ? [version] : [],
         []
       )
     }

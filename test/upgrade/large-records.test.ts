@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import type { HostRow } from '#api/results.ts'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { joinMesh, Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, refused, show, until } from '../e2e/world.ts'
@@ -42,15 +41,14 @@ test('a large record is refused with a host of release 0.2.0, is shared and chan
   await h1.violin('backup', file)
 
   await restart(h2, release.program)
+  const input = topology.replace('name: big', 'name: other')
+  const tooOld = /h2 would not understand a record of this size; upgrade violin there/
   await until(
     'the former release in the record of h2',
-    () => h1.json('hosts') as Promise<HostRow[]>,
-    (rows) => rows.some(({ name, software }) => name === 'h2' && software === '0.2.0')
+    () => h1.runViolin(['plan', '-'], { input }),
+    ({ stderr }) => tooOld.test(stderr)
   )
-  refused(
-    await h1.runViolin(['apply', '-'], { input: topology.replace('name: big', 'name: other') }),
-    /h2 would not understand a record of this size; upgrade violin there/
-  )
+  refused(await h1.runViolin(['apply', '-'], { input }), tooOld)
   assert.doesNotMatch(readFileSync(h2.log, 'utf8'), /invalid records|cannot compare records/)
 
   // Only its own store can give h2 the record now.
@@ -60,6 +58,5 @@ test('a large record is refused with a host of release 0.2.0, is shared and chan
 
   await h2.stopDaemon()
   await spare.violin('restore', file)
-  await spare.startDaemon()
   assert.equal((await show(spare, 'big')).version, version)
 })

@@ -36,7 +36,14 @@ import {
   readList,
   readText
 } from '../base/cbor.ts'
-import { type Scope, type SignedRecord, maxLargeRecordBytes, maxTime, isLargeRecord } from './record.ts'
+import {
+  type Scope,
+  type SignedRecord,
+  maxLargeRecordBytes,
+  maxTime,
+  isLargeRecord,
+  maxRecordBytes
+} from './record.ts'
 import {
   type Domain,
   type RecordSet,
@@ -48,8 +55,9 @@ import {
 } from './set.ts'
 import { type Tree, partsOf, recordsOf, summaryAfter, subtree } from './tree.ts'
 
-/** Maximum bytes of records in one message, which take some 40 ms to verify. A single record always fits. */
+/** Maximum bytes of records in one message, which take some 40 ms to verify. Longer records have room of their own. */
 const recordsPage: number = 128 * 1024
+const maxExpandedBytes = recordsPage + maxLargeRecordBytes
 /** Statements about ranges in one message. */
 const maxItems = 1024
 /** Ranges up to this size are listed, larger ones are split into 16. */
@@ -62,8 +70,7 @@ const maxPrefix = 129
 const shortBytes = 16
 const longBytes = 32
 /** Longest message, bytes; a server of the protocol must accept it. */
-export const maxSyncBytes: number =
-  recordsPage + maxLargeRecordBytes + maxItems * (maxListed * longBytes + maxPrefix + 48)
+export const maxSyncBytes: number = maxExpandedBytes + maxItems * (maxListed * longBytes + maxPrefix + 48)
 /** Maximum rounds of one synchronisation. */
 export const maxSyncRounds = 256
 
@@ -261,6 +268,16 @@ class Digest {
     return hex(this.#set.crypto.sha256(unhex(text) as Uint8Array).subarray(0, shortBytes))
   }
 
+  /**
+   * Returns the visible records, the latest versions of a VIOLIN first. A host drops the other records of an unknown
+   * VIOLIN, so they would fill every message.
+   */
+  inSendingOrder(domain: Domain, tree: Tree | null): Iterable<SignedRecord> {
+    if (isMeshDomain(domain)) return this.visibleRecords(tree)
+    const rank = ({ kind, issuedAt }: SignedRecord): number => (kind === 'violin' ? issuedAt : -1)
+    return Array.from(this.visibleRecords(tree)).toSorted((a, b) => rank(b) - rank(a))
+  }
+
   /** Returns the records that fingerprints include, in order. */
   *visibleRecords(tree: Tree | null): Generator<SignedRecord, void, void> {
     for (const record of recordsOf(tree)) if (record.endsAt > this.#until) yield record
@@ -280,7 +297,7 @@ class Reply implements Message {
   readonly #history: RecordHistory
   readonly #isForOlder: boolean
   readonly #sent = new Set<string>()
-  #bytes = 0
+  readonly #room = { short: recordsPage, long: maxLargeRecordBytes }
 
   constructor(set: RecordSet, now: WallTime, format: number, isForOlder: boolean) {
     this.format = format
@@ -416,7 +433,7 @@ class Reply implements Message {
     chosen: (record: SignedRecord) => boolean,
     deltas?: ReadonlyMap<SignedRecord, Delta>
   ): boolean {
-    for (const record of this.#digest.visibleRecords(tree)) {
+    for (const record of this.#digest.inSendingOrder(domain, tree)) {
       if (!chosen(record) || this.#add(record, deltas?.get(record))) continue
       this.#addItem(this.#digest.range(domain, prefix, tree))
       return false
@@ -430,11 +447,12 @@ class Reply implements Message {
     if (this.format === formerFormat && isLargeRecord(record)) return true
     // A delta takes as long to verify as its record.
     const bytes = delta === undefined ? record.bytes.length : expandedBytes(delta)
-    if (this.#bytes > 0 && this.#bytes + bytes > recordsPage) return false
+    const size = bytes > maxRecordBytes ? 'long' : 'short'
+    if (bytes > this.#room[size]) return false
     this.#sent.add(record.hash)
     if (delta === undefined) this.records.push(record.bytes)
     else this.deltas.push(delta)
-    this.#bytes += bytes
+    this.#room[size] -= bytes
     return true
   }
 
@@ -468,10 +486,10 @@ function decodeMessage(bytes: Uint8Array): Message {
       format === syncFormat ? wire[4] : [],
       'deltas',
       0,
-      recordsPage / minDeltaBytes
+      maxExpandedBytes / minDeltaBytes
     ).map(readDelta)
-    if (deltas.reduce((sum, delta) => sum + expandedBytes(delta), 0) > maxLargeRecordBytes)
-      throw new MalformedDataError(`the results of its deltas exceed ${maxLargeRecordBytes} bytes`)
+    if (deltas.reduce((sum, delta) => sum + expandedBytes(delta), 0) > maxExpandedBytes)
+      throw new MalformedDataError(`the results of its deltas exceed ${maxExpandedBytes} bytes`)
     return {
       format,
       now: readInteger(wire[1], 'now', 0, maxTime) as WallTime,

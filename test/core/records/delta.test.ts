@@ -11,7 +11,7 @@ import { withLink } from '#core/layout/edits.ts'
 import { gossipMessageOf, type GossipMessage, maxDeltaSteps, recordInGossip } from '#core/records/delta.ts'
 import { applyPatch, createPatch, readPatch } from '#core/records/format/patch.ts'
 import { recordVersionOf } from '#core/records/format/versions.ts'
-import { chooseSyncPartner, directRecipients, holderNeighbours } from '#core/records/holders.ts'
+import { chooseSyncPartner, directRecipients, holderNeighbours, wantsRecord } from '#core/records/holders.ts'
 import {
   isLargeRecord,
   maxLargeRecordBytes,
@@ -147,6 +147,25 @@ test('a host that missed some versions gets their patches, and the whole record 
   assert.ok(bytesToSync(setWith(...versions.slice(1, 2)), setWith(...versions)) < length / 2)
   assert.ok(bytesToSync(setWith(...versions.slice(0, 1)), setWith(...versions)) > length)
   assert.ok(bytesToSync(emptySet(), setWith(first, second)) > second.bytes.length)
+})
+
+test('a host that does not know a VIOLIN gets its large record, however many other records precede it', () => {
+  const reason = 'x'.repeat(200)
+  const entities = Array.from({ length: 200 }, (_, n) => ({
+    name: `m${n}`,
+    claim: 1,
+    state: 'failed' as const,
+    reason
+  }))
+  const runs = Array.from({ length: 40 }, (_, n) => runsRecord(founder(`host ${n}`), id, { entities }))
+  assert.ok(runs.filter(({ author }) => author < first.author).length > 3)
+  const [holder, newcomer] = [setWith(first, ...runs), emptySet()]
+  const { answer } = answerSync(holder, syncRequest(newcomer, [id], start), start, access)
+  applySync(newcomer, answer, start, {
+    ...access,
+    wants: (record) => wantsRecord(newcomer, hostOf(1), record)
+  })
+  assert.equal(newcomer.get('violin', first.author, id)?.hash, first.hash)
 })
 
 test('a large record is never gossiped whole, and a small one is unless all holders read deltas', () => {
