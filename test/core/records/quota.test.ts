@@ -4,6 +4,7 @@ import {
   Quota,
   maxBytesPerAuthor,
   maxBytesPerBranch,
+  maxLargeBytesPerAuthor,
   maxUnknownBytesPerAuthor,
   maxUnknownBytesPerBranch,
   maxViolinsPerBranch,
@@ -93,11 +94,11 @@ test('a full quota accepts changes that add nothing, and new records after a rem
 
 test('an exceeded quota still accepts a smaller record in place of a larger one', () => {
   const quota = new Quota()
-  const large = violin(one, maxBytesPerAuthor)
+  const large = violin(one, maxLargeBytesPerAuthor)
   quota.count(large, 1)
-  quota.count(violin(one), 1)
-  assert.equal(quota.admits(violin(one, maxBytesPerAuthor - 1), large), true)
-  assert.equal(quota.admits(violin(one, maxBytesPerAuthor + 1), large), false)
+  quota.count(large, 1)
+  assert.equal(quota.admits(violin(one, maxLargeBytesPerAuthor - 1), large), true)
+  assert.equal(quota.admits(violin(one, maxLargeBytesPerAuthor + 1), large), false)
 })
 
 test('a copy of a quota counts separately', () => {
