@@ -88,7 +88,7 @@ class PrivateNetwork {
 
   schedule(): void {
     const { clock, hosts } = this.#world
-    const at = (step: number, run: () => void): void => void clock.at(settleMs + step * stepMs, run)
+    const at = (step: number, run: () => void): void => clock.at(settleMs + step * stepMs, run)
     const [late, ...stating] = hosts.slice(-statingHosts).toReversed() as [Host, ...Host[]]
     // It leaves from the middle of the list, which moves the most entries, and joins again without the owner.
     const leaving = this.#world.host(hosts.length >> 1)

@@ -335,13 +335,13 @@ describe('the socket', () => {
   })
 
   it('rejects requests that are too large', async () => {
-    const data = new Uint8Array(1024 * 1024)
+    const data = new Uint8Array(16 * 1024 * 1024)
     const [entity] = topology.entities
     const large = { ...topology, entities: [{ ...entity, files: [{ path: '/blob', mode: 0o644, data }] }] }
     await assert.rejects(client.plan({ topology: large as Topology }), refusedWith('too-large'))
     const socket = createConnection(path)
     socket.write(
-      'POST /plan HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 9000000\r\n\r\n'
+      'POST /plan HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 90000000\r\n\r\n'
     )
     const [answer] = (await once(socket, 'data')) as [Buffer]
     assert.match(answer.toString('utf8'), /^HTTP\/1\.1 413 [\s\S]*"code":"too-large"/)

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { joinMesh, Lab } from '#lab/lab.ts'
-import { apply, inside, nearMs, refused, show, until } from '../e2e/world.ts'
+import { apply, inside, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
 import { buildRelease } from './release.ts'
 
 const values = ['a', 'b', 'c'].map(() => randomBytes(15_000).toString('hex'))
@@ -57,6 +57,13 @@ test('a large record is refused with a host of release 0.2.0, is shared and chan
   assert.equal((await show(h2, 'big')).version, version)
 
   await h2.stopDaemon()
-  await spare.violin('restore', file)
-  assert.equal((await show(spare, 'big')).version, version)
+  const restored = succeeded(await spare.runViolin(['restore', file]))
+  assert.match(restored.stdout + restored.stderr, /\bbig\b/)
+  // A restored VIOLIN counts once another holder has confirmed it.
+  await h2.startDaemon()
+  await until(
+    'the restored VIOLIN',
+    () => spare.runViolin(['link', 'set', 'big/a:eth0', '--delay', '2ms']),
+    ({ status }) => status === 0
+  )
 })
