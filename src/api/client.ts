@@ -12,7 +12,9 @@ import {
   sessionFrameType,
   type SessionRequest
 } from '#core/base/session.ts'
+import type { Topology } from '#core/spec/spec.ts'
 import type { Service } from './contract.ts'
+import type { Progress } from './results.ts'
 import { cancellable } from './cancellable.ts'
 import {
   type Method,
@@ -73,8 +75,18 @@ export function connectApi(
       ? (request: unknown) => stream(daemon, method, request)
       : (request: unknown) => unary(daemon, method, request)
   const entries = (Object.keys(methods) as Method[]).map((method) => [method, call(method)] as const)
+  const plain = Object.fromEntries(entries) as unknown as Omit<Service, 'session'>
+  const uploaded = async <R extends { readonly topology: Topology }>(request: R): Promise<R> => ({
+    ...request,
+    topology: await (await import('./file-upload.ts')).uploadFiles(plain, request.topology)
+  })
   return {
-    ...(Object.fromEntries(entries) as unknown as Omit<Service, 'session'>),
+    ...plain,
+    plan: async (request) => plain.plan(await uploaded(request)),
+    apply: (request) =>
+      cancellable(async function* ({ signal }) {
+        yield* rowsOf(daemon, 'apply', await uploaded(request), signal) as AsyncIterable<Progress>
+      }),
     session: (request) => openSession(daemon, request)
   }
 }

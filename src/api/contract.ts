@@ -52,6 +52,15 @@ export interface NetworkOptions {
   readonly acceptRoutes?: boolean
 }
 
+/** A section of a content. */
+export interface FilePart {
+  /** SHA-256 and size of the whole content. */
+  readonly hash: string
+  readonly bytes: number
+  readonly at: number
+  readonly data: Uint8Array
+}
+
 /** The methods of the local API. Methods throw ViolinError; streams may also throw later. */
 export interface Service {
   /** Returns who this daemon is, and where it listens. */
@@ -92,6 +101,10 @@ export interface Service {
   succeed(request: { readonly file: string; readonly content: Recovery }): Promise<Succession>
   /** Asks members to confirm the VIOLINs of a recovery file, and returns which of them still wait. */
   restoredViolins(request: Record<string, never>): Promise<RestoredViolins>
+  /** Returns the contents, by SHA-256, that this host lacks. `plan` and `apply` of a client upload files themselves. */
+  missingFiles(request: { readonly hashes: readonly string[] }): Promise<readonly string[]>
+  /** Uploads contents of the files of a topology, each in order. */
+  putFiles(request: { readonly parts: readonly FilePart[] }): Promise<Record<string, never>>
   /** Returns what `apply` would change. */
   plan(request: { readonly topology: Topology; readonly update?: boolean }): Promise<Plan>
   /**

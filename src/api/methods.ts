@@ -36,6 +36,8 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   storedState: 'value',
   succeed: 'value',
   restoredViolins: 'value',
+  missingFiles: 'value',
+  putFiles: 'value',
   plan: 'value',
   apply: 'stream',
   topology: 'value',

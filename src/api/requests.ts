@@ -17,9 +17,11 @@ import {
   type TopologyLan,
   type TopologyNic
 } from '#core/spec/spec.ts'
+import { maxFileCount, maxFilesBytes, maxScriptBytes, maxSharedFolders } from '#core/spec/stored-files.ts'
 import { containerWords, entityWords, lanWords, placementWords, violinWords } from '#core/spec/words.ts'
 import type { NetworkOptions } from './contract.ts'
-import { maxBodyBytes, type Method, type Request } from './methods.ts'
+import { maxBatchItems } from './file-upload.ts'
+import type { Method, Request } from './methods.ts'
 import type { Recovery, StoredState } from './recovery.ts'
 import { wordSchemas } from './words.ts'
 
@@ -36,10 +38,7 @@ const networkOptions = {
 } satisfies Shape<NetworkOptions>
 
 /** The content of a file, which requests contain as base64. */
-const bytes = z
-  .base64()
-  .max(maxBodyBytes)
-  .transform((text) => new Uint8Array(Buffer.from(text, 'base64')))
+const bytes = z.base64().transform((text) => new Uint8Array(Buffer.from(text, 'base64')))
 
 /** Names of the files of `identity/` in a recovery file. None can lead out of the folder. */
 export const identityFileName: RegExp = /^[a-z][\w.-]{0,99}$/
@@ -79,10 +78,20 @@ const link = z.strictObject({
   carrier: z.literal(false).exactOptional()
 })
 
+const contentHash = z.string().regex(hex256)
+const storedFields = { hash: contentHash, bytes: z.int().min(0).max(maxFilesBytes) }
+const path = z.string().max(4_096)
 const files = z
-  .array(z.strictObject({ path: z.string().max(4_096), mode: z.int().min(0).max(0o7777), data: bytes }))
-  .max(256)
-const script = z.string().max(65_536)
+  .array(
+    z.strictObject({
+      path,
+      mode: z.int().min(0).max(0o7777),
+      data: bytes,
+      stored: z.strictObject(storedFields).exactOptional()
+    })
+  )
+  .max(maxFileCount)
+const script = z.string().max(maxScriptBytes)
 const memoryMiB = z.int().min(1).max(1_048_576)
 
 const topologyParts = {
@@ -121,6 +130,10 @@ const topologyParts = {
           .max(maxNicsPerEntity),
         env: z.record(z.string().max(256), z.string().max(65_536)),
         files,
+        shared: z
+          .array(z.strictObject({ path, source: path, files }))
+          .max(maxSharedFolders)
+          .exactOptional(),
         run: script.exactOptional(),
         written: z
           .strictObject({
@@ -148,6 +161,7 @@ export const topology: z.ZodType<Topology> = z.strictObject({
   name,
   ...topologyParts,
   labFolder: z.string().min(1).max(4_096).exactOptional(),
+  fileIndex: contentHash.exactOptional(),
   former: z.strictObject(topologyParts).exactOptional(),
   ...wordSchemas(violinWords)
 } satisfies Shape<Topology>)
@@ -186,6 +200,12 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     undo: z.boolean().exactOptional(),
     everywhere: z.boolean().exactOptional()
   } satisfies Shape<Request<'refuse'>>),
+  missingFiles: z.strictObject({ hashes: z.array(contentHash).max(maxBatchItems) }),
+  putFiles: z.strictObject({
+    parts: z
+      .array(z.strictObject({ ...storedFields, at: storedFields.bytes, data: bytes }))
+      .max(maxBatchItems)
+  }),
   plan: z.strictObject({ topology, update } satisfies Shape<Request<'plan'>>),
   apply: z.strictObject({ topology, update, wait: z.boolean(), timeoutMs } satisfies Shape<Request<'apply'>>),
   topology: z.strictObject({ name } satisfies Shape<Request<'topology'>>),

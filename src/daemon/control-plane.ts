@@ -68,7 +68,7 @@ export function createControlPlane(parts: ControlPlaneParts, cleanup: AsyncDispo
   )
   const loads = new Loads(host, records, mesh, limits, peers.coordinates)
   const { reconciler, handoffs } = createRuntime({ ...common, dir, slices, doors, images, settings }, cleanup)
-  const status = createStatus({ ...common, slices, reconciler, pathRates }, cleanup)
+  const status = createStatus({ ...common, images, slices, reconciler, pathRates }, cleanup)
   const roundTrips = new RoundTrips(mesh)
   const editing = createEditing(
     { ...common, store, doors, loads, roundTrips, images, handoffs, limits },

@@ -113,6 +113,8 @@ export function createService(parts: ServiceParts): Service {
     revoke: ({ host, andBelow, dryRun, undo }) => parts.revocations.revoke(host, andBelow, dryRun, undo),
     refuse: ({ owner, undo = false, everywhere = false }) => blockOwner(parts, { owner, undo, everywhere }),
     ...recoveryMethods(parts),
+    missingFiles: ({ hashes }) => parts.images.topologyFiles.missing(hashes),
+    putFiles: (request) => parts.images.topologyFiles.put(request.parts).then(() => ({})),
     plan: ({ topology, update }) => changes.plan(topology, update),
     apply: ({ topology, wait, timeoutMs, update }) => changes.apply(topology, wait, timeoutMs, update),
     topology: ({ name }) => Promise.resolve(violins.topology(name)),

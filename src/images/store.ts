@@ -9,7 +9,7 @@
  *     FOLDER/.pull-HASH/…      an image during a pull (partial.ts)
  */
 import { createHash } from 'node:crypto'
-import { existsSync } from 'node:fs'
+import { existsSync, lstatSync } from 'node:fs'
 import { chmod, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
@@ -31,6 +31,9 @@ import { shareFiles } from './share.ts'
 import { sealTree } from './tree.ts'
 
 const hash = { sha256: (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest() }
+
+/** The only entry of the root of a file set (file-sets.ts). */
+export const fileSetFolder = '.topology'
 
 export interface StoredImage {
   readonly hash: ImageHash
@@ -65,6 +68,14 @@ export class ImageStore {
 
   has(image: ImageHash): boolean {
     return existsSync(join(this.folder, image, 'manifest'))
+  }
+
+  isFileSet(image: ImageHash): boolean {
+    return hasFileSet(join(this.folder, image))
+  }
+
+  async fileSets(): Promise<ImageHash[]> {
+    return (await this.#images()).filter((image) => this.isFileSet(image))
   }
 
   /** Returns the image with a name; null if there is none. */
@@ -171,7 +182,8 @@ export class ImageStore {
 
   /** Atomically adds a complete image with its manifest, or removes the folder if the store already has the image. */
   async place(staging: string, image: ImageHash): Promise<void> {
-    await chmod(staging, 0o755)
+    // Slices see this folder, and must not read the files of other VIOLINs.
+    await chmod(staging, hasFileSet(staging) ? 0o700 : 0o755)
     try {
       await placeFolder(staging, join(this.folder, image))
     } catch (error: unknown) {
@@ -221,6 +233,10 @@ export class ImageStore {
   #nameFile(name: string): string {
     return join(this.folder, 'names', name)
   }
+}
+
+function hasFileSet(folder: string): boolean {
+  return lstatSync(join(folder, 'root', fileSetFolder), { throwIfNoEntry: false })?.isDirectory() === true
 }
 
 /** Returns null for a missing file, and throws other errors. */

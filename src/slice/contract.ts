@@ -25,7 +25,9 @@ export const sliceFiles = {
   descriptors: 'fd.sock',
   log: 'slice.log',
   /** Runtime folders of entities: consoles, mconsole, sockets of vNICs. */
-  entities: 'entities'
+  entities: 'entities',
+  /** The folders of `shared:`. */
+  shared: 'shared'
 } as const
 
 /**
@@ -53,6 +55,8 @@ export interface SliceStart {
    * a daemon of an older release.
    */
   readonly moved?: string
+  /** Folder with the stored files of each entity, as ENTITY/HASH. Absent: a daemon of an older release. */
+  readonly contents?: string
   /** Folder with the files of machines with `keep:`, by `keptName`. Absent: a daemon of an older release. */
   readonly kept?: string
   /** Folder of guest images, read-only. The image `tiny` is `tiny/current/…`; other images are in `HASH/root`. */

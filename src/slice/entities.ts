@@ -24,6 +24,7 @@ import type { PortImpairment, PortSource } from './forwarder/base/contract.ts'
 import { toPortImpairment } from './port-impairment.ts'
 import { createEntry, type EntityEntry, type MachineRun, newRun, statusOf } from './entity-state.ts'
 import { type KeptUsage, measureAtStart, watchUsage } from './kept-usage.ts'
+import type { SharedFolders } from './machines/shared-folders.ts'
 import type { Machine, MachineEvents, MachineSetup, StartMachine } from './machines/contract.ts'
 
 /** Maximum number of machines that boot at the same time, because booting needs much processor time. */
@@ -44,6 +45,9 @@ export interface EntitiesOptions {
   readonly moved: string | null
   /** Folder with the files of machines with `keep:`; null: none. */
   readonly kept: string | null
+  /** Folder with the stored files of each entity. */
+  readonly contents: string
+  readonly shared: SharedFolders
   readonly machines: Partial<Record<DriverName, StartMachine>>
   readonly macOf: (entity: string, nic: string) => Mac
   readonly addPort: (lan: string, mac: Mac, source: PortSource, link: PortImpairment | null) => number
@@ -279,12 +283,18 @@ export class Entities {
     await rm(folder, { recursive: true, force: true })
     await mkdir(folder, { recursive: true, mode: 0o700 })
     const kept = await this.#measureKeptFiles(spec)
-    const run = this.#launch(entry, spec, (setup) => start({ ...setup, folder, kept: kept?.path }))
-    if (kept === null) return
-    void watchUsage(kept, () => entry.run === run, options.log).then((problem) => {
+    const contents = join(options.contents, entry.name)
+    const folders = await Promise.all(
+      (spec.shared ?? []).map((one) => options.shared.open(one, contents, this.#keptMiB))
+    )
+    const places = { folder, kept: kept?.path, contents, shared: folders.map(({ path }) => path) }
+    const run = this.#launch(entry, spec, (setup) => start({ ...setup, ...places }))
+    const stop = (problem: string | null): void => {
       if (problem !== null && entry.run === run && !entry.hasFailed)
         this.#handleFailure(entry, run, problem, 'never')
-    })
+    }
+    for (const { problem } of folders) void problem.then(stop)
+    if (kept !== null) void watchUsage(kept, () => entry.run === run, options.log).then(stop)
   }
 
   /** Returns the kept files of a machine; null: it keeps none. Throws if it must not start with them. */

@@ -24,6 +24,7 @@ import {
   type ThreadSockets
 } from './contract.ts'
 import type { SliceCounters, SliceStatus, SwitchStatus, TrunkStatus } from './status.ts'
+import { SharedFolders } from './machines/shared-folders.ts'
 import { Entities } from './entities.ts'
 import type { LanReport } from './forwarder/base/contract.ts'
 import type { StartMachine } from './machines/contract.ts'
@@ -172,6 +173,8 @@ export class Slice {
       images: start.images,
       moved: start.moved ?? null,
       kept: start.kept ?? null,
+      contents: start.contents ?? '',
+      shared: new SharedFolders(join(start.folder, sliceFiles.shared), log),
       machines,
       log,
       macOf: (entity, nic): Mac => macOf(hash, start.violin, entity, nic),
@@ -320,7 +323,10 @@ export class Slice {
     const worker = await this.#forwarder.status()
     return {
       contract: contractVersion,
-      ...sliceFlags(this.#parts.start.kept === undefined ? ['keptFiles'] : []),
+      ...sliceFlags([
+        ...(this.#parts.start.kept === undefined ? (['keptFiles'] as const) : []),
+        ...(this.#parts.start.contents === undefined ? (['storedFiles'] as const) : [])
+      ]),
       pid: process.pid,
       version: this.#spec?.version ?? 0,
       port: boundPort(this.#parts.start.socket),

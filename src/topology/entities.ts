@@ -14,7 +14,7 @@ import {
   parseLinkParameter,
   linkSettingsOrNull
 } from '#core/spec/link.ts'
-import { limitsProgramsField, standardMemory } from '#core/spec/memory.ts'
+import { filesMemory, limitsProgramsField, standardMemory } from '#core/spec/memory.ts'
 import {
   noAddress,
   type EntityKind,
@@ -86,9 +86,10 @@ function readEntity(
   const image = imageOf(source, file, path, entity, words, nics, driver)
   checkImage(source, [...path, 'image'], image)
   const container = readContainer(source, path, settings, image)
-  const memoryMiB = readMemory(source, path, settings.memory, image, driver)
   const names = expandNames(source, path, entity.count, nics)
   const ownFiles = files.readFor(entity, path, file.defaults, names)
+  const filesMiB = filesMemory({ ...ownFiles, ...words })
+  const memoryMiB = readMemory(source, path, settings.memory, { image, driver, filesMiB })
   return names.map((entityName) => {
     checkName(source, path, entityName, kind === 'host' ? 'a vHost' : 'a vRouter', 'key')
     reserveName(source, usedNames, entityName, path)
@@ -104,6 +105,7 @@ function readEntity(
           nics,
           env: readEnv(source, [...path, 'env'], settings.env ?? {}),
           files: ownFiles.files,
+          shared: ownFiles.shared,
           run: ownFiles.run,
           written: ownFiles.written,
           container,
@@ -282,11 +284,20 @@ function readMemory(
   source: Source,
   path: Path,
   text: string | undefined,
-  image: string,
-  driver: DriverName
+  {
+    image,
+    driver,
+    filesMiB
+  }: { readonly image: string; readonly driver: DriverName; readonly filesMiB: number }
 ): number {
-  const memoryMiB = memoryOf(text, image)
+  const memoryMiB = memoryOf(text, image) + (text === undefined ? filesMiB : 0)
   const at = [...path, 'memory']
+  if (memoryMiB <= filesMiB)
+    throw source.errorAt(
+      at,
+      `${text} is not enough for its files, which can fill half of the memory`,
+      `use ${filesMiB + standardMemory(image)}M, or omit \`memory:\``
+    )
   const { minMemoryMiB } = driverTraits[driver]
   if (memoryMiB < minMemoryMiB)
     throw source.errorAt(at, `${text} is not enough for a virtual machine`, `use ${minMemoryMiB}M or more`)

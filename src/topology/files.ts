@@ -1,26 +1,29 @@
-/**
- * Reads the files and scripts of a topology, which the record contains.
- */
+/** Reads the files, folders and scripts of a topology. */
+import { posix } from 'node:path'
+import { sameBytes } from '#core/base/cbor.ts'
 import { errorData, reasonOf } from '#core/base/errors.ts'
-import { clickPath, firewallPath, frrPath } from '#core/routing/config-paths.ts'
+import { clickPath, firewallPath, frrPath, servicePaths } from '#core/routing/config-paths.ts'
 import { contentAt, withUnixLines } from '#core/spec/line-ends.ts'
-import type { EntityFile, TopologyEntity } from '#core/spec/spec.ts'
+import type { EntityFile, SharedFolder, TopologyEntity } from '#core/spec/spec.ts'
+import {
+  isEntityPath,
+  loadedFiles,
+  maxFileCount,
+  maxFilesBytes,
+  maxLoadedBytes,
+  maxScriptBytes,
+  maxSharedFolders,
+  sizeOfFile
+} from '#core/spec/stored-files.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import type { FileEntity, FileSettings } from './schema.ts'
 import type { Path, Source } from './source.ts'
 
-/** Limit of all files and scripts together, bytes: the record that contains them has at most 64 KiB. */
-export const maxFilesBytes: number = 40 * 1024
+/** A file on this machine, or one that a VIOLIN already has. */
+export type LocalFile = Omit<EntityFile, 'path'>
 
-/** The shell functions of an imported lab. All its machines have this file, so a packed record stores it once. */
-export const labFunctionsPath = '/etc/violin/lab.sh'
-
-/** A file on this machine. */
-export interface LocalFile {
-  readonly data: Uint8Array
-  /** Permission bits. */
-  readonly mode: number
-}
+/** Returns the paths of all files below a folder, relative to it and sorted; null: it is no folder. Throws. */
+export type ListFolder = (path: string) => readonly string[] | null
 
 /** Reads a file by its path relative to the topology file. Throws ViolinError. */
 export type ReadFile = (path: string) => LocalFile
@@ -43,33 +46,101 @@ export function isFileContent(value: string): boolean {
   return value.includes('\n')
 }
 
-/** Reads each file of a topology once and enforces the limit of all files. */
+/** Returns the functions that read files from a table, by their paths. `missing` is the error for other paths. */
+export function readerOf(
+  files: ReadonlyMap<string, LocalFile>,
+  missing: string
+): { readonly readFile: ReadFile; readonly listFolder: ListFolder } {
+  return {
+    readFile: (path) => {
+      const file = files.get(path)
+      if (file === undefined) throw new Error(missing)
+      return file
+    },
+    listFolder: (folder) => {
+      if (files.has(folder)) return null
+      const paths = [...files.keys()].filter((path) => path.startsWith(`${folder}/`))
+      return paths.length === 0 ? null : paths.map((path) => path.slice(folder.length + 1)).toSorted()
+    }
+  }
+}
+
+export interface FileAccess {
+  readonly readFile: ReadFile
+  /** Absent: the topology can name no folders. */
+  readonly listFolder?: ListFolder
+  /** Called with each file of `files:` and the words for services. */
+  readonly onFiles?: FilesListener
+}
+
+type OwnFiles = Pick<TopologyEntity, 'files' | 'shared' | 'run' | 'written'>
+
+const serviceWords = { [frrPath]: 'frr', [firewallPath]: 'firewall', [clickPath]: 'click' } as const
+const lessRemedy = 'put programs and data that rarely change into an image'
+
+/** Reads each file of a topology once and enforces the limits of all files. */
 export class LocalFiles {
   readonly #source: Source
-  readonly #readFile: ReadFile
+  readonly #access: FileAccess
   readonly #read = new Map<string, LocalFile>()
-  readonly #onFiles: FilesListener
-  readonly #labFunctions = new Set<string>()
+  readonly #folders = new Map<string, readonly string[] | null>()
+  /** An imported lab has the same content under several paths. */
+  readonly #counted = new Set<Uint8Array | string>()
   #bytes = 0
+  #count = 0
+  #loadedBytes = 0
 
-  constructor(source: Source, readFile: ReadFile, onFiles: FilesListener = () => {}) {
+  constructor(source: Source, access: FileAccess) {
     this.#source = source
-    this.#readFile = readFile
-    this.#onFiles = onFiles
+    this.#access = access
   }
 
-  /**
-   * Returns the files of an entity, including the defaults. Each counts towards the limit once for each of the `names`
-   * that `count` creates. Throws ViolinError `topology-invalid`.
-   */
+  /** Returns the files of the equal entities `names`, including the defaults. Throws ViolinError `topology-invalid`. */
   readFor(
     entity: FileEntity,
     path: Path,
     defaults: FileSettings | undefined,
     names: readonly string[]
-  ): Pick<TopologyEntity, 'files' | 'run' | 'written'> {
-    const copies = names.length
-    const words = { [frrPath]: 'frr', [firewallPath]: 'firewall', [clickPath]: 'click' } as const
+  ): OwnFiles {
+    const declared = this.#declared(entity, path, defaults)
+    const converted: EntityFile[] = []
+    const files = declared.map((file): EntityFile => {
+      const { path: target, local, at } = file
+      const isClick = target === clickPath && entity.click !== undefined
+      this.#access.onFiles?.(names, isClick ? { ...file, at: [...at, 'config'] } : file)
+      this.#countFiles(names.length, at)
+      const { original, ...content } = this.#load(local, at, (bytes) => contentAt(target, bytes))
+      if (original !== null) converted.push({ path: target, mode: content.mode, data: original })
+      if (servicePaths.includes(target)) this.#checkScriptSize(content, local, at)
+      if (target in serviceWords && content.data.includes(0)) this.#decode(content.data, local, at)
+      return { path: target, ...content }
+    })
+    const shared = this.#readShared(entity, path, defaults, declared, names.length)
+    const { run, original } = this.#readRun(entity, path, defaults)
+    const loadedBytes = loadedFiles(files).reduce(
+      (sum, file) => sum + sizeOfFile(file),
+      Buffer.byteLength(run ?? '')
+    )
+    if ((this.#loadedBytes += loadedBytes * names.length) > maxLoadedBytes)
+      throw this.#source.errorAt(
+        path,
+        `the scripts and configurations of all entities exceed the limit of ${mib(maxLoadedBytes)} MiB`,
+        'split it into several VIOLINs'
+      )
+    const written = {
+      ...(converted.length === 0 ? {} : { files: converted }),
+      ...(original === undefined ? {} : { run: original })
+    }
+    return {
+      files,
+      ...(shared.length === 0 ? {} : { shared }),
+      ...(run === undefined ? {} : { run }),
+      ...(Object.keys(written).length === 0 ? {} : { written })
+    }
+  }
+
+  /** Returns the files of an entity, with those of its folders. A file that is named replaces that of a folder. */
+  #declared(entity: FileEntity, path: Path, defaults: FileSettings | undefined): DeclaredFile[] {
     const localPaths = {
       ...defaults?.files,
       ...entity.files,
@@ -77,47 +148,100 @@ export class LocalFiles {
       ...(entity.firewall === undefined ? {} : { [firewallPath]: entity.firewall }),
       ...(entity.click === undefined ? {} : { [clickPath]: entity.click.config })
     }
-    const converted: EntityFile[] = []
-    const files = Object.entries(localPaths).map(([target, local]): EntityFile => {
-      const word = words[target as keyof typeof words]
+    const all = Object.entries(localPaths).flatMap(([target, local]): DeclaredFile[] => {
+      const word = serviceWords[target as keyof typeof serviceWords]
       const at =
         word !== undefined && entity[word] !== undefined
           ? [...path, word]
           : entity.files !== undefined && target in entity.files
             ? [...path, 'files', target]
             : ['defaults', 'files', target]
-      if (!/^\/[^\0\n]{1,255}$/.test(target) || target.split('/').includes('..') || target.endsWith('/')) {
-        throw this.#source.errorAt(
-          at,
-          `${JSON.stringify(target)} is not an absolute path of a file`,
-          'write it as /etc/motd',
-          'key'
-        )
-      }
-      const isClick = word === 'click' && entity.click !== undefined
-      this.#onFiles(names, { path: target, local, at: isClick ? [...at, 'config'] : at })
-      const counted = target === labFunctionsPath && this.#isRepeated(local, at) ? copies - 1 : copies
-      const { data, mode, original } = this.#load(local, at, counted, (bytes) => contentAt(target, bytes))
-      if (original !== null) converted.push({ path: target, mode, data: original })
-      if (word !== undefined && data.includes(0)) this.#decode(data, local, at)
-      return { path: target, mode, data }
+      const below = word === undefined ? this.#list(local, at) : null
+      if (below === null) return [{ path: this.#checkPath(target, at), local, at }]
+      return below
+        .map((name) => ({
+          path: `${withoutSlash(target)}/${name}`,
+          local: `${withoutSlash(local)}/${name}`,
+          at
+        }))
+        .filter((file) => !Object.hasOwn(localPaths, this.#checkPath(file.path, at)))
     })
-    const run = entity.run ?? defaults?.run
-    const written = converted.length === 0 ? {} : { written: { files: converted } }
-    if (run === undefined) return { files, ...written }
-    const at = entity.run === undefined ? ['defaults', 'run'] : [...path, 'run']
-    const { data, original } = this.#load(run, at, copies, withUnixLines)
-    const script = this.#decode(data, run, at)
-    if (original === null) return { files, run: script, ...written }
-    return { files, run: script, written: { ...written.written, run: new TextDecoder().decode(original) } }
+    return [...new Map(all.map((file) => [file.path, file])).values()]
   }
 
-  /** Returns whether an earlier entity has the same shell functions. A written topology has a copy for each entity. */
-  #isRepeated(local: string, at: Path): boolean {
-    const text = Buffer.from((this.#read.get(local) ?? this.#open(local, at)).data).toString('latin1')
-    const isKnown = this.#labFunctions.has(text)
-    this.#labFunctions.add(text)
-    return isKnown
+  #readShared(
+    entity: FileEntity,
+    path: Path,
+    defaults: FileSettings | undefined,
+    own: readonly DeclaredFile[],
+    copies: number
+  ): SharedFolder[] {
+    const all = Object.entries({ ...defaults?.shared, ...entity.shared })
+    return all.map(([target, local], index) => {
+      const at = [...(entity.shared?.[target] === undefined ? ['defaults'] : path), 'shared', target]
+      const fail = (what: string, remedy: string): never => {
+        throw this.#source.errorAt(at, what, remedy, 'key')
+      }
+      if (index >= maxSharedFolders)
+        fail(`an entity has at most ${maxSharedFolders} shared folders`, 'join some')
+      const inside = withoutSlash(target)
+      if (!isEntityPath(inside) || systemFolders.test(inside))
+        fail(`${JSON.stringify(target)} cannot be a shared folder`, 'choose an absolute path such as /shared')
+      const others = [
+        ...own.map((file) => file.path),
+        ...all.flatMap(([one]) => (one === target ? [] : [one]))
+      ]
+      const hidden = others.find((other) => `${other}/`.startsWith(`${inside}/`))
+      if (hidden !== undefined) fail(`the shared folder ${inside} would hide ${hidden}`, 'move one of them')
+      const source = local === null || local === '' ? '' : withoutSlash(posix.normalize(local))
+      const below = source === '' ? [] : this.#list(source, at)
+      if (below === null)
+        throw this.#source.errorAt(
+          at,
+          `${local} is not a folder`,
+          'create it, or write `""` for an empty one'
+        )
+      this.#countFiles(below.length * copies, at)
+      const files = below.map((name): EntityFile => {
+        this.#checkPath(`${inside}/${name}`, at)
+        const { original: _, ...content } = this.#load(`${source}/${name}`, at, (data) => data)
+        return { path: `/${name}`, ...content }
+      })
+      return { path: inside, source, files }
+    })
+  }
+
+  #readRun(
+    entity: FileEntity,
+    path: Path,
+    defaults: FileSettings | undefined
+  ): { run?: string; original?: string } {
+    const local = entity.run ?? defaults?.run
+    if (local === undefined) return {}
+    const at = entity.run === undefined ? ['defaults', 'run'] : [...path, 'run']
+    const file = this.#load(local, at, withUnixLines)
+    this.#checkScriptSize(file, local, at)
+    if (file.stored !== undefined)
+      throw this.#source.errorAt(at, `${local} cannot become a script here`, 'use `violin apply`')
+    const run = this.#decode(file.data, local, at)
+    return file.original === null ? { run } : { run, original: new TextDecoder().decode(file.original) }
+  }
+
+  #checkPath(target: string, at: Path): string {
+    if (isEntityPath(target)) return target
+    const what = `${JSON.stringify(target)} is not an absolute path of a file`
+    throw this.#source.errorAt(at, what, 'write it as /etc/motd', 'key')
+  }
+
+  #checkScriptSize(file: LocalFile, local: string, at: Path): void {
+    if (sizeOfFile(file) <= maxScriptBytes) return
+    const what = `${local.slice(0, 256)} exceeds the limit of ${mib(maxScriptBytes)} MiB for scripts and configurations`
+    throw this.#source.errorAt(at, what, 'move its data to a file of `files:`')
+  }
+
+  #countFiles(count: number, at: Path): void {
+    if ((this.#count += count) <= maxFileCount) return
+    throw this.#source.errorAt(at, `the entities have more than ${maxFileCount} files together`, lessRemedy)
   }
 
   #decode(data: Uint8Array, local: string, at: Path): string {
@@ -133,30 +257,41 @@ export class LocalFiles {
   #load(
     local: string,
     at: Path,
-    copies: number,
     convert: (data: Uint8Array) => Uint8Array
   ): LocalFile & { readonly original: Uint8Array | null } {
-    const cachedFile = this.#read.get(local)
-    const file = cachedFile ?? this.#open(local, at)
+    const file = this.#read.get(local) ?? this.#open(local, at)
     this.#read.set(local, file)
-    const data = isFileContent(local) ? file.data : convert(file.data)
-    this.#bytes += data.length * copies
+    const content = file.stored?.hash ?? file.data
+    if (!this.#counted.has(content)) this.#bytes += sizeOfFile(file)
+    this.#counted.add(content)
     if (this.#bytes > maxFilesBytes) {
-      throw this.#source.errorAt(
-        at,
-        `the files have ${this.#bytes} bytes in total; the limit is ${maxFilesBytes}`,
-        'put large files into an image, or copy them with `violin cp`'
-      )
+      const what = `the files have at least ${mib(this.#bytes)} MiB in total; the limit is ${mib(maxFilesBytes)} MiB`
+      throw this.#source.errorAt(at, what, lessRemedy)
     }
-    const isSame = data.length === file.data.length && data.every((byte, index) => byte === file.data[index])
-    return { data, mode: file.mode, original: isSame ? null : file.data }
+    const data = isFileContent(local) ? file.data : convert(file.data)
+    const isSame = data === file.data || sameBytes(data, file.data)
+    return isSame ? { ...file, original: null } : { ...file, data, original: file.data }
+  }
+
+  #list(local: string, at: Path): readonly string[] | null {
+    if (isFileContent(local)) return null
+    if (!this.#folders.has(local))
+      this.#folders.set(
+        local,
+        this.#attempt(local, at, () => this.#access.listFolder?.(withoutSlash(local)) ?? null)
+      )
+    return this.#folders.get(local) ?? null
   }
 
   #open(local: string, at: Path): LocalFile {
     if (isFileContent(local))
       return { data: new TextEncoder().encode(local), mode: local.startsWith('#!') ? 0o755 : 0o644 }
+    return this.#attempt(local, at, () => this.#access.readFile(local))
+  }
+
+  #attempt<T>(local: string, at: Path, read: () => T): T {
     try {
-      return this.#readFile(local)
+      return read()
     } catch (error: unknown) {
       throw this.#source.errorAt(
         at,
@@ -165,4 +300,16 @@ export class LocalFiles {
       )
     }
   }
+}
+
+/** Folders that a machine needs for itself. */
+export const systemFolders: RegExp =
+  /^\/(?:(?:proc|sys|dev|run|violin|usr\/lib\/violin|lib\/violin|etc\/violin)(?:\/|$)|(?:etc|usr|bin|sbin|lib|var|usr\/bin|usr\/lib)$)/
+
+function withoutSlash(path: string): string {
+  return path.replace(/\/+$/, '')
+}
+
+function mib(bytes: number): number {
+  return Math.ceil(bytes / 2 ** 20)
 }

@@ -62,7 +62,7 @@ function rebase(file: unknown, folder: string): unknown {
   if (folder === '' || !isMap(file)) return file
   const rebaseEntity = (entity: unknown): unknown => {
     if (!isMap(entity)) return entity
-    const { files, click } = entity
+    const { files, shared, click } = entity
     const paths = pathKeys.flatMap((key) =>
       typeof entity[key] === 'string' ? [[key, rebasePath(entity[key], folder)] as const] : []
     )
@@ -70,6 +70,7 @@ function rebase(file: unknown, folder: string): unknown {
       ...entity,
       ...Object.fromEntries(paths),
       ...(isMap(files) ? { files: mapValues(files, (local) => rebasePath(local, folder)) } : {}),
+      ...(isMap(shared) ? { shared: mapValues(shared, (local) => local && rebasePath(local, folder)) } : {}),
       ...(isMap(click) ? { click: { ...click, config: rebasePath(click['config'], folder) } } : {})
     }
   }

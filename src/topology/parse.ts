@@ -13,7 +13,7 @@ import { type LanWords, lanWords, violinWords } from '#core/spec/words.ts'
 import { checkAddresses, checkGateways } from './addresses.ts'
 import { checkCables, expandLinks } from './cables.ts'
 import { type PlacedEntity, readEntities } from './entities.ts'
-import { type FilesListener, LocalFiles, type ReadFile } from './files.ts'
+import { type FileAccess, LocalFiles } from './files.ts'
 import { openSource } from './include.ts'
 import { issueError } from './issues.ts'
 import { checkBridges, checkPorts, readJetways } from './jetways.ts'
@@ -27,18 +27,15 @@ import { readRelations } from './relations.ts'
 import { replaceVariables } from './variables.ts'
 import { readWords } from './words.ts'
 
-export interface ParseOptions {
+export interface ParseOptions extends FileAccess {
   /** File name for error messages. */
   readonly file: string
-  readonly readFile: ReadFile
   /** Names of the images on the owner's host; absent: not checked. */
   readonly images?: ReadonlySet<string>
   /** Values of variables that the file declares; absent: their defaults. */
   readonly variables?: ReadonlyMap<string, string>
   /** Driver of all entities without a `driver:` of their own; absent: that of the file. */
   readonly driver?: MachineDriver
-  /** Called with the files of each entity. */
-  readonly onFiles?: FilesListener
 }
 
 /** Reads a topology file. Throws ViolinError `topology-invalid` with file:line:column. */
@@ -50,7 +47,7 @@ export function parseTopology(text: string, options: ParseOptions): Topology {
   checkExpandedSize(source, file)
   const usedNames = new Map<string, Path>()
   const lans = readLans(source, file, usedNames)
-  const files = new LocalFiles(source, options.readFile, options.onFiles)
+  const files = new LocalFiles(source, options)
   const machines = readRelations(source, readEntities(source, file, usedNames, files))
   const entities = [...machines, ...readJetways(source, file, usedNames)]
   if (options.images !== undefined) checkImages(source, entities, options.images)

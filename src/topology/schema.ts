@@ -102,10 +102,13 @@ const settings = {
       description:
         'Memory of the machine with its files, such as 128M. Without it, the programs of a `netns` machine have no limit of their own'
     }),
-  files: z
-    .record(z.string(), localFile)
-    .exactOptional()
-    .meta({ description: 'Path inside the entity → file beside the topology file, or its content' }),
+  files: z.record(z.string(), localFile).exactOptional().meta({
+    description: 'Path inside the entity → file or folder beside the topology file, or the content of a file'
+  }),
+  shared: z.record(z.string(), z.string().max(256).nullable()).exactOptional().meta({
+    description:
+      'Path inside the entity → folder beside the topology file, or "" for an empty one. Machines on the same host see the changes of each other'
+  }),
   run: localFile.exactOptional().meta({
     description:
       'A script beside the topology file, or its text, run once inside. Output lines that begin with `violin: ` are warnings of `apply`'
@@ -239,6 +242,7 @@ export interface FileSettings extends Written<ContainerSettings & EntityWords & 
   readonly image?: string
   readonly memory?: string
   readonly files?: Readonly<Record<string, string>>
+  readonly shared?: Readonly<Record<string, string | null>>
   readonly run?: string
   readonly env?: Readonly<Record<string, string | number | boolean>>
   readonly snapshot?: unknown

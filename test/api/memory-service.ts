@@ -162,6 +162,8 @@ export function createMemoryService(): MemoryService {
       yield { kind: 'done', text: `${image} is here, from ${from ?? 'anyone'}` }
     },
     removeImage: ({ image }) => Promise.resolve({ hash: image, names: [image] }),
+    missingFiles: () => Promise.resolve([]),
+    putFiles: () => Promise.resolve({}),
     plan: ({ topology }) => Promise.resolve(planOf(topology, violins.get(topology.name))),
     topology: async ({ name }) => find(name),
     async *apply({ topology, wait }) {

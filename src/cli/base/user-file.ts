@@ -1,8 +1,9 @@
 /** Reads and writes the files that users name in commands. */
-import { constants, readFileSync, statSync } from 'node:fs'
+import { constants, readdirSync, readFileSync, statSync } from 'node:fs'
 import { access } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
+import { maxFileCount } from '#core/spec/stored-files.ts'
 import { makeFolder, replaceFile } from '#process/durable.ts'
 import type { LocalFile } from '#topology/files.ts'
 
@@ -10,9 +11,9 @@ import type { LocalFile } from '#topology/files.ts'
 export const maxReadBytes: number = 1024 * 1024
 
 /** Reads a file from an argument. Throws ViolinError `usage`. */
-export function readFileAt(path: string, remedy: string): Uint8Array {
+export function readFileAt(path: string, remedy: string, maxBytes: number = maxReadBytes): Uint8Array {
   try {
-    return readLocal(path).data
+    return readLocal(path, maxBytes).data
   } catch (error: unknown) {
     throw new ViolinError('usage', `${path} cannot be read: ${reasonOf(error)}`, remedy, {
       cause: error
@@ -20,12 +21,28 @@ export function readFileAt(path: string, remedy: string): Uint8Array {
   }
 }
 
-/** Reads a regular file of at most {@link maxReadBytes}. */
-export function readLocal(path: string): LocalFile {
+/** Reads a regular file of at most `maxBytes`. */
+export function readLocal(path: string, maxBytes: number = maxReadBytes): LocalFile {
   const info = statSync(path)
   if (!info.isFile()) throw new Error('not a regular file')
-  if (info.size > maxReadBytes) throw new Error(`larger than ${maxReadBytes} bytes`)
+  if (info.size > maxBytes) throw new Error(`larger than ${maxBytes} bytes`)
   return { data: readFileSync(path), mode: (info.mode & 0o111) === 0 ? 0o644 : 0o755 }
+}
+
+/** Returns the paths of the files below a folder, without `.git`; null: it is no folder. Links to folders are not followed. */
+export function listLocal(root: string): string[] | null {
+  if (statSync(root, { throwIfNoEntry: false })?.isDirectory() !== true) return null
+  const paths: string[] = []
+  const walk = (folder: string): void => {
+    for (const entry of readdirSync(join(root, folder), { withFileTypes: true })) {
+      if (entry.name === '.git') continue
+      if (entry.isDirectory()) walk(join(folder, entry.name))
+      else if (paths.push(join(folder, entry.name)) > maxFileCount)
+        throw new Error(`more than ${maxFileCount} files`)
+    }
+  }
+  walk('')
+  return paths.toSorted()
 }
 
 /** Creates or replaces a file and its folder durably. Refuses a read-only file. Throws ViolinError. */

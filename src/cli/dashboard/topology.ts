@@ -13,7 +13,7 @@ import type { EditRequest, PlannedText, TextProblem } from '#api/dashboard.ts'
 import { encodeRows } from '#api/rows.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Topology } from '#core/spec/spec.ts'
-import type { LocalFile } from '#topology/files.ts'
+import { type ListFolder, readerOf } from '#topology/files.ts'
 import { writeTopologyText } from '#topology/output/write.ts'
 import { parseWithImages } from '../input/topology-file.ts'
 
@@ -75,13 +75,13 @@ async function* applyText(service: Service, edit: EditRequest): AsyncGenerator<P
 }
 
 async function parseText(service: Service, { violin, text }: EditRequest): Promise<Topology> {
-  const { files } = writeTopologyText(await service.topology({ name: violin }), '')
-  const readFile = (path: string): LocalFile => {
-    const file = files.get(path)
-    if (file === undefined) throw new Error('this VIOLIN has no such file; `violin apply` adds files')
-    return file
-  }
-  return parseWithImages(text, { file: 'line', readFile }, service)
+  const topology = await service.topology({ name: violin })
+  const { files } = writeTopologyText(topology, '')
+  const reader = readerOf(files, 'this VIOLIN has no such file; `violin apply` adds files')
+  // A shared folder may be empty.
+  const folders = new Set(topology.entities.flatMap(({ shared = [] }) => shared.map(({ source }) => source)))
+  const listFolder: ListFolder = (path) => reader.listFolder(path) ?? (folders.has(path) ? [] : null)
+  return parseWithImages(text, { file: 'line', ...reader, listFolder }, service)
 }
 
 /** Splits the place from a message such as `line:4:7: unknown key`. */

@@ -3,6 +3,8 @@ import { lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'no
 import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
+import { maxFilesBytes } from '#core/spec/stored-files.ts'
+import type { LocalFile } from '#topology/files.ts'
 import { looksLikeContainerlab, readContainerlab } from '#topology/import/formats/containerlab.ts'
 import { readCoreImn } from '#topology/import/formats/core-imn.ts'
 import { looksLikeCoreXml, readCoreXml } from '#topology/import/formats/core-xml.ts'
@@ -12,11 +14,10 @@ import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { readKathara } from '#topology/import/formats/kathara.ts'
 import { readTopotest } from '#topology/import/formats/topotest.ts'
 import { readZipFolder } from './zip-folder.ts'
+import { readLocal } from '../base/user-file.ts'
 
 /** Maximum size of the main file of a lab; the largest graph of the Topology Zoo has half a MiB. */
 const maxSourceBytes: number = 4 * 1024 * 1024
-/** Maximum size of other files; a record cannot contain larger ones. */
-const maxFileBytes: number = 256 * 1024
 /** Maximum number of files and folders, and their maximum depth. */
 const maxEntries = 10_000
 const maxDepth = 24
@@ -182,9 +183,18 @@ function readFolder(root: string): Folder {
     }
   }
   walk('', 0)
-  const read = (path: string): { readonly data: Uint8Array; readonly mode: number } => {
-    const info = statSync(join(root, path))
-    return { data: readFileSync(join(root, path)), mode: (info.mode & 0o111) === 0 ? 0o644 : 0o755 }
+  // Many nodes can bind the same file.
+  const contents = new Map<string, LocalFile>()
+  let bytes = 0
+  const read = (path: string): LocalFile => {
+    const known = contents.get(path)
+    if (known !== undefined) return known
+    if (bytes + statSync(join(root, path)).size > maxFilesBytes)
+      throw new Error(`the files of the lab exceed the limit of ${maxFilesBytes / 2 ** 20} MiB`)
+    const file = readLocal(join(root, path), maxFilesBytes)
+    bytes += file.data.length
+    contents.set(path, file)
+    return file
   }
   return { files, skipped, read }
 }
@@ -213,7 +223,6 @@ function rejectionReason(path: string, root: string): string | null {
     if (link && !realpathSync(path).startsWith(`${root}${sep}`)) return 'a link to a target outside the lab'
     if (link && info.isDirectory()) return 'a link to a folder'
     if (!info.isFile() && !info.isDirectory()) return 'not a regular file'
-    if (info.isFile() && info.size > maxFileBytes) return `larger than ${maxFileBytes} bytes`
     return null
   } catch (error: unknown) {
     return reasonOf(error)

@@ -7,10 +7,18 @@ import { imageNameOf, parseReference } from '#core/spec/image-reference.ts'
 import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import type { Service } from '#api/contract.ts'
-import { limitsPrograms, limitsProgramsField } from '#core/spec/memory.ts'
+import { maxFilesBytes } from '#core/spec/stored-files.ts'
+import { filesMemory, limitsPrograms, limitsProgramsField } from '#core/spec/memory.ts'
 import type { ImageRow } from '#api/results.ts'
-import type { DeclaredFile, LocalFile, ReadFile } from '#topology/files.ts'
+import {
+  type DeclaredFile,
+  type FileAccess,
+  type LocalFile,
+  type ReadFile,
+  readerOf
+} from '#topology/files.ts'
 import { type ForeignLab, Notes } from '#topology/import/foreign.ts'
+import { withFormerFiles } from '#topology/import/former/files.ts'
 import { imagesOf } from '#topology/import/container.ts'
 import { type WriteOptions, writeTopology } from '#topology/import/write.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
@@ -20,17 +28,16 @@ import { declaredVariables } from '#topology/variables.ts'
 import { reportNotes } from './import-notes.ts'
 import { findImages, type GetImages } from './lab-images.ts'
 import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
-import { maxReadBytes, readFileAt, readLocal } from '../base/user-file.ts'
+import { listLocal, maxReadBytes, readFileAt, readLocal } from '../base/user-file.ts'
 
 /** Name of standard input in messages. */
 const inputName = 'standard input'
 
 /** The text of a topology, and access to its files. */
-interface TopologyText {
+interface TopologyText extends FileAccess {
   readonly text: string
   /** Its name in messages. */
   readonly file: string
-  readonly readFile: ReadFile
 }
 
 /** A lab of another tool. */
@@ -94,7 +101,7 @@ export async function readTopology(
 /** Returns the topology that release 0.2.0 made of a lab; null: it rejected the lab. */
 function formerTopology({ lab, source }: OpenedLab, options: WriteOptions): Topology | null {
   try {
-    const opened = { lab: lab.readFormer?.() ?? lab, source, notes: new Notes() }
+    const opened = { lab: withFormerFiles(lab.readFormer?.() ?? lab), source, notes: new Notes() }
     const { text, ...files } = convertLab(opened, { ...options, isFormer: true })
     return parseTopology(text, files)
   } catch (error: unknown) {
@@ -131,7 +138,7 @@ export async function parseWithImages(
 function withNeededMemory(entities: readonly TopologyEntity[], rows: readonly ImageRow[]): TopologyEntity[] {
   const neededMiB = new Map(rows.flatMap((row) => row.names.map((name) => [name, row.neededMiB ?? 0])))
   return entities.map((entity) => {
-    const needed = neededMiB.get(imageNameOf(entity.image)) ?? 0
+    const needed = (neededMiB.get(imageNameOf(entity.image)) ?? 0) + filesMemory(entity)
     const { driver, memoryMiB, written } = entity
     if (driver !== 'netns' || needed <= memoryMiB) return entity
     const { limitsPrograms: _, ...raised } = {
@@ -150,9 +157,7 @@ function openTopology(source: string, labRoot: string | undefined): TopologyText
   const file = isFolder ? findTopologyFile(source) : source
   if (isNamedAsLab(file)) return importLab(file, labRoot)
   const text = readText(file)
-  return isContainerlab(file, text)
-    ? importLab(file, labRoot)
-    : { text, file, readFile: readBeside(dirname(file)) }
+  return isContainerlab(file, text) ? importLab(file, labRoot) : { text, file, ...readBeside(dirname(file)) }
 }
 
 /** Returns the topology or lab of standard input, whose files are in this folder. */
@@ -160,7 +165,7 @@ function openInput(data: Uint8Array): TopologyText | OpenedLab {
   const notes = new Notes()
   const lab = readLabInput(data, inputName, notes)
   if (lab !== null) return { lab, source: inputName, notes }
-  return { text: decodeText(data, inputName), file: inputName, readFile: readBeside('.') }
+  return { text: decodeText(data, inputName), file: inputName, ...readBeside('.') }
 }
 
 function importLab(source: string, labRoot: string | undefined): OpenedLab {
@@ -170,16 +175,19 @@ function importLab(source: string, labRoot: string | undefined): OpenedLab {
 
 function convertLab({ lab, source, notes }: OpenedLab, options: WriteOptions): TopologyText {
   const { yaml, files } = writeTopology(lab, notes, options)
-  const readFile = (local: string): LocalFile => {
-    const file = files.get(local)
-    if (file === undefined) throw new Error('not a file of the lab')
-    return file
-  }
-  return { text: yaml, file: `${source} as a topology`, readFile }
+  return { text: yaml, file: `${source} as a topology`, ...readerOf(files, 'not a file of the lab') }
 }
 
-function readBeside(folder: string): ReadFile {
-  return (local) => readLocal(resolve(folder, local))
+/** Reads each file once, because a topology is parsed again after its images are known. */
+function readBeside(folder: string): Required<Pick<FileAccess, 'readFile' | 'listFolder'>> {
+  const files = new Map<string, LocalFile>()
+  const readFile: ReadFile = (local) => {
+    const path = resolve(folder, local)
+    const file = files.get(path) ?? readLocal(path, maxFilesBytes)
+    files.set(path, file)
+    return file
+  }
+  return { readFile, listFolder: (local) => listLocal(resolve(folder, local)) }
 }
 
 /**
@@ -195,15 +203,16 @@ export function readTopologyAndFiles(
   const data = readFileAt(path, 'choose a topology file')
   onTopology(data)
   const text = decodeText(data, path)
+  const beside = readBeside(dirname(path))
   const readFile: ReadFile = (local) => {
-    const file = readLocal(resolve(dirname(path), local))
+    const file = beside.readFile(local)
     onFile(local, file.data)
     return file
   }
   const defaults = declaredVariables(openSource(text, path, readFile))
   const variables = new Map([...(settings.variables ?? [])].filter(([name]) => defaults.has(name)))
   return {
-    topology: parseTopology(text, { ...settings, file: path, readFile, variables }),
+    topology: parseTopology(text, { ...settings, ...beside, file: path, readFile, variables }),
     variables: new Map([...defaults, ...variables])
   }
 }
@@ -221,7 +230,7 @@ export function readTopologyPaths(file: string): {
   const paths: TopologyPath[] = []
   const topology = parseTopology(readText(file), {
     file,
-    readFile: readBeside(dirname(file)),
+    ...readBeside(dirname(file)),
     onFiles: (entities, declared) => paths.push(...entities.map((entity) => ({ entity, ...declared })))
   })
   return { topology, paths }

@@ -7,7 +7,8 @@ import { decodeText } from '#core/base/text-file.ts'
 import { frrPath } from '#core/routing/config-paths.ts'
 import { contentAt } from '#core/spec/line-ends.ts'
 import { withFileContent, withFrrFile } from '#topology/output/edit.ts'
-import { isFileContent, maxFilesBytes } from '#topology/files.ts'
+import { maxFilesBytes, maxScriptBytes } from '#core/spec/stored-files.ts'
+import { isFileContent } from '#topology/files.ts'
 import { isSameFrrConfig, withoutAddedLines } from '#topology/output/frr-config.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
@@ -100,7 +101,9 @@ async function saveFiles(
     const first = users[0] as TopologyPath
     const isInline = isFileContent(first.local)
     const file = fileOf(first)
-    const former = isInline ? Buffer.from(first.local) : readFileAt(file, 'choose the folder of the topology')
+    const former = isInline
+      ? Buffer.from(first.local)
+      : readFileAt(file, 'choose the folder of the topology', maxFilesBytes)
     const changed: { readonly user: TopologyPath; readonly data: Uint8Array }[] = []
     for (const user of users.filter(({ entity }) => isRunning(entity))) {
       const data = await readChange(service, violin, user.entity, user.path, former)
@@ -176,7 +179,7 @@ async function saveGeneratedFrr(
       violin,
       entity,
       argv: ['cat', frrPath],
-      maxBytes: maxFilesBytes
+      maxBytes: maxScriptBytes
     })
     const text = data === null ? null : Buffer.from(data).toString('latin1')
     if (text === null || isSameFrrConfig(text, generated.text)) continue

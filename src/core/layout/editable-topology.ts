@@ -136,6 +136,7 @@ function topologyEntity(
       }),
       env: entity.env,
       files: entity.files,
+      shared: entity.shared,
       run: run === '' ? undefined : run,
       container: entity.container,
       click: entity.click,

@@ -82,6 +82,8 @@ export function resolveTopology(
         env: entity.env,
         files: entity.files,
         run: entity.run ?? '',
+        shared: entity.shared,
+        fileSets: undefined,
         hosts: place?.hosts ?? [],
         pinned: place?.pinned ?? false,
         restart: entity.restart ?? defaultRestart(place?.pinned === true, entity.keep === true),

@@ -4,6 +4,7 @@
 import type { HostId, PublicKey } from '../base/ids.ts'
 import type { ViolinView } from '../records/view.ts'
 import type { ImageHash } from '../spec/image.ts'
+import { fileSetsOf } from '../spec/stored-files.ts'
 
 type Use = Pick<ViolinView, 'spec' | 'holders' | 'owner'> & Partial<Pick<ViolinView, 'id' | 'sharing'>>
 
@@ -60,7 +61,24 @@ export function canFetchImage(
   )
 }
 
-/** Returns whether an entity of a VIOLIN starts from an image. */
+/** Returns whether an entity of a VIOLIN starts from an image, or has its files in it. */
 export function usesImage({ spec }: Pick<Use, 'spec'>, image: ImageHash): boolean {
-  return spec?.entities.some((entity) => entity.image.hash === image) === true
+  return (
+    spec?.entities.some((entity) => entity.image.hash === image || entity.fileSets?.includes(image)) === true
+  )
+}
+
+/** Returns the file sets that a host keeps for a VIOLIN. In a shared one, the entities of any record may win a later merge. */
+export function fileSetsInUse({ spec, sharing = null }: Use): ImageHash[] {
+  const specs = spec === null ? [] : [spec, ...(sharing?.records ?? []).map(({ body }) => body.spec)]
+  return specs.flatMap((one) => [...fileSetsOf(one)])
+}
+
+/** Returns the file sets that a host needs: those of the entities that it may run, or all if it can change the VIOLIN. */
+export function fileSetsNeededOn(
+  host: HostId,
+  { spec, ownerHosts }: Pick<ViolinView, 'spec' | 'ownerHosts'>
+): Set<ImageHash> {
+  const entities = spec?.entities.filter(({ hosts }) => ownerHosts.includes(host) || hosts.includes(host))
+  return fileSetsOf({ entities: entities ?? [] })
 }

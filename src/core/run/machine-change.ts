@@ -31,6 +31,8 @@ const restarts: Readonly<Record<Exclude<keyof MachineSpec, keyof EntityWords>, b
   memoryMiB: true,
   env: true,
   run: true,
+  shared: true,
+  fileSets: true,
   container: true,
   stopped: true,
   click: true,

@@ -165,6 +165,7 @@ function changedWords(before: SpecEntity, after: SpecEntity): string[] {
     if (field === 'limitsPrograms') return 'memory limit'
     if (field === 'keptSince') return 'keep'
     if (field === 'keptOn') return []
+    if (field === 'fileSets') return 'files that this host cannot compare'
     if (field === 'container') return changedFields(before.container ?? {}, after.container ?? {})
     const isRelinked =
       field === 'nics' && isDeepEqual(withoutLinkSettings(before.nics), withoutLinkSettings(after.nics))

@@ -1,7 +1,8 @@
 /** Lists the old and new values of the settings that an `apply` changes, with the terms of the topology file. */
 import { formatLinkSettings } from '../spec/link.ts'
 import { isDeepEqual } from '../spec/equality.ts'
-import type { Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
+import { sizeOfFile } from '../spec/stored-files.ts'
+import type { EntityFile, Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
 import { type Words, writeWords } from '../spec/word-types.ts'
 import { containerWords, entityWords, lanWords, violinWords } from '../spec/words.ts'
 
@@ -89,12 +90,17 @@ function entityValues(entity: SpecEntity): Values {
     image: { text: image.name, whole: image.hash },
     ...(entity.run === '' ? {} : { run: shortened(entity.run) }),
     ...Object.fromEntries(
-      entity.files.map(({ path, mode, data }) => [
-        path,
-        { text: `${data.length} bytes`, whole: [mode, data] }
+      (entity.shared ?? []).map((folder) => [
+        `shared ${folder.path}`,
+        { text: `${folder.files.length} files`, whole: folder }
       ])
-    )
+    ),
+    ...Object.fromEntries(entity.files.map((file) => [file.path, fileValue(file)]))
   }
+}
+
+function fileValue(file: EntityFile): Value {
+  return { text: `${sizeOfFile(file)} bytes`, whole: [file.mode, file.stored ?? file.data] }
 }
 
 function wordTexts<T>(words: Words<T>, from: NoInfer<T>): Record<string, string> {

@@ -22,6 +22,8 @@ export const hostCapabilities = {
   sharedViolins: { release: '0.3.0', name: 'record', version: 8 },
   /** Older hosts would switch a hub. They reject over 16 vNICs and an MTU over 9000, and never remove a carrier. */
   labWiring: { release: '0.3.0', name: 'record', version: 9 },
+  /** Older hosts would start a machine without the files that its record only names. */
+  fileSets: { release: '0.3.0', name: 'record', version: 10 },
   /** Older hosts reject a record of over 64 KiB, or above `formerLimits`, and blame its sender. */
   largeRecords: { release: '0.3.0', name: 'record', version: 11 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
@@ -60,7 +62,9 @@ export const sliceCapabilities = {
   keptFiles: { release: '0.3.0', flag: 'keepsFiles' },
   shortcuts: { release: '0.3.0', flag: 'hasShortcuts' },
   /** It runs the settings that need the host capability of this name. */
-  labWiring: { release: '0.3.0', flag: 'hasLabWiring' }
+  labWiring: { release: '0.3.0', flag: 'hasLabWiring' },
+  /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */
+  storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' }
 } as const
 
 export type SliceCapability = keyof typeof sliceCapabilities

@@ -7,8 +7,12 @@ declare const TextEncoder: new () => { encode(text: string): Uint8Array }
 /** Paths of configuration files, and of scripts that need no `#!`. */
 const unixPaths = /^\/etc\/|\.(?:ba)?sh$|\/\.(?:bashrc|bash_profile|profile)$/
 
+/** Larger files arrive unchanged, because a conversion needs several copies. */
+const maxConvertedBytes: number = 4 * 1024 * 1024
+
 /** Returns the content with which a file arrives at a path in an entity. Only scripts and files under /etc are converted. */
 export function contentAt(path: string, data: Uint8Array): Uint8Array {
+  if (data.length > maxConvertedBytes) return data
   const text = withUnixLines(data)
   const isScript = text[0] === 0x23 && text[1] === 0x21
   return isScript || unixPaths.test(path) ? text : data
@@ -19,6 +23,8 @@ export function contentAt(path: string, data: Uint8Array): Uint8Array {
  * text and all binary content.
  */
 export function withUnixLines(data: Uint8Array): Uint8Array {
+  // Most files need no change. A byte-order mark begins with one of these bytes, and UTF-16 has zeros.
+  if (!data.includes(0x0d) && !data.includes(0) && (data[0] ?? 0) < 0xef) return data
   let text = data
   try {
     text = new TextEncoder().encode(decodeText(data))

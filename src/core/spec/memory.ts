@@ -1,6 +1,7 @@
 /** The memory of machines: its defaults, and when it limits programs. */
 import { type ImageRef, tinyImage } from './image.ts'
-import type { SpecEntity } from './spec.ts'
+import type { SpecEntity, TopologyEntity } from './spec.ts'
+import { sizeOfFile } from './stored-files.ts'
 
 /** Default memory of a machine, MiB: enough for Debian's UML kernel. */
 const defaultMemoryMiB = 64
@@ -32,4 +33,17 @@ export function limitsProgramsField(
   isLimit: boolean
 ): boolean | undefined {
   return size.driver !== 'netns' || limitsPrograms(size) === isLimit ? undefined : isLimit
+}
+
+/** Size of a page. Each file in memory occupies whole ones. */
+const pageBytes = 4_096
+
+/**
+ * Returns the memory that the files of the topology add to a machine, MiB: files can fill half of it. The standard memory has
+ * room for the first MiB, and so for all files that a record can contain.
+ */
+export function filesMemory({ files, keep }: Pick<TopologyEntity, 'files' | 'keep'>): number {
+  const pages = files.reduce((sum, file) => sum + Math.ceil(sizeOfFile(file) / pageBytes), 0)
+  const filesMiB = Math.ceil((pages * pageBytes) / 2 ** 20)
+  return keep === true || filesMiB <= 1 ? 0 : 2 * filesMiB
 }

@@ -61,7 +61,26 @@ export interface EntityFile {
   readonly path: string
   /** Permission bits, such as 0o644. */
   readonly mode: number
+  /** Empty with `stored`. */
   readonly data: Uint8Array
+  /** The content, if it is on the disk of the host (stored-files.ts). */
+  readonly stored?: StoredContent
+}
+
+export interface StoredContent {
+  /** SHA-256, 64 hex digits. */
+  readonly hash: string
+  readonly bytes: number
+}
+
+/** A folder that the machines of one host write together. */
+export interface SharedFolder {
+  /** Absolute path inside the entity. */
+  readonly path: string
+  /** Its path in the topology, which identifies it. Empty: it begins empty, and `path` identifies it. */
+  readonly source: string
+  /** Its first files, by their paths inside it, which begin with `/`. */
+  readonly files: readonly EntityFile[]
 }
 
 export interface TopologyNic {
@@ -88,6 +107,7 @@ export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly nics: readonly TopologyNic[]
   readonly env: Readonly<Record<string, string>>
   readonly files: readonly EntityFile[]
+  readonly shared?: readonly SharedFolder[]
   /** Text of a script that runs once inside when the entity is up. */
   readonly run?: string
   readonly container?: ContainerSettings
@@ -127,6 +147,8 @@ export interface Topology extends ViolinWords {
   readonly former?: Pick<Topology, 'lans' | 'entities'>
   /** For a lab of another tool: its folder on the host that applies it. */
   readonly labFolder?: string
+  /** In a request: the hash of the uploaded index, which has the files and scripts of the entities (stored-files.ts). */
+  readonly fileIndex?: string
 }
 
 export interface SpecNic {
@@ -165,6 +187,10 @@ export interface SpecEntity extends EntityWords {
   readonly env: Readonly<Record<string, string>>
   readonly files: readonly EntityFile[]
   readonly run: string
+  /** Only file sets contain these, never the record. */
+  readonly shared?: readonly SharedFolder[]
+  /** The file sets with its files, script and shared folders. Loading them replaces this field (stored-files.ts). */
+  readonly fileSets?: readonly ImageHash[]
   /** The hosts that may run it, in order. */
   readonly hosts: readonly HostId[]
   /** The topology file pins the entity to one host. */

@@ -13,7 +13,7 @@ import { FileLosses } from './file-losses.ts'
 import { KeptFiles } from './kept-files.ts'
 import { KeptHandover, type KeptHandoverParts } from './kept-handover.ts'
 import { KeptStore } from './kept-store.ts'
-import { MachineFiles } from './machine-files.ts'
+import { MachineFiles, type MachineFilesParts } from './machine-files.ts'
 import { MachineMemory } from './machine-memory.ts'
 import { MovedFiles } from './moved-files.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
@@ -28,6 +28,7 @@ interface Needs {
   readonly settings: Settings
   readonly eventLog: EventLog
   readonly log: Log
+  readonly specOf: MachineFilesParts['specOf']
   readonly runtime: Runtime
 }
 
@@ -56,7 +57,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     isLost: (one: HostId): boolean => (peers.isFormerMember(one) ? !mesh.isMember(one) : runtime.isLost(one)),
     isConnected: (one: HostId): boolean => mesh.isMember(one)
   }
-  const files = new MachineFiles(common)
+  const files = new MachineFiles({ ...common, specOf: needs.specOf })
   const snapshots = cleanup.adopt(
     new Snapshots({
       ...common,

@@ -23,7 +23,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import { livePaths, servicePaths } from '#core/routing/config-paths.ts'
 import { extendHistory } from '#core/run/file-history.ts'
 import { isMachine } from '#core/spec/drivers.ts'
-import type { SpecEntity } from '#core/spec/spec.ts'
+import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import { toolsFolder } from '#images/layout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Protocol } from '#mesh/protocols.ts'
@@ -73,6 +73,8 @@ export interface MachineFilesParts {
   readonly records: Records
   readonly slices: Slices
   readonly mesh: Mesh
+  /** Returns the specification with the files of its entities. */
+  readonly specOf: (violin: ViolinView) => Spec | null
 }
 
 export class MachineFiles {
@@ -140,19 +142,20 @@ export class MachineFiles {
     { violin, entity: name }: z.infer<typeof machineRequest>,
     to: HostId
   ): Promise<{ readonly history: Uint8Array; readonly session: Duplex }> {
-    const { records, slices } = this.#parts
-    const entity = findByName(records.view.violins.get(violin as ViolinId)?.spec?.entities ?? [], name)
+    const { records, slices, specOf } = this.#parts
+    const view = records.view.violins.get(violin as ViolinId)
+    const entity = findByName((view && specOf(view))?.entities ?? [], name)
     const slice = slices.get(violin as ViolinId)
     if (entity === undefined || !entity.hosts.includes(to) || slice === null)
       throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
     const tools = entity.image.hash === null ? '/bin' : `/${toolsFolder}`
-    // The topology's files come from its record, which may have changed.
+    // The topology's files come from its record, which may have changed. Stored ones can be too many for arguments.
     const skipped = [
       ...ownPaths,
       ...(entity.image.hash === null ? tinyPrograms : []),
       ...servicePaths,
       ...livePaths,
-      ...entity.files.map(({ path }) => path)
+      ...entity.files.flatMap(({ path, stored }) => (stored === undefined ? [path] : []))
     ]
     const argv = [`${tools}/sh`, '-c', `PATH=${tools}\n${packScript}`, 'sh', ...skipped]
     const until = Date.now()

@@ -106,6 +106,17 @@ export class ImageOwners {
     await this.#add(image, violin as string as PublicKey)
   }
 
+  /** Forgets the owners of a removed image. */
+  async forget(image: ImageHash): Promise<void> {
+    const changes = Array.from(this.#ownersOf(image), (owner) => ({
+      section,
+      key: `${image} ${owner}`,
+      value: null
+    }))
+    this.#owners.delete(image)
+    await this.#parts.database.write(changes, { sync: false })
+  }
+
   async #check(key: string, violin: ViolinView, image: ImageHash): Promise<void> {
     const { records, showsImage, onChange } = this.#parts
     const canUse = canUseImage(

@@ -1,13 +1,14 @@
 /** The guest images of this host: answers the commands about them, and provides those that entities need. */
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
-import { type ImageHash, type ImageRef, tinyImage } from '#core/spec/image.ts'
+import { type ImageHash, tinyImage } from '#core/spec/image.ts'
 import { imageNameOf, isDigestName, parseReference } from '#core/spec/image-reference.ts'
 import type { ImageNeeds } from '#core/layout/placement/image-needs.ts'
 import { readsFormat } from '#core/spec/capabilities.ts'
 import type { Limits } from '#core/layout/limits.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import { usesImage } from '#core/run/image-access.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import type { ImageRow, Progress, RemovedImage } from '#api/results.ts'
 import { cancellable } from '#api/cancellable.ts'
 import { keptDays, listPartials, type PartialImage, removePartial, sweepPartials } from '#images/partial.ts'
@@ -25,6 +26,7 @@ import { ImagePulls } from './image-pulls.ts'
 import { imageWarnings, isContainer, neededMemoryMiB } from './image-warnings.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
+import { TopologyFiles } from './topology-files.ts'
 import { type WantedImage, WantedImages } from './wanted-images.ts'
 
 /** Additional memory for the files that an entity writes. */
@@ -44,6 +46,7 @@ export interface ImagesParts {
 }
 
 export class Images {
+  readonly topologyFiles: TopologyFiles
   readonly #parts: ImagesParts
   readonly #store: ImageStore
   readonly #exchange: ImageExchange
@@ -85,6 +88,11 @@ export class Images {
       onChange,
       pulls: this.#pulls,
       owners: this.#owners
+    })
+    this.topologyFiles = new TopologyFiles({
+      ...{ store, records, eventLog },
+      owners: this.#owners,
+      checkDiskLimit: (bytes) => this.#wanted.checkDiskLimit(null, bytes)
     })
     parts.mesh.on(({ kind }) => {
       if (kind === 'member-connected') this.#wanted.retryAll()
@@ -151,6 +159,11 @@ export class Images {
    */
   canUse(violin: ViolinView, image: ImageHash): boolean {
     return this.#owners.canUse(violin, image)
+  }
+
+  /** Returns whether a host has an image, and sends it to this one. */
+  isOn(host: HostId, image: ImageHash): Promise<boolean> {
+    return this.#exchange.showsImage(host, image)
   }
 
   /** Returns warnings about images that need more than the drivers of these entities give. */
@@ -260,6 +273,7 @@ export class Images {
   /** Removes the partial images of interrupted pulls that were not resumed for some days. */
   async sweep(nowMs: number): Promise<void> {
     const { eventLog } = this.#parts
+    await this.topologyFiles.collect()
     const isUsed = (image: ImageHash): boolean => this.#pulls.has(image) || this.#wanted.has(image)
     try {
       for (const image of await sweepPartials(this.#store, nowMs, isUsed))
@@ -275,10 +289,8 @@ export class Images {
 
   /** Returns the names of the VIOLINs that use an image. */
   #usersOf(image: ImageHash): string[] {
-    const uses = (spec: Spec | null): boolean =>
-      spec?.entities.some((entity: { readonly image: ImageRef }) => entity.image.hash === image) === true
     return [...this.#parts.records.view.violins.values()]
-      .filter(({ spec }) => uses(spec))
+      .filter((violin) => usesImage(violin, image))
       .map(({ name }) => name)
   }
 }

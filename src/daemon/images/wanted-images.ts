@@ -19,6 +19,8 @@ export interface WantedImage {
   readonly name: string
   /** Hosts to ask before other members. */
   readonly hosts: readonly HostId[]
+  /** It has files of the VIOLIN with this `name`. */
+  readonly isFileSet?: true
 }
 
 interface Fetching {
@@ -97,7 +99,7 @@ export class WantedImages {
   #startFetching(image: ImageHash, wanted: WantedImage): void {
     const fetching: Fetching = {
       wanted,
-      reason: `downloading the image ${wanted.name} (${shortHash(image)})`,
+      reason: `downloading ${describe(image, wanted)}`,
       stop: new AbortController(),
       retry: null
     }
@@ -107,10 +109,11 @@ export class WantedImages {
 
   async #fetch(image: ImageHash, fetching: Fetching): Promise<void> {
     const { name } = fetching.wanted
+    const what = describe(image, fetching.wanted)
     let reportedAt = -Infinity
     try {
       const onProgress = (progress: PullProgress): void => {
-        fetching.reason = `downloading the image ${name} (${shortHash(image)}): ${sizeText(progress)}`
+        fetching.reason = `downloading ${what}: ${sizeText(progress)}`
         if (performance.now() - reportedAt < progressIntervalMs) return
         reportedAt = performance.now()
         this.#parts.onChange()
@@ -119,14 +122,14 @@ export class WantedImages {
         image,
         fetching.wanted.hosts,
         { name, onProgress, signal: fetching.stop.signal },
-        (totalBytes) => this.#checkDiskLimit(image, totalBytes)
+        (totalBytes) => this.checkDiskLimit(image, totalBytes)
       )
       await this.#parts.owners.addFetched(image)
-      this.#parts.eventLog.add('image-fetched', null, `downloaded the image ${name} (${shortHash(image)})`)
+      this.#parts.eventLog.add('image-fetched', null, `downloaded ${what}`)
       this.#fetching.delete(image)
     } catch (error: unknown) {
       if (fetching.stop.signal.aborted || this.#closed) return
-      fetching.reason = `waiting for the image ${name} (${shortHash(image)}): ${errorData(error).message}`
+      fetching.reason = `waiting for ${what}: ${errorData(error).message}`
       fetching.retry = setTimeout(() => this.#retry(image, fetching), retryMs)
     }
     this.#parts.onChange()
@@ -142,7 +145,7 @@ export class WantedImages {
   }
 
   /** Throws ViolinError `too-large` if an image would exceed the disk space that the operator permits for images. */
-  async #checkDiskLimit(image: ImageHash, totalBytes: number): Promise<void> {
+  async checkDiskLimit(image: ImageHash | null, totalBytes: number): Promise<void> {
     const partials = (await listPartials(this.#parts.store)).filter(({ hash }) => hash !== image)
     const totalOfAll = [...(await this.#parts.store.list()), ...partials].reduce(
       (sum, { bytes }) => sum + bytes,
@@ -156,4 +159,8 @@ export class WantedImages {
       'remove unused images (violin image list), or raise imagesMiB in settings.json'
     )
   }
+}
+
+function describe(image: ImageHash, { name, isFileSet }: WantedImage): string {
+  return `${isFileSet === true ? 'the files of' : 'the image'} ${name} (${shortHash(image)})`
 }

@@ -40,6 +40,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
   const files = createFiles(
     {
       ...{ dir, host, records, mesh, peers, slices, settings, eventLog, log },
+      specOf: (violin) => images.topologyFiles.specOf(violin),
       runtime: {
         isLost: (one) => claims.isLost(one),
         claimOf: (violin, entity) => claims.activeClaim(violin, entity),

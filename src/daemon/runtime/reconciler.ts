@@ -6,6 +6,8 @@ import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import { isMachine } from '#core/spec/drivers.ts'
+import { fileSetsNeededOn } from '#core/run/image-access.ts'
+import { storedContentsOf } from '#core/spec/stored-files.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import {
   type LocalPart,
@@ -30,7 +32,7 @@ import type { Doors } from '../doors/doors.ts'
 import type { Host } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'
 import { RunStatePublisher } from './run-state-publisher.ts'
-import { describeSliceGap } from '../slices/legacy-spec.ts'
+import { describeSliceGap, olderSliceProblem } from '../slices/legacy-spec.ts'
 import type { SliceMessage } from '../slices/connection.ts'
 import { RunningViolins } from './running-violins.ts'
 import type { Slices } from '../slices/slices.ts'
@@ -47,7 +49,7 @@ interface ReconcilerParts {
   readonly claims: Claims
   readonly doors: Doors
   readonly eventLog: EventLog
-  readonly images: Pick<Images, 'setWanted' | 'canUse'>
+  readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles'>
   readonly movedFiles: MovedFiles
   readonly keptFiles: KeptFiles
   readonly relays: () => boolean
@@ -59,6 +61,8 @@ export class Reconciler {
   readonly #busy = new Set<ViolinId>()
   /** Configurations that are on their way to a slice. */
   readonly #configuring = new Map<ViolinId, LocalPart>()
+  /** Adopted slices that keep running unchanged, because this host lacks the files of their machines. */
+  readonly #untouched = new Set<ViolinId>()
   readonly #publisher: RunStatePublisher
   readonly #backoff = new Backoff<ViolinId>(() => this.reconcile())
   #retryTimer: NodeJS.Timeout | null = null
@@ -74,7 +78,7 @@ export class Reconciler {
   constructor(parts: ReconcilerParts) {
     this.#parts = parts
     const { host, records, claims, doors, eventLog, movedFiles, relays } = parts
-    this.#specs = new SliceSpecs(host.identity.id, records, claims, relays)
+    this.#specs = new SliceSpecs(host.identity.id, records, claims, relays, parts.images.topologyFiles)
     this.violins = new RunningViolins(records, claims, doors, eventLog, (violin, entity) =>
       movedFiles.warningOf(violin, entity)
     )
@@ -96,6 +100,7 @@ export class Reconciler {
     // With a wrong clock, valid records can look expired and expired ones valid.
     if (this.#parts.records.clockIsWrong && !this.#leaving) return
     void this.#parts.keptFiles.prune()
+    this.#untouched.clear()
     const desired = [...this.#desired(), ...this.#awaitingRecord()]
     // Doors close at once, even while the slice is busy.
     for (const { violin, part } of desired) this.#closeUnusedDoors(violin, part)
@@ -109,7 +114,8 @@ export class Reconciler {
         // While the record is missing, a slice that this daemon has not configured keeps running unchanged.
         .filter(([violin, part]) => part !== null || !this.#isRecordAwaited(violin))
     )
-    for (const step of reconcile(desired, running)) this.#startStep(step)
+    for (const step of reconcile(desired, running))
+      if (!this.#untouched.has(step.violin)) this.#startStep(step)
   }
 
   /** Returns the names of a VIOLIN's entities that run or will run here. */
@@ -303,7 +309,8 @@ export class Reconciler {
     const missing = this.#parts.images.setWanted(this.#wantedImages(desired))
     return desired.map(({ violin, part }) => ({
       violin: violin.id,
-      part: part === null ? null : this.#readyToStart(violin, part, missing),
+      part:
+        part === null ? null : this.#readyToStart(violin, this.#withFiles(violin, part, missing), missing),
       deleted: violin.spec === null
     }))
   }
@@ -336,21 +343,63 @@ export class Reconciler {
     })
   }
 
-  /** Returns the images of entities that do not run yet. */
+  /** Returns the images of entities that do not run yet, and the file sets that this host needs now or after a failover. */
   #wantedImages(
     desired: readonly { readonly violin: ViolinView; readonly part: LocalPart | null }[]
   ): Map<ImageHash, WantedImage> {
     const images = new Map<ImageHash, WantedImage>()
-    for (const { violin, part } of desired)
+    const self = this.#parts.host.identity.id
+    for (const { violin, part } of desired) {
+      const hosts = [violin.ownerHost, ...violin.holders].filter((host) => host !== self)
       for (const { name, image } of part?.entities ?? [])
         if (image.hash !== null && !this.violins.isRunning(violin.id, name))
-          images.set(image.hash, {
-            name: image.name,
-            hosts: [violin.ownerHost, ...violin.holders].filter(
-              (host) => host !== this.#parts.host.identity.id
-            )
-          })
+          images.set(image.hash, { name: image.name, hosts })
+      const sets = fileSetsNeededOn(self, violin)
+      if (sets.size === 0 || this.#parts.claims.refusesOwnerOf(violin)) continue
+      for (const set of sets) {
+        images.set(set, { name: violin.name, hosts, isFileSet: true })
+        // Checks the owner's access now: the owner's hosts may be unreachable at a failover.
+        this.#parts.images.canUse(violin, set)
+      }
+    }
     return images
+  }
+
+  /**
+   * Returns the configuration without entities whose files of the topology are missing. A machine that runs stays as it is, and
+   * the configuration then keeps its former version.
+   */
+  #withFiles(violin: ViolinView, part: LocalPart, missing: ReadonlyMap<ImageHash, string>): LocalPart {
+    const isOldSlice = this.#parts.slices.get(violin.id)?.supports('storedFiles') === false
+    const problemOf = (entity: LocalPart['entities'][number]): string | null => {
+      const { fileSets, shared } = entity
+      if (fileSets !== undefined)
+        return (
+          fileSets.flatMap((set) => missing.get(set) ?? [])[0] ??
+          this.#parts.images.topologyFiles.problemOf(violin, fileSets) ??
+          'reading its files'
+        )
+      return isOldSlice && (shared !== undefined || storedContentsOf(entity).length > 0)
+        ? olderSliceProblem(violin.name, 'large files and `shared:`')
+        : null
+    }
+    const staying: string[] = []
+    const entities = part.entities.flatMap((entity) => {
+      const problem = problemOf(entity)
+      if (problem === null) return [entity]
+      if (!this.violins.isRunning(violin.id, entity.name)) {
+        this.violins.setPending(violin.id, entity, problem)
+        return []
+      }
+      staying.push(entity.name)
+      this.violins.setGap(violin.id, `it keeps its former files: ${problem}`)
+      const configured = this.#configured(violin.id, entity.name)
+      if (configured === undefined) this.#untouched.add(violin.id)
+      return [{ ...(configured ?? entity), claim: entity.claim }]
+    })
+    if (staying.length === 0) return { ...part, entities }
+    const version = this.violins.get(violin.id)?.part?.version ?? 0
+    return { ...part, entities, version, hash: `${part.hash} without the files of ${staying.join()}` }
   }
 
   /** Returns the configuration without entities whose image or files are missing, and sets their status to pending. */
@@ -438,6 +487,8 @@ export class Reconciler {
     const slice = await this.#parts.slices.ensure(violin, part.threads, part.name)
     this.#publisher.signClaims(violin, part.entities)
     this.#parts.movedFiles.provide(violin, part.entities)
+    const record = this.#parts.records.view.violins.get(violin)?.spec ?? null
+    this.#parts.images.topologyFiles.provide(slice.contentsFolder, part.entities, record)
     await slice.configure({ ...part, keptMiB: this.#parts.keptFiles.limitMiB })
     // Wait until doors are closed before reporting the version as applied, because peers rely on that.
     await this.#parts.doors.waitIdle(violin)

@@ -159,6 +159,14 @@ export class RunningViolins {
     return { changed: previous?.state !== state, supersededBy: newerClaim?.by ?? null }
   }
 
+  /** Sets the warning of all entities of a VIOLIN, until its slice is configured again. */
+  setGap(violin: ViolinId, gap: string): void {
+    const running = this.getOrAdd(violin)
+    if (running.gap === gap) return
+    running.gap = gap
+    this.changed(violin)
+  }
+
   /** Sets the status of an entity that cannot start yet. */
   setPending(violin: ViolinId, { name, claim }: LocalPart['entities'][number], reason: string): void {
     const { entities } = this.getOrAdd(violin)

@@ -6,6 +6,7 @@ import type { MacOf } from '#core/routing/dnsmasq.ts'
 import { type LocalPart, localPart, withoutHosts } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '../local/crypto.ts'
+import type { TopologyFiles } from '../images/topology-files.ts'
 import type { Records } from '../records/records.ts'
 import type { Claims } from './claims.ts'
 
@@ -20,13 +21,15 @@ export class SliceSpecs {
   readonly #self: HostId
   readonly #records: Records
   readonly #claims: Claims
+  readonly #files: TopologyFiles
   readonly #relays: () => boolean
   /**
    * The last configuration for each topology. It is cached, because generating it takes long for hundreds of entities.
    */
   readonly #parts = new WeakMap<Spec, GeneratedPart>()
 
-  constructor(self: HostId, records: Records, claims: Claims, relays: () => boolean) {
+  constructor(self: HostId, records: Records, claims: Claims, relays: () => boolean, files: TopologyFiles) {
+    this.#files = files
     this.#relays = relays
     this.#self = self
     this.#records = records
@@ -35,13 +38,14 @@ export class SliceSpecs {
 
   /** Returns the configuration for the entities that this host has claims for; null: nothing. */
   of(violin: ViolinView, claims: ReadonlyMap<string, number>): LocalPart | null {
-    const { version, spec } = violin
+    const { version } = violin
+    const spec = this.#files.specOf(violin)
     const macs: MacOf = (entity, nic) => macOf(crypto, violin.id, entity, nic)
     const self = this.#self
     if (spec === null) return null
     let cached = this.#parts.get(spec)
     if (cached?.hash !== violin.hash || !areSameClaims(cached.claims, claims)) {
-      const hash = spec === violin.signedSpec ? violin.hash : effectiveHash(violin.hash, spec)
+      const hash = violin.spec === violin.signedSpec ? violin.hash : effectiveHash(violin.hash, spec)
       cached = { hash: violin.hash, claims, part: localPart(self, { version, hash }, spec, claims, macs) }
       this.#parts.set(spec, cached)
     }

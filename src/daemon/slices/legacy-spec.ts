@@ -29,9 +29,11 @@ export function describeSliceGap(
   spec: SliceSpec
 ): string {
   const [word] = labWiringWords(spec)
-  return word !== undefined && slice.supports('labWiring') === false
-    ? `an older release started ${spec.name} on this host, and does not know ${word}; delete ${spec.name} and apply it again`
-    : ''
+  return word !== undefined && slice.supports('labWiring') === false ? olderSliceProblem(spec.name, word) : ''
+}
+
+export function olderSliceProblem(violin: string, word: string): string {
+  return `an older release started ${violin} on this host, and does not know ${word}; delete ${violin} and apply it again`
 }
 
 function legacyEntity({

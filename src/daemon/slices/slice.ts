@@ -14,6 +14,7 @@ import { openKeptFolder } from './kept-folder.ts'
 import { legacySpec } from './legacy-spec.ts'
 import { isAlive, killProcess, type ProcessId, waitForExit } from '#process/process-id.ts'
 import {
+  contentsFolder,
   type JailRecord,
   makeFolders,
   movedFolder,
@@ -72,6 +73,11 @@ export class Slice {
   /** Id of the jail's first process. When this process ends, the whole slice ends. */
   get pid(): number {
     return this.#process.pid
+  }
+
+  /** Folder from which the machines of the slice read stored files. */
+  get contentsFolder(): string {
+    return join(pathsOf(this.#options).home, 'daemon', contentsFolder)
   }
 
   /** Folder from which the slice reads the files of machines that move here. */

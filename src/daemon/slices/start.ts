@@ -35,6 +35,8 @@ const maxSocketPath = 107
 const recordName = 'jail.json'
 /** Folder with the files of machines that move here, in the folder that only the daemon writes. */
 export const movedFolder = 'moved'
+/** Folder with the stored files of each entity, beside it. */
+export const contentsFolder = 'contents'
 
 /** Stored data of a running slice. */
 export interface JailRecord extends ProcessId {
@@ -140,6 +142,7 @@ export async function spawnJail(
       candidates: localCandidates(port),
       images: inside.images,
       moved: join(inside.daemon, movedFolder),
+      contents: join(inside.daemon, contentsFolder),
       ...(kept === null ? {} : { kept: inside.kept }),
       ...(user === null ? {} : { daemon: inside.daemon })
     }

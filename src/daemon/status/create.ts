@@ -2,6 +2,7 @@
 import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { EventLog } from '../events/event-log.ts'
+import type { Images } from '../images/images.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -20,6 +21,7 @@ interface Needs {
   readonly records: Records
   readonly mesh: Mesh
   readonly peers: Peers
+  readonly images: Images
   readonly slices: Slices
   readonly reconciler: Reconciler
   readonly pathRates: PathRates
@@ -56,7 +58,8 @@ export function createStatus(needs: Needs, cleanup: AsyncDisposableStack): Statu
     protocol: countersProtocol,
     read: async (slice) => (slice.supports('counters') === true ? [await slice.call('counters', {})] : [])
   })
-  const violins = new Violins({ host, records, peers, statuses, drops, trunks, counters })
+  const files = needs.images.topologyFiles
+  const violins = new Violins({ files, host, records, peers, statuses, drops, trunks, counters })
   return {
     statuses,
     violins,

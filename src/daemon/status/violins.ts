@@ -14,6 +14,7 @@ import { namedHosts } from '#core/run/reconcile.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import type { EntityConfig, ListRow, RoleRow, Show, ShowPath, Stats } from '#api/results.ts'
+import type { TopologyFiles } from '../images/topology-files.ts'
 import type { Host } from '../peers/host.ts'
 import { findOwnerHost, type Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -42,6 +43,7 @@ export interface ViolinsParts {
   readonly records: Records
   readonly peers: Peers
   readonly statuses: Statuses
+  readonly files: Pick<TopologyFiles, 'specOf' | 'problemOf'>
   readonly drops: SliceReports<DropStatus>
   readonly trunks: SliceReports<TrunkStatus>
   readonly counters: SliceReports<SliceCounters>
@@ -325,7 +327,9 @@ export class Violins {
   config(name: string): EntityConfig[] {
     const violin = this.find(name)
     const visibleNames = new Set(this.#visibleEntities(violin).map((entity) => entity.name))
-    return configOf(violin).filter(({ entity }) => visibleNames.has(entity))
+    return configOf({ ...violin, spec: this.#withFiles(violin, visibleNames) }).filter(({ entity }) =>
+      visibleNames.has(entity)
+    )
   }
 
   /** Returns the topology of a VIOLIN that this host's owner may change. Throws as {@link findOwned}. */
@@ -337,7 +341,16 @@ export class Violins {
       const word = this.#parts.peers.nameOf(host)
       return names.filter((other) => other === word).length > 1 ? host : word
     }
-    return editableTopology(this.findOwned(name).spec as Spec, wordOf)
+    return editableTopology(this.#withFiles(this.findOwned(name)), wordOf)
+  }
+
+  /** Returns the specification with the files of its entities. Throws `refused` if this host lacks those of `names`. */
+  #withFiles(violin: ViolinView, names?: ReadonlySet<string>): Spec {
+    const spec = this.#parts.files.specOf(violin) as Spec
+    const sets = spec.entities.find(({ name, fileSets }) => fileSets && names?.has(name) !== false)?.fileSets
+    if (sets === undefined) return spec
+    const problem = this.#parts.files.problemOf(violin, sets) ?? ''
+    throw new ViolinError('refused', problem, 'try again later, or on the host of its owner')
   }
 
   /** Returns the entities that this host's owner may see: a guest sees only its own. */

@@ -18,10 +18,12 @@ export class DefinedMachines {
     this.#store = store
   }
 
-  /** Returns the entities that were defined by an earlier release, or on another host with this owner's key. */
+  /** Returns the entities that were defined by an earlier release, or on another host with this owner's key. No earlier release wrote file sets. */
   others({ id, spec }: ViolinView): SpecEntity[] {
     const digests = this.#digests(id)
-    return (spec?.entities ?? []).filter((entity) => !digests.has(digestOf(entity)))
+    return (spec?.entities ?? []).filter(
+      (entity) => entity.fileSets === undefined && !digests.has(digestOf(entity))
+    )
   }
 
   /** Remembers the entities of a new version that this release defined, and forgets all others. */

@@ -23,6 +23,7 @@ import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
+import { fileSetsOf, withFileSets } from '#core/spec/stored-files.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { checkFile } from '#slice/machines/uml/archive.ts'
@@ -35,6 +36,8 @@ import type { EventLog } from '../events/event-log.ts'
 import type { Host } from '../peers/host.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
 import type { Images } from '../images/images.ts'
+import type { OpenedTopology } from '../images/topology-files.ts'
+import { untilFilesArrive } from './file-arrival.ts'
 import type { Loads } from '../peers/loads.ts'
 import type { RoundTrips } from '../peers/round-trips.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -66,6 +69,10 @@ const fileChecks: Readonly<Record<DriverName, typeof checkFile | null>> = {
   uml: checkFile,
   netns: null,
   tap: null
+}
+
+function checkFiles({ entities }: Spec): void {
+  for (const { driver, image, files } of entities) for (const file of files) fileChecks[driver]?.(file, image)
 }
 
 interface Placed {
@@ -120,8 +127,10 @@ export class ViolinEditor {
   }
 
   /** Returns the steps that `apply` would take now. Throws ViolinError if `apply` would. */
-  async plan(topology: Topology, update: boolean = false): Promise<Plan> {
-    const planned = await this.#resolve(topology, update)
+  async plan(requested: Topology, update: boolean = false): Promise<Plan> {
+    const opened = await this.#parts.images.topologyFiles.open(requested)
+    const { topology } = opened
+    const planned = await this.#resolve(opened, update)
     const { existing } = planned
     const owner = signingKeyFor(this.#parts.host.ownerKeys, existing).signer
     const spec = await this.#nextSpec(topology, planned)
@@ -147,14 +156,16 @@ export class ViolinEditor {
 
   /** Creates or changes a VIOLIN to match the topology; reports the progress until it runs. */
   async *apply(
-    topology: Topology,
+    requested: Topology,
     wait: boolean,
     timeoutMs: number,
     update: boolean = false
   ): AsyncGenerator<Progress, void, void> {
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
-    const { planned, violin } = await this.#sign(topology, update)
+    const opened = await this.#parts.images.topologyFiles.open(requested)
+    const { topology } = opened
+    const { planned, violin } = await this.#sign(opened, update)
     await this.#labFolders.set(violin.id, topology.labFolder)
     yield { kind: 'plan', plan: this.#formatPlan(topology, planned) }
     const unchanged =
@@ -186,6 +197,7 @@ export class ViolinEditor {
       yield { kind: 'warning', text: `${name} ${why}: ${later}` }
     }
     if (wait) yield* this.#parts.waiting.waitUntilRunning(violin, away, deadline, timeoutMs)
+    if (wait) yield* untilFilesArrive(this.#parts, violin, deadline)
     if (violin.sharing !== null) this.assertCurrent(violin)
     const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
     yield {
@@ -299,12 +311,13 @@ export class ViolinEditor {
 
   /** Plans the changes for a topology, and signs the new version. */
   #sign(
-    topology: Topology,
+    opened: OpenedTopology,
     update: boolean
   ): Promise<{ readonly planned: Planned; readonly violin: ViolinView }> {
+    const { topology } = opened
     return this.inTurn(async () => {
       for (;;) {
-        const planned = await this.#resolve(topology, update)
+        const planned = await this.#resolve(opened, update)
         const { existing } = planned
         const spec = await this.#nextSpec(topology, planned)
         if (existing !== null && isDeepEqual(existing.spec, spec))
@@ -447,7 +460,7 @@ export class ViolinEditor {
     if (ownerError !== null) throw ownerError
   }
 
-  async #resolve(topology: Topology, update: boolean): Promise<Planned> {
+  async #resolve({ topology, fileSets }: OpenedTopology, update: boolean): Promise<Planned> {
     const existing = this.#findExisting(topology.name)
     this.#assertOwnerValid(existing)
     await this.#parts.peers.connectNamed([
@@ -455,7 +468,8 @@ export class ViolinEditor {
       ...topology.lans.flatMap(({ vswitch }) => vswitch)
     ])
     const hosts = await this.#parts.roundTrips.addTo(await this.#parts.loads.placementHosts())
-    const formerSpec = existing?.spec == null ? null : withoutWaiting(existing.spec)
+    const running = existing && this.#parts.images.topologyFiles.specOf(existing)
+    const formerSpec = running && withoutWaiting(running)
     const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
     const images = await this.#parts.images.findByName(topology.entities.map(({ image }) => image))
     const former = existing === null || update ? [] : this.#defined.others(existing)
@@ -475,15 +489,17 @@ export class ViolinEditor {
       // A machine that restarts anyway gets the current values.
       const started = startedBy(changes)
       const staying = inherited.filter(({ entity }) => !started.has(entity.name))
-      if (staying.length === inherited.length) return { placement, spec, changes }
+      if (staying.length === inherited.length) {
+        checkFiles(spec)
+        const kept = new Set(inherited.map(({ entity }) => entity.name))
+        return { placement, spec: withFileSets(spec, fileSets, kept), changes }
+      }
       inherited = staying
       return place(candidates)
     }
     const first = place(hosts)
     const readers = readersOf(first.spec, hosts, this.#parts.records.view.members, existing?.sharing != null)
     const { placement, spec, changes } = readers.hosts === null ? first : place(readers.hosts)
-    for (const { driver, image, files } of spec.entities)
-      for (const file of files) fileChecks[driver]?.(file, image)
     await this.#parts.doors.assertPortsFree(existing?.id ?? null, spec)
     const away = new Map<string, string>()
     for (const [name, one] of placement.entities) if (one.away) away.set(name, one.why)
@@ -547,8 +563,10 @@ export class ViolinEditor {
 
   /** Permits a shared VIOLIN to use the images that this host puts into it: at first all, then those of each change. */
   #shareImages({ id, spec: former, sharing }: ViolinView, spec: Spec | null): Promise<void> {
-    const imagesOf = (one: Spec | null): ImageHash[] =>
-      one?.entities.flatMap(({ image }) => image.hash ?? []) ?? []
+    const imagesOf = (one: Spec | null): ImageHash[] => [
+      ...(one?.entities.flatMap(({ image }) => image.hash ?? []) ?? []),
+      ...fileSetsOf(one)
+    ]
     const known = new Set(sharing === null ? [] : imagesOf(former))
     return this.#parts.images.share(id, new Set(imagesOf(spec).filter((image) => !known.has(image))))
   }

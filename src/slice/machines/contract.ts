@@ -33,6 +33,10 @@ export interface MachineSetup {
   readonly movedMemory: string | null
   /** The folder (`netns`) or disk (`uml`) for its changed files; absent: they are in memory. */
   readonly kept?: string | undefined
+  /** Folder with the contents of its stored files, by hash. */
+  readonly contents?: string
+  /** The folder for each of the entity's `shared`. */
+  readonly shared?: readonly string[]
   /** Connects a vNIC to the forwarder; called once for each. */
   readonly attach: (nic: string, source: PortSource) => void
   /** Disconnects a vNIC from the forwarder. */

@@ -3,9 +3,13 @@
  * topology changes or removes that file. Files that the host generates are written at every start.
  */
 import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { quote } from '#core/base/shell.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { EntityFile } from '#core/spec/spec.ts'
+import { smallFileBytes } from '#core/spec/stored-files.ts'
+import { contentsMount } from './stored-files.ts'
 
 /** Folder in memory from which the script takes the files. */
 const staging = '/run/violin/files'
@@ -28,7 +32,7 @@ retire() {
 }
 write() {
   mkdir -p "$(dirname "$2")"
-  cp -p ${staging}/$1 "$2.$1"
+  if [ $# = 2 ]; then cp -p ${staging}/$1 "$2.$1"; else cp ${contentsMount}/$3 "$2.$1"; chmod $4 "$2.$1"; fi
   sync "$2.$1"
   mv -f "$2.$1" "$2"
   printf %s "$2" >$stamps/$1
@@ -37,8 +41,11 @@ offer() {
   [ -e $stamps/$1 ] && [ -e "$2" ] || { put_aside "$2"; write "$@"; }
 }`
 
-/** Returns the files to write into the machine, and the script (`sh -e`, with busybox) that then installs them. */
-export function keptSetup({ files, generated = [] }: Pick<MachineSpec, 'files' | 'generated'>): {
+/** Returns the files to write into the machine, and the script (`sh -e`, with busybox) that then installs them. `contents`: the folder with its stored files. */
+export function keptSetup(
+  { files, generated = [] }: Pick<MachineSpec, 'files' | 'generated'>,
+  contents: string = ''
+): {
   readonly files: readonly EntityFile[]
   readonly script: string
 } {
@@ -46,19 +53,28 @@ export function keptSetup({ files, generated = [] }: Pick<MachineSpec, 'files' |
   const entries = [...new Map(files.map((file) => [file.path, file])).values()].map((file) => {
     const isGenerated = generated.includes(file.path) && files.find(({ path }) => path === file.path) === file
     const hash = createHash('sha256').update(`${file.path}\0`)
-    if (!isGenerated) hash.update(`${file.mode}\0`).update(file.data)
+    if (!isGenerated) hash.update(`${file.mode}\0`).update(stampedContent(file, contents))
     return { file, isGenerated, digest: hash.digest('hex').slice(0, 16) }
   })
   const lines = [
     functions,
     `retire ${entries.map(({ digest }) => digest).join(' ')}`,
-    ...entries.map(
-      ({ file, isGenerated, digest }) => `${isGenerated ? 'write' : 'offer'} ${digest} ${quote(file.path)}`
-    ),
+    ...entries.map(({ file: { path, mode, stored }, isGenerated, digest }) => {
+      const source = stored === undefined ? '' : ` ${stored.hash} ${mode.toString(8)}`
+      return `${isGenerated ? 'write' : 'offer'} ${digest} ${quote(path)}${source}`
+    }),
     `rm -rf ${staging}`
   ]
   return {
-    files: entries.map(({ file, digest }) => ({ ...file, path: `${staging}/${digest}` })),
+    files: entries.flatMap(({ file, digest }) =>
+      file.stored === undefined ? [{ ...file, path: `${staging}/${digest}` }] : []
+    ),
     script: `${lines.join('\n')}\n`
   }
+}
+
+/** A small file is stored or not depending on the other files of its entity, and must have the same stamp in both forms. */
+function stampedContent({ data, stored }: EntityFile, contents: string): Uint8Array | string {
+  if (stored === undefined) return data
+  return stored.bytes <= smallFileBytes ? readFileSync(join(contents, stored.hash)) : stored.hash
 }

@@ -4,6 +4,7 @@
  */
 import { formatIpv4, parseIpv4 } from '#core/ip/ipv4.ts'
 import { formatIpv6, parseIpv6 } from '#core/ip/ipv6.ts'
+import { maxScriptBytes } from '#core/spec/stored-files.ts'
 import type { Network } from '#core/ip/networks.ts'
 import type { ForeignLab } from './foreign.ts'
 
@@ -53,7 +54,7 @@ function* mentionedIn({ nodes }: ForeignLab): Generator<string> {
   const texts = new Set(
     nodes.flatMap(({ commands, files }) => [
       ...commands.map(({ text }) => text),
-      ...files.map(({ data }) => new TextDecoder().decode(data))
+      ...files.flatMap(({ data }) => (data.length > maxScriptBytes ? [] : new TextDecoder().decode(data)))
     ])
   )
   for (const text of texts) {

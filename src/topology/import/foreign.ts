@@ -4,7 +4,7 @@
  */
 import type { ContainerSettings } from '#core/spec/words.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
-import type { EntityFile, EntityKind } from '#core/spec/spec.ts'
+import type { EntityFile, EntityKind, SharedFolder } from '#core/spec/spec.ts'
 import { type NoteKind, noteKinds } from './note-kinds.ts'
 import type { ForeignPort, OutsideLink } from './real-network.ts'
 
@@ -93,6 +93,8 @@ export interface ForeignNic {
 
 export interface ForeignFile extends EntityFile {
   readonly place: Place
+  /** The writable bind of a folder to which it belongs: its path inside and in the lab, and the number of its files. */
+  readonly bind?: { readonly path: string; readonly source: string; readonly count: number }
 }
 
 /** The container image of a node, and the settings that replace those of the image. */
@@ -125,6 +127,8 @@ export interface ForeignNode {
   readonly env: Readonly<Record<string, string>>
   readonly memoryMiB: number | null
   readonly files: readonly ForeignFile[]
+  /** Folders that it writes together with other nodes; absent: none. They replace those of `files` that are in them. */
+  readonly shared?: readonly SharedFolder[]
 }
 
 export type LabTool = 'kathara' | 'containerlab' | 'topotest' | 'gns3' | 'core'

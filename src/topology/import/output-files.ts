@@ -2,45 +2,53 @@
 import { firewallPath, frrPath } from '#core/routing/config-paths.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { contentAt } from '#core/spec/line-ends.ts'
-import { labFunctionsPath, type LocalFile } from '../files.ts'
+import { isEntityPath, labFunctionsPath, maxScriptBytes } from '#core/spec/stored-files.ts'
+import type { LocalFile } from '../files.ts'
 import type { ForeignFile, Notes } from './foreign.ts'
 import type { Node } from './node.ts'
 
-/** The files of an imported topology, within the limits of a record. */
+/** The files of an imported topology. */
 export class OutputFiles {
   readonly all: Map<string, LocalFile> = new Map()
   readonly #folder: string
   readonly #notes: Notes
-  #remainingBytes: number
+  /** Null: the limits of release 0.2.0 do not apply. */
+  #remainingBytes: number | null
   #hasFunctions = false
-  #isComplete = true
 
-  /** `folder`: their folder, relative to the topology file; `bytes`: limit of all files. */
-  constructor(folder: string, bytes: number, notes: Notes) {
+  /** `folder`: their folder, relative to the topology file; `formerBytes`: limit of all files in release 0.2.0. */
+  constructor(folder: string, formerBytes: number | null, notes: Notes) {
     this.#folder = folder
-    this.#remainingBytes = bytes
+    this.#remainingBytes = formerBytes
     this.#notes = notes
-  }
-
-  /** Whether no script or file has exceeded a limit. */
-  get isComplete(): boolean {
-    return this.#isComplete
   }
 
   /** Adds the shell functions of all nodes, and returns them as `files:`. */
   addFunctions(text: string): Record<string, string> {
-    const data = new TextEncoder().encode(text)
-    this.#remainingBytes -= data.length
     this.#hasFunctions = true
-    return { [labFunctionsPath]: this.#put('lab.sh', data, 0o644) }
+    return { [labFunctionsPath]: this.#put('lab.sh', new TextEncoder().encode(text), 0o644) }
+  }
+
+  /** Adds the shared folders of a node, and returns them as `shared:`. No entity has a dot at the start of its name. */
+  addShared({ foreign: { shared = [], place } }: Node): { readonly shared?: Record<string, string> } {
+    const folders = shared.map(({ path: inside, source, files }) => {
+      const folder = `.shared/${source.replaceAll('../', '_../')}`
+      const valid = files.filter(({ path }) => isEntityPath(`${inside}${path}`))
+      for (const { path, data, mode } of valid) this.#put(`${folder}${path}`, data, mode)
+      if (valid.length < files.length)
+        this.#notes.add(place, 'files', `files of ${inside} are not imported: their paths are not valid`)
+      return [inside, valid.length === 0 ? '' : `${this.#folder}/${folder}`] as const
+    })
+    return folders.length === 0 ? {} : { shared: Object.fromEntries(folders) }
   }
 
   /** Adds the start-up script of a node; null: it exceeds the limit. */
   addScript({ name, foreign }: Node, lines: readonly string[]): string | null {
     const text = `${lines.join('\n')}\n`
     const data = new TextEncoder().encode(text)
-    if (text.length > specLimits.text) this.#isComplete = false
-    if (text.length > specLimits.text || text.includes('\0') || !this.#reserveSpace(data.length)) {
+    const isTooLong =
+      this.#remainingBytes === null ? data.length > maxScriptBytes : text.length > specLimits.text
+    if (isTooLong || text.includes('\0') || !this.#reserveSpace(data.length)) {
       this.#notes.add(
         foreign.place,
         'start-up commands',
@@ -53,7 +61,8 @@ export class OutputFiles {
 
   /** Adds the FRR configuration of a router; null: it exceeds the limit. */
   addFrr({ name }: Node, { data, mode, place }: ForeignFile): string | null {
-    if (this.#reserveSpace(data.length)) return this.#put(`${name}/frr.conf`, data, mode)
+    if (data.length <= maxScriptBytes && this.#reserveSpace(data.length))
+      return this.#put(`${name}/frr.conf`, data, mode)
     this.#notes.add(
       place,
       'routing',
@@ -63,9 +72,10 @@ export class OutputFiles {
   }
 
   /** Adds the files of a node; returns path in the entity → path relative to the topology file. */
-  addFiles({ name, files: own, image }: Node): Record<string, string> {
+  addFiles({ name, files: own, image, foreign }: Node): Record<string, string> {
     const added = new Map<string, string>()
     for (const { path, mode, data, place } of own) {
+      if (foreign.shared?.some((folder) => path.startsWith(`${folder.path}/`)) === true) continue
       const isService = image === null && (path === frrPath || path === firewallPath)
       const why = isService
         ? 'it must be set with `frr:` or `firewall:`'
@@ -77,27 +87,18 @@ export class OutputFiles {
   }
 
   #rejectionReason(path: string, bytes: number, added: ReadonlyMap<string, string>): string | null {
-    const steps = path.split('/').slice(1)
-    const isInvalid =
-      !path.startsWith('/') ||
-      path.length > 255 ||
-      /\p{Cc}/u.test(path) ||
-      steps.some((step) => /^\.{0,2}$/.test(step))
-    if (isInvalid) return 'it is not a valid file path'
+    if (!isEntityPath(path) || /\p{Cc}/u.test(path)) return 'it is not a valid file path'
     if (added.has(path)) return 'it is defined twice'
     if (this.#hasFunctions && path === labFunctionsPath) return 'VIOLIN uses this path'
-    if (added.size + Number(this.#hasFunctions) >= specLimits.files) {
-      this.#isComplete = false
-      return `an entity has at most ${specLimits.files} files`
-    }
+    if (this.#remainingBytes === null) return null
     // Checked last, because it reserves space.
-    return this.#reserveSpace(bytes) ? null : `${bytes} bytes exceed the limit; copy it with \`violin cp\``
+    return added.size < specLimits.files && this.#reserveSpace(bytes) ? null : 'it exceeds a limit'
   }
 
   #reserveSpace(bytes: number): boolean {
+    if (this.#remainingBytes === null) return true
     const fits = bytes <= this.#remainingBytes
     if (fits) this.#remainingBytes -= bytes
-    else this.#isComplete = false
     return fits
   }
 

@@ -1,6 +1,6 @@
 /** Writes the start-up script of a node. It runs the commands of the lab unchanged, by the rules of the lab's tool. */
 import { quote } from '#core/base/shell.ts'
-import { labFunctionsPath } from '../files.ts'
+import { labFunctionsPath } from '#core/spec/stored-files.ts'
 import { configuresIpv6, isCommand, parseCommand, plainWords } from './commands.ts'
 import type { ForeignCommand, LabTool, Notes } from './foreign.ts'
 import { isFrr } from './frr.ts'

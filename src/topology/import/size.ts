@@ -8,7 +8,8 @@ import { specToWire } from '#core/records/format/spec-body.ts'
 import { packSpec } from '#core/records/format/packed-spec.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import { hostsPerEntity, type Spec } from '#core/spec/spec.ts'
-import type { LocalFile } from '../files.ts'
+import { fitsRecord, withFileSets } from '#core/spec/stored-files.ts'
+import { type LocalFile, readerOf } from '../files.ts'
 import { parseTopology } from '../parse.ts'
 
 /** Bytes of a record besides its topology: signature, membership chain, owners, and names of some sixty hosts. */
@@ -32,7 +33,7 @@ const unlimited: RecordSize = { packed: Infinity, unpacked: Infinity }
 export function recordSizeOf(yaml: string, files: ReadonlyMap<string, LocalFile>): RecordSize {
   const topology = parseTopology(yaml, {
     file: 'the imported topology',
-    readFile: (path) => files.get(path) as LocalFile
+    ...readerOf(files, 'not a file of the lab')
   })
   if (topology.entities.length * minEntityBytes > maxRecordBytes) return unlimited
   const anyHosts = { hosts, pinned: false, away: false, why: '' }
@@ -48,8 +49,7 @@ export function recordSizeOf(yaml: string, files: ReadonlyMap<string, LocalFile>
     if (errorData(error).code === 'too-large') return unlimited
     throw error
   }
-
-  const wire = specToWire(spec)
+  const wire = specToWire(withFileSets(spec, fitsRecord(spec.entities) ? [] : [anyHash], new Set()))
   return {
     packed: encodeCbor(packSpec(wire)).length + reservedBytes,
     unpacked: encodeCbor(wire).length + reservedBytes

@@ -8,7 +8,7 @@ import { featuresOf } from '#core/run/kernel-needs.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { formatYaml } from '../output/format.ts'
 import { maxEntities } from '../schema.ts'
-import { chooseBudget, type Conversion, type RecordBudget, tooLarge } from './budget.ts'
+import { chooseBudget, type RecordBudget, tooLarge } from './budget.ts'
 import { type ForeignLab, type LabTool, Notes } from './foreign.ts'
 import { chooseGateway } from './former/gateways.ts'
 import { formerScript } from './former/script.ts'
@@ -75,11 +75,9 @@ export function writeTopology(lab: ForeignLab, notes: Notes, options: WriteOptio
     throw tooLarge(lab, `${lab.nodes.length} nodes; the limit is ${maxEntities}`)
   const networks = new Set(lab.nodes.flatMap(({ nics }) => nics.map(({ network }) => network))).size
   if (networks > specLimits.lans) throw tooLarge(lab, `${networks} networks; the limit is ${specLimits.lans}`)
-  const budget = budgetOf(lab, options)
-  const isWhole = budget !== null && writeDraft(lab, new Notes(), options, budget).isComplete
-  const former =
-    isWhole || toolOf(lab, options) === null ? null : writeFormer(lab, notes, options, budget === null)
-  if (former !== null) return former
+  const budget = chooseBudget(lab, toolOf(lab, options) !== null, (one) =>
+    writeDraft(lab, new Notes(), options, one)
+  )
   if (budget === null)
     throw tooLarge(
       lab,
@@ -94,35 +92,6 @@ export function writeTopology(lab: ForeignLab, notes: Notes, options: WriteOptio
   return writeDraft(lab, notes, options, budget)
 }
 
-/**
- * Converts a lab as release 0.2.0 did, which needs less space. Returns null if that does not fit either, or if it leaves
- * out files and `acceptsPart` is false.
- */
-function writeFormer(
-  lab: ForeignLab,
-  notes: Notes,
-  options: WriteOptions,
-  acceptsPart: boolean
-): WrittenTopology | null {
-  const former = { ...options, isFormer: true } as const
-  const budget = budgetOf(lab, former)
-  if (budget === null || !(acceptsPart || writeDraft(lab, new Notes(), former, budget).isComplete))
-    return null
-  notes.add(
-    { file: lab.title, line: 0 },
-    'start-up commands',
-    'the scripts are too large to run as written: VIOLIN shortens them, adds missing addresses, and keeps its own ' +
-      'kernel settings and links; split the lab to avoid this'
-  )
-  return writeTopology(lab, notes, former)
-}
-
-function budgetOf(lab: ForeignLab, options: WriteOptions): RecordBudget | null {
-  return chooseBudget(lab, toolOf(lab, options) !== null, (budget) =>
-    writeDraft(lab, new Notes(), options, budget)
-  )
-}
-
 function toolOf({ tool }: ForeignLab, { isFormer }: WriteOptions): LabTool | null {
   return isFormer === true ? null : (tool ?? null)
 }
@@ -132,7 +101,7 @@ function writeDraft(
   notes: Notes,
   options: WriteOptions,
   { routing, filesBytes, isGrouped }: RecordBudget
-): WrittenTopology & Conversion {
+): WrittenTopology {
   const name = options.name ?? violinNameOf(lab)
   const naming = new NameAllocator()
   const nodes = lab.nodes.map((node) => readNode(node, naming, notes, options))
@@ -140,7 +109,7 @@ function writeDraft(
   noteOutsideLinks(lab, name, lanNames, notes)
   const tool = toolOf(lab, options)
   const networks = tool === null ? networksOf(nodes) : statedNetworks(nodes, networksOf(nodes))
-  const files = new OutputFiles(options.filesFolder, filesBytes, notes)
+  const files = new OutputFiles(options.filesFolder, options.isFormer === true ? filesBytes : null, notes)
   const functions = tool === null ? {} : { files: files.addFunctions(labFunctions(tool)) }
   const addressPool = new AddressPool(lab, addressesOf(nodes, lanNames))
   const startOrder = startOrderOf(nodes, notes)
@@ -171,7 +140,7 @@ function writeDraft(
     ...(hasRouters ? { routers } : {}),
     ...jetwaysOf(nodes, lanNames, naming, notes)
   })
-  return { name, yaml, files: files.all, isComplete: files.isComplete }
+  return { name, yaml, files: files.all }
 }
 
 /** Groups the nodes by their optional fields: a packed record repeats all files of an entity that lacks a field of the one before. */
@@ -244,6 +213,7 @@ function entitiesOf(nodes: readonly Node[], draft: Draft): Map<Node, Record<stri
     return {
       ...entity,
       ...(Object.keys(files).length === 0 ? {} : { files }),
+      ...draft.files.addShared(node),
       ...(run === undefined ? {} : { run }),
       ...words
     }

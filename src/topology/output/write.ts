@@ -27,6 +27,10 @@ function defined<T extends object>(fields: Optional<T>): T {
 export function writeTopologyText(topology: Topology, head: string): TopologyText {
   const files = new Map<string, LocalFile>()
   const { name, lans, entities } = topology
+  const sources = entities.flatMap(({ shared = [] }) => shared.map(({ source }) => source))
+  // A shared folder keeps its path, which identifies it, and must not get the other files.
+  let folder = 'files'
+  while (sources.some((source) => source.split('/')[0] === folder)) folder += '_'
   const drivers = new Set(entities.flatMap(({ driver }) => (driver === 'tap' ? [] : [driver])))
   const [only] = drivers
   const driver = drivers.size === 1 && only !== defaultDriver ? only : undefined
@@ -44,8 +48,8 @@ export function writeTopologyText(topology: Topology, head: string): TopologyTex
     driver,
     ...writeWords(violinWords, topology),
     lans: Object.fromEntries(lans.map((lan) => [lan.name, fileLan(lan)])),
-    hosts: section('host', (entity) => fileEntity(entity, driver ?? defaultDriver, files)),
-    routers: section('router', (entity) => fileEntity(entity, driver ?? defaultDriver, files)),
+    hosts: section('host', (entity) => fileEntity(entity, driver ?? defaultDriver, { folder, files })),
+    routers: section('router', (entity) => fileEntity(entity, driver ?? defaultDriver, { folder, files })),
     jetways: section('jetway', fileJetway)
   })
   return { yaml: formatYaml(head, file), files }
@@ -61,15 +65,23 @@ function fileLan(lan: TopologyLan): FileLan {
   })
 }
 
-function fileEntity(entity: TopologyEntity, usualDriver: string, files: Map<string, LocalFile>): FileEntity {
+/** The files of the text, and their folder. */
+interface Output {
+  readonly folder: string
+  readonly files: Map<string, LocalFile>
+}
+
+function fileEntity(entity: TopologyEntity, usualDriver: string, { folder, files }: Output): FileEntity {
   const { name, driver, image, memoryMiB, nics, env, click, container = {} } = entity
   const paths = new Map(
-    entity.files.map(({ path, data, mode }) => {
-      const local = `files/${name}${path}`
-      files.set(local, { data, mode })
+    entity.files.map(({ path, ...file }) => {
+      const local = `${folder}/${name}${path}`
+      files.set(local, file)
       return [path, local]
     })
   )
+  for (const { source, files: below } of entity.shared ?? [])
+    for (const { path, ...file } of below) files.set(`${source}${path}`, file)
   // Without services, these are ordinary files.
   const servicePaths = container.services === 'none' ? [] : [frrPath, firewallPath, clickPath]
   const [frr, firewall, config] = servicePaths.map((path) => {
@@ -77,7 +89,7 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, files: Map<stri
     paths.delete(path)
     return local
   })
-  const run = entity.run === undefined ? undefined : `files/${name}/run.sh`
+  const run = entity.run === undefined ? undefined : `${folder}/${name}/run.sh`
   if (run !== undefined) files.set(run, { data: new TextEncoder().encode(entity.run), mode: 0o755 })
   const [nic] = nics
   const shortForm: Partial<FileNic> = nics.length === 1 && nic?.name === 'eth0' ? addressed(nic) : {}
@@ -98,6 +110,7 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, files: Map<stri
     click: click === undefined || config === undefined ? undefined : { program: click, config },
     env: Object.keys(env).length === 0 ? undefined : env,
     files: paths.size === 0 ? undefined : Object.fromEntries(paths),
+    shared: entity.shared && Object.fromEntries(entity.shared.map(({ path, source }) => [path, source])),
     run
   })
 }

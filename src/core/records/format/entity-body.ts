@@ -27,6 +27,7 @@ import {
 } from '../../spec/spec.ts'
 import { maxPublishedPorts, parsePublishedPort } from '../../spec/published-port.ts'
 import { maxNicName, specLimits } from '../../spec/limits.ts'
+import { maxFileSets, readPath } from '../../spec/stored-files.ts'
 import { isAddress, isPrefix } from '../../ip/address.ts'
 import {
   MalformedDataError,
@@ -70,7 +71,7 @@ const entityFields = [
   'by'
 ] as const
 /** The fields that release 0.1.0 rejects. */
-const laterFields = ['container', 'limitsPrograms', 'keptSince', 'keptOn'] as const
+const laterFields = ['container', 'limitsPrograms', 'keptSince', 'keptOn', 'fileSets'] as const
 
 /**
  * The variable of a stopped entity that stores `waitsFor`. Release 0.1.0 would reject a record with a new field, and 0.2.0
@@ -89,6 +90,7 @@ export function entityToWire(
     ...(entity.limitsPrograms === undefined ? {} : { limitsPrograms: entity.limitsPrograms }),
     ...(entity.container === undefined ? {} : { container: wordsToWire(containerWords, entity.container) }),
     ...(entity.keptSince === undefined ? {} : { keptSince: entity.keptSince }),
+    ...(entity.fileSets === undefined ? {} : { fileSets: entity.fileSets.map((set) => unhex(set)) }),
     ...({
       name: entity.name,
       kind: entity.kind,
@@ -120,7 +122,10 @@ export function entityToWire(
       jetway: entity.jetway === undefined ? null : jetwayToWire(entity.jetway),
       by: entity.by === undefined ? [] : indexesOf([entity.by])
     } satisfies Record<
-      Exclude<keyof SpecEntity, keyof EntityWords | (typeof laterFields)[number] | 'waitsFor' | 'unknown'>,
+      Exclude<
+        keyof SpecEntity,
+        keyof EntityWords | (typeof laterFields)[number] | 'shared' | 'waitsFor' | 'unknown'
+      >,
       unknown
     >),
     ...(entity.keptOn === undefined ? {} : { keptOn: indexesOf([entity.keptOn]) })
@@ -138,7 +143,7 @@ export function entityFromWire(
     fields: wire,
     unknown
   } = readMapWithWords(value, 'entity', entityWords, entityFields, laterFields)
-  const { container = null, limitsPrograms, keptSince = null, keptOn = null } = wire
+  const { container = null, limitsPrograms, keptSince = null, keptOn = null, fileSets = null } = wire
   const stopped = readBoolean(wire.stopped, 'stopped')
   const variables = envFromWire(wire.env)
   const { [waitsForVariable]: awaited, ...ownVariables } = variables
@@ -161,6 +166,8 @@ export function entityFromWire(
       env: stopped ? ownVariables : variables,
       files: readList(wire.files, 'files', 0, specLimits.files).map(fileFromWire),
       run: readWithoutNul(wire.run, 'run script'),
+      shared: undefined,
+      fileSets: readOptional(fileSets, fileSetsFromWire),
       hosts: readHostIndexes(wire.hosts, hosts, 1, specLimits.hostsPerEntity),
       pinned: readBoolean(wire.pinned, 'pinned'),
       restart: readOneOf(wire.restart, 'restart', restartPolicies),
@@ -327,17 +334,12 @@ function envFromWire(value: unknown): Readonly<Record<string, string>> {
 
 function fileFromWire(value: unknown): EntityFile {
   const wire = readMap(value, 'file', ['path', 'mode', 'data'])
-  const path = readText(wire.path, 'path', specLimits.path)
-  const parts = path.split('/')
-  const [before, ...steps] = parts
-  const isNormalised = before === '' && steps.every((step) => step !== '' && step !== '.' && step !== '..')
-  if (!isNormalised || hasControl(path))
-    throw new MalformedDataError('a path is not absolute or not normalised')
   const mode = readInteger(wire.mode, 'mode', 0, 0o7777)
-  return { path, mode, data: readBytes(wire.data, 'data', 0, 65_536) }
+  return { path: readPath(wire.path), mode, data: readBytes(wire.data, 'data', 0, 65_536) }
 }
 
-function hasControl(text: string): boolean {
-  for (const character of text) if (character < ' ' || character === '\x7f') return true
-  return false
+function fileSetsFromWire(value: unknown): ImageHash[] {
+  return readList(value, 'file sets', 1, maxFileSets).map(
+    (hash) => hex(readBytes(hash, 'hash of a file set', 32, 32)) as ImageHash
+  )
 }

@@ -22,6 +22,9 @@ export function recordVersionOf(
     ...spec.lans.flatMap((lan) => needsOfWords(lanWords, lan, ` of ${lan.name}`)),
     ...spec.entities.flatMap(needsOfEntity),
     ...needsOfWords(violinWords, spec, ''),
+    ...(spec.entities.some(({ fileSets }) => fileSets !== undefined)
+      ? [{ version: hostCapabilities.fileSets.version, word: 'files of this size, or `shared:`' }]
+      : []),
     ...(isShared ? [{ version: hostCapabilities.sharedViolins.version, word: 'a shared VIOLIN' }] : []),
     ...(packed === undefined ? [] : [{ version: packing.version, word: 'a record of this size' }])
   ].toSorted((a, b) => b.version - a.version)

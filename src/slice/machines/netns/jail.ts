@@ -19,6 +19,7 @@ import { spawnInGroups } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
 import { readOnlyView } from '#slice/contract.ts'
 import { limitMemory, removeMemoryGroup } from '../control-groups.ts'
+import type { HostFolder } from '../stored-files.ts'
 import { keptMount, keptRootScript } from './kept-root.ts'
 import { memoryMounts, type SavedMemory } from './memory.ts'
 import { sharedHostsMount } from './shared-hosts.ts'
@@ -74,6 +75,7 @@ export interface JailOptions {
   readonly kept?: string | undefined
   /** Folder with the shared /etc/hosts; absent: none. */
   readonly sharedHosts?: string | undefined
+  readonly folders?: readonly HostFolder[]
 }
 
 /** Starts a jail and waits until its root file system is ready. Throws ViolinError `boot-failed`, `tool-missing`. */
@@ -143,6 +145,11 @@ function jailArguments(options: JailOptions): string[] {
     options.memory === null ? [] : memoryMounts(options.memory),
     options.kept === undefined ? [] : ['--bind', options.kept, keptMount],
     options.sharedHosts === undefined ? [] : mountShared(options.sharedHosts, sharedHostsMount),
+    ...(options.folders ?? []).map((one) => [
+      one.isWritable ? '--bind' : '--ro-bind',
+      one.source,
+      one.target
+    ]),
     options.image === null ? tinyRoot(options) : imageRoot(options.image, options)
   ].flat()
 }

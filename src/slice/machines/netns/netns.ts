@@ -33,6 +33,7 @@ import { changeScript, environmentOf, hostsFile, hostsPath, networkScript } from
 import { limitMemory } from '../control-groups.ts'
 import { watchMemoryKills } from '../memory-kills.ts'
 import { keptSetup } from '../kept-setup.ts'
+import { hostFolders, storedFilesScript } from '../stored-files.ts'
 import { programScript, programStopMs } from '../program-script.ts'
 
 /** Time for one step of the configuration. */
@@ -140,7 +141,8 @@ class NetnsMachine implements Machine {
       program: this.#program,
       memory,
       kept: this.#setup.kept,
-      sharedHosts
+      sharedHosts,
+      folders: hostFolders(this.#setup)
     })
     this.#jail = jail
     if (this.#stopping) return jail.kill()
@@ -239,12 +241,18 @@ class NetnsMachine implements Machine {
 
   /** Writes the files of the topology, and those from the former host. */
   async #writeFiles(jail: Jail): Promise<void> {
-    const { entity, kept } = this.#setup
-    const step = { env: { PATH: jail.tools }, timeoutMs: stepTimeoutMs }
-    const { files, script } = kept === undefined ? { files: entity.files, script: null } : keptSetup(entity)
-    for (const file of files) await writeFile(jail, file, { ...step, env: this.#env })
-    if (script === null) await this.#restoreFiles(jail)
-    else await runInside(jail, [`${jail.tools}/sh`, '-e'], { ...step, input: Buffer.from(script) })
+    const { entity, kept, contents } = this.#setup
+    const own = kept === undefined ? { files: entity.files, script: '' } : keptSetup(entity, contents)
+    for (const file of own.files)
+      if (file.stored === undefined) await writeFile(jail, file, { env: this.#env, timeoutMs: stepTimeoutMs })
+    const input = Buffer.from(own.script + storedFilesScript(entity))
+    if (input.length > 0)
+      await runInside(jail, [`${jail.tools}/sh`, '-e'], {
+        env: { PATH: jail.tools },
+        timeoutMs: runTimeoutMs,
+        input
+      })
+    if (kept === undefined) await this.#restoreFiles(jail)
   }
 
   /** Marks the time from which files count as changed, and restores those from the former host. */

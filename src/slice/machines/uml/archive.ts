@@ -14,6 +14,7 @@ import { type ArchiveEntry, newcArchive, parentFolders } from '#images/newc.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 import { environmentOf, hostsFile, networkScript } from '../guest-setup.ts'
 import { keptSetup } from '../kept-setup.ts'
+import { type HostFolder, storedFilesScript } from '../stored-files.ts'
 import { programScript } from '../program-script.ts'
 
 /** The inputs of the archive. */
@@ -25,6 +26,9 @@ export interface ArchiveInput {
   readonly program: ImageProgram | null
   /** Files from its former host, a compressed archive; null: none. */
   readonly moved: Uint8Array | null
+  /** As in `MachineSetup`. */
+  readonly contents?: string
+  readonly folders?: readonly HostFolder[]
 }
 
 /** Mount points in the guest, which would hide files there. */
@@ -57,13 +61,26 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
     text('etc/hosts', hostsFile(entity.name, input.names)),
     text('etc/motd', motd(entity))
   ]
-  const kept = entity.keptSince === undefined ? null : keptSetup(entity)
+  const kept = entity.keptSince === undefined ? null : keptSetup(entity, input.contents)
+  const { folders = [] } = input
+  if (folders.length > 0)
+    scripts.push(text('violin/mount', mountScript(folders)), text('violin/stored', storedFilesScript(entity)))
+  const loaded = (kept ?? entity).files.filter(({ stored }) => stored === undefined)
   if (kept !== null) scripts.push(text('violin/keep', kept.script))
   if (entity.image.hash === null && kept !== null) scripts.push(text('violin/tiny', ''))
   if (entity.image.hash === null && kept === null)
-    return newcArchive([...scripts, ...texts, ...entity.files.flatMap(tinyEntries)])
-  const files = newcArchive([...texts, ...(kept ?? entity).files.map(imageEntry)])
+    return newcArchive([...scripts, ...texts, ...loaded.flatMap(tinyEntries)])
+  const files = newcArchive([...texts, ...loaded.map(imageEntry)])
   return newcArchive([...scripts, { kind: 'file', path: 'violin/files', mode: 0o644, data: files }])
+}
+
+/** Returns a script that mounts folders of the jail at the same paths. */
+function mountScript(folders: readonly HostFolder[]): string {
+  const lines = folders.map(
+    ({ target, isWritable }) =>
+      `mkdir -p ${target}\nmount -t hostfs -o ${isWritable ? '' : 'ro,'}${target} none ${target}\n`
+  )
+  return lines.join('')
 }
 
 /** Returns a script that renames each vNIC by its MAC address: the kernel numbers them in order of detection. */

@@ -1,7 +1,8 @@
 /**
  * Runs one User-Mode Linux process in a jail. UML is no security boundary: a program in a guest may take over the process
  * of its kernel. The jail contains only linux.uml, the C library, the initrd, the image and the sockets of its
- * devices, all read-only, and a size-limited tmpfs for the guest's memory. A machine with `keep:` can also write its disk.
+ * devices, all read-only, and a size-limited tmpfs for the guest's memory. A machine with `keep:` can also write its disk,
+ * and one with `shared:` these folders.
  */
 import type { ChildProcess } from 'node:child_process'
 import { dirname } from 'node:path'
@@ -11,6 +12,7 @@ import { debianKernel } from '#images/system.ts'
 import { programPath } from '#process/programs.ts'
 import { spawnInGroups } from '#process/spawn.ts'
 import { processorGroups } from '../control-groups.ts'
+import type { HostFolder } from '../stored-files.ts'
 import { commandKernel } from './mconsole.ts'
 
 export interface JailOptions {
@@ -24,6 +26,7 @@ export interface JailOptions {
   readonly sockets: string
   /** The disk for changed files; absent: they are in memory. */
   readonly disk?: string | undefined
+  readonly folders?: readonly HostFolder[]
   readonly memoryMiB: number
   /** Further arguments of the kernel, such as its devices. */
   readonly kernelArguments: readonly string[]
@@ -118,6 +121,7 @@ function jailArguments({
   image,
   sockets,
   disk,
+  folders = [],
   memoryMiB,
   kernelArguments
 }: JailOptions): string[] {
@@ -133,6 +137,7 @@ function jailArguments({
     image === null ? [] : bind(dirname(image), '/image'),
     mountsRoot ? bind(kernel.modules, '/modules') : [],
     disk === undefined ? [] : ['--bind', disk, diskInside],
+    folders.flatMap((one) => [one.isWritable ? '--bind' : '--ro-bind', one.source, one.target]),
     ['--dev-bind', '/dev/null', '/dev/null', '--dev-bind', '/dev/urandom', '/dev/urandom'],
     // bubblewrap's own root is a tmpfs without a limit.
     ['--remount-ro', '/', '--chdir', '/tmp', '--clearenv', '--setenv', 'TMPDIR', '/tmp'],

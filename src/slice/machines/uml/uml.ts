@@ -23,6 +23,7 @@ import { changeScript, hostsFile } from '../guest-setup.ts'
 import { programStopMs } from '../program-script.ts'
 import { Agent, type AgentEvents } from './agent.ts'
 import { cableScript, entityArchive, namingScript } from './archive.ts'
+import { hostFolders } from '../stored-files.ts'
 import { useConsoles, type ConsoleWorkerRef } from './consoles.ts'
 import { writeInitrd } from './initrd.ts'
 import { type Jail, jailSockets, startJail } from './jail.ts'
@@ -134,7 +135,11 @@ class UmlMachine implements Machine {
     const { movedFiles, kept } = this.#setup
     if (kept !== undefined) this.#haltTimeoutMs += diskSyncMs
     const moved = movedFiles === null ? null : await readFile(movedFiles)
-    await writeInitrd(images, entityArchive({ ...this.#setup, program, moved }), initrd)
+    await writeInitrd(
+      images,
+      entityArchive({ ...this.#setup, program, moved, folders: hostFolders(this.#setup) }),
+      initrd
+    )
     this.#consoles = useConsoles()
     if (this.#phase !== 'booting') return
     const sockets = this.#createSockets(this.#consoles)
@@ -179,6 +184,7 @@ class UmlMachine implements Machine {
       image,
       sockets,
       disk: this.#setup.kept,
+      folders: hostFolders(this.#setup),
       memoryMiB,
       onMemoryKill,
       kernelArguments

@@ -20,6 +20,7 @@ import {
   type Place
 } from '../foreign.ts'
 import { type ForeignPort, portNetwork } from '../real-network.ts'
+import { withSharedBinds } from './shared-folders.ts'
 
 /** Kinds of nodes that run FRR, whose configuration is their `startup-config`. */
 const frrKinds: ReadonlySet<string> = new Set(['frr', 'frrouting'])
@@ -88,7 +89,13 @@ function readExpanded(expanded: string, file: string, folder: Folder, notes: Not
   const nodes = machines.map((node) =>
     readNode(context, node, links.get(node) ?? { nics: [], commands: [] }, outsideNetworks)
   )
-  return { name, title: `the containerlab file of ${name}`, tool: 'containerlab', nodes, outside }
+  return {
+    name,
+    title: `the containerlab file of ${name}`,
+    tool: 'containerlab',
+    nodes: withSharedBinds(nodes, notes),
+    outside
+  }
 }
 
 function readNode(
@@ -298,7 +305,7 @@ function filesOf(context: Context, name: string, kind: string): ForeignFile[] {
 /** Returns a bound file, or all files of a bound folder. */
 function readBind({ lab, name: labName, folder }: Context, name: string, bind: Found<string>): ForeignFile[] {
   const { value, path } = bind
-  const [from = '', to = ''] = expandMagic(value, labName, name).split(':')
+  const [from = '', to = '', flags = ''] = expandMagic(value, labName, name).split(':')
   const place = lab.at(path)
   const skip = (what: string, why: string): ForeignFile[] => {
     lab.notes.add(place, 'files', `${what.slice(0, 200)} is not imported: ${why}`)
@@ -318,9 +325,11 @@ function readBind({ lab, name: labName, folder }: Context, name: string, bind: F
       isAllowed ? 'the file does not exist' : `it is outside the folder of the lab; ${remedy}`
     )
   }
+  const isWritable = !isFile && !flags.split(',').includes('ro')
+  const bound = isWritable ? { bind: { path: inside, source: local, count: children.length } } : {}
   const read = (source: string, target: string): ForeignFile[] => {
     try {
-      return [{ path: target, place, ...folder.read(source) }]
+      return [{ path: target, place, ...bound, ...folder.read(source) }]
     } catch (error: unknown) {
       return skip(source, reasonOf(error))
     }

@@ -2,6 +2,7 @@
  * Reads a Kathará (or Netkit) lab: `lab.conf` connects devices to collision domains, `NAME.startup` runs in the
  * device NAME, and the files of the folder NAME are copied to its root.
  */
+import type { SharedFolder } from '#core/spec/spec.ts'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { isRouting, memoryMiBOf } from '../container.ts'
@@ -16,6 +17,7 @@ import type {
   Notes,
   Place
 } from '../foreign.ts'
+import { sharedNote } from './shared-folders.ts'
 import { parseMac } from '../mac.ts'
 import type { NoteKind } from '../note-kinds.ts'
 import { type ForeignPort, portNetwork } from '../real-network.ts'
@@ -106,7 +108,21 @@ export function readKathara(
     memoryMiB: device.memoryMiB,
     files: files.get(device.name) ?? []
   }))
-  return { name, title: `the Kathará lab ${name}`, tool: 'kathara', nodes }
+  const shared = sharedFolderOf(folder, nodes)
+  if (shared !== null) notes.add(at('shared', 0), 'files', sharedNote(shared.path))
+  const withShared = nodes.map((node) => (shared === null ? node : { ...node, shared: [shared] }))
+  return { name, title: `the Kathará lab ${name}`, tool: 'kathara', nodes: withShared }
+}
+
+/** Returns the folder that Kathará mounts in all devices; null: the lab neither fills nor mentions it. */
+function sharedFolderOf(folder: Folder, nodes: readonly ForeignNode[]): SharedFolder | null {
+  const files = folder.files
+    .filter((path) => path.startsWith('shared/'))
+    .map((path) => ({ path: path.slice('shared'.length), ...readFile(folder, path) }))
+  const isMentioned = nodes.some(({ commands }) =>
+    commands.some(({ text }) => /^[^#]*(?<![\w./])\/shared\b/.test(text))
+  )
+  return files.length > 0 || isMentioned ? { path: '/shared', source: 'shared', files } : null
 }
 
 /** Returns the interfaces in their order. As in Kathará, the one for published ports is the last. */
@@ -240,10 +256,7 @@ function filesOf(
   for (const path of folder.files) {
     const [top, ...rest] = path.split('/')
     const place = at(path, 0)
-    if (rest.length > 0 && top === 'shared') {
-      notes.add(place, 'files', 'is not imported: entities have no shared folder')
-      continue
-    }
+    if (rest.length > 0 && top === 'shared') continue
     if (rest.length > 0 && devices.has(top as string)) {
       const deviceFiles = files.get(top as string) ?? []
       files.set(top as string, deviceFiles)

@@ -1,0 +1,88 @@
+/** Sends the files of a topology to the daemon before a request that has the topology, if its record cannot contain them. */
+import { createHash } from 'node:crypto'
+import type { EntityFile, StoredContent, Topology, TopologyEntity } from '#core/spec/spec.ts'
+import {
+  encodeFileIndex,
+  fitsRecord,
+  type IndexEntry,
+  type StoredFile,
+  storedFile
+} from '#core/spec/stored-files.ts'
+import type { FilePart, Service } from './contract.ts'
+
+/** Contents in one request, bytes. */
+const batchBytes: number = 512 * 1024
+/** Hashes or parts in one request. */
+export const maxBatchItems = 1_000
+/** Limit of the originals of converted files in a request, bytes. Only machines of earlier releases are compared with them. */
+const maxOriginalsBytes: number = 128 * 1024
+
+type Uploads = Pick<Service, 'missingFiles' | 'putFiles'>
+
+/** `apply` plans before it applies, and many entities have the same file. */
+const hashes = new WeakMap<Uint8Array, string>()
+
+/** Returns the topology for a request: unchanged, or with an index in place of its files. Throws ViolinError. */
+export async function uploadFiles(service: Uploads, topology: Topology): Promise<Topology> {
+  if (fitsRecord(topology.entities)) return topology
+  const contents = new Map<string, Uint8Array>()
+  const add = (data: Uint8Array): StoredContent => {
+    const hash = hashes.get(data) ?? createHash('sha256').update(data).digest('hex')
+    hashes.set(data, hash)
+    contents.set(hash, data)
+    return { hash, bytes: data.length }
+  }
+  const list = (files: readonly EntityFile[]): StoredFile[] =>
+    files.map((file) => storedFile(file, file.stored ?? add(file.data)))
+  const index = new Map<string, IndexEntry>()
+  for (const { name, files, run = '', shared = [] } of topology.entities)
+    if (files.length + run.length + shared.length > 0)
+      index.set(name, {
+        files: list(files),
+        run: run === '' ? null : add(Buffer.from(run)),
+        shared: shared.map((folder) => ({ ...folder, files: list(folder.files) }))
+      })
+  const fileIndex = add(encodeFileIndex(index)).hash
+  await send(service, contents)
+  return { ...topology, entities: withoutFiles(topology.entities), fileIndex }
+}
+
+async function send(service: Uploads, contents: ReadonlyMap<string, Uint8Array>): Promise<void> {
+  const all = [...contents.keys()]
+  let parts: FilePart[] = []
+  let bytes = 0
+  for (let first = 0; first < all.length; first += maxBatchItems)
+    for (const hash of await service.missingFiles({ hashes: all.slice(first, first + maxBatchItems) })) {
+      const content = contents.get(hash) as Uint8Array
+      for (let at = 0; at === 0 || at < content.length; at += batchBytes) {
+        const data = content.subarray(at, at + batchBytes)
+        if (bytes + data.length > batchBytes || parts.length === maxBatchItems) {
+          await service.putFiles({ parts })
+          ;[parts, bytes] = [[], 0]
+        }
+        parts.push({ hash, bytes: content.length, at, data })
+        bytes += data.length
+      }
+    }
+  if (parts.length > 0) await service.putFiles({ parts })
+}
+
+function withoutFiles(entities: readonly TopologyEntity[]): TopologyEntity[] {
+  let room = maxOriginalsBytes
+  const fits = (length: number): boolean => length <= room && (room -= length) >= 0
+  return entities.map(({ run: _, shared: __, ...entity }) => {
+    if (entity.written === undefined) return { ...entity, files: [] }
+    const { files, run } = entity.written
+    const written = {
+      ...entity.written,
+      ...(run === undefined || fits(run.length) ? {} : { run: '' }),
+      ...(files === undefined
+        ? {}
+        : { files: files.map((file) => (fits(file.data.length) ? file : storedFile(file, unknownContent))) })
+    }
+    return { ...entity, files: [], written }
+  })
+}
+
+/** Equals no content of a machine. */
+const unknownContent: StoredContent = { hash: '0'.repeat(64), bytes: 0 }

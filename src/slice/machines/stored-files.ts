@@ -1,0 +1,67 @@
+/** Installs the files that a machine reads from the disk of its host, and mounts its shared folders, for both drivers. */
+import { dirname } from 'node:path'
+import { quote } from '#core/base/shell.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import type { MachineSetup } from './contract.ts'
+
+/** Folder of the mounts during the start. /dev is in memory and outside of the overlay of `keep:`. */
+const mounts = '/dev/violin'
+/** The contents, named by their hashes. */
+export const contentsMount: string = `${mounts}/contents`
+/** Paths in one command. Each command takes 10 ms in a virtual machine. */
+const pathsPerCommand = 200
+
+/** A folder of the slice that a machine has at a path during its start. */
+export interface HostFolder {
+  readonly source: string
+  readonly target: string
+  readonly isWritable: boolean
+}
+
+export function hostFolders({ entity, contents, shared = [] }: MachineSetup): HostFolder[] {
+  const own = contents !== undefined && hasStoredFiles(entity) ? [contents] : []
+  return [
+    ...own.map((source) => ({ source, target: contentsMount, isWritable: false })),
+    ...shared.map((source, index) => ({ source, target: `${mounts}/${index}`, isWritable: true }))
+  ]
+}
+
+function hasStoredFiles({ files }: Pick<SpecEntity, 'files'>): boolean {
+  return files.some(({ stored }) => stored !== undefined)
+}
+
+/**
+ * Returns the script (`sh -e`, with busybox) that runs after the other files are written; empty: there is nothing to do. With
+ * `keep:`, kept-setup.ts has installed the files.
+ */
+export function storedFilesScript(entity: SpecEntity): string {
+  const { shared = [] } = entity
+  if (!hasStoredFiles(entity) && shared.length === 0) return ''
+  const files =
+    entity.keptSince === undefined ? entity.files.filter(({ stored }) => stored !== undefined) : []
+  const paths = files.map(({ path }) => path)
+  const lines = [
+    'umask 022',
+    ...commands('mkdir -p', [...new Set([...paths.map(dirname), ...shared.map(({ path }) => path)])]),
+    // `cp` would write to the target of a link.
+    ...commands('rm -f', paths),
+    ...files.map(({ path, stored }) => `cp ${contentsMount}/${stored?.hash} ${quote(path)}`),
+    ...[...Map.groupBy(files, ({ mode }) => mode)].flatMap(([mode, group]) =>
+      commands(
+        `chmod ${mode.toString(8)}`,
+        group.map(({ path }) => path)
+      )
+    ),
+    ...(hasStoredFiles(entity) ? [`umount ${contentsMount}`] : []),
+    ...shared.map(({ path }, index) => `mount -o move ${mounts}/${index} ${quote(path)}`),
+    `rmdir ${mounts}/* ${mounts}`
+  ]
+  return `${lines.join('\n')}\n`
+}
+
+function commands(command: string, paths: readonly string[]): string[] {
+  return Array.from({ length: Math.ceil(paths.length / pathsPerCommand) }, (_, index) => {
+    const some = paths.slice(index * pathsPerCommand, (index + 1) * pathsPerCommand)
+    return `${command} ${some.map((path) => quote(path)).join(' ')}`
+  })
+}

@@ -1,0 +1,13 @@
+/** The files of a lab that release 0.2.0 read. */
+import type { ForeignLab } from '../foreign.ts'
+
+/** That release skipped larger files. */
+const formerFileBytes: number = 256 * 1024
+
+export function withFormerFiles(lab: ForeignLab): ForeignLab {
+  const nodes = lab.nodes.map(({ shared: _, ...node }) => ({
+    ...node,
+    files: node.files.filter(({ data }) => data.length <= formerFileBytes)
+  }))
+  return { ...lab, nodes }
+}

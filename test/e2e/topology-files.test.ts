@@ -1,0 +1,132 @@
+/** Files of a topology that are too large for its record, and shared folders, on two hosts with both drivers. */
+import assert from 'node:assert/strict'
+import { createHash, randomBytes } from 'node:crypto'
+import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { after, test } from 'node:test'
+import type { EntityConfig, ImageRow, Plan } from '#api/results.ts'
+import type { LabHost } from '#lab/host.ts'
+import { inside, meshOf, refused, remove, show, until } from './world.ts'
+
+const lab = await meshOf('p1', 'p2')
+const folder = mkdtempSync(join(tmpdir(), 'violin-topology-files-'))
+after(async () => {
+  rmSync(folder, { recursive: true })
+  await lab[Symbol.asyncDispose]()
+})
+const [owner, other] = [lab.host('p1'), lab.host('p2')]
+const file = join(folder, 'net.violin.yaml')
+
+const large = randomBytes(12 * 2 ** 20 + 17)
+const largeHash = createHash('sha256').update(large).digest('hex')
+
+function write(path: string, data: string | Uint8Array, mode = 0o644): void {
+  mkdirSync(dirname(join(folder, path)), { recursive: true })
+  writeFileSync(join(folder, path), data, { mode })
+}
+
+function writeTopology(hosts: string): void {
+  const small = '  small: { lan: lan1, on: p2, files: { /etc/note: note }, run: "echo ran >>/ran\\n" }'
+  write(
+    'net.violin.yaml',
+    `name: net\ndriver: netns\nlans: { lan1: { subnet: 10.0.0.0/24 } }\nhosts:\n${small}\n${hosts}`
+  )
+}
+
+const machines = `
+  ns: { lan: lan1, on: p2, files: { /data/large: large, /var/www: site }, shared: { /shared: common } }
+  vm: { lan: lan1, on: p2, driver: uml, files: { /data/large: large, /var/www: site }, shared: { /mnt/c: common } }
+  kept: { lan: lan1, on: p2, keep: true, files: { /data/large: large }, shared: { /shared: common } }
+  far: { lan: lan1, on: p1, shared: { /shared: common } }
+  roaming: { lan: lan1, files: { /data/large: large, /etc/dnsmasq.conf: note }, services: none }
+`
+
+async function hashIn(host: LabHost, entity: string): Promise<string> {
+  return (await inside(host, `net/${entity}`, 'sha256sum', '/data/large')).slice(0, 64)
+}
+
+async function restarts(): Promise<string[]> {
+  const { steps } = (await owner.json('plan', file)) as Plan
+  return steps.flatMap(({ kind, name, why }) => (kind === 'restart' ? [`${name} ${why}`] : []))
+}
+
+function fileSetsOn({ folder: own }: LabHost): string[] {
+  return globSync(join(own, 'images/*/root/.topology'))
+}
+
+test('a large file and a folder arrive whole in both drivers, and other machines keep running', async () => {
+  write('note', 'first\n')
+  writeTopology('')
+  await owner.violin('apply', file)
+  await inside(owner, 'net/small', 'touch', '/mark')
+  assert.deepEqual(fileSetsOn(owner), [])
+  write('large', large)
+  for (let page = 0; page < 70; page++) write(`site/part ${page % 3}/it's ${page}.html`, `page ${page}\n`)
+  write('site/run.cgi', '#!/bin/sh\necho cgi\n', 0o755)
+  write('site/empty', '')
+  write('common/deep/start', 'from the topology\n')
+  writeTopology(machines)
+  assert.deepEqual(await restarts(), [])
+  await owner.violin('apply', file)
+  for (const entity of ['ns', 'vm', 'kept']) assert.equal(await hashIn(owner, entity), largeHash, entity)
+  const check = `cd /var/www; find . -type f | wc -l; ./run.cgi; cat "part 0/it's 69.html"; stat -c %a empty`
+  for (const entity of ['ns', 'vm'])
+    assert.equal(await inside(owner, `net/${entity}`, 'sh', '-c', check), '72\ncgi\npage 69\n644', entity)
+  assert.equal(await inside(owner, 'net/small', 'cat', '/mark', '/ran', '/etc/note'), 'ran\nfirst')
+  const configs = (await owner.json('show', 'net/roaming', '--config')) as EntityConfig[]
+  assert.deepEqual(configs[0]?.files, [{ path: '/etc/dnsmasq.conf', text: 'first\n' }])
+  const rows = (await other.json('image', 'list')) as ImageRow[]
+  const used = rows.find(({ usedBy }) => usedBy.includes('net')) as ImageRow
+  refused(await other.runViolin(['image', 'remove', used.hash]), /is used by net/)
+})
+
+test("machines on one host see each other's changes in a shared folder, and those on another host do not", async () => {
+  assert.equal(await inside(owner, 'net/vm', 'cat', '/mnt/c/deep/start'), 'from the topology')
+  await inside(owner, 'net/ns', 'sh', '-c', 'echo and ns >>/shared/deep/start')
+  await inside(owner, 'net/vm', 'sh', '-c', 'echo and vm >>/mnt/c/deep/start')
+  assert.equal(
+    await inside(owner, 'net/kept', 'cat', '/shared/deep/start'),
+    'from the topology\nand ns\nand vm'
+  )
+  assert.equal(await inside(owner, 'net/far', 'cat', '/shared/deep/start'), 'from the topology')
+})
+
+test('a changed file restarts only its machines, and replaces only the small file set', async () => {
+  const before = fileSetsOn(other)
+  await inside(owner, 'net/small', 'sh', '-c', 'echo second >/etc/note')
+  await inside(owner, 'net/roaming', 'sh', '-c', 'echo second >/etc/dnsmasq.conf')
+  write('site/empty', 'filled\n')
+  assert.deepEqual(await restarts(), ['ns changed: files', 'vm changed: files'])
+  await owner.violin('apply', file)
+  assert.equal(
+    await inside(owner, 'net/ns', 'sh', '-c', 'cat /var/www/empty; tail -n 1 /shared/deep/start'),
+    'filled\nand vm'
+  )
+  assert.equal(await inside(owner, 'net/small', 'cat', '/mark', '/etc/note'), 'second')
+  const now = await until(
+    'the removal of the former set',
+    () => Promise.resolve(fileSetsOn(other)),
+    ({ length }) => length === 2
+  )
+  assert.equal(now.filter((set) => before.includes(set)).length, 1)
+})
+
+test('a standby host starts a machine with its files while the owner is off, and `delete` removes them', async () => {
+  await owner.violin('migrate', 'net/roaming', '--to', 'p1')
+  assert.equal(await hashIn(owner, 'roaming'), largeHash)
+  await owner.killAll()
+  await until(
+    'the failover',
+    async () => (await show(other, 'net')).entities.find(({ name }) => name === 'roaming'),
+    (entity) => entity?.state === 'running' && entity.host === 'p2'
+  )
+  await owner.startDaemon()
+  assert.equal(await hashIn(owner, 'roaming'), largeHash)
+  await remove(owner, 'net')
+  await until(
+    'the removal of the files',
+    () => Promise.resolve(lab.hosts.flatMap(fileSetsOn)),
+    ({ length }) => length === 0
+  )
+})
