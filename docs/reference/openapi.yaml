@@ -383,6 +383,18 @@ paths:
                       propertyNames:
                         type: string
                       additionalProperties: {}
+                    fileSets:
+                      type: array
+                      items:
+                        type: object
+                        propertyNames:
+                          type: string
+                          pattern: ^(?:index|[0-9a-f]{64})$
+                        additionalProperties:
+                          type: string
+                          format: base64
+                          contentEncoding: base64
+                          pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
                     entries:
                       type: array
                       items:
@@ -471,6 +483,99 @@ paths:
                 properties:
                   ok:
                     description: "`RestoredViolins`"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /missingFiles:
+    post:
+      operationId: missingFiles
+      summary: Returns the contents, by SHA-256, that this host lacks
+      description: Returns the contents, by SHA-256, that this host lacks. `plan` and `apply` of a client upload
+        files themselves.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                hashes:
+                  maxItems: 1000
+                  type: array
+                  items:
+                    type: string
+                    pattern: ^[0-9a-f]{64}$
+              required:
+                - hashes
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    description: "`string[]`"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /putFiles:
+    post:
+      operationId: putFiles
+      summary: Uploads contents of the files of a topology, each in order
+      description: Uploads contents of the files of a topology, each in order.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                parts:
+                  maxItems: 1000
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      hash:
+                        type: string
+                        pattern: ^[0-9a-f]{64}$
+                      bytes:
+                        type: integer
+                        minimum: 0
+                        maximum: 1073741824
+                      at:
+                        type: integer
+                        minimum: 0
+                        maximum: 1073741824
+                      data:
+                        type: string
+                        format: base64
+                        contentEncoding: base64
+                        pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                    required:
+                      - hash
+                      - bytes
+                      - at
+                      - data
+                    additionalProperties: false
+              required:
+                - parts
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    description: "`Record<string, never>`"
         4XX:
           $ref: "#/components/responses/Failed"
   /plan:
@@ -2421,7 +2526,7 @@ components:
                   type: string
                   maxLength: 65536
               files:
-                maxItems: 256
+                maxItems: 100000
                 type: array
                 items:
                   type: object
@@ -2435,23 +2540,90 @@ components:
                       maximum: 4095
                     data:
                       type: string
-                      maxLength: 16777216
                       format: base64
                       contentEncoding: base64
                       pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                    stored:
+                      type: object
+                      properties:
+                        hash:
+                          type: string
+                          pattern: ^[0-9a-f]{64}$
+                        bytes:
+                          type: integer
+                          minimum: 0
+                          maximum: 1073741824
+                      required:
+                        - hash
+                        - bytes
+                      additionalProperties: false
                   required:
                     - path
                     - mode
                     - data
                   additionalProperties: false
+              shared:
+                maxItems: 16
+                type: array
+                items:
+                  type: object
+                  properties:
+                    path:
+                      type: string
+                      maxLength: 4096
+                    source:
+                      type: string
+                      maxLength: 4096
+                    files:
+                      maxItems: 100000
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          path:
+                            type: string
+                            maxLength: 4096
+                          mode:
+                            type: integer
+                            minimum: 0
+                            maximum: 4095
+                          data:
+                            type: string
+                            format: base64
+                            contentEncoding: base64
+                            pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                          stored:
+                            type: object
+                            properties:
+                              hash:
+                                type: string
+                                pattern: ^[0-9a-f]{64}$
+                              bytes:
+                                type: integer
+                                minimum: 0
+                                maximum: 1073741824
+                            required:
+                              - hash
+                              - bytes
+                            additionalProperties: false
+                        required:
+                          - path
+                          - mode
+                          - data
+                        additionalProperties: false
+                  required:
+                    - path
+                    - source
+                    - files
+                  additionalProperties: false
               run:
                 type: string
-                maxLength: 65536
+                maxLength: 4194304
               written:
                 type: object
                 properties:
                   files:
-                    maxItems: 256
+                    maxItems: 100000
                     type: array
                     items:
                       type: object
@@ -2465,10 +2637,23 @@ components:
                           maximum: 4095
                         data:
                           type: string
-                          maxLength: 16777216
                           format: base64
                           contentEncoding: base64
                           pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                        stored:
+                          type: object
+                          properties:
+                            hash:
+                              type: string
+                              pattern: ^[0-9a-f]{64}$
+                            bytes:
+                              type: integer
+                              minimum: 0
+                              maximum: 1073741824
+                          required:
+                            - hash
+                            - bytes
+                          additionalProperties: false
                       required:
                         - path
                         - mode
@@ -2476,7 +2661,7 @@ components:
                       additionalProperties: false
                   run:
                     type: string
-                    maxLength: 65536
+                    maxLength: 4194304
                   memoryMiB:
                     type: integer
                     minimum: 1
@@ -2550,6 +2735,9 @@ components:
           type: string
           minLength: 1
           maxLength: 4096
+        fileIndex:
+          type: string
+          pattern: ^[0-9a-f]{64}$
         former:
           type: object
           properties:
@@ -2822,7 +3010,7 @@ components:
                       type: string
                       maxLength: 65536
                   files:
-                    maxItems: 256
+                    maxItems: 100000
                     type: array
                     items:
                       type: object
@@ -2836,23 +3024,90 @@ components:
                           maximum: 4095
                         data:
                           type: string
-                          maxLength: 16777216
                           format: base64
                           contentEncoding: base64
                           pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                        stored:
+                          type: object
+                          properties:
+                            hash:
+                              type: string
+                              pattern: ^[0-9a-f]{64}$
+                            bytes:
+                              type: integer
+                              minimum: 0
+                              maximum: 1073741824
+                          required:
+                            - hash
+                            - bytes
+                          additionalProperties: false
                       required:
                         - path
                         - mode
                         - data
                       additionalProperties: false
+                  shared:
+                    maxItems: 16
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        path:
+                          type: string
+                          maxLength: 4096
+                        source:
+                          type: string
+                          maxLength: 4096
+                        files:
+                          maxItems: 100000
+                          type: array
+                          items:
+                            type: object
+                            properties:
+                              path:
+                                type: string
+                                maxLength: 4096
+                              mode:
+                                type: integer
+                                minimum: 0
+                                maximum: 4095
+                              data:
+                                type: string
+                                format: base64
+                                contentEncoding: base64
+                                pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                              stored:
+                                type: object
+                                properties:
+                                  hash:
+                                    type: string
+                                    pattern: ^[0-9a-f]{64}$
+                                  bytes:
+                                    type: integer
+                                    minimum: 0
+                                    maximum: 1073741824
+                                required:
+                                  - hash
+                                  - bytes
+                                additionalProperties: false
+                            required:
+                              - path
+                              - mode
+                              - data
+                            additionalProperties: false
+                      required:
+                        - path
+                        - source
+                        - files
+                      additionalProperties: false
                   run:
                     type: string
-                    maxLength: 65536
+                    maxLength: 4194304
                   written:
                     type: object
                     properties:
                       files:
-                        maxItems: 256
+                        maxItems: 100000
                         type: array
                         items:
                           type: object
@@ -2866,10 +3121,23 @@ components:
                               maximum: 4095
                             data:
                               type: string
-                              maxLength: 16777216
                               format: base64
                               contentEncoding: base64
                               pattern: ^$|^(?:[0-9a-zA-Z+/]{4})*(?:(?:[0-9a-zA-Z+/]{2}==)|(?:[0-9a-zA-Z+/]{3}=))?$
+                            stored:
+                              type: object
+                              properties:
+                                hash:
+                                  type: string
+                                  pattern: ^[0-9a-f]{64}$
+                                bytes:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 1073741824
+                              required:
+                                - hash
+                                - bytes
+                              additionalProperties: false
                           required:
                             - path
                             - mode
@@ -2877,7 +3145,7 @@ components:
                           additionalProperties: false
                       run:
                         type: string
-                        maxLength: 65536
+                        maxLength: 4194304
                       memoryMiB:
                         type: integer
                         minimum: 1

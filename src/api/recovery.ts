@@ -15,6 +15,8 @@ export interface Recovery extends StoredState {
   readonly identity: Readonly<Record<string, string>>
   /** The last valid `settings.json`. */
   readonly settings: Readonly<Record<string, unknown>>
+  /** File sets of the VIOLINs, each with its contents by name. */
+  readonly fileSets?: readonly Readonly<Record<string, string>>[]
 }
 
 /** A recovery file, without its secrets. */
@@ -32,6 +34,8 @@ export interface BackupResult extends RecoverySummary {
   readonly isEncrypted: boolean
   /** Names. */
   readonly violins: readonly string[]
+  /** The VIOLINs whose files of the topology are not in the file; absent: none. */
+  readonly withoutFiles?: readonly string[]
 }
 
 /** The VIOLINs of a host after a restore. */

@@ -43,6 +43,9 @@ const bytes = z.base64().transform((text) => new Uint8Array(Buffer.from(text, 'b
 /** Names of the files of `identity/` in a recovery file. None can lead out of the folder. */
 export const identityFileName: RegExp = /^[a-z][\w.-]{0,99}$/
 
+/** Names of the contents of a file set. */
+export const savedFileName: RegExp = /^(?:index|[0-9a-f]{64})$/
+
 const storedStateFields = {
   entries: z.array(z.object({ section: name, key: z.string().regex(/^[ -~]{1,512}$/), value: z.base64() })),
   violins: z.array(z.object({ id: z.string().regex(hex256), records: z.array(z.base64()) }))
@@ -55,6 +58,7 @@ export const recovery: z.ZodType<Recovery> = z.object({
   writtenAt: z.iso.datetime(),
   identity: z.record(z.string().regex(identityFileName), z.base64()),
   settings: z.record(z.string(), z.unknown()),
+  fileSets: z.array(z.record(z.string().regex(savedFileName), z.base64())).exactOptional(),
   ...storedStateFields
 } satisfies Shape<Recovery>)
 

@@ -5,12 +5,11 @@ import { errorData, reasonOf } from '#core/base/errors.ts'
 import { clickPath, firewallPath, frrPath, servicePaths } from '#core/routing/config-paths.ts'
 import { contentAt, withUnixLines } from '#core/spec/line-ends.ts'
 import type { EntityFile, SharedFolder, TopologyEntity } from '#core/spec/spec.ts'
+import { loadedFiles, maxLoadedBytes } from '#core/run/file-index.ts'
 import {
   isEntityPath,
-  loadedFiles,
   maxFileCount,
   maxFilesBytes,
-  maxLoadedBytes,
   maxScriptBytes,
   maxSharedFolders,
   sizeOfFile

@@ -19,6 +19,7 @@ import {
 import type { Topology } from '#core/spec/spec.ts'
 import { connectApi } from '#api/client.ts'
 import type { Service } from '#api/contract.ts'
+import { maxBodyBytes } from '#api/methods.ts'
 import { type ApiServer, serveApi } from '#api/server.ts'
 import { createMemoryService, type MemoryService } from './memory-service.ts'
 
@@ -335,13 +336,12 @@ describe('the socket', () => {
   })
 
   it('rejects requests that are too large', async () => {
-    const data = new Uint8Array(16 * 1024 * 1024)
     const [entity] = topology.entities
-    const large = { ...topology, entities: [{ ...entity, files: [{ path: '/blob', mode: 0o644, data }] }] }
+    const large = { ...topology, entities: [{ ...entity, env: { LONG: 'x'.repeat(maxBodyBytes) } }] }
     await assert.rejects(client.plan({ topology: large as Topology }), refusedWith('too-large'))
     const socket = createConnection(path)
     socket.write(
-      'POST /plan HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 90000000\r\n\r\n'
+      `POST /plan HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: ${maxBodyBytes + 1}\r\n\r\n`
     )
     const [answer] = (await once(socket, 'data')) as [Buffer]
     assert.match(answer.toString('utf8'), /^HTTP\/1\.1 413 [\s\S]*"code":"too-large"/)

@@ -96,6 +96,7 @@ export class FakeSlices {
     return {
       supports: (capability: string) => capability === 'counters',
       movedFolder: '/nonexistent',
+      contentsFolder: '/nonexistent',
       // As a machine of an older release, whose files do not move.
       session: (): Promise<Duplex> => {
         const exit = encodeSessionFrame(sessionFrameType.exit, Uint8Array.of(0, 0, 0, 3))

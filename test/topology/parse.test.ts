@@ -258,7 +258,7 @@ const mistakes: readonly (readonly [what: string, text: string, refusal: string]
   [
     'an unknown key without a similar one',
     lines(...head, 'defaults: { quux: 1 }'),
-    't.yaml:4:13: unknown key `quux`; allowed keys: driver, image, entrypoint, command, user, services, memory, files, run, restart, keep, env, snapshot, routing, multicast'
+    't.yaml:4:13: unknown key `quux`; allowed keys: driver, image, entrypoint, command, user, services, memory, files, shared, run, restart, keep, env, snapshot, routing, multicast'
   ],
   [
     'offers, which come later',
@@ -599,17 +599,6 @@ describe('a topology file is rejected with place and remedy for', () => {
   it('too many entities', () => {
     const text = lines(...head, 'hosts: { a: { count: 5000 }, b: {} }')
     assert.match(refusal(text), /^t\.yaml:1:7: 5001 entities exceed the limit of 5000; /)
-  })
-
-  it('files that are too large for its record, counted for every copy', () => {
-    const files = { blob: { data: new Uint8Array(16_000), mode: 0o644 } }
-    const text = (count: number): string =>
-      lines(...head, 'hosts:', `  a: { lan: lan1, files: { /blob: blob }, count: ${count} }`)
-    assert.equal(parse(text(2), files).entities.length, 2)
-    assert.match(
-      refusal(text(3), files),
-      /^t\.yaml:5:35: the files have 48000 bytes in total; the limit is 40960; /
-    )
   })
 
   it('a missing file', () => {

@@ -65,6 +65,10 @@ export const backup: Command<Context> = buildCommand<BackupFlags, [file: string]
     const violins = written.violins.length === 0 ? '' : `, with ${written.violins.join(', ')}`
     printLine(`wrote the recovery file of ${written.name} to ${file}${violins}`)
     printLine(notInFile)
+    if (written.withoutFiles !== undefined)
+      printLine(
+        `not in the file: large files of ${written.withoutFiles.join(', ')}; keep the folder of the topology`
+      )
     if (!written.hasRootKey)
       printLine('the root key of the mesh is not in the file, because this host does not have it')
     printLine(

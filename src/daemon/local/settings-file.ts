@@ -76,11 +76,11 @@ export const settingsFile: z.ZodType<SettingsFile> = z.strictObject({
   }),
   imagesMiB: z.int().min(0).exactOptional().meta({
     description:
-      'Space for images, MiB; default: 4096. Above it no image is fetched for a VIOLIN; you can still build and pull images'
+      'Space for images and large files of topologies, MiB; default: 4096. Above it no image is fetched for a VIOLIN; you can still build and pull images'
   }),
   keptMiB: z.int().min(16).max(4_194_304).exactOptional().meta({
     description:
-      'Space for the files of one machine with `keep:`, MiB; default: 8192. A virtual machine keeps the disk size of its first start'
+      'Space for the files of one machine with `keep:`, and for the growth of a shared folder, MiB; default: 8192. A virtual machine keeps the disk size of its first start'
   }),
   publicImages: z
     .array(z.string().max(64).refine(isImageWord, 'neither a name nor a hash'))

@@ -15,6 +15,7 @@ import { type Identity, loadIdentity } from '../local/identity.ts'
 import { type LastBackup, lastBackupName, saveLastBackup } from '../local/last-backup.ts'
 import { Settings } from '../local/settings.ts'
 import { issueOwnerKeys } from '../peers/owner-keys.ts'
+import { readFileSets } from './file-sets.ts'
 import { encodeRecoveryFile } from './file.ts'
 import { finishRestore, restoredName } from './restore.ts'
 import { readSavedHost } from './saved-host.ts'
@@ -26,11 +27,20 @@ export async function writeBackup(dir: string, options: Tasks['backup'][0]): Pro
   const identity = await loadIdentity(dir)
   const target = await checkTarget(file, force)
   const state = options.state ?? (await readStore(dir, identity))
+  const set = recordSetOf(
+    identity.mesh,
+    state.violins.flatMap(({ records }) => records.map(fromBase64))
+  )
+  const specs = [...viewRecords(set, Date.now() as WallTime).violins.values()].flatMap(
+    ({ spec }) => spec ?? []
+  )
+  const { fileSets, withoutFiles } = await readFileSets(dir, specs)
   const content: Recovery = {
     writtenAt: new Date().toISOString(),
     identity: await readIdentityFiles(join(dir, 'identity')),
     settings: { ...(await Settings.load(dir, 0, { isReadOnly: true })).file },
-    ...state
+    ...state,
+    ...(fileSets.length === 0 ? {} : { fileSets })
   }
   const { summary } = readSavedHost(content, dir)
   await writeSecretFile(target, encodeRecoveryFile(content, passphrase))
@@ -38,13 +48,9 @@ export async function writeBackup(dir: string, options: Tasks['backup'][0]): Pro
   const note: LastBackup = { writtenAt, hasRootKey, ownerKeys, violins: state.violins.map(({ id }) => id) }
   // The host's own disk may be full, and the file matters more than the note.
   await saveLastBackup(dir, note).catch(() => undefined)
-  const set = recordSetOf(
-    identity.mesh,
-    state.violins.flatMap(({ records }) => records.map(fromBase64))
-  )
-  const violins = [...viewRecords(set, Date.now() as WallTime).violins.values()]
-  const names = violins.flatMap(({ spec }) => spec?.name ?? []).toSorted()
-  return { ...summary, file, isEncrypted: passphrase !== null, violins: names }
+  const names = specs.map(({ name }) => name).toSorted()
+  const lacking = withoutFiles.length === 0 ? {} : { withoutFiles }
+  return { ...summary, file, isEncrypted: passphrase !== null, violins: names, ...lacking }
 }
 
 /** Returns the path to replace, behind symbolic links. */

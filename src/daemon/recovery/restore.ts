@@ -22,6 +22,7 @@ import { listenOf, parseEndpoints } from '../membership/founding.ts'
 import { requestAsNonMember } from '../membership/join-client.ts'
 import { renewedChain } from '../membership/renewal-client.ts'
 import { addressesWithPeerId, withPeerId } from '../peers/known-peers.ts'
+import { restoreFileSets } from './file-sets.ts'
 import { decodeEnvelope, decodeRecovery } from './file.ts'
 import { readSavedHost, revokedHost, type SavedHost } from './saved-host.ts'
 import { fromBase64, meshRecordsOf, recordSetOf, saveUnconfirmed, writeEntries } from './stored-state.ts'
@@ -123,6 +124,7 @@ export async function finishRestore(dir: string, { id }: Identity, store: Store)
     throw new ViolinError('store-damaged', `${path} is damaged`, 'run `violin restore` in an empty folder')
   await (await Settings.load(dir, 0)).addRestored(content.settings)
   await writeEntries(store, content)
+  await restoreFileSets(dir, content)
   await store.write([{ ...restoredMark, value: new Uint8Array() }])
   await saveUnconfirmed(store, content.violins, id)
   await removeFile(path)

@@ -12,6 +12,7 @@ import { parseJsonBytes } from '../local/wire.ts'
 import { type HostState, localMembership, publishHostRecord } from '../peers/host.ts'
 import { findOwnerKey } from '../peers/owner-keys.ts'
 import type { Confirmation, ConfirmationParts } from './confirmation.ts'
+import { restoreFileSets } from './file-sets.ts'
 import { readSavedHost, revokedHost, type SavedHost } from './saved-host.ts'
 import { fromBase64, meshRecordsOf, saveUnconfirmed } from './stored-state.ts'
 
@@ -45,6 +46,7 @@ export async function succeed(parts: Parts, content: Recovery, file: string): Pr
     isQuiet: records.isQuiet
   })
   await inheritAdmission(parts, content)
+  await restoreFileSets(dir, content)
   await saveUnconfirmed(store, content.violins, summary.id)
   await parts.confirmation.settle(summary.id)
   await inheritRoles(parts, saved)

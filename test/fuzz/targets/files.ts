@@ -6,6 +6,7 @@ import { listZip } from '#archive/zip.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { isName } from '#core/base/name.ts'
 import { parsePublishedPort } from '#core/spec/published-port.ts'
+import { decodeFileIndex, encodeFileIndex, storedFile } from '#core/run/file-index.ts'
 import { decodeManifest, encodeManifest, imageLimits } from '#core/spec/image.ts'
 import {
   linkParameters,
@@ -38,6 +39,33 @@ function taken(read: () => void): boolean {
     if (!(error instanceof ViolinError) || error.code !== 'topology-invalid') throw error
     assert.doesNotMatch(error.message, /\n/)
     return false
+  }
+}
+
+const file = storedFile({ path: '/etc/motd', mode: 0o644 }, { hash: 'ab'.repeat(32), bytes: 5 })
+
+const fileIndexes: Target = {
+  name: 'index of file sets',
+  enters: ['core/run/file-index.ts decodeFileIndex'],
+  form: 'bytes',
+  samples: [
+    encodeFileIndex(
+      new Map([
+        ['a', { files: [file], run: file.stored, shared: [{ path: '/s', source: 's', files: [file] }] }]
+      ])
+    )
+  ],
+  maxBytes: 4096,
+  weight: 1,
+  decode(bytes) {
+    try {
+      const index = decodeFileIndex(bytes)
+      assert.deepEqual(decodeFileIndex(encodeFileIndex(index)), index)
+      return true
+    } catch (error: unknown) {
+      if (!(error instanceof MalformedDataError)) throw error
+      return false
+    }
   }
 }
 
@@ -252,6 +280,7 @@ const variables: Target = {
 
 export const files: readonly Target[] = [
   manifests,
+  fileIndexes,
   scenarios,
   graphs,
   drawnLabs,

@@ -16,6 +16,7 @@ import { readGns3 } from '#topology/import/formats/gns3.ts'
 import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { readKathara } from '#topology/import/formats/kathara.ts'
 import { writeTopology } from '#topology/import/write.ts'
+import { readerOf } from '#topology/files.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { coreImn, coreXml, gns3 } from './drawn-samples.ts'
 import { containerlab, containerlabFiles, folderOf, graphml, kathara } from './samples.ts'
@@ -45,7 +46,7 @@ function outcomeWith(
   for (const path of files.keys()) assert.ok(!path.split('/').includes('..'), path)
   const topology = parseTopology(yaml, {
     file: 'x',
-    readFile: (path) => files.get(path) ?? assert.fail(`no file ${path}`)
+    ...readerOf(files, 'no such file')
   })
   const host = 'host' as HostId
   const at = { hosts: [host], pinned: false, away: false, why: '' }

@@ -13,7 +13,7 @@ import type { Topology } from '#core/spec/spec.ts'
 import { imagesOf, isRouting, memoryMiBOf } from '#topology/import/container.ts'
 import { readContainerlab } from '#topology/import/formats/containerlab.ts'
 import { type ForeignLab, Notes } from '#topology/import/foreign.ts'
-import type { LocalFile } from '#topology/files.ts'
+import { type LocalFile, readerOf } from '#topology/files.ts'
 import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { readKathara } from '#topology/import/formats/kathara.ts'
 import { readTopotest } from '#topology/import/formats/topotest.ts'
@@ -51,7 +51,7 @@ function imported(
   const { yaml, files } = writeTopology(lab, notes, { filesFolder: 'lab.files', missingImages, ...options })
   const topology = parseTopology(yaml, {
     file: 'lab.violin.yaml',
-    readFile: (path) => files.get(path) ?? assert.fail(`no file ${path}`)
+    ...readerOf(files, 'no such file')
   })
   return {
     file: parse(yaml) as Imported['file'],
@@ -432,15 +432,32 @@ iface eth1 inet static
     noted(notes, [])
   })
 
-  it('gives the space of the record to all scripts before other files', () => {
+  it('keeps large files, many files and long scripts, which release 0.2.0 left out', () => {
+    const pages = Array.from({ length: 100 }, (_, page) => [`web/var/www/${page}.html`, `${page}\n`] as const)
     const lab = {
-      'lab.conf': 'big[0]=A\nsmall[0]=A\n',
-      'big/srv/data': 'x'.repeat(40 * 1024 - 500),
-      'small.startup': `echo ${'y'.repeat(500)}\n`
+      'lab.conf': 'big[0]=A\nweb[0]=A\n',
+      'big/srv/data': 'x'.repeat(300 * 1024),
+      'big.startup': `echo ${'y'.repeat(50_000)}\n`,
+      ...Object.fromEntries(pages)
     }
-    const { scripts, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
-    assert.match(scripts['lab.files/small/startup.sh'] ?? '', /echo y/)
-    noted(notes, [/\/srv\/data of big is not imported/])
+    const { topology, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    noted(notes, [])
+    const [big, web] = topology.entities
+    assert.equal(big?.files.find(({ path }) => path === '/srv/data')?.data.length, 300 * 1024)
+    assert.ok(big?.run?.includes(lab['big.startup']))
+    assert.equal(web?.files.filter(({ path }) => path.startsWith('/var/www/')).length, 100)
+  })
+
+  it('has /shared in all devices if it has files there or mentions it', () => {
+    const sharedOf = (files: Record<string, string>): unknown[] =>
+      imported((all) =>
+        readKathara(folderOf({ 'lab.conf': 'a[0]=A\nb[0]=A\n', ...files }), 'lab', all)
+      ).topology.entities.map(({ shared }) =>
+        shared?.map((one) => [one.path, one.files.map(({ path }) => path)])
+      )
+    assert.deepEqual(sharedOf({ 'shared/d/x': 'x' }), [[['/shared', ['/d/x']]], [['/shared', ['/d/x']]]])
+    assert.deepEqual(sharedOf({ 'a.startup': 'date >/shared/a\n' }), [[['/shared', []]], [['/shared', []]]])
+    assert.deepEqual(sharedOf({ 'a.startup': 'ls /usr/shared\n' }), [undefined, undefined])
   })
 
   it('of 60 devices keeps all scripts and files, which run as written', () => {
@@ -460,19 +477,12 @@ iface eth1 inet static
     assert.equal(parseTopology(yaml, { file: 'saved', readFile }).entities.length, 60)
   })
 
-  it('that fits only with the shorter scripts of release 0.2.0 gets these, and a note', () => {
-    for (const lab of [chainOf(60, 640), chainOf(300, 0)]) {
-      const read = (all: Notes): ForeignLab => readKathara(folderOf(lab), 'lab', all)
-      const [former, now] = [formerly(read), imported(read)]
-      noted(former.notes, [])
-      noted(now.notes, [/the scripts are too large to run as written/])
-      assert.deepEqual(now.topology, former.topology)
-    }
-  })
-
-  it('needs no space for the line ends that `apply` converts', () => {
-    const lab = { 'lab.conf': 'pc[0]=A\n', 'pc/etc/list': 'x\r\n'.repeat(16_000) }
-    noted(imported((all) => readKathara(folderOf(lab), 'lab', all)).notes, [])
+  it('of 300 devices runs its scripts as written', () => {
+    const lab = chainOf(300, 640)
+    const { topology, notes } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    noted(notes, [])
+    for (const { name, run } of topology.entities)
+      assert.ok(run?.includes(lab[`${name}.startup`] as string), name)
   })
 
   it('has as many interfaces as the driver of a device allows', () => {
@@ -494,6 +504,29 @@ describe('a containerlab file', () => {
     (reported: Notes): ForeignLab =>
       readContainerlab(text, 'frr01.clab.yml', folderOf(containerlabFiles), reported)
   const { file, notes, scripts } = imported(read(containerlab))
+
+  it('shares a folder that several nodes bind for writing, and copies other binds', () => {
+    const text = `name: x
+topology:
+  nodes:
+    a: { binds: ['data:/data', 'own:/own', 'conf:/etc/app'] }
+    b: { binds: ['./data/:/mnt/data', 'conf:/etc/app'] }
+    c: { binds: ['data:/data:ro'] }
+`
+    const folder = folderOf({ 'data/x': 'x', 'own/y': 'y', 'conf/z': 'z' })
+    const { topology, notes } = imported((all) => readContainerlab(text, 'x.clab.yml', folder, all))
+    assert.deepEqual(
+      topology.entities.map(({ files, shared = [] }) =>
+        [...files.slice(1), ...shared].map(({ path }) => path)
+      ),
+      [['/own/y', '/etc/app/z', '/data'], ['/etc/app/z', '/mnt/data'], ['/data/x']]
+    )
+    assert.equal(
+      new Set(topology.entities.flatMap(({ shared = [] }) => shared.map(({ source }) => source))).size,
+      1
+    )
+    noted(notes, [/same host .* in \/data,/, /same host .* in \/mnt\/data,/, /its own copy of \/etc\/app/])
+  })
 
   it('keeps nodes, links and bridges', () => {
     assert.equal(file.name, 'frr01')

@@ -1,0 +1,134 @@
+/** Files of topologies that travel as file sets, between daemons without machines. */
+import assert from 'node:assert/strict'
+import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { after, test } from 'node:test'
+import { uploadFiles } from '#api/file-upload.ts'
+import { readTopology } from '#cli/input/topology-file.ts'
+import { recordVersionOf } from '#core/records/format/versions.ts'
+import type { ImageHash } from '#core/spec/image.ts'
+import type { Spec, Topology } from '#core/spec/spec.ts'
+import { fileSetsOf } from '#core/spec/stored-files.ts'
+import { unusedFilesMs } from '#daemon/images/topology-files.ts'
+import { readFileSets, restoreFileSets } from '#daemon/recovery/file-sets.ts'
+import type { Recovery } from '#api/recovery.ts'
+import { ImageStore } from '#images/store.ts'
+import { collect, meshOf, oneLan, type TestHost } from './hosts.ts'
+
+const stack = new AsyncDisposableStack()
+after(() => stack.disposeAsync())
+const [owner, worker, outsider] = (await meshOf(['one', 'two', 'three'], stack)) as [
+  TestHost,
+  TestHost,
+  TestHost
+]
+
+function upload(topology: Topology): Promise<Topology> {
+  const files = owner.images.topologyFiles
+  return uploadFiles(
+    {
+      missingFiles: ({ hashes }) => files.missing(hashes),
+      putFiles: ({ parts }) => files.put(parts).then(() => ({}))
+    },
+    topology
+  )
+}
+
+async function apply(topology: Topology): Promise<Spec> {
+  await collect(owner.changes.apply(await upload(topology), false, 20_000))
+  return owner.violins.find(topology.name).spec as Spec
+}
+
+async function restarted(topology: Topology, update = false): Promise<string[]> {
+  const { steps } = await owner.changes.plan(await upload(topology), update)
+  return steps.flatMap(({ kind, name }) => (kind === 'restart' ? [name] : []))
+}
+
+/** Returns machines on the host `two`, each with a configuration of FRR of this size. */
+function configured(name: string, sizes: readonly number[]): Topology {
+  const topology = oneLan(
+    name,
+    sizes.map(() => 'two')
+  )
+  const entities = topology.entities.map((entity, at) => {
+    const data = new TextEncoder().encode(`router bgp ${at + 1}\n`.padEnd(sizes[at] as number, '!'))
+    return { ...entity, files: [{ path: '/etc/frr/frr.conf', mode: 0o644, data }], run: `echo ${at}\n` }
+  })
+  return { ...topology, entities }
+}
+
+const setsOn = ({ dir }: TestHost): string[] => globSync('*/root/.topology', { cwd: join(dir, 'images') })
+
+async function untilConfigured(name: string): Promise<unknown> {
+  const { id, version } = owner.violins.find(name)
+  await worker.reconciled(() => worker.slices.specs.get(id)?.version === version)
+  return worker.slices.specs.get(id)?.entities[0]
+}
+
+test('a slice gets the same machine when its files leave the record, and when they return', async () => {
+  const [small, large] = [configured('forms', [100, 100]), configured('forms', [100, 50_000])]
+  assert.equal(recordVersionOf(await apply(small)).version, 1)
+  const machine = await untilConfigured('forms')
+  assert.deepEqual(await restarted(large), [large.entities[1]?.name])
+  const spec = await apply(large)
+  assert.equal(recordVersionOf(spec).version, 10)
+  assert.ok(owner.violins.find('forms').record.bytes.length < 2_000)
+  assert.deepEqual(await untilConfigured('forms'), machine)
+  assert.deepEqual(await apply(large), spec)
+  assert.deepEqual(await restarted(owner.violins.topology('forms')), [])
+
+  const [set] = fileSetsOf(spec)
+  assert.equal(await worker.images.isOn(owner.host.identity.id, set as ImageHash), true)
+  assert.equal(await outsider.images.isOn(owner.host.identity.id, set as ImageHash), false)
+
+  await apply(small)
+  assert.deepEqual(await untilConfigured('forms'), machine)
+  for (const host of [owner, worker]) await host.images.topologyFiles.collect()
+  assert.deepEqual([setsOn(owner), setsOn(worker)], [[], []])
+})
+
+test('the files of a plan are removed after some time, and those of a VIOLIN stay', async () => {
+  const spec = await apply(configured('stays', [50_000]))
+  await restarted(configured('planned', [60_000]))
+  await owner.images.topologyFiles.collect()
+  assert.equal(setsOn(owner).length, 2)
+  await owner.images.topologyFiles.collect(performance.now() + unusedFilesMs + 1)
+  assert.deepEqual(setsOn(owner), [`${[...fileSetsOf(spec)].join()}/root/.topology`])
+})
+
+test('a recovery file restores the same file sets', async () => {
+  const spec = await apply(configured('saved', [50_000, 70_000]))
+  const { fileSets, withoutFiles } = await readFileSets(owner.dir, [spec])
+  assert.deepEqual(withoutFiles, [])
+  const dir = join(owner.dir, 'restored')
+  assert.deepEqual((await readFileSets(dir, [spec])).withoutFiles, ['saved'])
+  await restoreFileSets(dir, { fileSets } as unknown as Recovery)
+  assert.deepEqual(new Set(await new ImageStore(join(dir, 'images')).fileSets()), fileSetsOf(spec))
+})
+
+test('a lab that release 0.2.0 truncated keeps its machines, and gets all files with --update', async () => {
+  const folder = join(owner.dir, 'cut')
+  const files = {
+    'lab.conf': 'a[0]=A\nb[0]=A\n',
+    'a/srv/1': 'x'.repeat(30_000),
+    'a/srv/2': 'y'.repeat(30_000),
+    'b/srv/3': 'z'.repeat(300_000),
+    'shared/s': 's'
+  }
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true })
+    writeFileSync(join(folder, path), text)
+  }
+  const lab = await readTopology(folder)
+  rmSync(folder, { recursive: true })
+  const before = await apply({ name: lab.name, ...(lab.former ?? assert.fail('no former topology')) })
+  assert.deepEqual(
+    before.entities.map((entity) => entity.files.map(({ path }) => path)),
+    [['/srv/1'], []]
+  )
+  // An earlier release does not remember the machines that it defines.
+  await apply(oneLan(lab.name, ['one']))
+  await owner.changes.change(lab.name, () => before)
+  assert.deepEqual(await apply(lab), before)
+  assert.deepEqual(await restarted(lab, true), ['a', 'b'])
+})
