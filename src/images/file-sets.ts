@@ -23,6 +23,7 @@ export class FileSets {
   readonly #uploads: string
   /** File sets that were made here, by the hash of their list of contents. Making one reads all contents. */
   readonly #sealed = new Map<string, ImageHash>()
+  readonly #byIndex = new Map<string, ImageHash[]>()
 
   constructor(store: ImageStore) {
     this.#store = store
@@ -81,6 +82,9 @@ export class FileSets {
   /** Makes the file sets of an uploaded index. The same index always gives the same file sets. Throws ViolinError. */
   async seal(indexHash: string): Promise<ImageHash[]> {
     const upload = join(this.#uploads, indexHash)
+    // A simultaneous request with the same files may have used up the uploads.
+    const known = this.#byIndex.get(indexHash)
+    if (!existsSync(upload) && known?.every((set) => this.#store.has(set)) === true) return known
     if (!existsSync(upload)) throw missingContent()
     const contents = [...contentsOf(readIndex(upload))]
     if ((await this.missing(contents.map(([hash]) => hash))).length > 0) throw missingContent()
@@ -88,8 +92,8 @@ export class FileSets {
       contents.flatMap(([hash, bytes]) => (bytes <= smallFileBytes === isSmall ? [[hash, hash]] : []))
     const sets = [await this.#sealOne([[indexName, indexHash], ...named(true)])]
     if (named(false).length > 0) sets.push(await this.#sealOne(named(false)))
-    // The index stays for a simultaneous request with the same files.
-    for (const [hash] of contents) await rm(join(this.#uploads, hash), { force: true })
+    this.#byIndex.set(indexHash, sets)
+    for (const [hash] of [...contents, [indexHash]] as const) await rm(join(this.#uploads, hash), { force: true })
     return sets
   }
 

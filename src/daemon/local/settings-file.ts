@@ -80,7 +80,7 @@ export const settingsFile: z.ZodType<SettingsFile> = z.strictObject({
   }),
   keptMiB: z.int().min(16).max(4_194_304).exactOptional().meta({
     description:
-      'Space for the files of one machine with `keep:`, and for the growth of a shared folder, MiB; default: 8192. A virtual machine keeps the disk size of its first start'
+      'Space for the files of one machine with `keep:`, or of one shared folder, MiB; default: 8192. A virtual machine keeps the disk size of its first start'
   }),
   publicImages: z
     .array(z.string().max(64).refine(isImageWord, 'neither a name nor a hash'))

@@ -7,9 +7,11 @@ import { chmod, copyFile, mkdir, mkdtemp } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { errorData } from '#core/base/errors.ts'
 import type { Log } from '#core/base/log.ts'
+import { reservedDiskMiB } from '#core/run/kept-files.ts'
+import { sizeOfFile } from '#core/spec/stored-files.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
 import { parentFolders } from '#images/newc.ts'
-import { inFolder } from '#process/folder-jail.ts'
+import { freeBytes, inFolder } from '#process/folder-jail.ts'
 import { run } from '#process/spawn.ts'
 import { measureAtStart, watchUsage } from '../kept-usage.ts'
 
@@ -57,6 +59,9 @@ export class SharedFolders {
     isCurrent: () => boolean
   ): Promise<OpenFolder> {
     await mkdir(this.#folder, { recursive: true, mode: 0o700 })
+    const neededMiB = Math.ceil(files.reduce((sum, file) => sum + sizeOfFile(file), 0) / 2 ** 20)
+    const freeMiB = (await freeBytes(this.#folder)) / 2 ** 20
+    if (neededMiB > Math.min(limitMiB, freeMiB - reservedDiskMiB)) throw new Error(describeProblem(inside, limitMiB))
     const path = await mkdtemp(join(this.#folder, 'folder-'))
     try {
       for (const { path: below, mode, stored } of files) {
@@ -68,9 +73,9 @@ export class SharedFolders {
         await chmod(join(path, folder), 0o755)
       await chmod(path, 0o777)
       const usage = await measureAtStart(this.#folder, basename(path), Infinity)
-      const watched = watchUsage({ ...usage, limitMiB: usage.atStartMiB + limitMiB }, isCurrent, this.#log)
+      const watched = watchUsage({ ...usage, limitMiB }, isCurrent, this.#log)
       void watched.then(() => this.#remove(path))
-      return { path, problem: watched.then((problem) => problem && describeProblem(inside, limitMiB)) }
+      return { path, problem: watched.then((problem) => problem && `${describeProblem(inside, limitMiB)}; it was reset`) }
     } catch (error: unknown) {
       await this.#remove(path)
       throw error
@@ -85,5 +90,5 @@ export class SharedFolders {
 }
 
 function describeProblem(path: string, limitMiB: number): string {
-  return `the shared folder ${path} grew by more than ${limitMiB} MiB (keptMiB in settings.json), or filled the disk of its host; it was reset`
+  return `the shared folder ${path} exceeds ${limitMiB} MiB (keptMiB in settings.json), or the free space of its host`
 }

@@ -193,7 +193,7 @@ true
       /zebra.conf:0: FRR runs in r2, although no command starts it$/,
       /^labs\/shop\/pc2.shutdown:0: /,
       /^labs\/shop\/pc3.startup:0: .*no device pc3/,
-      /^labs\/shop\/shared\/data.txt:0: /
+      /^labs\/shop\/shared:0: only machines on the same host /
     ])
   })
 
