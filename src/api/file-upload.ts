@@ -65,7 +65,8 @@ async function send(service: Uploads, contents: ReadonlyMap<string, Uint8Array>)
 function withoutFiles(entities: readonly TopologyEntity[]): TopologyEntity[] {
   let room = maxOriginalsBytes
   const fits = (length: number): boolean => length <= room && (room -= length) >= 0
-  return entities.map(({ run: _, shared: __, ...entity }) => {
+  return entities.map((whole) => {
+    const { run: _, shared: __, ...entity } = whole
     if (entity.written === undefined) return { ...entity, files: [] }
     const { files, run } = entity.written
     const written = {

@@ -93,7 +93,8 @@ export class FileSets {
     const sets = [await this.#sealOne([[indexName, indexHash], ...named(true)])]
     if (named(false).length > 0) sets.push(await this.#sealOne(named(false)))
     this.#byIndex.set(indexHash, sets)
-    for (const [hash] of [...contents, [indexHash]] as const) await rm(join(this.#uploads, hash), { force: true })
+    for (const [hash] of [...contents, [indexHash]] as const)
+      await rm(join(this.#uploads, hash), { force: true })
     return sets
   }
 

@@ -97,7 +97,13 @@ export class Entities {
     // Machines compare the lists by identity.
     if (namesChanged) this.#names = names
     this.#version = version
-    const desired = new Map(entities.map((entity) => [entity.name, entity]))
+    const desired = new Map(
+      entities.flatMap((entity) => {
+        // With `fileSets`, this host lacks its new files. It stays as it is, and never starts without them.
+        const spec = entity.fileSets === undefined ? entity : this.#entries.get(entity.name)?.desired
+        return spec == null ? [] : [[entity.name, { ...spec, claim: entity.claim }] as const]
+      })
+    )
     for (const entry of this.#entries.values()) if (!desired.has(entry.name)) entry.desired = null
     for (const [name, spec] of desired) {
       const entry = this.#entries.get(name) ?? this.#add(name)

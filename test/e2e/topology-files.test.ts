@@ -95,7 +95,6 @@ test("machines on one host see each other's changes in a shared folder, and thos
 test('a changed file restarts only its machines, and replaces only the small file set', async () => {
   const before = fileSetsOn(other)
   await inside(owner, 'net/small', 'sh', '-c', 'echo second >/etc/note')
-  await inside(owner, 'net/roaming', 'sh', '-c', 'echo second >/etc/dnsmasq.conf')
   write('site/empty', 'filled\n')
   assert.deepEqual(await restarts(), ['ns changed: files', 'vm changed: files'])
   await owner.violin('apply', file)
@@ -110,6 +109,26 @@ test('a changed file restarts only its machines, and replaces only the small fil
     ({ length }) => length === 2
   )
   assert.equal(now.filter((set) => before.includes(set)).length, 1)
+})
+
+async function restartWith(host: LabHost, settings: object): Promise<void> {
+  await host.stopDaemon()
+  writeFileSync(join(host.folder, 'settings.json'), JSON.stringify(settings))
+  await host.startDaemon()
+}
+
+test('a host without room for new files keeps its machines, also across a restart of its daemon', async () => {
+  await restartWith(other, { imagesMiB: 1 })
+  write('note', 'third\n')
+  await owner.violin('apply', file, '--no-wait')
+  const shown = (): Promise<string> => owner.violin('show', 'net')
+  await until('the reason', shown, (text) => /it runs as before: .* more than the limit of 1/.test(text))
+  await restartWith(other, { imagesMiB: 2 })
+  await until('the reason', shown, (text) => /it runs as before: .* more than the limit of 2/.test(text))
+  assert.equal(await inside(owner, 'net/small', 'cat', '/mark', '/etc/note'), 'second')
+  await restartWith(other, {})
+  await owner.violin('apply', file)
+  assert.equal(await inside(owner, 'net/small', 'cat', '/etc/note'), 'third')
 })
 
 test('a standby host starts a machine with its files while the owner is off, and `delete` removes them', async () => {

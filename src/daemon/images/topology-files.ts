@@ -188,8 +188,11 @@ export class TopologyFiles {
     const wanted = new Map(
       entities.map((one) => [one.name, new Set(storedContentsOf(one).map(({ hash }) => hash))])
     )
+    // These keep their former contents.
+    const lacking = new Set(entities.flatMap(({ name, fileSets }) => (fileSets === undefined ? [] : [name])))
     for (const name of existsSync(folder) ? readdirSync(folder) : [])
-      if ((wanted.get(name)?.size ?? 0) === 0) rmSync(join(folder, name), { recursive: true })
+      if ((wanted.get(name)?.size ?? 0) === 0 && !lacking.has(name))
+        rmSync(join(folder, name), { recursive: true })
     for (const [name, hashes] of wanted) {
       if (hashes.size === 0) continue
       const own = join(folder, name)

@@ -61,7 +61,7 @@ export class Reconciler {
   readonly #busy = new Set<ViolinId>()
   /** Configurations that are on their way to a slice. */
   readonly #configuring = new Map<ViolinId, LocalPart>()
-  /** Adopted slices that keep running unchanged, because this host lacks the files of their machines. */
+  /** Adopted slices of older releases that keep running unchanged, because this host lacks the files of their machines. */
   readonly #untouched = new Set<ViolinId>()
   readonly #publisher: RunStatePublisher
   readonly #backoff = new Backoff<ViolinId>(() => this.reconcile())
@@ -383,7 +383,7 @@ export class Reconciler {
         ? olderSliceProblem(violin.name, 'large files and `shared:`')
         : null
     }
-    const staying: string[] = []
+    const staying = new Map<string, string>()
     const entities = part.entities.flatMap((entity) => {
       const problem = problemOf(entity)
       if (problem === null) return [entity]
@@ -391,15 +391,22 @@ export class Reconciler {
         this.violins.setPending(violin.id, entity, problem)
         return []
       }
-      staying.push(entity.name)
-      this.violins.setGap(violin.id, `it keeps its former files: ${problem}`)
+      staying.set(entity.name, problem)
+      if (!isOldSlice) return [entity]
       const configured = this.#configured(violin.id, entity.name)
       if (configured === undefined) this.#untouched.add(violin.id)
       return [{ ...(configured ?? entity), claim: entity.claim }]
     })
-    if (staying.length === 0) return { ...part, entities }
+    const [reason] = staying.values()
+    this.violins.setDelay(violin.id, reason === undefined ? '' : `it runs as before: ${reason}`)
+    if (reason === undefined) return { ...part, entities }
     const version = this.violins.get(violin.id)?.part?.version ?? 0
-    return { ...part, entities, version, hash: `${part.hash} without the files of ${staying.join()}` }
+    return {
+      ...part,
+      entities,
+      version,
+      hash: `${part.hash} without the files of ${[...staying.keys()].join()}`
+    }
   }
 
   /** Returns the configuration without entities whose image or files are missing, and sets their status to pending. */

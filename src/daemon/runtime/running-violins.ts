@@ -18,6 +18,8 @@ export interface Running {
   error: string
   /** Describes a setting that the slice's older release ignores; absent or empty: there is none. */
   gap?: string
+  /** Reason why the slice keeps a former version; absent or empty: it does not. */
+  delay?: string
 }
 
 export class RunningViolins {
@@ -159,11 +161,11 @@ export class RunningViolins {
     return { changed: previous?.state !== state, supersededBy: newerClaim?.by ?? null }
   }
 
-  /** Sets the warning of all entities of a VIOLIN, until its slice is configured again. */
-  setGap(violin: ViolinId, gap: string): void {
-    const running = this.getOrAdd(violin)
-    if (running.gap === gap) return
-    running.gap = gap
+  /** Sets why the slice of a VIOLIN cannot get the current version; empty: it can. */
+  setDelay(violin: ViolinId, delay: string): void {
+    const running = this.#running.get(violin)
+    if (running === undefined || (running.delay ?? '') === delay) return
+    running.delay = delay
     this.changed(violin)
   }
 

@@ -174,7 +174,7 @@ export class Statuses {
     const content = {
       holds: this.#records.view.violins.get(violin)?.version ?? 0,
       runs: running === null ? null : (running.part?.version ?? 0),
-      trouble: this.#records.clockIsWrong ? clockIsWrong : (running?.error ?? ''),
+      trouble: this.#records.clockIsWrong ? clockIsWrong : running?.error || (running?.delay ?? ''),
       entities: this.#reconciler.violins
         .entities(violin)
         .map((entity) => withWarning(entity, running?.gap ?? '')),

@@ -61,7 +61,8 @@ export class SharedFolders {
     await mkdir(this.#folder, { recursive: true, mode: 0o700 })
     const neededMiB = Math.ceil(files.reduce((sum, file) => sum + sizeOfFile(file), 0) / 2 ** 20)
     const freeMiB = (await freeBytes(this.#folder)) / 2 ** 20
-    if (neededMiB > Math.min(limitMiB, freeMiB - reservedDiskMiB)) throw new Error(describeProblem(inside, limitMiB))
+    if (neededMiB > Math.min(limitMiB, freeMiB - reservedDiskMiB))
+      throw new Error(describeProblem(inside, limitMiB))
     const path = await mkdtemp(join(this.#folder, 'folder-'))
     try {
       for (const { path: below, mode, stored } of files) {
@@ -75,7 +76,10 @@ export class SharedFolders {
       const usage = await measureAtStart(this.#folder, basename(path), Infinity)
       const watched = watchUsage({ ...usage, limitMiB }, isCurrent, this.#log)
       void watched.then(() => this.#remove(path))
-      return { path, problem: watched.then((problem) => problem && `${describeProblem(inside, limitMiB)}; it was reset`) }
+      return {
+        path,
+        problem: watched.then((problem) => problem && `${describeProblem(inside, limitMiB)}; it was reset`)
+      }
     } catch (error: unknown) {
       await this.#remove(path)
       throw error

@@ -5,8 +5,9 @@ import type { ForeignLab } from '../foreign.ts'
 const formerFileBytes: number = 256 * 1024
 
 export function withFormerFiles(lab: ForeignLab): ForeignLab {
-  const nodes = lab.nodes.map(({ shared: _, ...node }) => ({
+  const nodes = lab.nodes.map((node) => ({
     ...node,
+    shared: [],
     files: node.files.filter(({ data }) => data.length <= formerFileBytes)
   }))
   return { ...lab, nodes }
