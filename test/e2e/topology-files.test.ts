@@ -149,3 +149,10 @@ test('a standby host starts a machine with its files while the owner is off, and
     ({ length }) => length === 0
   )
 })
+
+test('`plan` finds what a script needs of the kernel, also if the script is not in the record', async () => {
+  const machine = `{ lan: lan1, files: { /large: large }, run: "ip link add red type vrf table 7\\n" }`
+  write('needs.yaml', `name: needs\nlans: { lan1: { subnet: 10.0.0.0/24 } }\nhosts: { r: ${machine} }\n`)
+  const { notes = [] } = (await owner.json('plan', join(folder, 'needs.yaml'))) as Plan
+  assert.match(notes.join('\n'), /r \(run:1\): the image tiny has no kernel module for VRFs/)
+})

@@ -56,7 +56,7 @@ function readPortableGns3(path: string, notes: Notes): ForeignLab {
   let folder: Folder
   let data: Uint8Array
   try {
-    folder = readZipFolder(path, (file) => (file === main ? maxSourceBytes : maxFileBytes))
+    folder = readZipFolder(path, (file) => (file === main ? maxSourceBytes : maxFilesBytes))
     data = folder.read(main).data
   } catch (error: unknown) {
     throw new ViolinError(

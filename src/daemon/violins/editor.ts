@@ -1,56 +1,36 @@
 /** Creates, changes and deletes the VIOLINs of this host's owner. Signs their versions one after the other. */
 import { directRecipients } from '#core/records/holders.ts'
 import { findByName } from '#core/base/find-by-name.ts'
-import { expectedRunner } from '#core/run/claims.ts'
-import { ascii, hex } from '#core/base/derive.ts'
-import { withGuests } from '#core/layout/doors.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Signer, HostId, ViolinId } from '#core/base/ids.ts'
-import { findInherited, withInherited } from '#core/layout/inherited.ts'
-import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
-import { type Change, planChanges, startedBy } from '#core/run/plan.ts'
-import { nameWarnings, planNotes } from '#core/run/plan-notes.ts'
+import { startedBy } from '#core/run/plan.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Grant, ShareRole } from '#core/records/format/sharing-body.ts'
 import { grantedRole, describeLostParts, lostParts } from '#core/records/sharing/access.ts'
 import { isBasedOn, signedVersionOf } from '#core/records/lineage.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withoutWaiting, withStartOrder } from '#core/layout/start-order.ts'
-import type { Quality } from '#core/layout/placement/best-places.ts'
-import { type Placement, resolveTopology } from '#core/layout/resolve.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
-import type { DriverName } from '#core/spec/drivers.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
-import { fileSetsOf, withFileSets } from '#core/spec/stored-files.ts'
+import { fileSetsOf } from '#core/spec/stored-files.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
-import { checkFile } from '#slice/machines/uml/archive.ts'
 import type { Store } from '#store/contract.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { withRole } from '#core/records/sharing/grants.ts'
-import { crypto } from '../local/crypto.ts'
-import type { Doors } from '../doors/doors.ts'
 import type { EventLog } from '../events/event-log.ts'
-import type { Host } from '../peers/host.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
-import type { Images } from '../images/images.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
 import { untilFilesArrive } from './file-arrival.ts'
-import type { Loads } from '../peers/loads.ts'
-import type { RoundTrips } from '../peers/round-trips.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
 import { conflictError, refusalError, type StateWaiter } from '../status/state-waiter.ts'
 import { DefinedMachines } from './defined-machines.ts'
-import type { KernelChecks } from './kernel-checks.ts'
 import { LabFolders } from './lab-folders.ts'
-import { readersOf } from './outdated-hosts.ts'
+import { type Planned, Planner, type PlannerParts } from './planner.ts'
 import { entityState } from '../status/show.ts'
 import { ownerRevocationError } from '../membership/own-revocation.ts'
 import { type Content, draftCopy, draftVersion, type DraftParts } from './version-draft.ts'
-import type { Violins } from '../status/violins.ts'
 
 /** Time limit for sending a new version to a host. A host that takes longer is reported as unreachable. */
 const distributeTimeoutMs = 6_000
@@ -61,59 +41,16 @@ const distributeTimeoutMs = 6_000
  */
 const maxDeletionHolders = 3
 
-/**
- * Functions that throw ViolinError `refused` for a file that machines of a driver cannot receive. Null: they accept any
- * file.
- */
-const fileChecks: Readonly<Record<DriverName, typeof checkFile | null>> = {
-  uml: checkFile,
-  netns: null,
-  tap: null
-}
-
-function checkFiles({ entities }: Spec): void {
-  for (const { driver, image, files } of entities) for (const file of files) fileChecks[driver]?.(file, image)
-}
-
-interface Placed {
-  readonly placement: Placement
-  readonly spec: Spec
-  readonly changes: readonly Change[]
-}
-
-interface Planned {
-  readonly existing: ViolinView | null
-  readonly spec: Spec
-  readonly changes: readonly Change[]
-  /** Null: there are no new entities. */
-  readonly quality: Quality | null
-  /** A warning for each host that is skipped as too old. */
-  readonly skipped: readonly string[]
-  readonly notes: readonly string[]
-  /** `plan` lists these among its notes. */
-  readonly warnings: readonly string[]
-  /** Entities on unreachable hosts, each with the reason to report. */
-  readonly away: ReadonlyMap<string, string>
-}
-
-export interface ViolinEditorParts {
-  readonly host: Host
-  readonly records: Records
-  readonly peers: Peers
-  readonly violins: Violins
+export interface ViolinEditorParts extends PlannerParts {
   readonly waiting: StateWaiter
-  readonly loads: Loads
-  readonly roundTrips: RoundTrips
-  readonly kernels: KernelChecks
   readonly eventLog: EventLog
-  readonly images: Images
   readonly store: Store
-  readonly doors: Pick<Doors, 'assertPortsFree'>
 }
 
 export class ViolinEditor {
   readonly #parts: ViolinEditorParts
   readonly #defined: DefinedMachines
+  readonly #planner: Planner
   readonly #labFolders: LabFolders
   readonly #draftParts: DraftParts
   /** The change that started last; never rejects. */
@@ -122,6 +59,7 @@ export class ViolinEditor {
   constructor(parts: ViolinEditorParts) {
     this.#parts = parts
     this.#defined = new DefinedMachines(parts.store)
+    this.#planner = new Planner(parts, this.#defined)
     this.#labFolders = new LabFolders(parts.store)
     this.#draftParts = parts
   }
@@ -140,7 +78,7 @@ export class ViolinEditor {
     const folder = existing === null ? undefined : this.#labFolders.get(existing.id)
     const isOtherLab = folder !== undefined && (topology.labFolder ?? folder) !== folder
     const plan = {
-      ...this.#formatPlan(topology, { ...planned, notes: [...planned.notes, ...planned.warnings] }),
+      ...this.#planner.format(topology, { ...planned, notes: [...planned.notes, ...planned.warnings] }),
       ...(isOtherLab ? { replacesLab: folder } : {})
     }
     if (refusal === null) return plan
@@ -167,7 +105,7 @@ export class ViolinEditor {
     const { topology } = opened
     const { planned, violin } = await this.#sign(opened, update)
     await this.#labFolders.set(violin.id, topology.labFolder)
-    yield { kind: 'plan', plan: this.#formatPlan(topology, planned) }
+    yield { kind: 'plan', plan: this.#planner.format(topology, planned) }
     const unchanged =
       planned.existing?.spec != null && isDeepEqual(withoutWaiting(planned.existing.spec), planned.spec)
     const retries = unchanged && !isDeepEqual(withoutWaiting(violin.spec as Spec), planned.spec)
@@ -182,7 +120,7 @@ export class ViolinEditor {
       }
     for (const warning of [
       ...planned.warnings,
-      ...(await this.#parts.images.warningsOf(planned.spec.entities))
+      ...(await this.#parts.images.warningsOf(planned.loaded.entities))
     ])
       yield { kind: 'warning', text: warning }
     yield* this.distribute(violin, planned.existing)
@@ -322,7 +260,9 @@ export class ViolinEditor {
         const spec = await this.#nextSpec(topology, planned)
         if (existing !== null && isDeepEqual(existing.spec, spec))
           return { planned, violin: this.#acknowledge(existing) }
-        if (existing === null ? this.#findExisting(topology.name) !== null : !this.#isCurrent(existing))
+        if (
+          existing === null ? this.#planner.findExisting(topology.name) !== null : !this.#isCurrent(existing)
+        )
           continue
         const violin = await this.#publish(existing, {
           spec,
@@ -460,105 +400,10 @@ export class ViolinEditor {
     if (ownerError !== null) throw ownerError
   }
 
-  async #resolve({ topology, fileSets }: OpenedTopology, update: boolean): Promise<Planned> {
-    const existing = this.#findExisting(topology.name)
+  #resolve(opened: OpenedTopology, update: boolean): Promise<Planned> {
+    const existing = this.#planner.findExisting(opened.topology.name)
     this.#assertOwnerValid(existing)
-    await this.#parts.peers.connectNamed([
-      ...topology.entities.flatMap(({ on }) => on ?? []),
-      ...topology.lans.flatMap(({ vswitch }) => vswitch)
-    ])
-    const hosts = await this.#parts.roundTrips.addTo(await this.#parts.loads.placementHosts())
-    const running = existing && this.#parts.images.topologyFiles.specOf(existing)
-    const formerSpec = running && withoutWaiting(running)
-    const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
-    const images = await this.#parts.images.findByName(topology.entities.map(({ image }) => image))
-    const former = existing === null || update ? [] : this.#defined.others(existing)
-    let inherited = findInherited(completeTopology, former, images)
-    const keptImages = inherited.map(
-      ({ entity: { imageHash = null } }) => [imageHash ?? '', imageHash] as const
-    )
-    const needs = await this.#parts.images.needsOf([...images, ...keptImages])
-    const rank = (name: string, host: HostId): string =>
-      hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
-    const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
-    const place = (candidates: readonly PlacementHost[]): Placed => {
-      const wanted = withInherited(completeTopology, inherited, formerSpec)
-      const placement = placeEntities(wanted, candidates, formerSpec, rank, needs)
-      const spec = resolveTopology(wanted, placement, formerSpec, images)
-      const changes = planChanges(formerSpec, spec, placement, (entity) => expectedRunner(runs, entity))
-      // A machine that restarts anyway gets the current values.
-      const started = startedBy(changes)
-      const staying = inherited.filter(({ entity }) => !started.has(entity.name))
-      if (staying.length === inherited.length) {
-        checkFiles(spec)
-        const kept = new Set(inherited.map(({ entity }) => entity.name))
-        return { placement, spec: withFileSets(spec, fileSets, kept), changes }
-      }
-      inherited = staying
-      return place(candidates)
-    }
-    const first = place(hosts)
-    const readers = readersOf(first.spec, hosts, this.#parts.records.view.members, existing?.sharing != null)
-    const { placement, spec, changes } = readers.hosts === null ? first : place(readers.hosts)
-    await this.#parts.doors.assertPortsFree(existing?.id ?? null, spec)
-    const away = new Map<string, string>()
-    for (const [name, one] of placement.entities) if (one.away) away.set(name, one.why)
-    const notes = [...planNotes(topology, changes, inherited), ...this.#sharingNotes(existing)]
-    const { quality = null } = placement
-    const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
-    const warnings = [
-      ...nameWarnings(topology),
-      ...(await this.#parts.kernels.warningsOf(spec.entities, hostOf))
-    ]
-    return { existing, spec, changes, quality, skipped: readers.skipped, notes, warnings, away }
-  }
-
-  #sharingNotes(violin: ViolinView | null): string[] {
-    const { host, peers } = this.#parts
-    if (violin?.sharing == null) return []
-    const others = violin.ownerHosts.filter((one) => one !== host.identity.id).map((one) => peers.nameOf(one))
-    return others.length === 0
-      ? []
-      : [`${violin.name} also belongs to ${others.join(', ')}; the file replaces their earlier changes`]
-  }
-
-  /** Places the jetways that publish ports on this host. */
-  #publishHere(topology: Topology): Topology {
-    const on = this.#parts.host.identity.id
-    const entities = topology.entities.map((entity) =>
-      entity.jetway?.mode === 'ports' ? { ...entity, on } : entity
-    )
-    return { ...topology, entities }
-  }
-
-  /** Returns the existing VIOLIN that `apply` would change; null: `apply` creates a new one. Throws `not-owner`. */
-  #findExisting(name: string): ViolinView | null {
-    const named = [...this.#parts.records.view.violins.values()].filter(
-      (violin) => violin.spec !== null && violin.name === name
-    )
-    const { violins, records } = this.#parts
-    const preferred = violins.preferred(named)
-    // Any member can share a VIOLIN of the same name with this host, and must not get the file in this way.
-    if (preferred.length > 1 && !preferred.some((one) => violins.isCreator(one))) violins.find(name)
-    const existing = preferred[0] ?? named[0]
-    if (existing !== undefined) return violins.assertRole(existing, 'owner', 'choose another name')
-    records.unread.assertReadable(name)
-    return null
-  }
-
-  #formatPlan(topology: Topology, planned: Planned): Plan {
-    const steps = planned.changes.map((change) => ({
-      ...change,
-      hosts: change.hosts.map((host) => this.#parts.peers.nameOf(host))
-    }))
-    const { quality, skipped, notes } = planned
-    return {
-      name: topology.name,
-      steps,
-      ...(quality === null ? {} : { placement: quality }),
-      ...(skipped.length === 0 ? {} : { skipped }),
-      ...(notes.length === 0 ? {} : { notes })
-    }
+    return this.#planner.resolve(opened, existing, update)
   }
 
   /** Permits a shared VIOLIN to use the images that this host puts into it: at first all, then those of each change. */

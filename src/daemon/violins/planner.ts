@@ -1,0 +1,196 @@
+/** Turns a topology into the specification of a VIOLIN's next version, and into the steps that lead there. */
+import { expectedRunner } from '#core/run/claims.ts'
+import { ascii, hex } from '#core/base/derive.ts'
+import { withGuests } from '#core/layout/doors.ts'
+import type { HostId } from '#core/base/ids.ts'
+import { findInherited, withInherited } from '#core/layout/inherited.ts'
+import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
+import { type Change, planChanges, startedBy } from '#core/run/plan.ts'
+import { nameWarnings, planNotes } from '#core/run/plan-notes.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { withoutWaiting } from '#core/layout/start-order.ts'
+import type { Quality } from '#core/layout/placement/best-places.ts'
+import { type Placement, resolveTopology } from '#core/layout/resolve.ts'
+import type { DriverName } from '#core/spec/drivers.ts'
+import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
+import { withFileSets } from '#core/spec/stored-files.ts'
+import type { Plan } from '#api/results.ts'
+import { checkFile } from '#slice/machines/uml/archive.ts'
+import { crypto } from '../local/crypto.ts'
+import type { Doors } from '../doors/doors.ts'
+import type { Host } from '../peers/host.ts'
+import type { Images } from '../images/images.ts'
+import type { OpenedTopology } from '../images/topology-files.ts'
+import type { Loads } from '../peers/loads.ts'
+import type { RoundTrips } from '../peers/round-trips.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { DefinedMachines } from './defined-machines.ts'
+import type { KernelChecks } from './kernel-checks.ts'
+import { readersOf } from './outdated-hosts.ts'
+import type { Violins } from '../status/violins.ts'
+
+/**
+ * Functions that throw ViolinError `refused` for a file that machines of a driver cannot receive. Null: they accept any
+ * file.
+ */
+const fileChecks: Readonly<Record<DriverName, typeof checkFile | null>> = {
+  uml: checkFile,
+  netns: null,
+  tap: null
+}
+
+function checkFiles({ entities }: Spec): void {
+  for (const { driver, image, files } of entities) for (const file of files) fileChecks[driver]?.(file, image)
+}
+
+interface Placed {
+  readonly placement: Placement
+  /** As the record has it, and with the files of its entities. */
+  readonly spec: Spec
+  readonly loaded: Spec
+  readonly changes: readonly Change[]
+}
+
+export interface Planned {
+  readonly existing: ViolinView | null
+  readonly spec: Spec
+  /** The same with the files of its entities, which the record may only name. */
+  readonly loaded: Spec
+  readonly changes: readonly Change[]
+  /** Null: there are no new entities. */
+  readonly quality: Quality | null
+  /** A warning for each host that is skipped as too old. */
+  readonly skipped: readonly string[]
+  readonly notes: readonly string[]
+  /** `plan` lists these among its notes. */
+  readonly warnings: readonly string[]
+  /** Entities on unreachable hosts, each with the reason to report. */
+  readonly away: ReadonlyMap<string, string>
+}
+
+export interface PlannerParts {
+  readonly host: Host
+  readonly records: Records
+  readonly peers: Peers
+  readonly violins: Violins
+  readonly loads: Loads
+  readonly roundTrips: RoundTrips
+  readonly kernels: KernelChecks
+  readonly images: Images
+  readonly doors: Pick<Doors, 'assertPortsFree'>
+}
+
+export class Planner {
+  readonly #parts: PlannerParts
+  readonly #defined: DefinedMachines
+
+  constructor(parts: PlannerParts, defined: DefinedMachines) {
+    this.#parts = parts
+    this.#defined = defined
+  }
+
+  /** Throws ViolinError if the topology cannot be placed. */
+  async resolve(
+    { topology, fileSets }: OpenedTopology,
+    existing: ViolinView | null,
+    update: boolean
+  ): Promise<Planned> {
+    await this.#parts.peers.connectNamed([
+      ...topology.entities.flatMap(({ on }) => on ?? []),
+      ...topology.lans.flatMap(({ vswitch }) => vswitch)
+    ])
+    const hosts = await this.#parts.roundTrips.addTo(await this.#parts.loads.placementHosts())
+    const running = existing && this.#parts.images.topologyFiles.specOf(existing)
+    const formerSpec = running && withoutWaiting(running)
+    const completeTopology = withGuests(this.#publishHere(topology), formerSpec)
+    const images = await this.#parts.images.findByName(topology.entities.map(({ image }) => image))
+    const former = existing === null || update ? [] : this.#defined.others(existing)
+    let inherited = findInherited(completeTopology, former, images)
+    const keptImages = inherited.map(
+      ({ entity: { imageHash = null } }) => [imageHash ?? '', imageHash] as const
+    )
+    const needs = await this.#parts.images.needsOf([...images, ...keptImages])
+    const rank = (name: string, host: HostId): string =>
+      hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
+    const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
+    const place = (candidates: readonly PlacementHost[]): Placed => {
+      const wanted = withInherited(completeTopology, inherited, formerSpec)
+      const placement = placeEntities(wanted, candidates, formerSpec, rank, needs)
+      const spec = resolveTopology(wanted, placement, formerSpec, images)
+      const changes = planChanges(formerSpec, spec, placement, (entity) => expectedRunner(runs, entity))
+      // A machine that restarts anyway gets the current values.
+      const started = startedBy(changes)
+      const staying = inherited.filter(({ entity }) => !started.has(entity.name))
+      if (staying.length === inherited.length) {
+        checkFiles(spec)
+        const kept = new Set(inherited.map(({ entity }) => entity.name))
+        return { placement, spec: withFileSets(spec, fileSets, kept), loaded: spec, changes }
+      }
+      inherited = staying
+      return place(candidates)
+    }
+    const first = place(hosts)
+    const readers = readersOf(first.spec, hosts, this.#parts.records.view.members, existing?.sharing != null)
+    const { placement, spec, loaded, changes } = readers.hosts === null ? first : place(readers.hosts)
+    await this.#parts.doors.assertPortsFree(existing?.id ?? null, spec)
+    const away = new Map<string, string>()
+    for (const [name, one] of placement.entities) if (one.away) away.set(name, one.why)
+    const notes = [...planNotes(topology, changes, inherited), ...this.#sharingNotes(existing)]
+    const { quality = null } = placement
+    const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
+    const warnings = [
+      ...nameWarnings(topology),
+      ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf))
+    ]
+    return { existing, spec, loaded, changes, quality, skipped: readers.skipped, notes, warnings, away }
+  }
+
+  #sharingNotes(violin: ViolinView | null): string[] {
+    const { host, peers } = this.#parts
+    if (violin?.sharing == null) return []
+    const others = violin.ownerHosts.filter((one) => one !== host.identity.id).map((one) => peers.nameOf(one))
+    return others.length === 0
+      ? []
+      : [`${violin.name} also belongs to ${others.join(', ')}; the file replaces their earlier changes`]
+  }
+
+  /** Places the jetways that publish ports on this host. */
+  #publishHere(topology: Topology): Topology {
+    const on = this.#parts.host.identity.id
+    const entities = topology.entities.map((entity) =>
+      entity.jetway?.mode === 'ports' ? { ...entity, on } : entity
+    )
+    return { ...topology, entities }
+  }
+
+  /** Returns the existing VIOLIN that `apply` would change; null: `apply` creates a new one. Throws `not-owner`. */
+  findExisting(name: string): ViolinView | null {
+    const named = [...this.#parts.records.view.violins.values()].filter(
+      (violin) => violin.spec !== null && violin.name === name
+    )
+    const { violins, records } = this.#parts
+    const preferred = violins.preferred(named)
+    // Any member can share a VIOLIN of the same name with this host, and must not get the file in this way.
+    if (preferred.length > 1 && !preferred.some((one) => violins.isCreator(one))) violins.find(name)
+    const existing = preferred[0] ?? named[0]
+    if (existing !== undefined) return violins.assertRole(existing, 'owner', 'choose another name')
+    records.unread.assertReadable(name)
+    return null
+  }
+
+  format(topology: Topology, planned: Planned): Plan {
+    const steps = planned.changes.map((change) => ({
+      ...change,
+      hosts: change.hosts.map((host) => this.#parts.peers.nameOf(host))
+    }))
+    const { quality, skipped, notes } = planned
+    return {
+      name: topology.name,
+      steps,
+      ...(quality === null ? {} : { placement: quality }),
+      ...(skipped.length === 0 ? {} : { skipped }),
+      ...(notes.length === 0 ? {} : { notes })
+    }
+  }
+}
