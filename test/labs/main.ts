@@ -1,0 +1,86 @@
+/**
+ * Runs every Kathará and containerlab lab below a folder, and compares its machines with its files:
+ *
+ *     npm run test:labs -- FOLDER [--only PATTERN] [--jobs N] [--seconds N] [--out FILE]
+ *
+ * Ends with status 1 if a lab does not run, or differs without a note. Needs root and the bundle (`npm run build`).
+ */
+import { globSync, mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
+import { parseArgs } from 'node:util'
+import { meshOf } from '../e2e/world.ts'
+import { giveRouterImage } from '../images/router-image.ts'
+import { causesOf } from './causes.ts'
+import { type LabResult, runLab } from './run.ts'
+import { isWrong, summaryOf } from './summary.ts'
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    only: { type: 'string', default: '' },
+    jobs: { type: 'string', default: '3' },
+    seconds: { type: 'string', default: '90' },
+    out: { type: 'string', default: '.scratch/labs.json' }
+  }
+})
+const [jobs, seconds] = [Number(values.jobs), Number(values.seconds)]
+const [folder] = positionals
+if (folder === undefined || !(Number.isInteger(jobs) && jobs > 0 && seconds > 0))
+  refuse('usage: npm run test:labs -- FOLDER [--only PATTERN] [--jobs N] [--seconds N] [--out FILE]')
+const paths = globSync('**/{lab.conf,*.clab.yml,*.clab.yaml}', { cwd: folder })
+  .filter((path) => new RegExp(values.only).test(path))
+  .toSorted()
+if (paths.length === 0)
+  refuse(`no lab.conf or *.clab.yml below ${folder} matches; choose another folder or pattern`)
+
+function refuse(text: string): never {
+  console.error(text)
+  process.exit(2)
+}
+
+function report(path: string, result: LabResult): void {
+  const causes = [...new Set(causesOf(result).values())].join(', ')
+  console.log(`${isWrong(result) ? '✖' : '✔'} ${path} (${result.seconds} s): ${causes}`)
+  if (result.failure !== null) console.log(`    ${result.failure}`)
+  for (const { machine, text } of result.differences.filter(({ note }) => note === null).slice(0, 3))
+    console.log(`    ${machine}: ${text}`)
+}
+
+function save(): void {
+  const labs = results.map((result) => ({
+    ...result,
+    notes: Array.from(causesOf(result), ([text, cause]) => ({ cause, text }))
+  }))
+  mkdirSync(dirname(values.out), { recursive: true })
+  writeFileSync(values.out, JSON.stringify({ summary: summaryOf(results), labs }, null, 1))
+}
+
+const results: LabResult[] = []
+{
+  await using lab = await meshOf('labs')
+  const host = lab.host('labs')
+  await giveRouterImage(host.folder)
+  const queue = paths.entries()
+  const work = async (): Promise<void> => {
+    for (const [index, path] of queue) {
+      const result = await runLab(
+        { host, name: `lab${index}`, timeoutMs: seconds * 1_000 },
+        resolve(folder, path)
+      )
+      results.push(result)
+      report(path, result)
+      save()
+    }
+  }
+  await Promise.all(Array.from({ length: jobs }, work))
+}
+console.log()
+for (const [what, count] of Object.entries(summaryOf(results)))
+  console.log(
+    `${what.padEnd(44)}${String(count).padStart(5)}${`${Math.round((100 * count) / results.length)} %`.padStart(7)}`
+  )
+const sum = (key: 'machines' | 'facts'): number => results.reduce((total, result) => total + result[key], 0)
+console.log(
+  `${sum('facts')} facts of ${sum('machines')} machines in ${(performance.now() / 60_000).toFixed(1)} minutes: ${values.out}`
+)
+process.exitCode = results.some(isWrong) ? 1 : 0

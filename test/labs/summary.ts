@@ -1,0 +1,34 @@
+/** Counts the results of labs. */
+import { type Cause, causesOf, imageCauses } from './causes.ts'
+import type { LabResult } from './run.ts'
+
+/** Returns whether a lab did not run, or differs from its files without a note. */
+export function isWrong({ failure, differences }: LabResult): boolean {
+  return failure !== null || differences.some(({ note }) => note === null)
+}
+
+/** Returns the number of labs by outcome, and by cause of their notes. A lab can have several causes. */
+export function summaryOf(results: readonly LabResult[]): Record<string, number> {
+  const causes = results
+    .filter((result) => !isWrong(result))
+    .map((result) => new Set(causesOf(result).values()))
+  const only = (...allowed: readonly Cause[]): number =>
+    causes.filter((own) => own.isSubsetOf(new Set(allowed))).length
+  const byCause = Map.groupBy(
+    causes.flatMap((own) => [...own]),
+    (cause) => cause
+  )
+  return {
+    labs: results.length,
+    'did not run': results.filter(({ failure }) => failure !== null).length,
+    'differ without a note': results.filter((result) => result.failure === null && isWrong(result)).length,
+    'no note beyond their image': only(...imageCauses),
+    '  also none about its programs and files': only('image'),
+    'no note beyond their image and names': only(...imageCauses, 'names'),
+    ...Object.fromEntries(
+      [...byCause]
+        .toSorted(([, a], [, b]) => b.length - a.length)
+        .map(([cause, all]) => [`notes: ${cause}`, all.length])
+    )
+  }
+}
