@@ -89,7 +89,10 @@ export interface Machine {
 /** Splits the output of a successful start script into warnings, within the limits of a status. */
 export function warningsFrom(output: string, separator = '\n'): string[] {
   const lines = output.split(separator).map((line) => printable(line, maxWarningLength).trim())
-  return lines.filter((line) => line !== '').slice(0, maxWarnings)
+  const all = lines.filter((line) => line !== '')
+  if (all.length <= maxWarnings) return all
+  const shown = all.slice(0, maxWarnings - 1)
+  return [...shown, `and ${all.length - shown.length} more warnings; see /var/log/run.log in the machine`]
 }
 
 export type StartMachine = (setup: MachineSetup) => Machine

@@ -69,6 +69,8 @@ export interface JailOptions {
   readonly image: string | null
   /** The program of the image; null: none. */
   readonly program: Pick<ImageProgram, 'folder' | 'volumes'> | null
+  /** Folders that get files of the topology; absent: none. */
+  readonly fileFolders?: readonly string[]
   /** Saved programs that continue in the jail; null: none. */
   readonly memory: SavedMemory | null
   /** Folder on the host's disk for the changed files; absent: they are in the tmpfs. */
@@ -202,7 +204,7 @@ function tinyRoot(options: JailOptions): string[] {
  * owner of the image's files, but the namespace has only one.)
  */
 function imageRoot(image: string, options: JailOptions): string[] {
-  const { program } = options
+  const { program, fileFolders = [] } = options
   const top = readdirSync(image, { withFileTypes: true })
   const links = top.filter((entry) => entry.isSymbolicLink())
   const copied = top.filter((entry) => !entry.isSymbolicLink() && !notCopied.has(entry.name))
@@ -217,7 +219,10 @@ function imageRoot(image: string, options: JailOptions): string[] {
   ]
   return [
     ['--dir', '/usr', '--dir', '/usr/local'],
-    ...mountContent(image, 'usr', program === null ? [] : [program.folder, ...program.volumes]),
+    ...mountContent(image, 'usr', [
+      ...fileFolders,
+      ...(program === null ? [] : [program.folder, ...program.volumes])
+    ]),
     ...links.map(({ name }) => ['--symlink', readlinkSync(join(image, name)), `/${name}`]),
     ['--dir', imageMount, '--ro-bind', image, imageMount],
     ['--', `${tools}/sh`, '-c', script.join(' && '), 'sh'],

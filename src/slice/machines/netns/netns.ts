@@ -139,6 +139,7 @@ class NetnsMachine implements Machine {
       tools,
       image,
       program: this.#program,
+      fileFolders: entity.files.map(({ path }) => dirname(path)),
       memory,
       kept: this.#setup.kept,
       sharedHosts,
