@@ -11,6 +11,8 @@ export const routerImage: DebianImage = {
     ...['iputils-ping', 'traceroute', 'mtr-tiny', 'tcpdump', 'iperf', 'iperf3', 'socat', 'ssmping', 'uftp'],
     // Busybox's versions are limited: wget crashes with -T, nc has no UDP, and the shell has no line editing.
     ...['bash', 'curl', 'wget', 'netcat-openbsd', 'procps', 'nano', 'iputils-tracepath'],
+    // Labs call /sbin/ifconfig, and commands of brctl that busybox lacks.
+    ...['net-tools', 'bridge-utils'],
     // Compatible with dig and host, without the 40 MB of libraries of bind9-dnsutils.
     ...['knot-dnsutils', 'knot-host'],
     // For tcpdump in `netns` entities.

@@ -16,10 +16,18 @@ const serviceGroups: readonly string[] = ['frr', 'frrvty', 'radvd', 'tcpdump', '
 
 const sshdConfig = 'Include /etc/ssh/sshd_config.d/*.conf\nSubsystem sftp internal-sftp\n'
 
+/** dnsmasq would switch to the user `nobody`. It refuses repeated flags, but its file can repeat them. */
+const dnsmasqAsRoot =
+  'case " $*" in *\\ -[ug]* | *--user* | *--group*) ;; *) set -- --user=root --group= "$@"; esac'
+
 /** Prepares the services that the image contains. */
 export async function prepareServices(root: string): Promise<void> {
   await writeAccounts(root)
   await wrapForSetgroups(root, 'usr/bin/tcpdump')
+  if (existsSync(join(root, 'usr/sbin/dnsmasq'))) await wrap(root, 'usr/sbin/dnsmasq', [], dnsmasqAsRoot)
+  // Configurations of Quagga log there.
+  if (existsSync(join(root, 'usr/lib/frr')))
+    for (const name of ['quagga', 'zebra']) await mkdir(join(root, 'var/log', name), { recursive: true })
   if (existsSync(join(root, 'usr/sbin/sshd'))) {
     await wrapForSetgroups(root, 'usr/sbin/sshd', ['mkdir -p /run/sshd', 'ssh-keygen -A >/dev/null'])
     await writeFile(join(root, 'etc/ssh/sshd_config'), sshdConfig)
@@ -52,16 +60,21 @@ function without(names: readonly string[], accounts: string): string {
  * `netns` entity. There the wrapper preloads libraries that simulate success. `first`: commands to run before.
  */
 async function wrapForSetgroups(root: string, program: string, first: readonly string[] = []): Promise<void> {
-  const moved = join('usr/lib/violin', program.slice(program.lastIndexOf('/') + 1))
   const wrappers = [
     "LD_PRELOAD='libnss_wrapper.so libuid_wrapper.so'",
     'UID_WRAPPER=1 UID_WRAPPER_ROOT=1 NSS_WRAPPER_PASSWD=/etc/passwd NSS_WRAPPER_GROUP=/etc/group'
   ]
+  await wrap(root, program, first, `export ${wrappers.join(' ')}`)
+}
+
+/** Replaces a program by a script that runs `first`, then `inNetns` if it cannot change its groups, and then the program. */
+async function wrap(root: string, program: string, first: readonly string[], inNetns: string): Promise<void> {
+  const moved = join('usr/lib/violin', program.slice(program.lastIndexOf('/') + 1))
   const script = [
     '#!/bin/sh',
     ...first,
     'read -r setgroups </proc/self/setgroups',
-    `[ "$setgroups" = allow ] || export ${wrappers.join(' ')}`,
+    `[ "$setgroups" = allow ] || ${inNetns}`,
     `exec /${moved} "$@"`,
     ''
   ]
