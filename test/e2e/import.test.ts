@@ -1,5 +1,6 @@
 /** Imports labs of other tools, applies them, and checks that their hosts reach each other through the routers. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
@@ -7,6 +8,8 @@ import { after, test } from 'node:test'
 import { coreXml, gns3, zipOf } from '../topology/import/drawn-samples.ts'
 import { containerlab, containerlabFiles, kathara } from '../topology/import/samples.ts'
 import { giveRouterImage } from '../images/router-image.ts'
+import { readLab } from '../labs/read.ts'
+import { runLab } from '../labs/run.ts'
 import { exec, inside, meshOf, remove, show, succeeded, until } from './world.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-import-'))
@@ -163,7 +166,7 @@ topology:
 `
   })
   const output = await apply(join(folder, 'topology'), '--lab-root', folder)
-  assert.match(output, /\ba: a command ended with status 1: cat \/missing/)
+  assert.match(output, /\ba: rules\.clab\.yml:13: a command ended with status 1: cat \/missing/)
   await inside(home, 'rules/a', 'ping', '-c', '1', '-W', '10', '10.12.0.2')
   assert.equal(
     await inside(home, 'rules/a', 'sh', '-c', 'cd /tmp; echo *; cat first second /etc/motd'),
@@ -189,11 +192,62 @@ test('a lab replaces one of the same name from another folder only on request', 
   const refused = await home.runViolin(['apply', second, '--driver', 'netns', '--pull', 'never'])
   assert.equal(refused.status, 1)
   assert.match(refused.stderr, /lab is the lab of \S+week1\/lab; run both with --name NAME/)
+  const answer = (input: string) => {
+    const line = home.violinArgv('apply', second, '--driver', 'netns', '--pull', 'never').join(' ')
+    return home.run(['script', '-qec', line, '/dev/null'], { input })
+  }
+  const declined = await answer('n\n')
+  assert.match(declined.stdout, /lab is the lab of \S+week1\/lab; --name NAME runs both\. Replace it\?/)
+  assert.notEqual(declined.status, 0)
   await apply(second, '--name', 'week2')
   assert.deepEqual([await machines('lab'), await machines('week2')], [['one'], ['two']])
   await apply(second, '--yes')
   assert.deepEqual(await machines('lab'), ['two'])
   assert.match(await apply(join(second, 'lab.conf')), /is unchanged/)
+  await apply(first, '--yes')
+  // The second question is about the machine that is removed.
+  const line = home.violinArgv('apply', second, '--driver', 'netns', '--pull', 'never').join(' ')
+  const child = home.spawn(['script', '-qec', line, '/dev/null'])
+  child.stdout?.on('data', (chunk: Buffer) => chunk.includes('?') && child.stdin?.write('y\n'))
+  await once(child, 'close')
+  assert.deepEqual(await machines('lab'), ['two'])
+})
+
+test('a lab with the habits of public labs matches its files, and a changed machine does not', async () => {
+  const folder = lay('habits', {
+    'lab.conf': 'Pc_1[0]=A\nweb[0]=A\nr[0]=A\nslow[0]=A\nslow[env]="VIOLIN_SCRIPT_SECONDS=1"\n',
+    'Pc_1.startup': 'ifconfig eth0 10.0.0.1/24 netmask 255.255.255.0\nifconfig eth7 up\nmissing --serve &\n',
+    'Pc_1/sbin/getty': 'read-only\n',
+    'web.startup': `ip link set group default up
+/etc/init.d/networking stop; /etc/init.d/networking start
+brctl addbr br0 && brctl setageing br0 600
+/sbin/ifconfig eth0:1 10.0.1.2/24
+`,
+    'web/etc/network/interfaces': 'auto eth0\niface eth0 inet static\n address 10.0.0.2/24\n',
+    'web/usr/lib/cgi-bin/page': 'page\n',
+    'r.startup': 'systemctl start quagga\nsystemctl start dnsmasq\n',
+    'r/etc/dnsmasq.conf': 'interface=eth0\n',
+    'r/etc/quagga/bgpd.conf':
+      'log file /var/log/quagga/bgpd.log\ndebug bgp\ndebug bgp filters\nrouter bgp 1\n',
+    'slow.startup': 'ip address add 10.0.0.4/24 dev eth0\nwhile sleep 1; do echo waiting; done\n'
+  })
+  const run = { host: home, name: 'habits', timeoutMs: 120_000 }
+  const expected = readLab(join(folder, 'lab.conf'))
+  writeFileSync(
+    join(folder, 'slow.startup'),
+    'ip address add 10.0.0.5/24 dev eth0\nwhile sleep 1; do echo waiting; done\n'
+  )
+  const { failure, notes, differences } = await runLab(run, join(folder, 'lab.conf'), expected)
+  assert.equal(failure, null)
+  assert.deepEqual(notes.filter((note) => !note.startsWith('/')).toSorted(), [
+    'pc-1: Pc_1.startup:2: a command ended with status 1: ifconfig eth7 up',
+    'pc-1: Pc_1.startup:3: a command ended with status 127: missing --serve &',
+    'slow: slow.startup still runs after 1 s; its output is in /var/log/startup.log'
+  ])
+  assert.deepEqual(
+    differences.filter(({ note }) => note === null).map(({ machine, text }) => `${machine}: ${text}`),
+    ['slow: address eth0 10.0.0.5/24, which the lab does not state']
+  )
 })
 
 test('a Kathará lab with IPv6 is imported and routes', async () => {

@@ -1,30 +1,62 @@
 /** Sorts notes and warnings by their causes. */
 
+const failed = String.raw`ended with status \d+: .*`
+
 /** The first pattern that matches counts. A note that matches none has the cause `other`. */
 const patterns = [
   ['image', /an image of VIOLIN replaces/],
-  ['program of the image', /no image has such a service|ended with status 127:/],
+  [
+    'program of the image',
+    /no image has such a service|ended with status 127:|status 1: service \S+ start$|which the images of VIOLIN lack/
+  ],
   ['names', / is renamed to |become one vLAN/],
+  ['unused files', /is not imported: lab\.conf has no device/],
   ['size', /exceed the limit|larger than \d+ bytes|too large to run|at most \d+ files/],
-  ['shared folder', /no shared folder|ended with status \d+: .*(?:\/shared|hostlab)\//],
+  ['shared folder', new RegExp(`shared folder|/shared:0: |${failed}/shared/`)],
   [
     'kernel',
-    /ended with status \d+: .*(?:type (?:vlan|vrf|bond|dummy|wireguard)|netem|ip tunnel|vlan_filtering|bridge vlan|mpls)/
+    new RegExp(
+      `kernel (?:of \\S+ )?lacks|${failed}(?:type (?:vlan|vrf|bond|dummy|wireguard)|netem|ip tunnel|vlan_filtering|bridge vlan|mpls)`
+    )
+  ],
+  [
+    'file or user of the image',
+    new RegExp(`${failed}(?:/etc/(?:apache2|bind|exim4|init\\.d|nginx|samba|squid|ssl)\\b|/\\.bashrc|chown )`)
   ],
   ['real network', /use a jetway|add a jetway|violin attach|is not published/],
-  ['routing', /FRR/],
-  ['failed command', /ended with status|ended early|still runs/]
+  ['memory', /MiB of memory instead/],
+  ['setting', /no such setting|no shutdown script/],
+  ['routing', /FRR|has no configuration/],
+  ['failed command', /ended with status|ended early|still runs|more warnings/]
 ] as const
 
 export type Cause = (typeof patterns)[number][0] | 'other'
 
-/** Causes that disappear with the lab's own image. */
+/** The lab's own image is missing, or a program of it. */
 export const imageCauses: readonly Cause[] = ['image', 'program of the image']
 
-export function causeOf(note: string): Cause {
-  return patterns.find(([, pattern]) => pattern.test(note))?.[0] ?? 'other'
+/** Returns the cause of each note. `ip` commands that fail after the kernel refused a device have that cause too. */
+export function causesOf({ notes }: { readonly notes: readonly string[] }): Map<string, Cause> {
+  const causes = new Map<string, Cause>()
+  const lacksDevice = new Set<string>()
+  for (const note of notes) {
+    const cause = patterns.find(([, pattern]) => pattern.test(note))?.[0] ?? 'other'
+    const [machine = ''] = note.split(': ')
+    if (cause === 'kernel') lacksDevice.add(machine)
+    const follows =
+      cause === 'failed command' && lacksDevice.has(machine) && /\d: ip |more warnings/.test(note)
+    causes.set(note, follows ? 'kernel' : cause)
+  }
+  return causes
 }
 
-export function causesOf({ notes }: { readonly notes: readonly string[] }): Map<string, Cause> {
-  return new Map(notes.map((note) => [note, causeOf(note)]))
+/** Returns the programs and services that an image of VIOLIN lacks. */
+export function missingPrograms(notes: readonly string[]): string[] {
+  return notes.flatMap((note) => {
+    const [, service, program] = /(\S+) is not started: no image|status 127: *(\S+)/.exec(note) ?? []
+    return (
+      service ??
+      (program === undefined || /^(?:bash|systemctl|service|\/etc\/init)/.test(program) ? [] : program)
+    )
+  })
 }

@@ -4,6 +4,7 @@ import { after, canonical, type Machine, present, routeKey } from './facts.ts'
 
 const interfacesPath = '/etc/network/interfaces'
 const routingFile = /^\/etc\/(?:frr|quagga|zebra)\//
+const accountFile = /^\/etc\/(?:passwd|shadow|group)$/
 const routingDaemons = /^(zebra|bgpd|ospfd|ospf6d|ripd|ripngd|isisd|bfdd|vrrpd|pbrd|ldpd)=(?:yes|1)/gm
 
 /** Adds the facts of a script. Skips here-documents, and indented lines, which may be conditional. */
@@ -196,9 +197,14 @@ export function readRouting(machine: Machine, origin: string): void {
 /** Adds the files of a machine, with their content unless a command may change it or it has CR LF. */
 export function readFiles(machine: Machine): void {
   for (const [path, data] of machine.files) {
-    // An image of VIOLIN joins these into one file.
-    if (routingFile.test(path)) continue
-    const mayChange = data.includes('\r') || machine.commands.some((line) => line.includes(path))
+    // An image of VIOLIN joins routing files into one.
+    if (
+      routingFile.test(path) ||
+      machine.commands.some((line) => /^(?:mv|rm) /.test(line) && line.includes(path))
+    )
+      continue
+    const mayChange =
+      data.includes('\r') || accountFile.test(path) || machine.commands.some((line) => line.includes(path))
     set(machine, `file ${path}`, mayChange ? present : createHash('md5').update(data).digest('hex'), path)
   }
 }

@@ -22,47 +22,57 @@ export function entityOf(name: string): string {
 }
 
 /** `notes`: those of the import as `FILE:LINE: TEXT`, and the warnings of `apply` as `MACHINE: TEXT`. */
-export function compare(machine: Machine, observed: Observed, notes: readonly string[]): Difference[] {
-  const { name, facts } = machine
-  const entity = entityOf(name)
-  const warnings = notes.filter((note) => note.startsWith(`${entity}: `))
-  const imported = notes.filter((note) => /^\S*\/.*:\d+: /.test(note))
-  // These concern all commands of the machine.
-  const general = [
-    ...imported.filter(
-      (note) => note.includes(`commands of ${entity} are not`) || note.includes('too large to run')
-    ),
-    ...warnings.filter((note) => /ended early|still runs|more warnings/.test(note))
-  ]
-  const differences: Difference[] = []
-  const add = (text: string, note: string | undefined): void =>
-    void differences.push({ machine: name, text, note: note ?? null })
-  for (const [key, { value, origin }] of facts) {
+export function compare(
+  observations: ReadonlyMap<Machine, Observed>,
+  notes: readonly string[]
+): Difference[] {
+  const found = [...observations].flatMap(([machine, observed]) => differencesOf(machine, observed, notes))
+  return found.map(({ machine, text, note, peer }) => {
+    // A neighbour cannot answer for an address that it lacks.
+    const address = ` ${text.split(' ')[2]}/`
+    const cause = found.find(
+      (one) => one.machine === peer && one.text.startsWith('address ') && one.text.includes(address)
+    )
+    return { machine, text, note: note ?? cause?.note ?? null }
+  })
+}
+
+function differencesOf(machine: Machine, observed: Observed, notes: readonly string[]) {
+  const entity = entityOf(machine.name)
+  const found: { text: string; note?: string | undefined; peer?: string | undefined }[] = []
+  for (const [key, { value, origin, peer }] of machine.facts) {
     const values = observed.get(key) ?? []
     if (value === present ? values.length > 0 : values.includes(value)) continue
-    const text = `${key} is ${values.length === 0 ? 'missing' : `${values.join(', ')} instead of ${value}`} (${origin})`
-    const isAboutFile = (note: string): boolean =>
-      note.includes(`${origin} of ${entity} `) || note.includes(`/${name}${origin}:0: `)
-    const isRouting = (note: string): boolean => note.includes(`FRR configuration of ${entity} `)
-    if (key.startsWith('file ')) add(text, imported.find(isAboutFile))
-    else
-      add(
-        text,
-        warnings.find((note) => note.includes(` ${origin}: `)) ??
-          imported.find((note) => note.includes(`/${origin}: `) && !/replaces|renamed/.test(note)) ??
-          (key.startsWith('process ')
-            ? warnings.find((note) => note.includes(`${key.slice(8)} did not start`))
-            : undefined) ??
-          (/^(?:process|address|neighbour) /.test(key) ? imported.find(isRouting) : undefined) ??
-          general[0]
-      )
+    const is = values.length === 0 ? 'missing' : `${values.join(', ')} instead of ${value}`
+    const note = notes.find((one) => explains(one, machine.name, key, origin))
+    found.push({ text: `${key} is ${is} (${origin})`, note, peer })
   }
-  for (const text of invented(machine, observed)) add(`${text}, which the lab does not state`, general[0])
+  const rewritten = notes.find((note) => note.includes('too large to run as written'))
+  for (const text of invented(machine, observed))
+    found.push({ text: `${text}, which the lab does not state`, note: rewritten })
   const error = observed.get('log')?.find((line) => errorLine.test(line))
-  // A command whose status the lab itself ignores is no failure.
-  if (error !== undefined && warnings.length === 0 && !machine.commands.some((line) => line.includes('||')))
-    add(`its script printed: ${error}`, undefined)
-  return differences
+  const warning = notes.find((note) => note.startsWith(`${entity}: `))
+  if (error !== undefined && warning === undefined)
+    found.push({ text: `its script printed: ${error}`, note: rewritten })
+  return found.map((one) => ({ machine: machine.name, ...one }))
+}
+
+/** Returns whether a note is about the line, file or service from which a fact comes. A replaced image explains nothing. */
+function explains(note: string, name: string, key: string, origin: string): boolean {
+  const entity = entityOf(name)
+  const has = (...parts: string[]): boolean => parts.some((part) => note.includes(part))
+  if (has('an image of VIOLIN replaces', ' is renamed to ')) return false
+  if (key.startsWith('file ')) return has(`${origin} of ${entity} `, `/${name}${origin}:0: `)
+  if (has(`/${origin}: `, `commands of ${entity} are not imported`, 'too large to run as written'))
+    return true
+  if (has(`FRR configuration of ${entity} `)) return /^(?:process|address|neighbour) /.test(key)
+  if (!note.startsWith(`${entity}: `)) return false
+  if (key.startsWith('process ') && has(`${key.slice('process '.length)} did not start`)) return true
+  return has(
+    ` ${origin}: `,
+    ' more warnings',
+    ...['ended early', 'still runs'].map((how) => `${origin.replace(/:\d+$/, '')} ${how}`)
+  )
 }
 
 /** Returns the interfaces, addresses and routes that occur in none of the machine's commands and files. */

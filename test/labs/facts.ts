@@ -7,6 +7,8 @@ export interface Fact {
   readonly value: string
   /** The line that states it, such as `pc1.startup:3`, or the path of a file in the machine. */
   readonly origin: string
+  /** The other machine that it depends on. */
+  readonly peer?: string
 }
 
 export interface Machine {

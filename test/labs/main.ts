@@ -10,7 +10,7 @@ import { dirname, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { meshOf } from '../e2e/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
-import { causesOf } from './causes.ts'
+import { causesOf, missingPrograms } from './causes.ts'
 import { type LabResult, runLab } from './run.ts'
 import { isWrong, summaryOf } from './summary.ts'
 
@@ -19,7 +19,7 @@ const { values, positionals } = parseArgs({
   options: {
     only: { type: 'string', default: '' },
     jobs: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '90' },
+    seconds: { type: 'string', default: '120' },
     out: { type: 'string', default: '.scratch/labs.json' }
   }
 })
@@ -79,6 +79,8 @@ for (const [what, count] of Object.entries(summaryOf(results)))
   console.log(
     `${what.padEnd(44)}${String(count).padStart(5)}${`${Math.round((100 * count) / results.length)} %`.padStart(7)}`
   )
+const programs = new Set(results.flatMap(({ notes }) => missingPrograms(notes)))
+console.log(`missing programs: ${[...programs].toSorted().join(' ') || 'none'}`)
 const sum = (key: 'machines' | 'facts'): number => results.reduce((total, result) => total + result[key], 0)
 console.log(
   `${sum('facts')} facts of ${sum('machines')} machines in ${(performance.now() / 60_000).toFixed(1)} minutes: ${values.out}`

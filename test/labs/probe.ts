@@ -14,14 +14,20 @@ export function addNeighbours(machines: readonly Machine[]): void {
       const isPlain = machine.facts.get(`state ${nic}`)?.value === 'up' && !machine.facts.has(`master ${nic}`)
       const bits = address.split('.').reduce((sum, byte) => sum * 256 + Number(byte), 0)
       const subnet = `${network} ${Math.floor(bits / 2 ** (32 - Number(length)))}/${length}`
-      return network !== undefined && isPlain ? [{ machine, nic, address, subnet, origin }] : []
+      const usesArp = !machine.facts.has('sysctl net.ipv4.conf.all.arp_ignore')
+      return network !== undefined && isPlain && usesArp ? [{ machine, nic, address, subnet, origin }] : []
     })
   )
   for (const { machine, nic, address, subnet, origin } of ends) {
     const peer = ends.find(
       (end) => end.subnet === subnet && end.machine !== machine && end.address !== address
     )
-    if (peer !== undefined) machine.facts.set(`neighbour ${nic} ${peer.address}`, { value: present, origin })
+    if (peer !== undefined)
+      machine.facts.set(`neighbour ${nic} ${peer.address}`, {
+        value: present,
+        origin,
+        peer: peer.machine.name
+      })
   }
 }
 

@@ -10,7 +10,7 @@ import { SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import type { LabHost } from '#lab/host.ts'
 import { compare, type Difference, entityOf } from './compare.ts'
 import type { Machine } from './facts.ts'
-import { addNeighbours, probeScript, readProbe } from './probe.ts'
+import { addNeighbours, type Observed, probeScript, readProbe } from './probe.ts'
 import { readLab } from './read.ts'
 
 export interface LabResult {
@@ -38,7 +38,7 @@ const deleteTimeoutMs = 60_000
 const probeTimeoutMs = 20_000
 const logLines = 30
 
-/** `path`: the lab.conf or *.clab.yml. `machines`: what to expect. */
+/** `path`: the lab.conf or *.clab.yml. `machines`: what to expect, instead of what its files say. */
 export async function runLab(run: Run, path: string, machines?: readonly Machine[]): Promise<LabResult> {
   const began = performance.now()
   const notes: string[] = []
@@ -49,13 +49,15 @@ export async function runLab(run: Run, path: string, machines?: readonly Machine
     expected = machines ?? readLab(path)
     addNeighbours(expected)
     await start(run, path, notes)
+    const observations = new Map<Machine, Observed>()
     for (const machine of expected) {
       const observed = readProbe(await probe(run, machine))
-      differences.push(...compare(machine, observed, notes))
+      observations.set(machine, observed)
       const log = observed.get('log') ?? []
       if (log.some((line) => line.startsWith('violin: ')))
         logs[machine.name] = log.filter((line) => !line.startsWith('violin: ')).slice(0, logLines)
     }
+    differences.push(...compare(observations, notes))
   } catch (error: unknown) {
     failure = reasonOf(error)
   }
@@ -87,7 +89,9 @@ async function start({ host, name, timeoutMs }: Run, path: string, notes: string
       notes: { file: string; line: number; text: string }[]
     }
     notes.push(...imported.notes.map((note) => `${note.file}:${note.line}: ${note.text}`))
-    for (const line of (await violin('apply', file, '--name', name)).trim().split('\n')) {
+    for (const line of (await violin('apply', path, '--name', name, '--driver', 'netns', ...root))
+      .trim()
+      .split('\n')) {
       const row = JSON.parse(line) as Progress
       // Every lab gets the warning about this driver.
       if (row.kind === 'warning' && !row.text.includes('share the kernel of their hosts'))

@@ -23,8 +23,8 @@ export function summaryOf(results: readonly LabResult[]): Record<string, number>
     'did not run': results.filter(({ failure }) => failure !== null).length,
     'differ without a note': results.filter((result) => result.failure === null && isWrong(result)).length,
     'no note beyond their image': only(...imageCauses),
-    '  also none about its programs and files': only('image'),
-    'no note beyond their image and names': only(...imageCauses, 'names'),
+    '  and none about a missing program': only('image'),
+    'also notes under "Same behaviour"': only(...imageCauses, 'names', 'unused files'),
     ...Object.fromEntries(
       [...byCause]
         .toSorted(([, a], [, b]) => b.length - a.length)

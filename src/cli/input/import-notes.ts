@@ -1,8 +1,13 @@
 /** Prints notes about the parts of a lab that were not imported completely. */
+import { basename } from 'node:path'
+import type { Progress } from '#api/results.ts'
 import { printable } from '#core/base/printable.ts'
-import type { Notes } from '#topology/import/foreign.ts'
+import type { Notes, Place } from '#topology/import/foreign.ts'
 import { changesBehaviour } from '#topology/import/note-kinds.ts'
 import { reportLine } from '#terminal/print.ts'
+
+/** Places of the `exec` lines of each entity. */
+export type ExecPlaces = ReadonlyMap<string, readonly Place[]>
 
 /** Maximum length of a printed note, characters. */
 const maxLine = 500
@@ -17,4 +22,17 @@ export function reportNotes({ groups }: Notes): void {
       reportLine(printable(`  ${kind} (${count}): ${place}: ${first.text}`, maxLine))
     }
   }
+}
+
+/** Replaces the number of an `exec` line in warnings by its place in the lab's file. */
+export async function* withExecPlaces(
+  rows: AsyncIterable<Progress>,
+  places: ExecPlaces
+): AsyncGenerator<Progress> {
+  const locate = (whole: string, entity: string, number: string): string => {
+    const place = places.get(entity)?.[Number(number) - 1]
+    return place === undefined ? whole : `${entity}: ${basename(place.file)}:${place.line}:`
+  }
+  for await (const row of rows)
+    yield row.kind === 'warning' ? { ...row, text: row.text.replace(/^([\w-]+): exec:(\d+):/, locate) } : row
 }

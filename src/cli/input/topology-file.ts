@@ -25,7 +25,7 @@ import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { openSource } from '#topology/include.ts'
 import type { ReadTopology } from '#topology/scenario/scenario.ts'
 import { declaredVariables } from '#topology/variables.ts'
-import { reportNotes } from './import-notes.ts'
+import { type ExecPlaces, reportNotes } from './import-notes.ts'
 import { findImages, type GetImages } from './lab-images.ts'
 import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
 import { listLocal, maxReadBytes, readFileAt, readLocal } from '../base/user-file.ts'
@@ -58,6 +58,8 @@ interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver'> {
   readonly getImages?: GetImages
   /** The folder whose files a lab can use; absent: its own. */
   readonly labRoot?: string | undefined
+  /** Gets the places of a lab's `exec` lines. */
+  readonly onLab?: (places: ExecPlaces) => void
   /** Replaces the name in the file. */
   readonly name?: string | undefined
 }
@@ -69,7 +71,7 @@ interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver'> {
 export async function readTopology(
   file: string | undefined,
   service?: Pick<Service, 'images'>,
-  { pullImage, getImages, labRoot, name, ...settings }: ReadOptions = {}
+  { pullImage, getImages, labRoot, onLab, name, ...settings }: ReadOptions = {}
 ): Promise<Topology> {
   const opened =
     file === '-' ? openInput(await readInput()) : openTopology(file ?? findTopologyFile('.'), labRoot)
@@ -86,7 +88,8 @@ export async function readTopology(
     missingImages,
     ...(settings.driver === undefined ? {} : { driver: settings.driver })
   }
-  const converted = convertLab(opened, options)
+  const { execPlaces, ...converted } = convertLab(opened, options)
+  onLab?.(execPlaces)
   reportNotes(opened.notes)
   const topology = {
     ...(await parse(converted)),
@@ -102,7 +105,7 @@ export async function readTopology(
 function formerTopology({ lab, source }: OpenedLab, options: WriteOptions): Topology | null {
   try {
     const opened = { lab: withFormerFiles(lab.readFormer?.() ?? lab), source, notes: new Notes() }
-    const { text, ...files } = convertLab(opened, { ...options, isFormer: true })
+    const { text, execPlaces: _, ...files } = convertLab(opened, { ...options, isFormer: true })
     return parseTopology(text, files)
   } catch (error: unknown) {
     if (error instanceof ViolinError) return null
@@ -173,9 +176,17 @@ function importLab(source: string, labRoot: string | undefined): OpenedLab {
   return { lab: readSource(source, notes, labRoot), source, notes, folder: labFolderOf(source) }
 }
 
-function convertLab({ lab, source, notes }: OpenedLab, options: WriteOptions): TopologyText {
-  const { yaml, files } = writeTopology(lab, notes, options)
-  return { text: yaml, file: `${source} as a topology`, ...readerOf(files, 'not a file of the lab') }
+function convertLab(
+  { lab, source, notes }: OpenedLab,
+  options: WriteOptions
+): TopologyText & { readonly execPlaces: ExecPlaces } {
+  const { yaml, files, execPlaces } = writeTopology(lab, notes, options)
+  return {
+    text: yaml,
+    file: `${source} as a topology`,
+    execPlaces,
+    ...readerOf(files, 'not a file of the lab')
+  }
 }
 
 /** Reads each file once, because a topology is parsed again after its images are known. */

@@ -7,6 +7,7 @@ import type { Topology } from '#core/spec/spec.ts'
 import { report } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { formatPlan, showProgress } from '../base/progress.ts'
+import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { findImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { pullImage } from '../input/pull-container.ts'
 import { readTopology } from '../input/topology-file.ts'
@@ -67,7 +68,9 @@ export const apply: Command<Context> = buildCommand<Flags, [file?: string], Cont
     positional: fileArgument
   },
   async func({ wait, timeout, pull, update, yes = false, json = false, name, labRoot, ...settings }, file) {
+    let execPlaces: ExecPlaces = new Map()
     const topology = await readTopology(file, this.service, {
+      onLab: (places) => void (execPlaces = places),
       name,
       labRoot,
       ...topologySettings(settings),
@@ -78,7 +81,7 @@ export const apply: Command<Context> = buildCommand<Flags, [file?: string], Cont
     const request = { topology, ...(update === true ? { update } : {}) }
     if (!yes) await confirmOtherLab(this, request)
     await confirmLosses(this, request, yes)
-    const applying = this.service.apply({ ...request, wait, timeoutMs: timeout })
+    const applying = withExecPlaces(this.service.apply({ ...request, wait, timeoutMs: timeout }), execPlaces)
     await showProgress(withKernelWarning(applying, topology), json, `applying ${topology.name}`)
   }
 })

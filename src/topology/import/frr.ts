@@ -77,7 +77,10 @@ export function findFrr(node: ForeignNode, notes: Notes, isFormer: boolean): Fou
     const text = joinFiles(
       [...sources, ...(list === undefined ? [] : [emptyConfig(list)])].map((file) => file.data)
     )
-    const data = Buffer.from(folder === '/etc/frr' ? text : withQuaggaDefaults(text), 'latin1')
+    const data = Buffer.from(
+      folder === '/etc/frr' ? text : withQuaggaDefaults(isFormer ? text : withFrrDebugging(text)),
+      'latin1'
+    )
     return {
       conf: { path: frrPath, mode: 0o644, data, place: first.place },
       ...addressesIn(sources, node),
@@ -146,4 +149,11 @@ const quaggaBgp = ['no bgp ebgp-requires-policy', 'no bgp network import-check']
 
 function withQuaggaDefaults(text: string): string {
   return text.replaceAll(/^\s*router bgp \d.*$/gm, (line) => [line, ...quaggaBgp].join('\n '))
+}
+
+/** Replaces Quagga's `debug bgp` topics by those under which FRR logs the same messages. */
+function withFrrDebugging(text: string): string {
+  return text
+    .replaceAll(/^debug bgp(?: events| fsm)?[ \t]*$/gm, 'debug bgp neighbor-events')
+    .replaceAll(/^debug bgp filters[ \t]*$/gm, 'debug bgp updates')
 }

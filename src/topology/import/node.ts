@@ -79,9 +79,10 @@ export function readNode(
     }
   })
   const networks = new Set(nics.map(({ network }) => network).filter((network) => network !== portNetwork))
-  const files = foreign.files.map((file) => ({ ...file, data: contentAt(file.path, file.data) }))
+  const writable = driver === 'netns' && isFormer !== true ? withoutPrograms(foreign, notes) : foreign.files
+  const files = writable.map((file) => ({ ...file, data: contentAt(file.path, file.data) }))
   // The topology gets the originals, so that `plan` lists the files that it converts.
-  const originals = new Map(files.map((file, index) => [file, foreign.files[index]]))
+  const originals = new Map(files.map((file, index) => [file, writable[index]]))
   // The programs of its own image read all files.
   const { conf, addresses, ipv6, rest } = findFrr(
     { ...foreign, files },
@@ -102,6 +103,17 @@ export function readNode(
     frr: image === null ? conf : null,
     files: (image === null ? rest : files.map(withoutComments)).map((file) => originals.get(file) ?? file)
   }
+}
+
+/** Returns the files of a node outside the folders of programs, which are read-only in a `netns` machine. */
+function withoutPrograms({ name, files }: ForeignNode, notes: Notes): ForeignFile[] {
+  return files.filter(({ path, place }) => {
+    const folder = /^(?:\/usr)?\/s?bin(?=\/)/.exec(path)?.[0]
+    const why = `${folder} is read-only; put the file in /usr/local/bin, or use --driver uml`
+    if (folder !== undefined)
+      notes.add(place, 'files', `${path.slice(0, 300)} of ${name} is not imported: ${why}`)
+    return folder === undefined
+  })
 }
 
 /** Returns the reference of the image that a node keeps; null: an image of VIOLIN replaces it. */

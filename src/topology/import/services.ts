@@ -30,6 +30,21 @@ export function needsRouterImage(line: string): boolean {
   return usesProgram.test(line) || isBashScript(line)
 }
 
+/** Syntax of bash, options of iproute2, and programs that busybox lacks or has elsewhere. */
+const beyondBusybox =
+  /^[^#]*(?:<<<|\bsource\s|\bbrctl\s|\btc\s+(?:qdisc|class|filter)\s|\bip\s+l\w*\s.*\b(?:group|type \w+) +\S|\/sbin\/(?:ifconfig|route|arp|ip)\s|\bip6?tables-(?:legacy|nft)\s)/
+
+/** Returns whether a node's commands, or the shell scripts that they name, need more than busybox. */
+export function exceedsBusybox({ foreign, files }: Node): boolean {
+  const lines = foreign.commands.map(({ text }) => text)
+  const all = lines.join('\n')
+  const called = files
+    .filter(({ path }) => path.endsWith('.sh') && all.includes(path))
+    .flatMap(({ data }) => new TextDecoder().decode(data).split('\n'))
+  const isBeyond = (line: string): boolean => beyondBusybox.test(line.slice(0, 300))
+  return lines.some(isBeyond) || called.some((line) => isBeyond(line) || needsRouterImage(line.slice(0, 300)))
+}
+
 /** Returns whether a script has a bash shebang. */
 export function isBashScript(script: string): boolean {
   return bashShebang.test(script)

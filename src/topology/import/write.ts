@@ -9,19 +9,20 @@ import { specLimits } from '#core/spec/limits.ts'
 import { formatYaml } from '../output/format.ts'
 import { maxEntities } from '../schema.ts'
 import { chooseBudget, type RecordBudget, tooLarge } from './budget.ts'
-import { type ForeignLab, type LabTool, Notes } from './foreign.ts'
+import { type ForeignLab, type LabTool, Notes, type Place } from './foreign.ts'
 import { chooseGateway } from './former/gateways.ts'
 import { formerScript } from './former/script.ts'
 import { AddressPool } from './address-pool.ts'
 import { OutputFiles } from './output-files.ts'
+import { labFunctions } from './startup/lab-functions.ts'
 import { NameAllocator } from './name-allocator.ts'
 import { type Node, type NodeOptions, readNode } from './node.ts'
 import { addressesOf, ipv4Of, ipv6Of, type Networks, networksOf, statedNetworks } from './numbering.ts'
 import { jetwaysOf, noteOutsideLinks, portNetwork } from './real-network.ts'
-import { labFunctions, labScript, usesIpv6 } from './script.ts'
-import { isBashScript, needsRouterImage, startCommandOf } from './services.ts'
+import { execPlaces, labScript, usesIpv6 } from './script.ts'
+import { exceedsBusybox, isBashScript, needsRouterImage, startCommandOf } from './services.ts'
 import { noteMissingPrograms } from './stand-in.ts'
-import { startOrderOf } from './start-order.ts'
+import { startOrderOf } from './startup/start-order.ts'
 import {
   type Address,
   type Address6,
@@ -57,6 +58,8 @@ interface Draft {
 export interface WrittenTopology {
   readonly name: string
   readonly yaml: string
+  /** Places of the `exec` lines of each entity. A script has none, because an edit above them would restart its machine. */
+  readonly execPlaces: ReadonlyMap<string, readonly Place[]>
   /** Files by their paths relative to the topology file. */
   readonly files: ReadonlyMap<string, { readonly data: Uint8Array; readonly mode: number }>
 }
@@ -140,7 +143,8 @@ function writeDraft(
     ...(hasRouters ? { routers } : {}),
     ...jetwaysOf(nodes, lanNames, naming, notes)
   })
-  return { name, yaml, files: files.all }
+  const places = new Map(nodes.map((node) => [node.name, execPlaces(node)]))
+  return { name, yaml, execPlaces: places, files: files.all }
 }
 
 /** Groups the nodes by their optional fields: a packed record repeats all files of an entity that lacks a field of the one before. */
@@ -309,7 +313,7 @@ function replacementImage(
     hasBashScript ||
     (tool === null
       ? script.some(needsRouterImage)
-      : commandsNeedRouterImage(node, options.driver !== 'netns'))
+      : exceedsBusybox(node) || commandsNeedRouterImage(node, options.driver !== 'netns'))
   return needsPrograms ? { image: 'router' } : {}
 }
 

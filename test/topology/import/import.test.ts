@@ -366,9 +366,58 @@ iface eth1 inet static
     assert.deepEqual(file.routers['pc1']?.assigns, ['eth0=11.0.0.10/25', 'eth0=2001:db8::10/64'])
     assert.match(
       scripts['lab.files/pc1/startup.sh'] ?? '',
-      /networking'\) ip link set dev eth0 address ce:4e:ec:a4:b3:25\n/
+      /networking'\) s=0\nip link set dev eth0 address ce:4e:ec:a4:b3:25\n/
     )
     assert.deepEqual(file.routers['pc2']?.assigns, ['eth1=12.0.0.1/24'])
+  })
+
+  it('chooses the image `router` for scripts that busybox cannot run', () => {
+    const scripts = {
+      group: 'ip link set group default up',
+      options: 'ip link add br0 type bridge stp_state 1',
+      bash: 'cat <<< text',
+      called: '/root/queues.sh',
+      path: '/usr/sbin/route add default gw 10.0.0.1',
+      plain: '# source brctl\nip link set eth0 up'
+    }
+    const lab = {
+      'lab.conf': Object.keys(scripts)
+        .map((name) => `${name}[0]=A\n`)
+        .join(''),
+      ...Object.fromEntries(Object.entries(scripts).map(([name, text]) => [`${name}.startup`, text])),
+      'called/root/queues.sh': 'tc qdisc add dev eth0 root htb\n'
+    }
+    const { topology } = imported((all) => readKathara(folderOf(lab), 'lab', all))
+    assert.deepEqual(
+      topology.entities.filter(({ image }) => image !== 'router').map(({ name }) => name),
+      ['plain']
+    )
+  })
+
+  it('translates the debug topics of Quagga, but not for machines of release 0.2.0', () => {
+    const lab = { 'lab.conf': 'r[0]=A\n', 'r/etc/quagga/bgpd.conf': 'debug bgp fsm\ndebug bgp keepalives\n' }
+    const read = (all: Notes): ForeignLab => readKathara(folderOf(lab), 'lab', all)
+    assert.equal(
+      imported(read).scripts['lab.files/r/frr.conf'],
+      'debug bgp neighbor-events\ndebug bgp keepalives\n'
+    )
+    assert.equal(formerly(read).scripts['lab.files/r/frr.conf'], lab['r/etc/quagga/bgpd.conf'])
+  })
+
+  it('lists files that Kathará ignores too as the same behaviour', () => {
+    const notes = new Notes()
+    readKathara(
+      folderOf({ 'lab.conf': 'a[0]=A\n', 'images/a.png': '', 'b.startup': '', 'a.shutdown': '' }),
+      'lab',
+      notes
+    )
+    assert.deepEqual(
+      notes.groups.map(({ kind, count }) => [kind, count]),
+      [
+        ['files', 1],
+        ['unused files', 2]
+      ]
+    )
   })
 
   it('keeps the BGP defaults of Quagga or FRR', () => {
@@ -553,7 +602,7 @@ topology:
 
   /** Returns the commands of a script, without the one that adds the names of containers to /etc/hosts. */
   const commandsOf = (script = ''): string =>
-    script.replace(/^[^]*?^hosts=.* clab-(?:frr01|x)-.*\n/m, '').replace(/true\n$/, '')
+    script.replace(/^[^]*?^hosts=.* clab-(?:frr01|x)-.*\n/m, '').replace(/^_n=0\n|true\n$/gm, '')
 
   it('inherits settings from the group, the kind and the defaults', () => {
     assert.deepEqual(file.routers['router1']?.env, { SITE: 'north' })

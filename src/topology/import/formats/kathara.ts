@@ -268,13 +268,14 @@ function filesOf(
     if (ending === 'startup' || ending === 'shutdown')
       notes.add(
         place,
-        'files',
+        devices.has(base) || base === 'shared' ? 'files' : 'unused files',
         devices.has(base) || base === 'shared'
           ? 'is not imported: entities have no shutdown script'
           : `is not imported: lab.conf has no device ${base}`
       )
     else if (path === depName) continue
-    else if (rest.length > 0) notes.add(place, 'files', `is not imported: lab.conf has no device ${top}`)
+    else if (rest.length > 0)
+      notes.add(place, 'unused files', `is not imported: lab.conf has no device ${top}`)
   }
   return files
 }

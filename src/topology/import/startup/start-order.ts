@@ -1,7 +1,7 @@
 /** Converts the start order of a lab to `after:`. */
 import { startGroups } from '#core/layout/start-order.ts'
-import type { Notes } from './foreign.ts'
-import type { Node } from './node.ts'
+import type { Notes } from '../foreign.ts'
+import type { Node } from '../node.ts'
 
 /** Returns the `after:` of each entity that waits for others. */
 export function startOrderOf(

@@ -1,0 +1,86 @@
+/** The file that the script of each node of a lab reads first: the kernel settings of its tool, and shell functions. */
+import type { LabTool } from '../foreign.ts'
+
+/** Time for which a machine waits for the scripts of a Kathará lab, seconds. Kathará itself does not wait. */
+export const maxScriptSeconds = 60
+
+const folder = '/run/violin'
+export const toolsFolder: string = `${folder}/bin`
+
+const forwardIpv6 = 'echo 1 >ipv6/conf/all/forwarding'
+/**
+ * Kathará enables IPv4 forwarding in every device. containerlab does not set it for Linux nodes: their namespaces inherit
+ * it from the host, where Docker enables it. Redirects are the default of Linux, which vRouters change.
+ */
+const commonSettings = 'echo 1 >ipv4/ip_forward; for c in ipv4/conf/*; do echo 1 >$c/send_redirects; done'
+const kernelSettings: Readonly<Record<LabTool, readonly string[]>> = {
+  kathara: [
+    'echo 0 >ipv4/icmp_ratelimit; for c in ipv4/conf/*; do echo 0 >$c/rp_filter; done',
+    `${forwardIpv6}; echo 0 >ipv6/icmp/ratelimit`
+  ],
+  containerlab: [],
+  topotest: [forwardIpv6],
+  gns3: [],
+  // Only the service IPForward enables it.
+  core: ['echo 0 >ipv4/ip_forward']
+}
+
+/** Runs one program without a shell, and reports its failure. Programs after `_n=0` are counted as `exec` lines. */
+const runProgram = `run() {
+  _n=\${_n:+$((_n+1))}
+  (exec "$@") </dev/null || printf '\\nviolin: %sa command ended with status %s: %s\\n' "\${_n:+exec:$_n: }" $? "$*"
+}`
+
+/**
+ * Stores the script on standard input. Its first line sets the trap, which collects failures in a file, because the script
+ * can redirect its output.
+ */
+const addScript = String.raw`script() {
+  _f=${folder}/$1 _w=${folder}/warnings _all="$_all $1"
+  { echo "$_tools _w() { [ \$2 = 1 ] || echo \"violin: $1:\$((\$2-1)): a command ended with status \$1: \$(sed -n \$2p $_f)\" >>$_w; }; command trap '_w \$? \$LINENO' ERR && set -E || echo 'violin: $1: failed commands are not reported without bash' >>$_w"; cat; echo; echo exit 0; } >$_f
+}`
+
+/**
+ * Runs the stored scripts in their order, each in a shell of its own, bash if possible. Their output goes to a file, as in
+ * Kathará: a pipe would end their background programs once it is closed.
+ */
+const runScripts = `scripts() {
+  _l=/var/log/startup.log _t=\${VIOLIN_SCRIPT_SECONDS:-${maxScriptSeconds}}; mkdir -p /var/log; rm -f $_w.late; : >$_w; : >$_l; : >$_w.now
+  sleep $_t & _p=$!
+  { for _s in $_all; do echo $_s >$_w.now; $(command -v bash || echo sh) ${folder}/$_s || echo "violin: $_s ended early with status $?" >>$_w; done; : >$_w.now; [ -e $_w.late ] || kill $_p; } </dev/null >>$_l 2>&1 &
+  wait $_p 2>/dev/null; : >$_w.late; cat $_l; echo
+  ! read _s <$_w.now || echo "violin: $_s still runs after $_t s; its output is in $_l"
+  cat $_w
+}`
+
+/**
+ * Installs the script on standard input as a program. Scripts call it through a function, because the shell of busybox
+ * prefers its own programs to those in PATH.
+ */
+const installTool = String.raw`tool() {
+  mkdir -p ${toolsFolder} /etc/init.d
+  case $1 in /*) _f=$1;; *) _f=${toolsFolder}/$1; _tools="$_tools $1() { $_f \"\$@\"; };"; esac
+  { echo '#!/bin/sh'; cat; } >$_f; chmod +x $_f
+}`
+
+/** The `ifconfig` of busybox accepts no prefix length, so this one passes it a netmask, unless the command has one. */
+const ifconfig = [
+  'all="$*"; for w; do shift; case $w in',
+  '*.*/*) m=$((-1 << (32 - ${w#*/}))); set -- "$@" ${w%/*}',
+  'case $all in *netmask*) ;; *) set -- "$@" netmask $((m>>24&255)).$((m>>16&255)).$((m>>8&255)).$((m&255)); esac;;',
+  '*) set -- "$@" "$w"',
+  'esac; done; exec busybox ifconfig "$@"'
+]
+
+export function labFunctions(tool: LabTool): string {
+  const settings = `(cd /proc/sys/net; ${[commonSettings, ...kernelSettings[tool]].join('; ')}) 2>/dev/null`
+  const withPrefixes = ['ifconfig_tool() {', ...hereDocument('tool ifconfig', ifconfig), '}']
+  return [settings, runProgram, addScript, runScripts, installTool, ...withPrefixes, ''].join('\n')
+}
+
+export function hereDocument(command: string, lines: readonly string[]): string[] {
+  const taken = new Set(lines)
+  let end = 'END'
+  while (taken.has(end)) end += '_'
+  return [`${command} <<'${end}'`, ...lines, end]
+}

@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { causesOf } from './causes.ts'
+import { readScript } from './commands.ts'
+import { compare } from './compare.ts'
+import { addInterface, newMachine } from './facts.ts'
+import { readProbe } from './probe.ts'
+
+const state = `@@ hostname
+pc
+@@ link
+2: eth0: <BROADCAST,UP,LOWER_UP> mtu 1400 qdisc noop link/ether 02:00:00:00:00:01 brd ff:ff:ff:ff:ff:ff
+@@ address
+2: eth0    inet 10.0.0.1/24 scope global eth0
+@@ route
+default via 10.0.0.9 dev eth0
+@@ log
+`
+
+/** Returns the differences without a note. */
+function unnoted(output: string, notes: readonly string[] = []): string[] {
+  const machine = newMachine('pc')
+  addInterface(machine, 'eth0', 'A', 'lab.conf:1')
+  const script =
+    'ifconfig eth0 10.0.0.1 netmask 255.255.255.0\nroute add default gw 10.0.0.9\nip l set eth0 mtu 1400'
+  readScript(machine, script, (line) => `pc.startup:${line}`)
+  const differences = compare(new Map([[machine, readProbe(output)]]), notes)
+  return differences.flatMap(({ text, note }) => (note === null ? [text] : []))
+}
+
+test('a machine that matches its files has no difference', () => {
+  assert.deepEqual(unnoted(state), [])
+})
+
+test('each wrong, missing or added part of a machine is a difference', () => {
+  for (const [from, to, found] of [
+    ['10.0.0.1/24', '10.0.0.1/8', /^address eth0 10.0.0.1\/24 is missing \(pc.startup:1\)/],
+    [',UP,', ',', /^state eth0 is down/],
+    ['mtu 1400', 'mtu 1500', /^mtu eth0 is 1500 instead of 1400/],
+    ['via 10.0.0.9', 'via 10.0.0.8', /^route default is 10.0.0.8/],
+    [
+      '@@ route',
+      '2: eth0 inet 10.5.0.1/24 scope global\n@@ route',
+      /^address eth0 10.5.0.1\/24, which the lab/
+    ],
+    ['@@ address', '3: eth1: <UP>\n@@ address', /^interface eth1, which the lab/],
+    ['@@ log', '10.7.0.0/16 via 10.0.0.7\n@@ log', /^route 10.7.0.0\/16 via 10.0.0.7, which the lab/],
+    ['@@ log', '@@ log\nsh: tc: not found', /^its script printed/]
+  ] as const)
+    assert.match(unnoted(state.replace(from, to)).join('\n'), found)
+})
+
+test('only a note about the same machine and line explains a difference', () => {
+  const count = (note: string): number => unnoted(state.replace('mtu 1400', 'mtu 1500'), [note]).length
+  assert.equal(count('pc: pc.startup:3: a command ended with status 1'), 0)
+  assert.equal(count('pc: pc.startup:2: a command ended with status 1'), 1)
+  assert.equal(count('r1: pc.startup:3: a command ended with status 1'), 1)
+  assert.equal(count('lab/pc.startup:3: an image of VIOLIN replaces kathara/base'), 1)
+})
+
+test('a failed command counts as the image only if its program is missing', () => {
+  const notes = [
+    'a: a:1: a command ended with status 127: nginx',
+    'a: a:2: a command ended with status 2: ip r a x'
+  ]
+  assert.deepEqual([...causesOf({ notes }).values()], ['program of the image', 'failed command'])
+})
