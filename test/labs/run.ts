@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { addAbortSignal } from 'node:stream'
+import { addAbortSignal, Readable } from 'node:stream'
 import { connectApi } from '#api/client.ts'
 import type { Progress } from '#api/results.ts'
 import { reasonOf } from '#core/base/errors.ts'
@@ -63,7 +63,7 @@ export async function runLab(run: Run, path: string, machines?: readonly Machine
   }
   const service = connectApi(run.host.api)
   if ((await service.list({})).some(({ name }) => name === run.name))
-    await Array.fromAsync(service.delete({ name: run.name, timeoutMs: deleteTimeoutMs }))
+    await Readable.from(service.delete({ name: run.name, timeoutMs: deleteTimeoutMs })).toArray()
   const facts = failure === null ? expected.reduce((sum, machine) => sum + machine.facts.size, 0) : 0
   const seconds = Math.round((performance.now() - began) / 1_000)
   return { lab: path, seconds, machines: expected.length, facts, failure, notes, differences, logs }

@@ -13,7 +13,7 @@ export function summaryOf(results: readonly LabResult[]): Record<string, number>
     .filter((result) => !isWrong(result))
     .map((result) => new Set(causesOf(result).values()))
   const only = (...allowed: readonly Cause[]): number =>
-    causes.filter((own) => own.isSubsetOf(new Set(allowed))).length
+    causes.filter((own) => [...own].every((cause) => allowed.includes(cause))).length
   const byCause = Map.groupBy(
     causes.flatMap((own) => [...own]),
     (cause) => cause

@@ -1,8 +1,11 @@
 /** The file that the script of each node of a lab reads first: the kernel settings of its tool, and shell functions. */
 import type { LabTool } from '../foreign.ts'
 
-/** Time for which a machine waits for the scripts of a Kathará lab, seconds. Kathará itself does not wait. */
-export const maxScriptSeconds = 60
+/**
+ * Time for which a machine waits for the scripts of a Kathará lab, seconds. Kathará itself does not wait. A host boots few
+ * machines at once, so the waits of a lab add up.
+ */
+export const maxScriptSeconds = 20
 
 const folder = '/run/violin'
 export const toolsFolder: string = `${folder}/bin`
