@@ -2,10 +2,10 @@
 import type { LabTool } from '../foreign.ts'
 
 /**
- * Time for which a machine waits for the scripts of a Kathará lab, seconds. Kathará itself does not wait. A host boots few
+ * Time for which a machine waits for the scripts of a Kathará lab. Kathará itself does not wait. A host boots few
  * machines at once, so the waits of a lab add up.
  */
-export const maxScriptSeconds = 20
+const maxScriptMs = 20_000
 
 const folder = '/run/violin'
 export const toolsFolder: string = `${folder}/bin`
@@ -48,7 +48,7 @@ const addScript = String.raw`script() {
  * Kathará: a pipe would end their background programs once it is closed.
  */
 const runScripts = `scripts() {
-  _l=/var/log/startup.log _t=\${VIOLIN_SCRIPT_SECONDS:-${maxScriptSeconds}}; mkdir -p /var/log; rm -f $_w.late; : >$_w; : >$_l; : >$_w.now
+  _l=/var/log/startup.log _t=\${VIOLIN_SCRIPT_SECONDS:-${maxScriptMs / 1_000}}; mkdir -p /var/log; rm -f $_w.late; : >$_w; : >$_l; : >$_w.now
   sleep $_t & _p=$!
   { for _s in $_all; do echo $_s >$_w.now; $(command -v bash || echo sh) ${folder}/$_s || echo "violin: $_s ended early with status $?" >>$_w; done; : >$_w.now; [ -e $_w.late ] || kill $_p; } </dev/null >>$_l 2>&1 &
   wait $_p 2>/dev/null; : >$_w.late; cat $_l; echo
