@@ -90,7 +90,7 @@ export class Reconciler {
       running: (violin) => this.violins.get(violin)
     })
     records.onChange(() => this.reconcile())
-    this.violins.watch((violin) => this.#publisher.publishSoon(this.violins.get(violin)?.entities.size))
+    this.violins.watch(() => this.#publisher.publishSoon())
     doors.onChange((violin) => this.violins.changed(violin))
   }
 

@@ -52,7 +52,10 @@ export class RunStatePublisher {
   }
 
   /** Publishes soon: the state changed, or its record may expire. */
-  publishSoon(entities = 0): void {
+  publishSoon(): void {
+    const { records, running } = this.#parts
+    let entities = 0
+    for (const violin of records.view.violins.keys()) entities += running(violin)?.entities.size ?? 0
     this.#schedule(Math.max(normalDelayMs, entities * delayPerEntityMs))
   }
 

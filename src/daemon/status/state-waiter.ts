@@ -17,6 +17,8 @@ import { hostsOf, type Violins } from './violins.ts'
 
 /** Time for the hosts of a running VIOLIN to reach its vSwitches. A relayed trunk needs some seconds. */
 const uplinkTimeoutMs = 10_000
+/** Causes of a delay that a report names. */
+const maxNamed = 4
 
 export interface WaitingParts {
   readonly violins: Violins
@@ -54,10 +56,12 @@ export class StateWaiter {
       const now = this.#parts.records.view.violins.get(violin.id) ?? violin
       if (now.hash !== violin.hash && continuesStart(now, original)) violin = withoutUnavailable(now, away)
       let running = 0
+      let isStarting = false
       for (const { name, waitsFor = [] } of expected) {
         const entity = findByName(violin.spec?.entities ?? [], name) as SpecEntity
         const { state, reason, bootMs, host, again, warnings } = entityState(violin, entity, statuses)
         if (state === 'running') running++
+        isStarting ||= state === 'booting'
         // Hosts answer in any order, which need not be the order of the starts.
         const isNext = waitsFor.every((one) => reported.has(one) || findByName(expected, one) === undefined)
         if (state === 'running' && isNext && !reported.has(entity.name)) {
@@ -88,7 +92,7 @@ export class StateWaiter {
         yield* notStarted(violin)
         throw refusalError(nameOf(host as HostId), entity, reason, violin)
       }
-      const warnings = await this.#waitForUplinks(violin, statuses, deadline)
+      const warnings = isStarting ? null : await this.#waitForUplinks(violin, statuses, deadline)
       if (warnings !== null) return yield* warnings.map((text) => ({ kind: 'warning', text }) as const)
       missing = describeMissing(violin, 'running', statuses, nameOf)
       yield { kind: 'waiting', text: `${running} of ${expected.length} are running; ${missing}` }
@@ -267,14 +271,17 @@ function describeMissing(
 ): string {
   const missing =
     state === 'gone' ? deletionBlockers(violin, statuses, nameOf) : startBlockers(violin, statuses)
-  return missing.slice(0, 4).join('; ')
+  return missing.slice(0, maxNamed).join('; ')
 }
 
 function startBlockers(violin: ViolinView, statuses: StatusMap): string[] {
-  const notRunning = (violin.spec === null ? [] : expectedEntities(violin.spec)).flatMap((entity) => {
+  const notRunning: string[] = []
+  for (const entity of violin.spec === null ? [] : expectedEntities(violin.spec)) {
     const { state, reason } = entityState(violin, entity, statuses)
-    return state === 'running' ? [] : [`${entity.name} is ${state}${reason === '' ? '' : ` (${reason})`}`]
-  })
+    if (state !== 'running')
+      notRunning.push(`${entity.name} is ${state}${reason === '' ? '' : ` (${reason})`}`)
+    if (notRunning.length === maxNamed) return notRunning
+  }
   const unswitched = (violin.spec?.lans ?? []).flatMap((lan) =>
     lan.hosts.length > 0 && switchOf(lan.name, statuses).active === null ? [`${lan.name} has no vSwitch`] : []
   )
