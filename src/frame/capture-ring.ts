@@ -11,7 +11,7 @@
 import type { Timestamp, CaptureDirection } from './pcapng.ts'
 
 /** Maximum number of vNICs in one capture, including removed ones: as many as a worker has ports. */
-export const maxInterfaces = 1024
+export const maxInterfaces = 32_768
 /** Bytes for records, a power of two. The ring stores the frames of 13 ms at 1 Gbit/s, or of 1.3 s at 10 Mbit/s. */
 const recordsBytes = 2 ** 21
 
@@ -44,13 +44,18 @@ class Ring {
 }
 
 export class CaptureWriter extends Ring {
+  readonly #indexes = new Map<number, number>()
+
   /** Returns the interface index of a MAC. Adds a new MAC to the table; returns -1 if the table is full. */
   interfaceIndex(high: number, low: number): number {
     const count = this.words[word.interfaces] as number
-    for (let index = 0; index < count; index++) {
+    // The table may also have entries of a worker that this one has replaced.
+    for (let index = this.#indexes.size; index < count; index++) {
       const at = this.entryWord(index)
-      if (this.words[at] === high && this.words[at + 1] === low) return index
+      this.#indexes.set((this.words[at] as number) * 2 ** 32 + (this.words[at + 1] as number), index)
     }
+    const known = this.#indexes.get(high * 2 ** 32 + low)
+    if (known !== undefined) return known
     if (count === maxInterfaces) return -1
     const at = this.entryWord(count)
     this.words[at] = high

@@ -17,6 +17,7 @@ import {
   statisticsBlock,
   captureDirection
 } from '#frame/pcapng.ts'
+import { maxHostNics } from '#core/spec/limits.ts'
 import { readPcapng } from './pcapng-reader.ts'
 
 const u32 = fc.nat(0xffffffff)
@@ -155,6 +156,7 @@ test('notifies a reader once per rearm', () => {
 })
 
 test('a returning vNIC keeps its interface, and the table has a limit', () => {
+  assert.ok(maxInterfaces >= maxHostNics)
   const writer = new CaptureWriter(captureMemory())
   for (let low = 0; low < maxInterfaces; low++) assert.equal(writer.interfaceIndex(0x0200, low), low)
   assert.equal(writer.interfaceIndex(0x0200, 5), 5)
