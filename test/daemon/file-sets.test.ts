@@ -96,6 +96,11 @@ test('the files of a plan are removed after some time, and those of a VIOLIN sta
   assert.deepEqual(setsOn(owner), [`${[...fileSetsOf(spec)].join()}/root/.topology`])
 })
 
+test('`plan` refuses more configurations for one host than its slice could receive', async () => {
+  const sizes = Array.from({ length: 5 }, () => 3.5 * 2 ** 20)
+  await assert.rejects(restarted(configured('heavy', sizes)), /machines on two exceed the limit of 16 MiB/)
+})
+
 test('a recovery file restores the same file sets', async () => {
   const spec = await apply(configured('saved', [50_000, 70_000]))
   const { fileSets, withoutFiles } = await readFileSets(owner.dir, [spec])

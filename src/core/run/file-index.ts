@@ -9,10 +9,11 @@ import {
   readName,
   readText
 } from '../base/cbor.ts'
+import type { HostId } from '../base/ids.ts'
 import { hex, unhex } from '../base/derive.ts'
 import { servicePaths } from '../routing/config-paths.ts'
 import { specLimits } from '../spec/limits.ts'
-import type { EntityFile, SharedFolder, StoredContent } from '../spec/spec.ts'
+import type { EntityFile, SharedFolder, StoredContent, SpecEntity } from '../spec/spec.ts'
 import {
   maxFileCount,
   maxFilesBytes,
@@ -26,6 +27,8 @@ import {
 
 /** Limit of the contents that a daemon loads for all entities of a VIOLIN, bytes. */
 export const maxLoadedBytes: number = 128 * 1024 * 1024
+/** The same for the entities of one host. Its slice gets them in one message, also after it has taken over others. */
+export const maxHostLoadedBytes: number = 16 * 1024 * 1024
 /** Limit of an encoded index, bytes: a path and a hash for each file. */
 export const maxIndexBytes: number = 64 * 1024 * 1024
 
@@ -37,6 +40,17 @@ export function loadedFiles<T extends EntityFile>(files: readonly T[]): readonly
   const bytes = files.reduce((sum, file) => sum + sizeOfFile(file), 0)
   const isSmall = files.length <= specLimits.files && bytes <= smallFileBytes
   return isSmall ? files : files.filter(({ path }) => servicePaths.includes(path))
+}
+
+/** Returns a host whose entities exceed {@link maxHostLoadedBytes}; null: there is none. */
+export function hostAboveLoadedBytes(
+  entities: readonly Pick<SpecEntity, 'hosts' | 'files' | 'run'>[]
+): HostId | null {
+  for (const [host, own] of Map.groupBy(entities, ({ hosts }) => hosts[0])) {
+    const sizes = own.flatMap(({ files, run }) => [run.length, ...files.map(({ data }) => data.length)])
+    if (host !== undefined && sizes.reduce((sum, size) => sum + size, 0) > maxHostLoadedBytes) return host
+  }
+  return null
 }
 
 export interface StoredFile extends EntityFile {

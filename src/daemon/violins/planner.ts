@@ -16,6 +16,8 @@ import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import { withFileSets } from '#core/spec/stored-files.ts'
 import type { Plan } from '#api/results.ts'
 import { checkFile } from '#slice/machines/uml/archive.ts'
+import { hostAboveLoadedBytes, maxHostLoadedBytes } from '#core/run/file-index.ts'
+import { ViolinError } from '#core/base/errors.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { Host } from '../peers/host.ts'
@@ -133,6 +135,7 @@ export class Planner {
     const first = place(hosts)
     const readers = readersOf(first.spec, hosts, this.#parts.records.view.members, existing?.sharing != null)
     const { placement, spec, loaded, changes } = readers.hosts === null ? first : place(readers.hosts)
+    this.#assertLoadable(loaded)
     await this.#parts.doors.assertPortsFree(existing?.id ?? null, spec)
     const away = new Map<string, string>()
     for (const [name, one] of placement.entities) if (one.away) away.set(name, one.why)
@@ -144,6 +147,16 @@ export class Planner {
       ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf))
     ]
     return { existing, spec, loaded, changes, quality, skipped: readers.skipped, notes, warnings, away }
+  }
+
+  #assertLoadable({ entities }: Spec): void {
+    const host = hostAboveLoadedBytes(entities)
+    if (host === null) return
+    throw new ViolinError(
+      'too-large',
+      `the scripts and configurations of the machines on ${this.#parts.peers.nameOf(host)} exceed the limit of ${maxHostLoadedBytes / 2 ** 20} MiB`,
+      'use more hosts, or put what the machines have in common into an image'
+    )
   }
 
   #sharingNotes(violin: ViolinView | null): string[] {
