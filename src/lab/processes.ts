@@ -15,7 +15,7 @@ export function argumentsOf(pid: number): string[] {
   return (readProc(pid, 'cmdline') ?? '').split('\0').slice(0, -1)
 }
 
-/** Selects the processes that are in a network namespace or have a folder mounted. */
+/** Selects the processes that are in a network namespace or in a jail with a folder mounted. */
 export interface ProcessScope {
   /** Path of their network namespace. */
   readonly namespacePath: string
@@ -30,11 +30,7 @@ export function processesIn({ namespacePath, mounted }: ProcessScope): ProcessId
   for (const name of readdirSync('/proc')) {
     const pid = Number(name)
     if (!Number.isInteger(pid) || pid === process.pid) continue
-    if (
-      !(inode !== undefined && namespaceOf(pid) === inode) &&
-      !(readProc(pid, 'mountinfo') ?? '').includes(mounted)
-    )
-      continue
+    if (!(inode !== undefined && namespaceOf(pid) === inode) && !isJailOf(pid, mounted)) continue
     const id = findProcess(pid)
     if (id !== null) matching.push(id)
   }
@@ -49,6 +45,22 @@ export async function killAllIn(scope: ProcessScope): Promise<void> {
       throw new Error(`processes ${remaining.map(({ pid }) => pid).join(', ')} do not exit`)
     for (const id of remaining) kill(id, 'SIGKILL')
     await waitForExit(remaining, end - performance.now())
+  }
+}
+
+/**
+ * Returns whether a process runs in a jail that has a part of a folder mounted. A mount that the user has made there is
+ * visible to all processes of the computer, so a mount alone proves nothing.
+ */
+function isJailOf(pid: number, folder: string): boolean {
+  // The fourth field is the source of a mount inside its file system (proc_pid_mountinfo(5)).
+  const mounts = (readProc(pid, 'mountinfo') ?? '').split('\n')
+  if (!mounts.some((line) => line.includes(folder) && line.split(' ')[3]?.includes(folder))) return false
+  try {
+    const [own, other] = [statSync('/'), statSync(`/proc/${pid}/root`)]
+    return own.dev !== other.dev || own.ino !== other.ino
+  } catch (error: unknown) {
+    return nullIfEnded(error) ?? false
   }
 }
 
