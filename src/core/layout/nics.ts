@@ -96,7 +96,7 @@ function changeNics(
 }
 
 /**
- * Returns the spec with changed entities. Images and stopped entities stay as they are; all routes are computed again.
+ * Returns the spec with changed entities. Images, files and stopped entities stay as they are; all routes are computed again.
  */
 function resolveAgain(spec: Spec, entities: readonly TopologyEntity[], placement: Placement): Spec {
   const images = new Map<string, ImageHash>()
@@ -111,6 +111,7 @@ function resolveAgain(spec: Spec, entities: readonly TopologyEntity[], placement
         ...entity,
         // Two entities of one spec can have different images of the same name.
         image: formerEntity?.image ?? entity.image,
+        ...(formerEntity?.fileSets === undefined ? {} : { fileSets: formerEntity.fileSets }),
         ...(formerEntity?.stopped === undefined ? {} : { stopped: formerEntity.stopped }),
         ...(formerEntity?.waitsFor === undefined ? {} : { waitsFor: formerEntity.waitsFor })
       }
