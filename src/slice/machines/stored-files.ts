@@ -11,6 +11,12 @@ export const contentsMount: string = `${mounts}/contents`
 /** Paths in one command. Each command takes 10 ms in a virtual machine. */
 const pathsPerCommand = 200
 
+/**
+ * Files count as changed from the second of the start mark on, which follows (daemon/files/pack-script.ts). Times of files
+ * can lag a tick behind the clock.
+ */
+const untilNextSecond = 'copied=$(date +%s); while [ $(date +%s) = $copied ]; do sleep 0.1; done; sleep 0.02'
+
 /** A folder of the slice that a machine has at a path during its start. */
 export interface HostFolder {
   readonly source: string
@@ -54,7 +60,8 @@ export function storedFilesScript(entity: SpecEntity): string {
     ),
     ...(hasStoredFiles(entity) ? [`umount ${contentsMount}`] : []),
     ...shared.map(({ path }, index) => `mount -o move ${mounts}/${index} ${quote(path)}`),
-    `rmdir ${mounts}/* ${mounts}`
+    `rmdir ${mounts}/* ${mounts}`,
+    ...(files.length > 0 ? [untilNextSecond] : [])
   ]
   return `${lines.join('\n')}\n`
 }
