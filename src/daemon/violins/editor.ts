@@ -104,7 +104,7 @@ export class ViolinEditor {
     const opened = await this.#parts.images.topologyFiles.open(requested)
     const { topology } = opened
     const { planned, violin } = await this.#sign(opened, update)
-    await this.#labFolders.set(violin.id, topology.labFolder)
+    if (topology.labFolder !== undefined) await this.#labFolders.set(violin.id, topology.labFolder)
     yield { kind: 'plan', plan: this.#planner.format(topology, planned) }
     const unchanged =
       planned.existing?.spec != null && isDeepEqual(withoutWaiting(planned.existing.spec), planned.spec)
