@@ -33,6 +33,8 @@ export interface DeclaredFile {
   readonly path: string
   /** Its path on this machine, or its content. */
   readonly local: string
+  /** The path inside the entity of the folder that gave this file; absent: it is declared itself. */
+  readonly folder?: string
   /** The place of `local` in the topology. */
   readonly at: Path
 }
@@ -159,6 +161,7 @@ export class LocalFiles {
       if (below === null) return [{ path: this.#checkPath(target, at), local, at }]
       return below
         .map((name) => ({
+          folder: target,
           path: `${withoutSlash(target)}/${name}`,
           local: `${withoutSlash(local)}/${name}`,
           at

@@ -1,7 +1,7 @@
 /** Files of a topology that are too large for its record, and shared folders, on two hosts with both drivers. */
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
-import { globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
@@ -92,6 +92,23 @@ test("machines on one host see each other's changes in a shared folder, and thos
   assert.equal(await inside(owner, 'net/far', 'cat', '/shared/deep/start'), 'from the topology')
 })
 
+test('a vNIC that is added and removed leaves all machines their files', async () => {
+  await inside(owner, 'net/ns', 'touch', '/work')
+  await owner.violin('nic', 'add', 'net/far', '--lan', 'lan1')
+  await owner.violin('nic', 'remove', 'net/far', 'eth1')
+  await inside(owner, 'net/ns', 'ls', '/work', '/data/large', '/shared/deep/start')
+  assert.deepEqual(await restarts(), [])
+})
+
+test('`save` reports new files in a folder, and `plan` the loss of a shared one', async () => {
+  await inside(owner, 'net/ns', 'sh', '-c', 'sleep 1; touch /var/www/new')
+  const { skipped } = (await owner.json('save', 'net', file)) as { skipped: string[] }
+  assert.deepEqual(skipped, ['/var/www/new of ns: new; fetch new files with `violin cp`'])
+  write('common/added', '')
+  assert.match((await restarts()).join('\n'), /^kept .*keeps its files, except those in \/shared$/m)
+  rmSync(join(folder, 'common/added'))
+})
+
 test('a changed file restarts only its machines, and replaces only the small file set', async () => {
   const before = fileSetsOn(other)
   await inside(owner, 'net/small', 'sh', '-c', 'echo second >/etc/note')
@@ -132,6 +149,9 @@ test('a host without room for new files keeps its machines, also across a restar
 })
 
 test('a standby host starts a machine with its files while the owner is off, and `delete` removes them', async () => {
+  const changed = `started=$(stat -c %Y /run/violin/started); [ $(stat -c %Z /data/large) -lt $started ]`
+  // Otherwise a move or a snapshot would carry these files, and later replace newer ones of the topology.
+  for (const entity of ['roaming', 'vm']) await inside(owner, `net/${entity}`, 'sh', '-c', changed)
   await owner.violin('migrate', 'net/roaming', '--to', 'p1')
   assert.equal(await hashIn(owner, 'roaming'), largeHash)
   await owner.killAll()
@@ -142,10 +162,13 @@ test('a standby host starts a machine with its files while the owner is off, and
   )
   await owner.startDaemon()
   assert.equal(await hashIn(owner, 'roaming'), largeHash)
+  // The owner also has the files of plans that were never applied.
+  const used = fileSetsOn(other).flatMap((set) => [set, set.replace(other.folder, owner.folder)])
+  assert.equal(used.filter((set) => existsSync(set)).length, 4)
   await remove(owner, 'net')
   await until(
     'the removal of the files',
-    () => Promise.resolve(lab.hosts.flatMap(fileSetsOn)),
+    () => Promise.resolve(used.filter((set) => existsSync(set))),
     ({ length }) => length === 0
   )
 })

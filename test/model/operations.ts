@@ -268,7 +268,8 @@ function migrate({ random, model, world, show, machine }: Context): Action {
 
 /** Changes the note of a machine. Repeats earlier changes, which a restart may have undone. */
 function save({ random, model, world, machine }: Context): Action {
-  machine.entry.files[notePath] = `note ${random.below(1_000)} ${'x'.repeat(random.pick([1, 6_000]))}\n`
+  machine.entry.files[notePath] =
+    `note ${random.below(1_000)} ${'x'.repeat(random.pick([1, 6_000, 45_000]))}\n`
   const changed = model.machines.filter(
     ({ isStopped, entry }) => !isStopped && entry.files[notePath] !== firstNote
   )

@@ -4,7 +4,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
-import { frrPath } from '#core/routing/config-paths.ts'
+import { frrPath, startedPath } from '#core/routing/config-paths.ts'
 import { contentAt } from '#core/spec/line-ends.ts'
 import { withFileContent, withFrrFile } from '#topology/output/edit.ts'
 import { maxFilesBytes, maxScriptBytes } from '#core/spec/stored-files.ts'
@@ -24,14 +24,26 @@ interface Saved {
   readonly skipped: readonly string[]
 }
 
-export const save: Command<Context> = buildCommand<JsonFlag, [name: string, folder?: string], Context>({
+export const save: Command<Context> = buildCommand<
+  JsonFlag & { readonly force?: boolean },
+  [name: string, folder?: string],
+  Context
+>({
   docs: {
     brief: 'Write changes inside entities back to the topology',
     fullDescription:
       'Writes files that changed inside running entities back to the files of the topology, so that the next `apply` begins with them: `files:`, `firewall:`, and the running configuration of FRR. For a router without `frr:`, saves the configuration that `write` in vtysh stored.'
   },
   parameters: {
-    flags: jsonFlag,
+    flags: {
+      ...jsonFlag,
+      force: {
+        kind: 'boolean',
+        optional: true,
+        withNegated: false,
+        brief: 'Use a topology with another name, as after `apply --name`'
+      }
+    },
     positional: {
       kind: 'tuple',
       parameters: [
@@ -45,18 +57,18 @@ export const save: Command<Context> = buildCommand<JsonFlag, [name: string, fold
       ]
     }
   },
-  async func({ json }, name, place = '.') {
+  async func({ json, force }, name, place = '.') {
     const file =
       statSync(place, { throwIfNoEntry: false })?.isFile() === true
         ? place
         : findTopologyFile(place, `violin save ${name}`)
     const { topology, paths } = readTopologyPaths(file)
     const { entities, name: running } = await this.service.show({ name })
-    if (topology.name !== running)
+    if (topology.name !== running && force !== true)
       throw new ViolinError(
         'refused',
         `${file} describes ${topology.name}, not ${running}`,
-        'choose its folder'
+        'choose its folder, or add --force if you applied this file with --name'
       )
     const isRunning = (entity: string): boolean =>
       entities.some((one) => one.name === entity && one.state === 'running')
@@ -72,6 +84,11 @@ export const save: Command<Context> = buildCommand<JsonFlag, [name: string, fold
             : `${one} is not running`
         ),
         ...own.skipped,
+        ...(await describeNewFiles(
+          this.service,
+          running,
+          paths.filter(({ entity }) => isRunning(entity))
+        )),
         ...generated.skipped
       ]
     }
@@ -81,6 +98,33 @@ export const save: Command<Context> = buildCommand<JsonFlag, [name: string, fold
     if (saved.files.length === 0) printLine(`${running}: nothing changed`)
   }
 })
+
+/** The files of the image are older than the start, which a machine with `keep:` may not mark. */
+const listFiles = `find "$1" -xdev -type f $([ ! -e ${startedPath} ] || echo -newer ${startedPath})`
+
+/** Returns a line for each folder of `files:` to which a machine has added files. */
+async function describeNewFiles(
+  service: Service,
+  violin: string,
+  paths: readonly TopologyPath[]
+): Promise<string[]> {
+  const lines: string[] = []
+  for (const [entity, own] of Map.groupBy(paths, (one) => one.entity)) {
+    const known = new Set(own.map(({ path }) => path))
+    for (const folder of new Set(own.flatMap((one) => one.folder ?? []))) {
+      const argv = ['sh', '-c', listFiles, 'sh', folder]
+      const output = await readOutput(service, { violin, entity, argv, maxBytes: maxScriptBytes })
+      const added = Buffer.from(output ?? [])
+        .toString()
+        .split('\n')
+        .filter((path) => path !== '' && !known.has(path))
+      if (added.length === 0) continue
+      const more = added.length > 1 ? ` and ${added.length - 1} more` : ''
+      lines.push(`${added[0]}${more} of ${entity}: new; fetch new files with \`violin cp\``)
+    }
+  }
+  return lines
+}
 
 /** Writes the files whose content changed in the entities. A file that several entities share must have changed in all. */
 async function saveFiles(

@@ -32,3 +32,6 @@ export const livePaths: readonly string[] = [
   dhcpOptionsPath,
   resolvPath
 ]
+
+/** Marker file: newer files count as changed since the start of the machine. */
+export const startedPath = '/run/violin/started'

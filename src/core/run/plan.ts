@@ -82,9 +82,17 @@ export function planChanges(
 /** Adds what a change does to kept files. */
 function withKeptFiles(change: Change, before: SpecEntity, after?: SpecEntity): Change {
   if (before.keptSince === undefined || (change.kind !== 'restart' && change.kind !== 'remove')) return change
-  return after?.keptSince === before.keptSince
+  if (after?.keptSince !== before.keptSince)
+    return { ...change, why: `${change.why}; its kept files are deleted`, keptFiles: 'deleted' }
+  const reset = (before.shared ?? []).filter(
+    (folder) => !after.shared?.some((one) => isDeepEqual(one, folder))
+  )
+  return reset.length === 0
     ? { ...change, why: `${change.why}; keeps its files`, keptFiles: 'kept' }
-    : { ...change, why: `${change.why}; its kept files are deleted`, keptFiles: 'deleted' }
+    : {
+        ...change,
+        why: `${change.why}; keeps its files, except those in ${reset.map(({ path }) => path).join(', ')}`
+      }
 }
 
 /** Returns the entities that get a new machine. */

@@ -7,7 +7,7 @@ import { closeSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { firewallPath } from '#core/routing/config-paths.ts'
+import { firewallPath, startedPath } from '#core/routing/config-paths.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
 import { limitsPrograms } from '#core/spec/memory.ts'
@@ -40,9 +40,6 @@ import { programScript, programStopMs } from '../program-script.ts'
 const stepTimeoutMs = 20_000
 /** Time for the start script, and for the entity's own `run` script. */
 const runTimeoutMs = 300_000
-
-/** Marker file: newer files count as changed when the machine moves (src/daemon/files/moved-files.ts). */
-const startedPath = '/run/violin/started'
 
 /** Output of the entity's own `run` script, as in `uml` entities. */
 const runLogPath = '/var/log/run.log'

@@ -107,6 +107,14 @@ function filesOf({ node_id: id, name }: Gns3Node, context: ProjectContext): Fore
         Array.from(textOf(file).matchAll(/^\d?[1357]\d\d:\d+:\d+:(.*)$/gm), ([, path]) => path)
       )
   )
+  for (const file of all.filter(({ path }) => path.endsWith(`/${modesName}`)))
+    for (const [, mode, path] of textOf(file).matchAll(/^(\d?\d\d0):\d+:\d+:(.*)$/gm))
+      if (all.some((one) => one.path === path))
+        notes.add(
+          file.place,
+          'files',
+          `${path} of ${name} is readable for all users, instead of mode ${mode}`
+        )
   return all
     .filter((file) => !file.path.endsWith(`/${modesName}`))
     .filter((file) => file.path !== '/etc/network/interfaces' || /^[ \t]*[^#\s]/m.test(textOf(file)))
