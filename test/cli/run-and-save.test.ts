@@ -78,6 +78,8 @@ hosts:
   assert.equal(await readFile(join(folder, 'motd'), 'utf8'), 'after\n')
   assert.equal(await readFile(file, 'utf8'), topologyWith('two'))
   refused(await bench.violin(['save', 'net', folder]), 1, /describes kept, not net; choose its folder/)
+  assert.equal((await bench.violin(['apply', file, '--name', 'copy'])).status, 0)
+  assert.equal((await bench.violin(['save', 'copy', folder, '--force'])).stdout, 'copy: nothing changed\n')
   await writeFile(join(folder, 'other.violin.yaml'), '')
   refused(await bench.violin(['save', 'kept', folder]), 2, /specify the topology file: violin save kept FILE/)
 })

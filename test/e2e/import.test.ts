@@ -189,6 +189,9 @@ test('a lab replaces one of the same name from another folder only on request', 
   const machines = async (name: string): Promise<string[]> =>
     (await show(home, name)).entities.map((one) => one.name)
   await apply(first)
+  // An edit, as in the dashboard, names no folder.
+  const edited = 'name: lab\ndriver: netns\nlans: { a: {} }\nhosts: { one: { lan: a } }\n'
+  assert.equal((await home.runViolin(['apply', '-'], { input: edited })).status, 0)
   const refused = await home.runViolin(['apply', second, '--driver', 'netns', '--pull', 'never'])
   assert.equal(refused.status, 1)
   assert.match(refused.stderr, /lab is the lab of \S+week1\/lab; run both with --name NAME/)

@@ -8,6 +8,7 @@ import { setTimeout } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { bytes, join, node, timeoutSignal, text } from './nodes.ts'
 import type { Duplex } from 'node:stream'
+import { maxAnswerBytes } from '#mesh/bounds.ts'
 
 const code = (expected: string) => (error: unknown) => error instanceof ViolinError && error.code === expected
 const digest = (data: Uint8Array): string => createHash('sha256').update(data).digest('hex')
@@ -109,7 +110,7 @@ test("reports an unknown protocol as refused and a time-out as timeout, and keep
 test('rejects requests and answers above their limits', async () => {
   await using a = await node('a')
   await using b = await node('b')
-  b.mesh.serve('small', { maxRequestBytes: 10 }, async () => new Uint8Array(3 * 1024 * 1024))
+  b.mesh.serve('small', { maxRequestBytes: 10 }, async () => new Uint8Array(maxAnswerBytes + 1024))
   await join(a, b)
   await assert.rejects(
     a.mesh.request(b.id, 'small', new Uint8Array(100_000), timeoutSignal()),
