@@ -4,6 +4,7 @@ import type { DaemonParts } from './connect-parts.ts'
 import { keepMembership } from './membership/create.ts'
 import { followFormerName } from './membership/duplicate-identity.ts'
 import { listenPort } from './local/identity.ts'
+import { syncAfterRestore } from './recovery/first-sync.ts'
 import { OwnRecord } from './peers/own-record.ts'
 import { watchOwnRevocation } from './membership/own-revocation.ts'
 import type { Port, PortMappings } from './nat/port-mappings.ts'
@@ -23,10 +24,11 @@ export async function startMaintenance(
   cleanup: AsyncDisposableStack
 ): Promise<void> {
   const { host, records, peers, loads, violins, images, changes, moves, settings, eventLog, log } = parts
-  // This comes first, because the former record can arrive with the first synchronisation.
-  cleanup.defer(followFormerName(host, records, log))
   const ownRecord = cleanup.adopt(new OwnRecord(parts), (one) => one.close())
   const publish = (): Promise<boolean> => ownRecord.publish()
+  // This comes first, because the former record can arrive with the first synchronisation.
+  cleanup.defer(followFormerName(host, records, log, publish))
+  await syncAfterRestore(parts)
   await publish()
   const checkMembership = await keepMembership(
     parts,

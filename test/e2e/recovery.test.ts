@@ -171,4 +171,9 @@ test('a restored host has the name that it got after its backup', async () => {
   const hostFile = (): Promise<string> =>
     Promise.resolve(readFileSync(join(h1.folder, 'identity', 'host.json'), 'utf8'))
   await until('the stored name', hostFile, (text) => text.includes('"five"'))
+  await until(
+    'its own record',
+    () => names(h1),
+    (all) => all.includes('five')
+  )
 })

@@ -93,7 +93,12 @@ export function watchDuplicateIdentity({
  * Gives a restored host the name that it got after its backup, because its private networks use that name. Runs until
  * the returned function is called.
  */
-export function followFormerName(host: Host, records: Records, log: Log): () => void {
+export function followFormerName(
+  host: Host,
+  records: Records,
+  log: Log,
+  publish: () => Promise<unknown>
+): () => void {
   const { name: storedName, host: key } = host.identity
   const startedAt = records.now
   return records.onChange((changed) => {
@@ -103,6 +108,7 @@ export function followFormerName(host: Host, records: Records, log: Log): () => 
     if (own.body.name === storedName || host.identity.name !== storedName) return
     host
       .rename(own.body.name)
+      .then(publish)
       .catch((error: unknown) => log.warn('former name not stored', { reason: errorData(error).message }))
   })
 }

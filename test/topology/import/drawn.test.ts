@@ -69,9 +69,16 @@ test('GNS3: access VLANs are separate vLANs, a hub floods, and a switch with a t
 
 test('GNS3: a private file that loses its mode is a note', () => {
   const network = 'project-files/docker/gw/etc/network'
-  const files = { ...gns3, [`${network}/key`]: 'secret\n', [`${network}/.gns3_perms`]: '600:0:0:/etc/network/key\n' }
+  const files = {
+    ...gns3,
+    [`${network}/key`]: 'secret\n',
+    [`${network}/.gns3_perms`]: '600:0:0:/etc/network/key\n'
+  }
   const { notes } = imported((found) => readGns3(project, 'p.gns3', folderOf(files), '.', found))
-  assert.ok(notes.includes('/etc/network/key of GW is readable for all users, instead of mode 600'), notes.join('\n'))
+  assert.ok(
+    notes.includes('/etc/network/key of GW is readable for all users, instead of mode 600'),
+    notes.join('\n')
+  )
 })
 
 test('GNS3: a container keeps its image, command, variables and persisted files', () => {

@@ -1,0 +1,29 @@
+/** Fetches the last record of a restored host. One that it signed first could have the same version, and hide that one. */
+import { setTimeout } from 'node:timers/promises'
+import type { Store } from '#store/contract.ts'
+import type { Host } from '../peers/host.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import { restoredMark } from './restore.ts'
+
+/** The daemon starts without the record after this time. */
+const timeoutMs = 3_000
+const askedMembers = 8
+
+interface Parts {
+  readonly host: Host
+  readonly store: Store
+  readonly records: Records
+  readonly peers: Pick<Peers, 'connect'>
+}
+
+/** Synchronises a host that was just restored with the first member that answers. Never rejects. */
+export async function syncAfterRestore({ host, store, records, peers }: Parts): Promise<void> {
+  if (store.get(restoredMark.section, restoredMark.key) === null) return
+  const others = [...records.view.members.keys()].filter((member) => member !== host.identity.id)
+  const synced = others.slice(0, askedMembers).map(async (member) => {
+    await peers.connect(member)
+    await records.sync.run(member, [], AbortSignal.timeout(timeoutMs))
+  })
+  await Promise.race([Promise.any(synced).catch(() => undefined), setTimeout(timeoutMs)])
+}
