@@ -27,6 +27,11 @@ test('a large record is refused with a host of release 0.2.0, is shared and chan
   await h1.violin('init', '--name', 'h1')
   await h1.startDaemon()
   await joinMesh(h2, await lab.invite(1))
+  await until(
+    'the new member',
+    () => h1.violin('hosts'),
+    (text) => /\bh2\b/.test(text)
+  )
   const restart = async (host: LabHost, program: string): Promise<void> => {
     await host.stopDaemon()
     host.program = program
