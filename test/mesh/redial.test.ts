@@ -9,7 +9,11 @@ import { Redial, type RedialOptions } from '#mesh/connections/redial.ts'
 
 const refusal = new ViolinError('not-a-member', 'is none', 'join')
 
-function redialOver(dial: RedialOptions['dial'], closing: AbortController): Redial {
+function redialOver(
+  dial: RedialOptions['dial'],
+  closing: AbortController,
+  other: Partial<RedialOptions> = {}
+): Redial {
   return new Redial(
     {
       knownPeers: () => [],
@@ -20,7 +24,8 @@ function redialOver(dial: RedialOptions['dial'], closing: AbortController): Redi
       dial,
       connect: () => Promise.reject(refusal),
       log: () => {},
-      bounds: defaultBounds
+      bounds: defaultBounds,
+      ...other
     },
     closing.signal
   )
@@ -46,6 +51,25 @@ test('dials a peer that refuses only once, however often it announces itself', a
     redial.stop()
     closing.abort()
   }
+})
+
+test('dials each relayed peer once before it dials any again', (t) => {
+  t.mock.timers.enable({ apis: ['setInterval'] })
+  const peers = Array.from({ length: 10 }, (_, i) => ({ id: `p${i}` as HostId, addresses: [`/p${i}`] }))
+  const dialled: string[] = []
+  const redial = redialOver(
+    ([address]) => Promise.resolve(dialled.push(address as string)),
+    new AbortController(),
+    {
+      knownPeers: () => peers,
+      connections: () => Infinity,
+      connected: () => true,
+      relayed: () => true
+    }
+  )
+  t.mock.timers.tick(20 * defaultBounds.redialIntervalMs)
+  redial.stop()
+  assert.deepEqual([new Set(dialled.slice(0, 10)).size, new Set(dialled.slice(10)).size], [10, 10])
 })
 
 test('aborts a dial that is under way when it stops', async () => {

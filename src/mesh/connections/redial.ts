@@ -1,5 +1,5 @@
 /**
- * Dials peers automatically. At the start it dials known peers, then one random unconnected peer every 15 s until
+ * Dials peers automatically. At the start it dials known peers, then the unconnected ones in turn, one every 15 s, until
  * there are enough connections. It redials a lost peer repeatedly for two minutes. Peers discovered by mDNS are
  * dialled one at a time.
  */
@@ -60,13 +60,15 @@ export class Redial {
   readonly #lost = new Map<HostId, LostPeer>()
   /** Time at which each peer refused this host or was refused. The oldest entries are dropped. */
   readonly #refusedAt = new Map<HostId, number>()
+  /** Peers that were dialled in this round. Without rounds, chance would delay some peers for minutes. */
+  readonly #hadTurn = new Set<HostId>()
   readonly #stopped = new AbortController()
   #isDialling = false
 
   constructor(options: RedialOptions, closing: AbortSignal) {
     this.#options = options
     this.#signal = AbortSignal.any([closing, this.#stopped.signal])
-    this.#timer = setInterval(() => void this.#dialRandomMissing(), options.bounds.redialIntervalMs)
+    this.#timer = setInterval(() => void this.#dialNextMissing(), options.bounds.redialIntervalMs)
     void this.#dialInitially()
   }
 
@@ -143,12 +145,15 @@ export class Redial {
     await Promise.all(Array.from({ length: maxInitialDials }, next))
   }
 
-  async #dialRandomMissing(): Promise<void> {
+  async #dialNextMissing(): Promise<void> {
     const missing = this.#missing()
     // Even with enough connections, keep dialling relayed peers: a direct connection is better than a relayed one.
     const candidates = this.#hasEnough() ? missing.filter(({ id }) => this.#options.relayed(id)) : missing
-    const peer = shuffled(candidates)[0]
-    if (peer !== undefined) await this.#dial(peer)
+    if (candidates.every(({ id }) => this.#hadTurn.has(id))) this.#hadTurn.clear()
+    const peer = shuffled(candidates).find(({ id }) => !this.#hadTurn.has(id))
+    if (peer === undefined) return
+    this.#hadTurn.add(peer.id)
+    await this.#dial(peer)
   }
 
   async #dialDiscovered(): Promise<void> {
