@@ -6,9 +6,6 @@ import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import { isMachine } from '#core/spec/drivers.ts'
-import { fileSetsNeededOn } from '#core/run/image-access.ts'
-import { storedContentsOf } from '#core/spec/stored-files.ts'
-import type { ImageHash } from '#core/spec/image.ts'
 import {
   type LocalPart,
   type ReconcileStep,
@@ -16,13 +13,11 @@ import {
   type DesiredViolin,
   withoutHosts
 } from '#core/run/reconcile.ts'
-import type { ViolinView } from '#core/records/view.ts'
 import type { EntityStatus, SliceStatus } from '#slice/status.ts'
 import { isFirstRun } from '#core/run/claims.ts'
 import { Backoff } from '../local/backoff.ts'
 import type { Claims } from './claims.ts'
 import { SliceSpecs } from './slice-specs.ts'
-import type { WantedImage } from '../images/wanted-images.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import type { KeptId } from '../files/kept-store.ts'
 import type { MovedFiles } from '../files/moved-files.ts'
@@ -31,8 +26,9 @@ import type { Images } from '../images/images.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { Host } from '../peers/host.ts'
 import type { Records } from '../records/records.ts'
+import { Readiness } from './readiness.ts'
 import { RunStatePublisher } from './run-state-publisher.ts'
-import { describeSliceGap, olderSliceProblem } from '../slices/legacy-spec.ts'
+import { describeSliceGap } from '../slices/legacy-spec.ts'
 import type { SliceMessage } from '../slices/connection.ts'
 import { RunningViolins } from './running-violins.ts'
 import type { Slices } from '../slices/slices.ts'
@@ -61,8 +57,7 @@ export class Reconciler {
   readonly #busy = new Set<ViolinId>()
   /** Configurations that are on their way to a slice. */
   readonly #configuring = new Map<ViolinId, LocalPart>()
-  /** Adopted slices of older releases that keep running unchanged, because this host lacks the files of their machines. */
-  readonly #untouched = new Set<ViolinId>()
+  readonly #readiness: Readiness
   readonly #publisher: RunStatePublisher
   readonly #backoff = new Backoff<ViolinId>(() => this.reconcile())
   #retryTimer: NodeJS.Timeout | null = null
@@ -82,6 +77,7 @@ export class Reconciler {
     this.violins = new RunningViolins(records, claims, doors, eventLog, (violin, entity) =>
       movedFiles.warningOf(violin, entity)
     )
+    this.#readiness = new Readiness({ ...parts, violins: this.violins })
     this.#publisher = new RunStatePublisher({
       host,
       records,
@@ -100,7 +96,6 @@ export class Reconciler {
     // With a wrong clock, valid records can look expired and expired ones valid.
     if (this.#parts.records.clockIsWrong && !this.#leaving) return
     void this.#parts.keptFiles.prune()
-    this.#untouched.clear()
     const desired = [...this.#desired(), ...this.#awaitingRecord()]
     // Doors close at once, even while the slice is busy.
     for (const { violin, part } of desired) this.#closeUnusedDoors(violin, part)
@@ -115,7 +110,7 @@ export class Reconciler {
         .filter(([violin, part]) => part !== null || !this.#isRecordAwaited(violin))
     )
     for (const step of reconcile(desired, running))
-      if (!this.#untouched.has(step.violin)) this.#startStep(step)
+      if (!this.#readiness.staysUntouched(step.violin)) this.#startStep(step)
   }
 
   /** Returns the names of a VIOLIN's entities that run or will run here. */
@@ -271,15 +266,10 @@ export class Reconciler {
 
   #handleRunning(id: ViolinId, entity: EntityStatus): void {
     const violin = this.#parts.records.view.violins.get(id)
-    const machine = this.#configured(id, entity.name)
+    const machine = this.violins.configured(id, entity.name)
     // Otherwise the status is repeated when the slice is configured.
     if (violin !== undefined && machine !== undefined && isMachine(machine))
       this.#parts.movedFiles.started(violin, machine, entity)
-  }
-
-  /** Returns an entity as this daemon last sent it to its slice. */
-  #configured(violin: ViolinId, name: string): LocalPart['entities'][number] | undefined {
-    return findByName(this.violins.get(violin)?.part?.entities ?? [], name)
   }
 
   /** Handles the unexpected end of a slice. */
@@ -297,7 +287,7 @@ export class Reconciler {
   }
 
   #desired(): DesiredViolin[] {
-    if (this.#leaving) return []
+    if (this.#leaving) return this.#readiness.restrict([])
     const { claims, changed, retryInMs } = this.#parts.claims.decide()
     if (changed.length > 0) this.#publisher.publishNow()
     this.#scheduleRetry(retryInMs)
@@ -306,13 +296,7 @@ export class Reconciler {
       part: this.#specs.of(violin, claims.get(violin.id) ?? new Map<string, number>())
     }))
     for (const { violin, part } of desired) this.violins.removePending(violin.id, part)
-    const missing = this.#parts.images.setWanted(this.#wantedImages(desired))
-    return desired.map(({ violin, part }) => ({
-      violin: violin.id,
-      part:
-        part === null ? null : this.#readyToStart(violin, this.#withFiles(violin, part, missing), missing),
-      deleted: violin.spec === null
-    }))
+    return this.#readiness.restrict(desired)
   }
 
   #isRecordAwaited(violin: ViolinId): boolean {
@@ -341,97 +325,6 @@ export class Reconciler {
         }
       ]
     })
-  }
-
-  /** Returns the images of entities that do not run yet, and the file sets that this host needs now or after a failover. */
-  #wantedImages(
-    desired: readonly { readonly violin: ViolinView; readonly part: LocalPart | null }[]
-  ): Map<ImageHash, WantedImage> {
-    const images = new Map<ImageHash, WantedImage>()
-    const self = this.#parts.host.identity.id
-    for (const { violin, part } of desired) {
-      const hosts = [violin.ownerHost, ...violin.holders].filter((host) => host !== self)
-      for (const { name, image } of part?.entities ?? [])
-        if (image.hash !== null && !this.violins.isRunning(violin.id, name))
-          images.set(image.hash, { name: image.name, hosts })
-      const sets = fileSetsNeededOn(self, violin)
-      if (sets.size === 0 || this.#parts.claims.refusesOwnerOf(violin)) continue
-      for (const set of sets) {
-        images.set(set, { name: violin.name, hosts, isFileSet: true })
-        // Checks the owner's access now: the owner's hosts may be unreachable at a failover.
-        this.#parts.images.canUse(violin, set)
-      }
-    }
-    return images
-  }
-
-  /**
-   * Returns the configuration without entities whose files of the topology are missing. A machine that runs stays as it is, and
-   * the configuration then keeps its former version.
-   */
-  #withFiles(violin: ViolinView, part: LocalPart, missing: ReadonlyMap<ImageHash, string>): LocalPart {
-    const isOldSlice = this.#parts.slices.get(violin.id)?.supports('storedFiles') === false
-    const problemOf = (entity: LocalPart['entities'][number]): string | null => {
-      const { fileSets, shared } = entity
-      if (fileSets !== undefined)
-        return (
-          fileSets.flatMap((set) => missing.get(set) ?? [])[0] ??
-          this.#parts.images.topologyFiles.problemOf(violin, fileSets) ??
-          'reading its files'
-        )
-      return isOldSlice && (shared !== undefined || storedContentsOf(entity).length > 0)
-        ? olderSliceProblem(violin.name, 'large files and `shared:`')
-        : null
-    }
-    const staying = new Map<string, string>()
-    const entities = part.entities.flatMap((entity) => {
-      const problem = problemOf(entity)
-      if (problem === null) return [entity]
-      if (!this.violins.isRunning(violin.id, entity.name)) {
-        this.violins.setPending(violin.id, entity, problem)
-        return []
-      }
-      staying.set(entity.name, problem)
-      if (!isOldSlice) return [entity]
-      const configured = this.#configured(violin.id, entity.name)
-      if (configured === undefined) this.#untouched.add(violin.id)
-      return [{ ...(configured ?? entity), claim: entity.claim }]
-    })
-    const [reason] = staying.values()
-    this.violins.setDelay(violin.id, reason === undefined ? '' : `it runs as before: ${reason}`)
-    if (reason === undefined) return { ...part, entities }
-    const version = this.violins.get(violin.id)?.part?.version ?? 0
-    return {
-      ...part,
-      entities,
-      version,
-      hash: `${part.hash} without the files of ${[...staying.keys()].join()}`
-    }
-  }
-
-  /** Returns the configuration without entities whose image or files are missing, and sets their status to pending. */
-  #readyToStart(violin: ViolinView, part: LocalPart, missing: ReadonlyMap<ImageHash, string>): LocalPart {
-    const ready = part.entities.filter((entity) => {
-      const { name, image } = entity
-      const keptReason = this.#parts.keptFiles.waitsFor(violin, entity)
-      if (keptReason === null && this.violins.isRunning(violin.id, name)) return true
-      const imageReason = image.hash === null ? undefined : missing.get(image.hash)
-      const canUse = image.hash === null || this.#parts.images.canUse(violin, image.hash)
-      // The slice restarts a failed machine by itself, with the files that it has.
-      const hasFiles = this.#configured(violin.id, name) !== undefined
-      const reason =
-        keptReason ??
-        imageReason ??
-        (canUse
-          ? hasFiles
-            ? null
-            : this.#parts.movedFiles.waitsFor(violin, entity)
-          : `waiting until its owner's host proves that it has the image ${image.name}`)
-      if (reason === null) return true
-      this.violins.setPending(violin.id, entity, reason)
-      return false
-    })
-    return { ...part, entities: ready }
   }
 
   #scheduleRetry(inMs: number | null): void {

@@ -110,6 +110,11 @@ export class RunningViolins {
     })
   }
 
+  /** Returns an entity as this daemon last sent it to its slice. */
+  configured(violin: ViolinId, name: string): LocalPart['entities'][number] | undefined {
+    return findByName(this.get(violin)?.part?.entities ?? [], name)
+  }
+
   /** Returns whether an entity runs or boots. */
   isRunning(violin: ViolinId, entity: string): boolean {
     const state = this.#running.get(violin)?.entities.get(entity)?.state

@@ -1,0 +1,147 @@
+/** Requests the images and files that entities need, and keeps an entity from its slice until they are on this host. */
+import type { ViolinId } from '#core/base/ids.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { fileSetsNeededOn } from '#core/run/image-access.ts'
+import type { DesiredViolin, LocalPart } from '#core/run/reconcile.ts'
+import type { ImageHash } from '#core/spec/image.ts'
+import { storedContentsOf } from '#core/spec/stored-files.ts'
+import type { KeptFiles } from '../files/kept-files.ts'
+import type { MovedFiles } from '../files/moved-files.ts'
+import type { Images } from '../images/images.ts'
+import type { WantedImage } from '../images/wanted-images.ts'
+import type { Host } from '../peers/host.ts'
+import { olderSliceProblem } from '../slices/legacy-spec.ts'
+import type { Slices } from '../slices/slices.ts'
+import type { Claims } from './claims.ts'
+import type { RunningViolins } from './running-violins.ts'
+
+interface ReadinessParts {
+  readonly host: Host
+  readonly slices: Slices
+  readonly claims: Claims
+  readonly violins: RunningViolins
+  readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles'>
+  readonly movedFiles: MovedFiles
+  readonly keptFiles: KeptFiles
+}
+
+/** A VIOLIN, and its part on this host according to the record. */
+interface Assigned {
+  readonly violin: ViolinView
+  readonly part: LocalPart | null
+}
+
+export class Readiness {
+  readonly #parts: ReadinessParts
+  readonly #untouched = new Set<ViolinId>()
+
+  constructor(parts: ReadinessParts) {
+    this.#parts = parts
+  }
+
+  /** Returns the parts with only those entities that can run now. The others become pending, each with its reason. */
+  restrict(assigned: readonly Assigned[]): DesiredViolin[] {
+    this.#untouched.clear()
+    const missing = this.#parts.images.setWanted(this.#wantedImages(assigned))
+    return assigned.map(({ violin, part }) => ({
+      violin: violin.id,
+      part:
+        part === null ? null : this.#readyToStart(violin, this.#withFiles(violin, part, missing), missing),
+      deleted: violin.spec === null
+    }))
+  }
+
+  /** Returns whether an adopted slice of an older release keeps running unchanged, because files of its machines are missing. */
+  staysUntouched(violin: ViolinId): boolean {
+    return this.#untouched.has(violin)
+  }
+
+  /** Returns the images of entities that do not run yet, and the file sets that this host needs now or after a failover. */
+  #wantedImages(assigned: readonly Assigned[]): Map<ImageHash, WantedImage> {
+    const images = new Map<ImageHash, WantedImage>()
+    const self = this.#parts.host.identity.id
+    for (const { violin, part } of assigned) {
+      const hosts = [violin.ownerHost, ...violin.holders].filter((host) => host !== self)
+      for (const { name, image } of part?.entities ?? [])
+        if (image.hash !== null && !this.#parts.violins.isRunning(violin.id, name))
+          images.set(image.hash, { name: image.name, hosts })
+      const sets = fileSetsNeededOn(self, violin)
+      if (sets.size === 0 || this.#parts.claims.refusesOwnerOf(violin)) continue
+      for (const set of sets) {
+        images.set(set, { name: violin.name, hosts, isFileSet: true })
+        // Checks the owner's access now: the owner's hosts may be unreachable at a failover.
+        this.#parts.images.canUse(violin, set)
+      }
+    }
+    return images
+  }
+
+  /**
+   * Returns the configuration without entities whose files of the topology are missing. A machine that runs stays as it is, and
+   * the configuration then keeps its former version.
+   */
+  #withFiles(violin: ViolinView, part: LocalPart, missing: ReadonlyMap<ImageHash, string>): LocalPart {
+    const isOldSlice = this.#parts.slices.get(violin.id)?.supports('storedFiles') === false
+    const problemOf = (entity: LocalPart['entities'][number]): string | null => {
+      const { fileSets, shared } = entity
+      if (fileSets !== undefined)
+        return (
+          fileSets.flatMap((set) => missing.get(set) ?? [])[0] ??
+          this.#parts.images.topologyFiles.problemOf(violin, fileSets) ??
+          'reading its files'
+        )
+      return isOldSlice && (shared !== undefined || storedContentsOf(entity).length > 0)
+        ? olderSliceProblem(violin.name, 'large files and `shared:`')
+        : null
+    }
+    const staying = new Map<string, string>()
+    const entities = part.entities.flatMap((entity) => {
+      const problem = problemOf(entity)
+      if (problem === null) return [entity]
+      if (!this.#parts.violins.isRunning(violin.id, entity.name)) {
+        this.#parts.violins.setPending(violin.id, entity, problem)
+        return []
+      }
+      staying.set(entity.name, problem)
+      if (!isOldSlice) return [entity]
+      const configured = this.#parts.violins.configured(violin.id, entity.name)
+      if (configured === undefined) this.#untouched.add(violin.id)
+      return [{ ...(configured ?? entity), claim: entity.claim }]
+    })
+    const [reason] = staying.values()
+    this.#parts.violins.setDelay(violin.id, reason === undefined ? '' : `it runs as before: ${reason}`)
+    if (reason === undefined) return { ...part, entities }
+    const version = this.#parts.violins.get(violin.id)?.part?.version ?? 0
+    return {
+      ...part,
+      entities,
+      version,
+      hash: `${part.hash} without the files of ${[...staying.keys()].join()}`
+    }
+  }
+
+  /** Returns the configuration without entities whose image or files are missing, and sets their status to pending. */
+  #readyToStart(violin: ViolinView, part: LocalPart, missing: ReadonlyMap<ImageHash, string>): LocalPart {
+    const ready = part.entities.filter((entity) => {
+      const { name, image } = entity
+      const keptReason = this.#parts.keptFiles.waitsFor(violin, entity)
+      if (keptReason === null && this.#parts.violins.isRunning(violin.id, name)) return true
+      const imageReason = image.hash === null ? undefined : missing.get(image.hash)
+      const canUse = image.hash === null || this.#parts.images.canUse(violin, image.hash)
+      // The slice restarts a failed machine by itself, with the files that it has.
+      const hasFiles = this.#parts.violins.configured(violin.id, name) !== undefined
+      const reason =
+        keptReason ??
+        imageReason ??
+        (canUse
+          ? hasFiles
+            ? null
+            : this.#parts.movedFiles.waitsFor(violin, entity)
+          : `waiting until its owner's host proves that it has the image ${image.name}`)
+      if (reason === null) return true
+      this.#parts.violins.setPending(violin.id, entity, reason)
+      return false
+    })
+    return { ...part, entities: ready }
+  }
+}
