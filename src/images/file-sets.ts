@@ -133,6 +133,16 @@ export class FileSets {
     return index
   }
 
+  /** Returns whether each content of a file set has the hash that names it. Reads all of them. */
+  async isIntact(set: ImageHash): Promise<boolean> {
+    const folder = join(this.#store.rootOf(set), fileSetFolder)
+    for (const name of await readdir(folder)) {
+      const path = join(folder, name)
+      if (name !== indexName && !(isPlainFile(path) && (await hashOfFile(path)) === name)) return false
+    }
+    return true
+  }
+
   /** Reads a content of an index. Throws if it is damaged. */
   read(sets: readonly ImageHash[], { hash, bytes }: StoredContent): Uint8Array {
     const path = this.find(sets, hash)

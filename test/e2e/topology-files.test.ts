@@ -1,7 +1,7 @@
 /** Files of a topology that are too large for its record, and shared folders, on two hosts with both drivers. */
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
-import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
@@ -146,6 +146,18 @@ test('a host without room for new files keeps its machines, also across a restar
   await restartWith(other, {})
   await owner.violin('apply', file)
   assert.equal(await inside(owner, 'net/small', 'cat', '/etc/note'), 'third')
+})
+
+test('a large file that was damaged on a host is fetched again before a machine starts', async () => {
+  await owner.violin('stop', 'net/ns')
+  const [stored] = globSync(join(other.folder, 'images/*/root/.topology', largeHash)) as [string]
+  rmSync(stored)
+  writeFileSync(stored, Buffer.alloc(large.length))
+  await restartWith(other, {})
+  await owner.violin('start', 'net/ns')
+  assert.equal(await hashIn(owner, 'ns'), largeHash)
+  assert.match(await other.violin('events'), /damaged\s+files\s+of\s+net/)
+  assert.ok(readFileSync(stored).equals(large))
 })
 
 test('a standby host starts a machine with its files while the owner is off, and `delete` removes them', async () => {

@@ -46,6 +46,7 @@ export const eventKinds = {
     'The names or routes of a private network could not be set on this host; correct the cause in the text. The daemon tries again.',
   // Images
   'image-fetched': 'An image was downloaded from other members.',
+  'files-damaged': 'Files of a topology were damaged on this host, and are fetched again.',
   'image-withheld': 'A member asked for an image that its release cannot read.',
   'image-dropped': 'An unused image was removed to stay within `imagesMiB`.',
   'image-not-dropped': 'An unused image could not be removed; see the text.',
@@ -122,6 +123,7 @@ export const faultKinds: ReadonlySet<EventKind> = new Set<EventKind>([
   'network-conflict',
   'network-failed',
   'image-not-dropped',
+  'files-damaged',
   'host-lost',
   'isolated',
   'invite-used',

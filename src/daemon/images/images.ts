@@ -90,7 +90,7 @@ export class Images {
       owners: this.#owners
     })
     this.topologyFiles = new TopologyFiles({
-      ...{ store, records, eventLog },
+      ...{ store, records, eventLog, onChange },
       owners: this.#owners,
       checkDiskLimit: (bytes) => this.#wanted.checkDiskLimit(null, bytes)
     })

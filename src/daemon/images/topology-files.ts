@@ -38,6 +38,8 @@ export interface TopologyFilesParts {
   readonly eventLog: EventLog
   /** Throws ViolinError `too-large` if further bytes exceed the disk space for images. */
   readonly checkDiskLimit: (bytes: number) => Promise<void>
+  /** Called when the check of a file set has ended. */
+  readonly onChange: () => void
 }
 
 /** The files of each entity, or why they cannot be read. */
@@ -59,6 +61,9 @@ export class TopologyFiles {
   /** The VIOLIN whose record named a file set last. */
   readonly #users = new Map<ImageHash, ViolinId>()
   readonly #unusedSince = new Map<ImageHash, number>()
+  readonly #checks = new Map<ImageHash, 'running' | 'intact' | 'damaged'>()
+  /** Damaged file sets are replaced only once, because their owner may have made them so. */
+  readonly #replaced = new Set<ImageHash>()
   #uploadedAt = performance.now()
   /** Sealing and removing run one at a time. Never rejects. */
   #lastStep: Promise<unknown> = Promise.resolve()
@@ -144,6 +149,38 @@ export class TopologyFiles {
       return `waiting until its owner's host proves that it has the files of ${violin.name}`
     const loaded = this.#load(sets)
     return typeof loaded === 'string' ? loaded : null
+  }
+
+  /**
+   * Returns why no machine may start from the large files of a VIOLIN now; null: they are intact. Machines read these files
+   * themselves, so the daemon checks each file set once before it starts the first machine.
+   */
+  startProblemOf(violin: ViolinView, sets: readonly ImageHash[]): string | null {
+    const problem = this.problemOf(violin, sets)
+    if (problem !== null) return problem
+    for (const set of sets) if (!this.#checks.has(set)) void this.#check(violin, set)
+    if (sets.every((set) => this.#checks.get(set) === 'intact')) return null
+    return sets.some((set) => this.#checks.get(set) === 'damaged')
+      ? `the files of ${violin.name} are damaged on this host; check its disk, and restart its daemon`
+      : 'reading its files'
+  }
+
+  /** Removes a damaged file set, so that the reconciler fetches it again. */
+  async #check(violin: ViolinView, set: ImageHash): Promise<void> {
+    const { store, eventLog, onChange } = this.#parts
+    this.#checks.set(set, 'running')
+    const isIntact = await this.#sets.isIntact(set).catch(() => false)
+    if (isIntact) this.#checks.set(set, 'intact')
+    else if (!store.has(set)) this.#checks.delete(set)
+    else if (this.#replaced.has(set)) this.#checks.set(set, 'damaged')
+    else {
+      this.#replaced.add(set)
+      const remedy = 'if no other host has them, apply its file again'
+      eventLog.add('files-damaged', null, `fetching the damaged files of ${violin.name} again; ${remedy}`)
+      await this.#inTurn(() => store.remove(set)).catch(() => undefined)
+      this.#checks.delete(set)
+    }
+    onChange()
   }
 
   #load(sets: readonly ImageHash[]): Loaded {
@@ -241,6 +278,7 @@ export class TopologyFiles {
       await store.remove(set)
       await owners.forget(set)
       this.#users.delete(set)
+      this.#checks.delete(set)
       this.#unusedSince.delete(set)
     }
     if (now - this.#uploadedAt > unusedFilesMs) await this.#sets.removeUploads()

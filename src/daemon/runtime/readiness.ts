@@ -1,4 +1,5 @@
 /** Requests the images and files that entities need, and keeps an entity from its slice until they are on this host. */
+import { findByName } from '#core/base/find-by-name.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { fileSetsNeededOn } from '#core/run/image-access.ts'
@@ -133,6 +134,7 @@ export class Readiness {
       const reason =
         keptReason ??
         imageReason ??
+        this.#largeFilesProblem(violin, entity) ??
         (canUse
           ? hasFiles
             ? null
@@ -143,5 +145,11 @@ export class Readiness {
       return false
     })
     return { ...part, entities: ready }
+  }
+
+  #largeFilesProblem(violin: ViolinView, entity: LocalPart['entities'][number]): string | null {
+    if (storedContentsOf(entity).length === 0) return null
+    const { fileSets = [] } = findByName(violin.spec?.entities ?? [], entity.name) ?? {}
+    return this.#parts.images.topologyFiles.startProblemOf(violin, fileSets)
   }
 }
