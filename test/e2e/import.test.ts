@@ -333,8 +333,12 @@ test('a containerlab file is imported and routes', async () => {
   // The routers learn the networks only by their own configuration.
   await until(
     'pc1 reaches pc2 by OSPF',
-    () => exec(home, 'frr01/pc1', 'ping', '-c', '1', '-W', '1', 'clab-frr01-PC2'),
+    () => exec(home, 'frr01/pc1', 'ping', '-c', '1', '-W', '1', '192.168.12.2'),
     ({ status }) => status === 0
+  )
+  assert.match(
+    await inside(home, 'frr01/pc1', 'ping', '-c', '1', '-W', '10', 'clab-frr01-PC2'),
+    /from .*172\.20\.20\./
   )
   assert.match(
     await inside(home, 'frr01/router1', 'ip', 'route'),

@@ -580,6 +580,7 @@ topology:
   it('keeps nodes, links and bridges', () => {
     assert.equal(file.name, 'frr01')
     assert.deepEqual(file.lans, {
+      mgmt: { subnet: '172.20.20.0/24', gateway: 'none' },
       'router1-router2': { subnet: '192.168.1.0/24', mtu: 9500, cable: true, gateway: 'none' },
       'pc1-router1': { subnet: '192.168.11.0/24', mtu: 9500, cable: true, gateway: 'none' },
       switch: { subnet: '192.168.12.0/24', mtu: 9000, gateway: 'none' },
@@ -588,21 +589,24 @@ topology:
       'pc2-host-7': {}
     })
     assert.deepEqual(file.routers['router1']?.nics, [
-      { name: 'eth1', lan: 'router1-router2', ip: 'none' },
-      { name: 'eth2', lan: 'pc1-router1', ip: 'none' },
-      { name: 'eth3', lan: 'router1-router2-5' }
+      { lan: 'mgmt', ip: '172.20.20.2' },
+      { lan: 'router1-router2', ip: 'none' },
+      { lan: 'pc1-router1', ip: 'none' },
+      { lan: 'router1-router2-5' }
     ])
-    assert.deepEqual(file.hosts['pc2']?.nics, [
-      { name: 'eth1', lan: 'switch', ip: 'none' },
+    assert.deepEqual(file.hosts['pc2']?.nics?.slice(1), [
+      { lan: 'switch', ip: 'none' },
       { name: 'eth9', lan: 'pc2-host' },
       { name: 'eth8', lan: 'pc2-host-7' }
     ])
-    assert.deepEqual(file.routers['srl']?.nics, [{ name: 'ethernet-1-1', lan: 'switch', ip: 'none' }])
+    assert.deepEqual(file.routers['srl']?.nics?.[1], { name: 'ethernet-1-1', lan: 'switch', ip: 'none' })
   })
 
-  /** Returns the commands of a script, without the one that adds the names of containers to /etc/hosts. */
+  /** Returns the commands of a script, without those for the names of containers and the default route. */
   const commandsOf = (script = ''): string =>
-    script.replace(/^[^]*?^hosts=.* clab-(?:frr01|x)-.*\n/m, '').replace(/^_n=0\n|true\n$/gm, '')
+    script
+      .replace(/^[^]*?^hosts=.* clab-(?:frr01|x)-.*\nrun ip route add default .*\n/m, '')
+      .replace(/^_n=0\n|true\n$/gm, '')
 
   it('inherits settings from the group, the kind and the defaults', () => {
     assert.deepEqual(file.routers['router1']?.env, { SITE: 'north' })
@@ -721,15 +725,32 @@ topology:
 `
     const folder = folderOf({ daemons: 'zebra=yes\nospfd=yes\nbgpd=no\nripd="yes"\n' })
     const { file, scripts, notes } = imported((all) => readContainerlab(text, 'x.clab.yml', folder, all))
-    assert.deepEqual(Object.keys(file.lans), ['b1', 's-r'])
-    assert.equal(file.routers['r']?.nics?.[0]?.lan, 'b1')
+    assert.deepEqual(Object.keys(file.lans), ['mgmt', 'b1', 's-r'])
+    assert.equal(file.routers['r']?.nics?.[1]?.lan, 'b1')
     assert.equal(scripts['lab.files/s/frr.conf'], '! daemons: ospfd ripd\n')
     assert.deepEqual(frrDaemons(scripts['lab.files/s/frr.conf'] ?? ''), ['zebra', 'ospfd', 'ripd'])
     assert.match(scripts['lab.files/r/frr.conf'] ?? '', /bgpd ospfd/)
     noted(notes, [/yml:12: b3 and b2 become one vLAN/, /yml:13: b1 and b3 become one vLAN/])
   })
 
-  it('has a management network if it states management addresses', () => {
+  it('gives every node eth0 with an address and the default route, as Docker does', () => {
+    const read = (management: string, count: number, first = '') => {
+      const nodes = Array.from({ length: count }, (_, at) => `    n${at}: { ${at === 0 ? first : ''} }\n`)
+      const text = `name: x\nmgmt: { ${management} }\ntopology:\n  nodes:\n${nodes.join('')}`
+      const { file, scripts } = imported((all) => readContainerlab(text, 'x.clab.yml', folderOf({}), all))
+      const addresses = Object.values(file.hosts).map(({ nics }) => nics?.[0]?.ip)
+      const gateway = /default via (\S+) dev eth0/.exec(Object.values(scripts).join())?.[1]
+      return [...Object.values(file.lans['mgmt'] ?? {}), gateway, ...addresses.slice(0, 3)].join(' ')
+    }
+    assert.equal(read('', 2), '172.20.20.0/24 172.20.20.1 172.20.20.2 172.20.20.3')
+    assert.equal(read('', 2, 'network-mode: none'), '172.20.20.0/24 172.20.20.1  172.20.20.2')
+    assert.equal(read('', 2, 'mgmt-ipv4: 10.9.0.2'), '10.9.0.0/24 10.9.0.1 10.9.0.2 10.9.0.3')
+    assert.equal(read('ipv4-subnet: 10.9.0.0/29, ipv4-gw: 10.9.0.6', 1), '10.9.0.0/29 10.9.0.6 10.9.0.1')
+    assert.equal(read('', 300), '172.20.0.0/16 172.20.0.1 172.20.0.2 172.20.0.3 172.20.0.4')
+    assert.throws(() => read('ipv4-subnet: 10.9.0.0/29', 6), /yml:2:7: has too few addresses/)
+  })
+
+  it('keeps the management addresses that it states', () => {
     const text = `name: x
 mgmt: { network: net, ipv4_subnet: 172.100.100.0/24 }
 topology:
@@ -764,7 +785,10 @@ topology:
         ports: ['127.0.0.1:8000:a:80', '127.0.0.1:8001:a:81', '[::1]:53:a:53/udp']
       }
     })
-    assert.deepEqual(file.hosts['b']?.nics, [{ lan: 'mgmt' }, { lan: 'mgmt' }])
+    assert.deepEqual(
+      file.hosts['b']?.nics?.map(({ lan }) => lan),
+      ['mgmt', 'mgmt']
+    )
     noted(notes, [
       /yml:3: a has a group without entry/,
       /yml:3: b has a group without entry/,
@@ -776,7 +800,7 @@ topology:
     // The jetway needs an address beside those of two nodes.
     const small = text.replace(/^ {2}links.*\n/m, '')
     const { lans } = imported((all) => readContainerlab(small, 'x.clab.yml', folderOf({}), all)).file
-    assert.deepEqual(lans['mgmt'], { subnet: '10.128.0.0/24' })
+    assert.deepEqual(lans['mgmt'], { subnet: '172.20.20.0/24' })
   })
 
   it('with an error is rejected with its place', () => {
@@ -897,7 +921,7 @@ topology:
         }
       ]
     )
-    assert.deepEqual(r1?.nics?.[0], { name: 'eth1', lan: 'r1-pc', ip: 'none' })
+    assert.deepEqual(r1?.nics?.[1], { lan: 'r1-pc', ip: 'none' })
     assert.equal(scripts['lab.files/r1/etc/frr/daemons'], 'bgpd=no\nospfd=yes\n')
     const pc = topology.entities.find(({ name }) => name === 'pc')
     assert.equal(pc?.image, 'alpine:latest')

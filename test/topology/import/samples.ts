@@ -117,7 +117,7 @@ topology:
         - ip addr add 192.168.11.2/24 dev eth1
         - ip route replace default via 192.168.11.1
         - bash -c "echo hello > /hello"
-    pc2: { exec: [ip addr add 192.168.12.2/24 dev eth1, ip route add default via 192.168.12.1] }
+    pc2: { exec: [ip addr add 192.168.12.2/24 dev eth1, ip route replace default via 192.168.12.1] }
     switch:
       kind: bridge
     srl:

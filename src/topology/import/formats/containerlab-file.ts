@@ -50,7 +50,13 @@ const link = z.looseObject({
 const schema = z.looseObject({
   name: z.string().max(256),
   prefix: z.string().nullish(),
-  mgmt: z.looseObject({ 'ipv4-subnet': z.string().nullish(), 'ipv6-subnet': z.string().nullish() }).nullish(),
+  mgmt: z
+    .looseObject({
+      'ipv4-subnet': z.string().nullish(),
+      'ipv6-subnet': z.string().nullish(),
+      'ipv4-gw': z.string().nullish()
+    })
+    .nullish(),
   topology: z.looseObject({
     defaults: settings.nullish(),
     kinds: z.record(z.string(), settings.nullable()).nullish(),
@@ -116,6 +122,7 @@ interface Content {
   /** First part of the names of containers; absent: `clab`. */
   readonly prefix?: Optional<string>
   readonly mgmt?: Optional<{
+    readonly 'ipv4-gw'?: Optional<string>
     readonly 'ipv4-subnet'?: Optional<string>
     readonly 'ipv6-subnet'?: Optional<string>
   }>

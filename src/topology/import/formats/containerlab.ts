@@ -7,6 +7,12 @@ import { type ContainerSettings, isContainerUser } from '#core/spec/words.ts'
 import { isRouting, memoryMiBOf } from '../container.ts'
 import { ContainerlabFile, type Found, nodeKeys } from './containerlab-file.ts'
 import { isBridge, isExternal, type LinkedNode, readLinks } from './containerlab-links.ts'
+import {
+  isManaged,
+  managementOf,
+  statedManagementOf,
+  statesManagementAddress
+} from './containerlab-management.ts'
 import { expandMagic, expandVariables, parseEnvFile, splitCommand } from './containerlab-variables.ts'
 import {
   type Folder,
@@ -14,7 +20,6 @@ import {
   type ForeignFile,
   type ForeignImage,
   type ForeignLab,
-  type ForeignNic,
   type ForeignNode,
   Notes,
   type Place
@@ -26,9 +31,6 @@ import { withSharedBinds } from './shared-folders.ts'
 const frrKinds: ReadonlySet<string> = new Set(['frr', 'frrouting'])
 /** Kinds of nodes that run on Linux. VIOLIN cannot run the system of any other kind, such as `vr-sros`. */
 const linuxKinds: ReadonlySet<string> = new Set(['', 'linux', ...frrKinds])
-/** Network of the `eth0` of all nodes, in labs that use its addresses or publish ports. */
-const management = { network: portNetwork, nic: 'eth0' } as const
-const managementSubnets = { ipv4: '172.20.20.0/24', ipv6: '3fff:172:20:20::/64' } as const
 /** Longest imported `startup-delay`, seconds: a start-up script has five minutes. */
 const maxDelaySeconds = 240
 
@@ -38,8 +40,8 @@ interface Context {
   readonly folder: Folder
   /** Whether the lab sets addresses of the management network. */
   readonly hasManagementAddresses: boolean
-  /** Whether the nodes have a vNIC on the management network. */
-  readonly isManaged: boolean
+  /** The part of each node in the management network. */
+  readonly management: ReadonlyMap<string, LinkedNode>
 }
 
 /**
@@ -58,12 +60,23 @@ export function readContainerlab(
       expandVariables(text, env, () => ''),
       file,
       folder,
-      new Notes()
+      new Notes(),
+      formerManagementOf
     )
-  return { ...readExpanded(expandVariables(text, env), file, folder, notes), readFormer }
+  return { ...readExpanded(expandVariables(text, env), file, folder, notes, managementOf), readFormer }
 }
 
-function readExpanded(expanded: string, file: string, folder: Folder, notes: Notes): ForeignLab {
+function readExpanded(
+  expanded: string,
+  file: string,
+  folder: Folder,
+  notes: Notes,
+  manage: (
+    lab: ContainerlabFile,
+    managed: readonly string[],
+    machines: readonly string[]
+  ) => Context['management']
+): ForeignLab {
   const lab = new ContainerlabFile(expanded, file, notes)
   const { topology } = lab.content
   lab.noteUnsupported([], lab.content, new Set(['name', 'topology', 'prefix', 'mgmt', 'settings']))
@@ -78,13 +91,14 @@ function readExpanded(expanded: string, file: string, folder: Folder, notes: Not
     )
   const { nodes: links, outside } = readLinks(lab)
   const machines = names.filter((node) => !isBridge(lab, node) && !isExternal(lab, node))
-  const hasManagementAddresses = machines.some((node) => {
-    const own = topology.nodes[node]
-    return own?.['mgmt-ipv4'] != null || own?.['mgmt-ipv6'] != null
-  })
-  const isManaged = hasManagementAddresses || machines.some((node) => lab.all(node, 'ports').length > 0)
+  const hasManagementAddresses = machines.some((node) => statesManagementAddress(lab, node))
+  const management = manage(
+    lab,
+    machines.filter((node) => isManaged(lab, node, links.get(node))),
+    machines
+  )
   const name = lab.content.name.replaceAll(/__git(?:Branch|Hash)__/g, 'none')
-  const context: Context = { lab, name, folder, hasManagementAddresses, isManaged }
+  const context: Context = { lab, name, folder, hasManagementAddresses, management }
   const outsideNetworks = new Set(outside.map(({ network }) => network))
   const nodes = machines.map((node) =>
     readNode(context, node, links.get(node) ?? { nics: [], commands: [] }, outsideNetworks)
@@ -120,7 +134,8 @@ function readNode(
       `${name} is of kind ${kind.slice(0, 60)}, whose system VIOLIN cannot run: it becomes a plain Linux entity`
     )
   const image = linuxKinds.has(kind) ? imageOf(context, name) : null
-  const managed = managementOf(context, name, links)
+  noteNetworkMode(lab, name)
+  const managed = context.management.get(name) ?? { nics: [], commands: [] }
   const commands = commandsOf(context, name)
   const files = filesOf(context, name, kind)
   const networks = new Set(links.nics.map(({ network }) => network))
@@ -172,9 +187,7 @@ function frrDaemonsFile(place: Place): ForeignFile {
   return { path: '/etc/frr/daemons', mode: 0o644, data, place }
 }
 
-/** Returns the vNIC of a node on the management network, and the commands that set its addresses. */
-function managementOf({ lab, isManaged }: Context, name: string, links: LinkedNode): LinkedNode {
-  const { network, nic } = management
+function noteNetworkMode(lab: ContainerlabFile, name: string): void {
   const mode = lab.first(name, 'network-mode')
   if (mode !== null && mode.value !== 'none')
     lab.notes.add(
@@ -182,20 +195,18 @@ function managementOf({ lab, isManaged }: Context, name: string, links: LinkedNo
       mode.value === 'host' ? 'real network' : 'nodes',
       `${name} has a network of its own instead of \`network-mode: ${mode.value.slice(0, 60)}\``
     )
-  if (!isManaged || mode !== null || links.nics.some((link) => link.name === nic))
-    return { nics: [], commands: [] }
-  const path = ['topology', 'nodes', name]
-  const own = lab.content.topology.nodes[name]
-  const commands = (['ipv4', 'ipv6'] as const).flatMap((family): ForeignCommand[] => {
-    const address = own?.[`mgmt-${family}`]
-    if (address == null) return []
-    const subnet = lab.content.mgmt?.[`${family}-subnet`] ?? ''
-    const prefix = /\/(\d+)$/.exec(subnet)?.[1] ?? managementSubnets[family].split('/')[1]
-    const text = `ip address add ${address}/${prefix} dev ${nic}`
-    return [{ text, place: lab.at([...path, `mgmt-${family}`]), role: 'setting' }]
-  })
-  const nics: ForeignNic[] = [{ name: nic, network, place: lab.at(path) }]
-  return { nics, commands }
+}
+
+/** Release 0.2.0 had a management network only in labs that state its addresses or publish ports. */
+function formerManagementOf(
+  lab: ContainerlabFile,
+  managed: readonly string[],
+  machines: readonly string[]
+): Context['management'] {
+  const isUsed = machines.some(
+    (node) => statesManagementAddress(lab, node) || lab.all(node, 'ports').length > 0
+  )
+  return new Map(isUsed ? managed.map((node) => [node, statedManagementOf(lab, node)]) : [])
 }
 
 function portsOf({ lab }: Context, name: string): ForeignPort[] {
