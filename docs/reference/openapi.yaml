@@ -2124,6 +2124,60 @@ paths:
                   - $ref: "#/components/schemas/Error"
         4XX:
           $ref: "#/components/responses/Failed"
+  /trace:
+    post:
+      operationId: trace
+      summary: Sends one ping from a machine, and returns the hops of request and reply as the hosts observed them
+      description: Sends one ping from a machine, and returns the hops of request and reply as the hosts observed
+        them. Needs the role operator. The type of the answer is in `src/core/trace/result.ts`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                from:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                to:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                ipv6:
+                  type: boolean
+                bytes:
+                  type: integer
+                  minimum: 32
+                  maximum: 65507
+                timeoutMs:
+                  type: integer
+                  minimum: 1000
+                  maximum: 60000
+              required:
+                - violin
+                - from
+                - to
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    description: "`Trace`"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /whereabouts:
     post:
       operationId: captureHosts

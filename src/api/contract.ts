@@ -9,6 +9,7 @@ import type { LinkField } from '#core/spec/link.ts'
 import type { CaptureTarget, CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
+import type { Trace } from '#core/trace/result.ts'
 import type { Recovery, RestoredViolins, StoredState, Succession } from './recovery.ts'
 import type {
   About,
@@ -59,6 +60,19 @@ export interface FilePart {
   readonly bytes: number
   readonly at: number
   readonly data: Uint8Array
+}
+
+export interface TraceRequest {
+  readonly violin: string
+  /** The machine that sends the probe. */
+  readonly from: string
+  /** A machine, `MACHINE:NIC`, or an address. */
+  readonly to: string
+  readonly ipv6?: boolean
+  /** Payload of the probe. */
+  readonly bytes?: number
+  /** Time for the reply; it is rounded up to seconds. */
+  readonly timeoutMs?: number
 }
 
 /** The methods of the local API. Methods throw ViolinError; streams may also throw later. */
@@ -280,6 +294,11 @@ export interface Service {
     readonly violin: string
     readonly what: CaptureTarget
   }): AsyncIterable<CaptureHostsRow>
+  /**
+   * Sends one ping from a machine, and returns the hops of request and reply as the hosts observed them. Needs the role
+   * operator. The type of the answer is in `src/core/trace/result.ts`.
+   */
+  trace(request: TraceRequest): Promise<Trace>
   /** Opens a session. The daemon reads the `open` frame; the returned stream carries all later session frames. */
   session(request: SessionRequest | CaptureRequest): Promise<Duplex>
 }

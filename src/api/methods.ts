@@ -73,6 +73,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   drain: 'stream',
   events: 'stream',
   leave: 'stream',
+  trace: 'value',
   captureHosts: 'stream'
 }
 

@@ -19,6 +19,8 @@ import {
 } from '#core/spec/spec.ts'
 import { maxFileCount, maxFilesBytes, maxScriptBytes, maxSharedFolders } from '#core/spec/stored-files.ts'
 import { containerWords, entityWords, lanWords, placementWords, violinWords } from '#core/spec/words.ts'
+import { minProbeBytes } from '#core/trace/packet.ts'
+import { maxProbeBytes, maxProbeTimeoutMs } from '#core/trace/probe.ts'
 import type { NetworkOptions } from './contract.ts'
 import { maxBatchItems } from './file-upload.ts'
 import type { Method, Request } from './methods.ts'
@@ -305,6 +307,14 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     Request<'events'>
   >),
   leave: z.strictObject({ stop: z.boolean() } satisfies Shape<Request<'leave'>>),
+  trace: z.strictObject({
+    violin: name,
+    from: name,
+    to: name,
+    ipv6: z.boolean().exactOptional(),
+    bytes: z.int().min(minProbeBytes).max(maxProbeBytes).exactOptional(),
+    timeoutMs: z.int().min(1_000).max(maxProbeTimeoutMs).exactOptional()
+  } satisfies Shape<Request<'trace'>>),
   captureHosts: z.strictObject({ violin: name, what: captured } satisfies Shape<Request<'captureHosts'>>)
 }
 

@@ -46,6 +46,7 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
   exec: async () => (await import('./verbs/exec.ts')).exec,
   console: async () => (await import('./verbs/console.ts')).consoleVerb,
   cp: async () => (await import('./verbs/cp.ts')).cp,
+  trace: async () => (await import('./verbs/trace.ts')).trace,
   capture: async () => (await import('./verbs/capture.ts')).capture,
   migrate: async () => (await import('./verbs/migrate.ts')).migrate,
   jetway: async () => (await import('./verbs/jetway.ts')).jetway,

@@ -53,6 +53,7 @@ import type { Statuses } from './status/statuses.ts'
 import type { Violins } from './status/violins.ts'
 import { watchViolin } from './status/watch.ts'
 import { captureHosts } from './status/capture-hosts.ts'
+import { trace } from './trace/trace.ts'
 
 export interface ServiceParts extends ConfirmationParts {
   readonly dir: string
@@ -157,6 +158,7 @@ export function createService(parts: ServiceParts): Service {
     events: ({ follow, violin }) =>
       violin === undefined ? eventLog.read(follow) : parts.violinEvents.read(violins.find(violin, true)),
     leave: ({ stop }) => unlessCloned(parts, leaveMesh(parts, stop)),
+    trace: (request) => trace(parts, request),
     captureHosts: ({ violin, what }) => captureHosts(parts, violin, what),
     session: (request) => ('capture' in request ? capture(parts, request) : session(parts, request))
   }

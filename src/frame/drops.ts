@@ -31,14 +31,17 @@ export type DropReason = keyof typeof dropReason
 /** An index of {@link dropReason}. */
 export type DropIndex = (typeof dropReason)[DropReason]
 
+const reasons = Object.keys(dropReason) as readonly DropReason[]
+
 export interface DropCount {
   readonly reason: DropReason
   readonly frames: number
 }
 
 export class DropCounters {
-  readonly #frames = new Float64Array(Object.keys(dropReason).length)
+  readonly #frames = new Float64Array(reasons.length)
   readonly #total: DropCounters | null
+  #latest: DropIndex | null = null
 
   /** Every count is also added to `total`. */
   constructor(total: DropCounters | null = null) {
@@ -48,7 +51,15 @@ export class DropCounters {
   /** Counts frames. A negative number corrects an earlier count, such as a late datagram that was counted as lost. */
   add(reason: DropIndex, frames = 1): void {
     this.#frames[reason] = (this.#frames[reason] as number) + frames
+    this.#latest = reason
     this.#total?.add(reason, frames)
+  }
+
+  /** Returns the reason of the latest drop, once; null: there was none since the last call. */
+  takeLatest(): DropReason | null {
+    const latest = this.#latest
+    this.#latest = null
+    return latest === null ? null : (reasons[latest] as DropReason)
   }
 
   of(reason: DropReason): number {
@@ -57,8 +68,6 @@ export class DropCounters {
 
   /** Returns the count of each reason for which frames were dropped. */
   report(): DropCount[] {
-    return (Object.keys(dropReason) as DropReason[])
-      .map((reason) => ({ reason, frames: this.of(reason) }))
-      .filter(({ frames }) => frames > 0)
+    return reasons.map((reason) => ({ reason, frames: this.of(reason) })).filter(({ frames }) => frames > 0)
   }
 }

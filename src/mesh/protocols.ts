@@ -47,7 +47,7 @@ export interface Protocols {
   events: 'its events'
   find: 'its summary, for a host without its record'
   pointer: 'the pointer from its name to its owner'
-  session: '`exec`, `console` and `capture`'
+  session: '`exec`, `console`, `capture` and `trace`'
   // Private networks and offers
   networks: 'the networks that a host can join'
   'network-join': 'joins one'

@@ -8,7 +8,7 @@
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import type { SliceSessionRequest } from '#core/base/session.ts'
 import type { SpecLan } from '#core/spec/spec.ts'
 import type { KeyShare, SliceCounters, SliceEvent, SliceStatus, TrunkPathKind } from './status.ts'
 
@@ -197,7 +197,7 @@ export interface SliceMethods {
   ]
   /** Shuts down all entities, then the slice. */
   stop: [Record<string, never>, Record<string, never>]
-  session: [SessionRequest | CaptureRequest, Record<string, never>]
+  session: [SliceSessionRequest, Record<string, never>]
 }
 
 export type SliceRequestLine = {

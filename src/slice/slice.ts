@@ -15,6 +15,7 @@ import { boundPort } from '#syscalls/sockets/udp.ts'
 import { TrunkPaths } from './trunk-paths.ts'
 import { TrunkSessions } from './trunk-sessions.ts'
 import { Captures } from './captures.ts'
+import { ProbeWatches } from './forwarder-client/probe-watches.ts'
 import { Control, type Handlers } from './control.ts'
 import {
   contractVersion,
@@ -59,6 +60,7 @@ export class Slice {
   readonly #tapLeases = new TapLeases((entity) => this.#entities.handleLeaseEnd(entity))
   readonly #entities: Entities
   readonly #captures: Captures
+  readonly #probes: ProbeWatches
   readonly #control: Control
   /** Hosts by the keys that the worker uses for them. Former peers are kept. */
   readonly #hosts = new Map<HostKey, HostId>()
@@ -92,6 +94,11 @@ export class Slice {
       lanKey: (lan) => this.#lanKey(lan),
       macOf: (entity, nic) => macOf(hash, start.violin, entity, nic),
       spec: () => this.#spec
+    })
+    this.#probes = new ProbeWatches({
+      forwarder: this.#forwarder,
+      lanName: (lan) => this.#lanNames.get(lan),
+      hostOf: (key) => this.#hosts.get(key)
     })
     this.#control = new Control(join(start.folder, sliceFiles.control), this.#handlers(), {
       daemonConnected: () => this.#handleDaemonConnected(true),
@@ -245,6 +252,7 @@ export class Slice {
       session: (request) => {
         if (request.violin !== this.#parts.start.violin)
           throw new ViolinError('unknown-violin', 'the session is for another VIOLIN', 'try again')
+        if ('probeMark' in request) return this.#probes.open(request)
         return 'capture' in request ? this.#captures.open(request) : this.#entities.session(request)
       }
     }

@@ -15,6 +15,7 @@ import {
   type SessionRequest
 } from '#core/base/session.ts'
 import { watchRow } from '#api/changes.ts'
+import { answeredTrace } from '../core/trace/traces.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { Service } from '#api/contract.ts'
 import type {
@@ -297,6 +298,7 @@ export function createMemoryService(): MemoryService {
       }
       yield { kind: 'done', text: 'princeton has left' } satisfies Progress
     },
+    trace: async ({ from, to }) => ({ ...answeredTrace, from, to }),
     async *captureHosts({ violin, what }) {
       const runs = find(violin).entities.some(({ name, nics }) =>
         'lan' in what ? nics.some(({ lan }) => lan === what.lan) : name === what.entity

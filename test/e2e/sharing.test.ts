@@ -44,6 +44,7 @@ test('a viewer sees a VIOLIN of which it runs no part, and learns which role it 
     /eve needs the role operator and is viewer.*--with eve --role operator` on ada/
   )
   refused(await eve.runViolin(delay('a', '5ms')), /needs the role operator/)
+  refused(await eve.runViolin(['trace', 'net/a', 'b']), /needs the role operator/)
 })
 
 test('an operator enters machines, captures and changes links while the owner is off, and nothing else', async () => {
@@ -52,6 +53,7 @@ test('an operator enters machines, captures and changes links while the owner is
   await eve.violin('link', 'down', 'net/a:eth0')
   assert.equal((await exec(eve, 'net/a', 'ping', '-c', '1', '-W', '1', 'b')).status, 1)
   await eve.violin('link', 'up', 'net/a:eth0')
+  assert.match(await eve.violin('trace', 'net/a', 'b'), /^b answered in /m)
   const pings = eve.spawn(eve.violinArgv('exec', 'net/a', '--', 'ping', 'b'))
   const ended = once(pings, 'close')
   const capture = eve.spawn(eve.violinArgv('capture', 'net/b:eth0'))

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import type { Stats } from '#api/results.ts'
+import type { Trace } from '#core/trace/result.ts'
 import { Lab } from '#lab/lab.ts'
-import { apply, inside, nearMs, show } from './world.ts'
+import { apply, inside, nearMs, show, until } from './world.ts'
 
 const farMs = 40
 const lab = await Lab.create([
@@ -23,6 +24,8 @@ hosts:
   a: { lan: lan1, on: p1, ip: 10.0.0.1 }
   b: { lan: lan1, on: p2, ip: 10.0.0.2 }
 `
+
+const trace = async (): Promise<Trace> => (await user.json('trace', 'net/a', 'b')) as Trace
 
 /** Returns the shortest round trip of pings from a to b, of which none may get lost or doubled. */
 async function roundTripMs(): Promise<number> {
@@ -52,6 +55,12 @@ test('the counters, from which the dashboard draws, name the shortcut', async ()
   assert.deepEqual(new Set(named), new Set(['p1 p2 lan1']))
 })
 
+test('`trace` observes the shortcut', async () => {
+  const isShortcut = ({ request }: Trace): boolean => request[0]?.way === 'shortcut'
+  const { request } = await until('a shortcut', trace, isShortcut)
+  assert.deepEqual(request[0]?.trunks, [{ from: 'p1', to: 'p2', path: 'direct', via: null }])
+})
+
 test('with `switching: central` they pass it, without a restart of the machines', async () => {
   await inside(user, 'net/a', 'touch', '/root/file')
   await apply(user, topology('central'))
@@ -59,4 +68,6 @@ test('with `switching: central` they pass it, without a restart of the machines'
   assert.match(await user.violin('ping', 'p2'), /^frames of net: through the vSwitch on far$/m)
   assert.equal((await show(user, 'net')).lans[0]?.switching, 'central')
   await inside(user, 'net/a', 'ls', '/root/file')
+  const [hop] = (await trace()).reply
+  assert.deepEqual([hop?.vswitch, hop?.trunks.map(({ to }) => to)], ['far', ['far', 'p1']])
 })

@@ -18,6 +18,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     doors: ['base', 'spec', 'layout'],
     liveness: ['base', 'admission'],
     records: ['base', 'ip', 'spec', 'admission', 'layout'],
+    trace: ['base', 'ip'],
     routing: ['base', 'ip', 'spec', 'layout'],
     run: ['base', 'spec', 'layout', 'records', 'routing']
   },
@@ -60,6 +61,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'status',
       'violins'
     ],
+    trace: ['slices', 'local', 'records', 'peers', 'status', 'violins'],
     checks: ['slices', 'local', 'events', 'doors', 'peers'],
     recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks']
   }

@@ -1,6 +1,7 @@
 /** A host of release 0.2.0 knows no shortcuts, and shares vLANs with hosts that use them. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
+import type { Trace } from '#core/trace/result.ts'
 import type { Outcome } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, refused, remove, show, succeeded, until } from '../e2e/world.ts'
@@ -35,6 +36,16 @@ hosts:
     const output = await inside(user, `net/${from}`, 'ping', '-c', '16', '-i', '0.125', to as string)
     assert.match(output, /16 packets transmitted, 16 packets received, 0% packet loss/)
   }
+  const trace = (await user.json('trace', 'net/a', 'c')) as Trace
+  assert.deepEqual(trace.unwatched, [{ host: 'old', reason: 'runs a release before 0.3.0' }])
+  assert.deepEqual(
+    [...trace.request, ...trace.reply].map(({ from, to }) => [from.entity, to?.entity]),
+    [
+      ['a', 'c'],
+      ['c', 'a']
+    ]
+  )
+  refused(await user.runViolin(['trace', 'net/c', 'a']), /its host old runs a release before 0\.3\.0/)
   const { paths = [] } = await show(user, 'net')
   await remove(user, 'net')
   return paths.flatMap(({ hosts, shortcuts = [] }) => shortcuts.map(() => hosts.toSorted().join(' ')))
@@ -66,4 +77,5 @@ hosts: { a: { lan: lan1, on: old }, b: { lan: lan1, on: p1 } }
   const { stderr } = succeeded(await until('the upgrade', applyHub, ({ status }) => status === 0))
   assert.match(stderr, /an older release started hub on this host, and does not know `switching: hub`/)
   await inside(user, 'hub/a', 'ls', '/tmp/mark')
+  refused(await user.runViolin(['trace', 'hub/a', 'b']), /a release before 0\.3\.0 started the VIOLIN there/)
 })

@@ -40,6 +40,7 @@ const allowed: ReadonlySet<string> = new Set<Method>([
   'list',
   'watch',
   'stats',
+  'trace',
   'events',
   'link',
   'power',

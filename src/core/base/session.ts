@@ -48,6 +48,16 @@ export interface CaptureRequest {
   readonly capture: CaptureTarget
 }
 
+/** A request of a daemon to watch one host for the frames of a probe (slice/forwarder-client/probe-watches.ts). */
+export interface ProbeWatchRequest {
+  readonly violin: string
+  /** The byte that fills the payload of the probe. */
+  readonly probeMark: number
+}
+
+/** The sessions that a slice serves. */
+export type SliceSessionRequest = SessionRequest | CaptureRequest | ProbeWatchRequest
+
 /** A vLAN, or one vNIC. */
 export type CaptureTarget = { readonly lan: string } | { readonly entity: string; readonly nic: string }
 

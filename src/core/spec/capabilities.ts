@@ -44,6 +44,8 @@ export const hostCapabilities = {
   cloneCheck: { release: '0.3.0', name: 'networks', version: 4 },
   /** Memberships, VIOLINs and revocations do not expire there, and it obeys the revocations of every admin. */
   equalAdmins: { release: '0.3.0', name: 'admins', version: 1 },
+  /** It watches its ports and trunks for the probes of `violin trace`. */
+  probes: { release: '0.3.0', name: 'probe', version: 1 },
   /** It has written a recovery file. Only such a host announces this. */
   backedUp: { release: '0.3.0', name: 'backup', version: 1 },
   /** Rare signs of life are enough for it. A host announces this only while that is so (records/quiet.ts). */
@@ -63,6 +65,7 @@ export const sliceCapabilities = {
   shortcuts: { release: '0.3.0', flag: 'hasShortcuts' },
   /** It runs the settings that need the host capability of this name. */
   labWiring: { release: '0.3.0', flag: 'hasLabWiring' },
+  probes: { release: '0.3.0', flag: 'watchesProbes' },
   /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */
   storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' }
 } as const

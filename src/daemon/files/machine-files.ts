@@ -24,7 +24,7 @@ import { livePaths, servicePaths } from '#core/routing/config-paths.ts'
 import { extendHistory } from '#core/run/file-history.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
-import { toolsFolder } from '#images/layout.ts'
+import { toolsOf } from '../slices/guest-tools.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Protocol } from '#mesh/protocols.ts'
 import { splice } from '#api/splice.ts'
@@ -148,7 +148,7 @@ export class MachineFiles {
     const slice = slices.get(violin as ViolinId)
     if (entity === undefined || !entity.hosts.includes(to) || slice === null)
       throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
-    const tools = entity.image.hash === null ? '/bin' : `/${toolsFolder}`
+    const tools = toolsOf(entity.image)
     // The topology's files come from its record, which may have changed. Stored ones can be too many for arguments.
     const skipped = [
       ...ownPaths,

@@ -13,7 +13,7 @@ import type { Log } from '#core/base/log.ts'
 import type { RunsBody } from '#core/records/format/bodies.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { busyboxPath } from '#process/guest-system.ts'
-import { toolsFolder } from '#images/layout.ts'
+import { toolsOf } from '../slices/guest-tools.ts'
 import { ConcurrencyLimit } from '#mesh/limits/concurrency-limit.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { spawn } from '#process/spawn.ts'
@@ -127,7 +127,7 @@ export class MachineMemory {
     const slice = slices.get(violin)
     if (entity === undefined || !entity.hosts.includes(to) || slice === null)
       throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
-    const tools = entity.image.hash === null ? '/bin' : `/${toolsFolder}`
+    const tools = toolsOf(entity.image)
     const runInside = async (script: string, file: string): Promise<void> => {
       const stream = await slice.session({ violin, entity: name, argv: [`${tools}/sh`, '-c', script] })
       await receive(stream, join(folder, file))

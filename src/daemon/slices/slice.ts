@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import type { SliceSessionRequest } from '#core/base/session.ts'
 import { unmountScratch } from '#syscalls/sysfs.ts'
 import { sliceCapabilities, type SliceCapability } from '#core/spec/capabilities.ts'
 import { contractVersion, type SliceMethods, type SliceSpec } from '#slice/contract.ts'
@@ -196,7 +196,7 @@ export class Slice {
   }
 
   /** Opens a session; the stream carries session frames (core/base/session.ts). Throws ViolinError. */
-  session(request: SessionRequest | CaptureRequest): Promise<Duplex> {
+  session(request: SliceSessionRequest): Promise<Duplex> {
     return openSession(pathsOf(this.#options).control, request)
   }
 

@@ -3,13 +3,14 @@
  * first line of a mesh stream is a request that the owner signed. Session frames then pass through unchanged.
  */
 import type { Duplex } from 'node:stream'
+import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import { type Limits, ownerRefusal } from '#core/layout/limits.ts'
 import { grantedRole, hostAsOwner } from '#core/records/sharing/access.ts'
 import { includesRole } from '#core/records/sharing/grants.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { type CaptureRequest, type SessionRequest } from '#core/base/session.ts'
+import type { SliceSessionRequest } from '#core/base/session.ts'
 import { sessionRequest } from '#api/requests.ts'
 import { splice } from '#api/splice.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
@@ -23,6 +24,11 @@ import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 
 const openTimeoutMs = 5_000
+
+const peerRequest: z.ZodType<SliceSessionRequest> = z.union([
+  sessionRequest,
+  z.strictObject({ violin: z.string().max(256), probeMark: z.int().min(1).max(255) })
+])
 
 export class Sessions {
   readonly #host: Host
@@ -43,7 +49,7 @@ export class Sessions {
   }
 
   /** Opens a session on `host`; requests to other hosts are signed with this host's owner key. Throws ViolinError. */
-  async open(violin: ViolinId, host: HostId, request: SessionRequest | CaptureRequest): Promise<Duplex> {
+  async open(violin: ViolinId, host: HostId, request: SliceSessionRequest): Promise<Duplex> {
     if (host === this.#host.identity.id) return this.#openLocal(violin, request)
     const stream = await this.#mesh.openStream(host, 'session', answerTimeout(openTimeoutMs))
     const { identity, ownerKeys } = this.#host
@@ -52,7 +58,7 @@ export class Sessions {
     return stream
   }
 
-  async #openLocal(violin: ViolinId, request: SessionRequest | CaptureRequest): Promise<Duplex> {
+  async #openLocal(violin: ViolinId, request: SliceSessionRequest): Promise<Duplex> {
     const slice = this.#slices.get(violin)
     if (slice === null) {
       throw new ViolinError(
@@ -61,6 +67,12 @@ export class Sessions {
         'see `violin show` for the hosts of its entities'
       )
     }
+    if ('probeMark' in request && slice.supports('probes') === false)
+      throw new ViolinError(
+        'refused',
+        'a release before 0.3.0 started the VIOLIN there',
+        'delete the VIOLIN and apply it again'
+      )
     // Send the VIOLIN's id, so that a slice can reject a session for another VIOLIN.
     return slice.session({ ...request, violin })
   }
@@ -70,7 +82,7 @@ export class Sessions {
       const line = await firstLine(stream, answerTimeout(openTimeoutMs))
       const signed = parseHeader(line)
       const sender = { host: from, needs: 'operator' } as const
-      const { violin, request } = this.#verifier.verify('session', signed, sessionRequest, sender)
+      const { violin, request } = this.#verifier.verify('session', signed, peerRequest, sender)
       const current = this.#records.view.violins.get(violin) as ViolinView
       if (!current.founding.owners.includes(signed.owner as PublicKey)) this.#guard(stream, current, from)
       splice(stream, await this.#openLocal(violin, request))

@@ -13,6 +13,7 @@ import type {
   PortImpairment,
   PortSource,
   Report,
+  SightingReport,
   TrunkSessionParams
 } from '../forwarder/base/contract.ts'
 import { type ForwarderStatus, mergeStatuses, type WorkerStatus } from './merged-status.ts'
@@ -65,6 +66,11 @@ interface RunningCapture {
   readonly events: CaptureEvents
   ending: boolean
 }
+interface ProbeEvents {
+  sighting(report: SightingReport): void
+  /** A worker was replaced, so sightings may be missing. */
+  failed(): void
+}
 type PortCommand = Extract<Command, { kind: 'port' }>
 
 export class ForwarderClient {
@@ -80,6 +86,7 @@ export class ForwarderClient {
   readonly #statusRequests = new Map<number, (report: WorkerStatus | null) => void>()
   readonly #watchers = new Set<(report: LanReport) => void>()
   readonly #captures = new Map<number, RunningCapture>()
+  readonly #probes = new Map<number, ProbeEvents>()
   /** Times of the latest failures, by thread. */
   readonly #failures: readonly number[][]
   #nextPort = 1
@@ -220,6 +227,19 @@ export class ForwarderClient {
     }
   }
 
+  /** Reports the frames of probes with a mark until `end` is called. */
+  watchProbe(mark: number, events: ProbeEvents): { end(): void } {
+    const id = this.#nextCapture++
+    this.#probes.set(id, events)
+    this.#threads.postAll({ kind: 'probe', id, mark })
+    return {
+      end: () => {
+        this.#probes.delete(id)
+        if (!this.#stopped) this.#threads.postAll({ kind: 'probe', id, mark: null })
+      }
+    }
+  }
+
   /** Returns the vSwitch of a vLAN; null before the first result of its election. */
   lanReport(lan: LanKey): LanReport | null {
     return this.#reports.get(lan) ?? null
@@ -264,6 +284,7 @@ export class ForwarderClient {
 
   async stop(): Promise<void> {
     this.#stopped = true
+    for (const probe of this.#probes.values()) probe.failed()
     await this.#threads.stop()
   }
 
@@ -317,6 +338,8 @@ export class ForwarderClient {
         this.#captures.delete(report.id)
         return capture?.events.ended()
       }
+      case 'sighting':
+        return this.#probes.get(report.id)?.sighting(report)
       case 'status':
         return this.#statusRequests.get(report.id)?.(report)
       case 'failed':
@@ -376,6 +399,7 @@ export class ForwarderClient {
       // The failed worker may not have notified the reader.
       events.available()
     }
+    for (const probe of this.#probes.values()) probe.failed()
     this.#options.events.sessionsLost()
   }
 }

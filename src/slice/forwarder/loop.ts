@@ -20,6 +20,7 @@ import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { drain } from '#syscalls/eventfd.ts'
 import { bootClockMs, sleepMicroseconds, threadCpuMs } from '#syscalls/clock.ts'
 import { WorkerCaptures } from './ports/captures.ts'
+import { WorkerProbes } from './ports/probes.ts'
 import { ClockJumps } from './crypto/clock-jumps.ts'
 import type { Command, ForwarderStart, Report } from './base/contract.ts'
 import { type ElectionFactory, type Lan, Lans } from './lans/lans.ts'
@@ -65,6 +66,7 @@ export class ForwarderLoop implements DescriptorWatcher {
   readonly #ports: MachinePorts
   readonly #cables: Cables
   readonly #captures: WorkerCaptures
+  readonly #probes: WorkerProbes
   /**
    * Ports whose machine disconnected in this turn. They are closed at the end of the turn, when no code iterates over
    * ports.
@@ -111,7 +113,9 @@ export class ForwarderLoop implements DescriptorWatcher {
       (report) => env.report({ kind: 'lan', report }),
       (lan, port) => this.#superseded(lan, port)
     )
+    this.#probes = new WorkerProbes(this.#buffers.memory.bytes, env)
     this.#ports = new MachinePorts(this.#buffers, this, env.openPort, seeded(~start.seed), {
+      probes: this.#probes,
       frame: (entry, at, length) => this.#fromPort(entry, at, length),
       state: (entry, up, reason) => this.#portState(entry, up, reason),
       captured: (entry, direction, at, length) =>
@@ -243,8 +247,9 @@ export class ForwarderLoop implements DescriptorWatcher {
         this.#removePort(command.port)
         return
       case 'capture':
-        this.#captures.start(command, this.#ports)
-        return
+        return this.#captures.start(command, this.#ports)
+      case 'probe':
+        return this.#probes.set(command.id, command.mark)
       case 'capture-end':
         this.#captures.end(command.id, this.#ports)
         this.#env.report({ kind: 'capture-ended', id: command.id })
@@ -369,9 +374,15 @@ export class ForwarderLoop implements DescriptorWatcher {
 
   #fromPort(entry: PortEntry, at: number, length: number): void {
     const lan = this.#lans.get(entry.lan)
-    if (lan === undefined || entry.claim === null) return entry.drops.add(dropReason['port-closed'])
+    if (lan === undefined || entry.claim === null) {
+      if (this.#probes.isActive)
+        this.#probes.see(entry.lan, { point: 'dropped', port: entry.mac, reason: 'port-closed' }, at, length)
+      return entry.drops.add(dropReason['port-closed'])
+    }
     if (entry.captures.lan.length > 0) this.#captures.copy(entry.captures.lan, 'outbound', at, length)
+    if (this.#probes.isActive) this.#buffers.drops.takeLatest()
     const count = lan.fabric.fromPort(this.#buffers.memory.bytes, at, entry.index, this.#now)
+    if (this.#probes.isActive) this.#seeDecision(entry.lan, lan, count, at, length)
     this.#deliver(lan, count, at, length, entry.index)
   }
 
@@ -391,13 +402,32 @@ export class ForwarderLoop implements DescriptorWatcher {
     if (tag === replicatedTag) return this.#fromSite(trunk, at, length)
     const key = trunk.tags.lan(tag)
     const lan = key === undefined ? undefined : this.#lans.get(key)
-    if (lan === undefined) return this.#buffers.drops.add(dropReason['old-term'])
+    if (key === undefined || lan === undefined) return this.#buffers.drops.add(dropReason['old-term'])
     const { fabric } = lan
     const { bytes } = this.#buffers.memory
-    const count = fabric.shortcuts.receives(trunk.index, tag)
+    const isShortcut = fabric.shortcuts.receives(trunk.index, tag)
+    if (this.#probes.isActive) {
+      const role = isShortcut ? 'shortcut' : trunk.tags.isOwn(tag) ? 'to-vswitch' : 'from-vswitch'
+      this.#probes.see(key, { point: 'from-trunk', peer: trunk.peer, role }, at, length)
+      this.#buffers.drops.takeLatest()
+    }
+    const count = isShortcut
       ? fabric.fromShortcut(bytes, at, trunk.index, this.#now)
       : fabric.fromTrunk(bytes, at, trunk.index, this.#now, trunk.tags.isOwn(tag))
+    if (this.#probes.isActive) this.#seeDecision(key, lan, count, at, length)
     this.#deliver(lan, count, at, length, ~trunk.index)
+  }
+
+  /** Shows the probes to which trunks the fabric sends a frame, and whether it has just counted the frame as dropped. */
+  #seeDecision(key: LanKey, { fabric }: Lan, count: number, at: number, length: number): void {
+    const reason = this.#buffers.drops.takeLatest()
+    if (reason !== null) this.#probes.see(key, { point: 'dropped', port: null, reason }, at, length)
+    for (const location of fabric.targets.subarray(0, count)) {
+      if (location >= 0) continue
+      const { up, peer } = this.#trunks.byIndex(~location)
+      if (up) this.#probes.see(key, { point: 'to-trunk', peer }, at, length)
+      else this.#probes.see(key, { point: 'dropped', port: null, reason: 'no-trunk' }, at, length)
+    }
   }
 
   /** Sends a frame to the fabric's targets. `source` is its port or trunk, numbered as these targets. */

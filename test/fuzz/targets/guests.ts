@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import type { Mac } from '#core/base/ids.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { decodeFrame } from '#core/trace/packet.ts'
+import { decodeSighting } from '#daemon/trace/sightings.ts'
 import type { Arena } from '#slice/forwarder/base/port.ts'
 import { adaptImages } from '#slice/machines/netns/memory-images.ts'
 import { unpackMemory } from '#slice/machines/netns/memory.ts'
@@ -22,6 +24,7 @@ import {
   ringPlace,
   writable
 } from '../../slice/vhost/guest.ts'
+import { frames, mark } from '../../core/trace/frames.ts'
 import { type Target } from '../target.ts'
 
 /** Number of descriptors of a ring in an input, which are followed by the available index (`u16`) and the heads. */
@@ -379,4 +382,30 @@ const memoryArchives: Target = {
   }
 }
 
-export const guests: readonly Target[] = [netRings, consoleControls, archives, memoryImages, memoryArchives]
+/** The frames that a trace examines, and the reports that a host makes of them. */
+const probeFrames: Target = {
+  name: 'frames of probes',
+  enters: ['core/trace/packet.ts decodeFrame', 'daemon/trace/sightings.ts decodeSighting'],
+  form: 'bytes',
+  samples: Object.values(frames).map(([frame]) => Buffer.from(frame, 'hex')),
+  maxBytes: 1_514,
+  weight: 1,
+  decode: (bytes) => {
+    assert.equal(decodeSighting(bytes), null)
+    const frame = decodeFrame(bytes, mark)
+    if (frame === null) return false
+    // Whatever a guest sends, the daemon accepts its host's report.
+    const sighting = { point: 'sent', port: frame.sourceMac, lan: 'lan1', frame, atMs: 0 }
+    assert.deepEqual(decodeSighting(Buffer.from(JSON.stringify(sighting))), sighting)
+    return true
+  }
+}
+
+export const guests: readonly Target[] = [
+  netRings,
+  consoleControls,
+  archives,
+  memoryImages,
+  memoryArchives,
+  probeFrames
+]

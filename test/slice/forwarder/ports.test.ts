@@ -4,6 +4,7 @@ import type { LanKey, Mac } from '#core/base/ids.ts'
 import { allocateBuffers } from '#slice/forwarder/base/buffers.ts'
 import { offloadHeaderBytes } from '#frame/offload.ts'
 import { type Arena, type Port, type PortEvents } from '#slice/forwarder/base/port.ts'
+import { noProbes } from './no-probes.ts'
 import { MachinePorts, type MachinePortsEvents } from '#slice/forwarder/ports/ports.ts'
 import { free } from '#syscalls/libc.ts'
 
@@ -65,6 +66,7 @@ test('counts the frames of a closed port', () => {
   const ports = new MachinePorts(buffers, watcher, unused, unused, {
     frame: unused,
     state: unused,
+    probes: noProbes,
     captured: unused
   })
   const before = buffers.drops.of('port-closed')
@@ -85,6 +87,7 @@ test('delays each frame by exactly the sum of both links', () => {
   const ports = new MachinePorts(buffers, watcher, open, unused, {
     frame: (entry, at, length) => ports.send(1 - entry.index, at, length, nowMs),
     state: () => undefined,
+    probes: noProbes,
     captured: unused
   })
   for (const [port, delayMs] of [10, 5].entries()) {
@@ -128,7 +131,7 @@ function portsOfMachines(frame: MachinePortsEvents['frame']): { ports: MachinePo
     machines.push(machine)
     return machine
   }
-  const events = { frame, state: () => undefined, captured: unused }
+  const events = { frame, state: () => undefined, captured: unused, probes: noProbes }
   return { ports: new MachinePorts(buffers, watcher, open, unused, events), machines }
 }
 

@@ -4,6 +4,7 @@ import { after, test } from 'node:test'
 import type { LanKey } from '#core/base/ids.ts'
 import { parseIpv4 } from '#core/ip/ipv4.ts'
 import { allocateBuffers } from '#slice/forwarder/base/buffers.ts'
+import { noProbes } from './no-probes.ts'
 import { MachinePorts } from '#slice/forwarder/ports/ports.ts'
 import { openTapSource } from './tap-source.ts'
 import { close, free } from '#syscalls/libc.ts'
@@ -46,6 +47,7 @@ test(
     const ports = new MachinePorts(buffers, watcher, openTapSource, Math.random, {
       frame: (entry, at, length) => ports.send(1 - entry.index, at, length, 0),
       state: () => undefined,
+      probes: noProbes,
       captured: () => undefined
     })
     for (const [port, fd] of [from.tap, to.tap].entries()) {

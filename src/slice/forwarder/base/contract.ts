@@ -3,6 +3,8 @@
  * writes the worker's eventfd, because postMessage does not wake a thread that is blocked in epoll. The worker posts
  * {@link Report}s. Forwarding and elections never wait for the main thread.
  */
+import type { Frame } from '#core/trace/packet.ts'
+import type { Place } from '#core/trace/sighting.ts'
 import type { MacOwner, SupersededPort } from '#core/election/ports.ts'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
 import type { DropCount } from '#frame/drops.ts'
@@ -117,6 +119,8 @@ export type Command =
       readonly memory: SharedArrayBuffer
     }
   | { readonly kind: 'capture-end'; readonly id: number }
+  /** Reports the frames of probes with this mark; null: no longer. */
+  | { readonly kind: 'probe'; readonly id: number; readonly mark: number | null }
   | { readonly kind: 'trunk'; readonly session: TrunkSessionParams }
   /** Sets whether datagrams of one peer for another are forwarded; at first they are. */
   | { readonly kind: 'relaying'; readonly relays: boolean }
@@ -197,6 +201,7 @@ export type Report =
   | { readonly kind: 'captured'; readonly id: number }
   /** A capture adds no more frames. */
   | { readonly kind: 'capture-ended'; readonly id: number }
+  | SightingReport
   | {
       readonly kind: 'status'
       readonly id: number
@@ -212,3 +217,13 @@ export type Report =
       readonly cpuMs: number
     }
   | { readonly kind: 'failed'; readonly message: string }
+
+/** A frame of a probe at a port or a trunk. */
+export interface SightingReport {
+  readonly kind: 'sighting'
+  readonly id: number
+  readonly lan: LanKey
+  readonly place: Place<HostKey>
+  readonly frame: Frame
+  readonly atMs: number
+}

@@ -18,6 +18,7 @@ import {
 import type { LanKey, Mac } from '#core/base/ids.ts'
 import { maxHostNics } from '#core/spec/limits.ts'
 import type { PortCaptures } from './captures.ts'
+import type { WorkerProbes } from './probes.ts'
 import type { Command, PortImpairment, PortReport, PortSource } from '../base/contract.ts'
 import { delayedFrames, type Buffers, portBatch } from '../base/buffers.ts'
 import { type Port, type PortEvents, type DescriptorWatcher } from '../base/port.ts'
@@ -72,6 +73,7 @@ const counter = { txFrames: 0, txBytes: 1, rxFrames: 2, rxBytes: 3 } as const
 
 /** Notifications of the ports to the loop. */
 export interface MachinePortsEvents {
+  readonly probes: WorkerProbes
   /** Handles a frame from a machine: Ethernet at `at`, after its offload header. */
   frame(entry: PortEntry, at: number, length: number): void
   state(entry: PortEntry, up: boolean, reason: string): void
@@ -317,6 +319,7 @@ export class MachinePorts {
   }
 
   #receiveFrame(entry: PortEntry, at: number, length: number, nowMs: number): void {
+    if (this.#events.probes.isActive) this.#see(entry, 'sent', at, length)
     if (entry.captures.machine.length > 0)
       this.#events.captured(entry, 'outbound', at + offloadHeaderBytes, length - offloadHeaderBytes)
     if (entry.fromMachine.isTransparent || this.#passesLink(entry, 0, at, length, nowMs))
@@ -328,7 +331,10 @@ export class MachinePorts {
     const link = direction === 0 ? entry.fromMachine : entry.toMachine
     link.select(this.#buffers.memory.bytes, start + offloadHeaderBytes, length - offloadHeaderBytes)
     const dueMs = link.schedule(nowMs, length - offloadHeaderBytes)
-    if (dueMs === lost) return false
+    if (dueMs === lost) {
+      if (this.#events.probes.isActive) this.#see(entry, 'dropped', start, length)
+      return false
+    }
     if (link.duplicates()) this.#delay(entry, direction, dueMs, start, length)
     if (dueMs <= nowMs) return true
     this.#delay(entry, direction, dueMs, start, length)
@@ -337,7 +343,9 @@ export class MachinePorts {
 
   #delay(entry: PortEntry, direction: 0 | 1, dueMs: number, start: number, length: number): void {
     const isQueued = this.#delayed.push(dueMs, this.#target(entry, direction), start, length)
-    if (!isQueued) entry.drops.add(dropReason['delay-queue'])
+    if (isQueued) return
+    entry.drops.add(dropReason['delay-queue'])
+    if (this.#events.probes.isActive) this.#see(entry, 'dropped', start, length)
   }
 
   /** Writes a frame to a machine, after all earlier frames. */
@@ -362,12 +370,22 @@ export class MachinePorts {
   #writeNow(entry: PortEntry, start: number, length: number): void {
     if (entry.port === null) return entry.drops.add(dropReason['port-closed'])
     const { arena, memory } = this.#buffers
-    if (!entry.port.send(arena, start, length)) return
+    const isSent = entry.port.send(arena, start, length)
+    if (this.#events.probes.isActive) this.#see(entry, isSent ? 'received' : 'dropped', start, length)
+    if (!isSent) return
     const packets = isLongUdp(memory.bytes, start) ? countUdp(memory.view, start, length) : 1
     const bytes = length - offloadHeaderBytes + (packets - 1) * headersLength(memory.view, start)
     this.#count(entry, counter.rxFrames, packets, bytes)
     if (entry.captures.machine.length > 0)
       this.#events.captured(entry, 'inbound', start + offloadHeaderBytes, length - offloadHeaderBytes)
+  }
+
+  /** Shows the probes a frame whose offload header is at `start`. A dropped frame was counted just before. */
+  #see(entry: PortEntry, point: 'sent' | 'received' | 'dropped', start: number, length: number): void {
+    const { lan, mac: port, drops } = entry
+    const place =
+      point === 'dropped' ? { point, port, reason: drops.takeLatest() ?? 'port-closed' } : { point, port }
+    this.#events.probes.see(lan, place, start + offloadHeaderBytes, length - offloadHeaderBytes)
   }
 
   /** Adds frames and their bytes to the two counters that begin at `at`. */

@@ -1,0 +1,106 @@
+import { buildCommand, type Command } from '@stricli/core'
+import { ViolinError } from '#core/base/errors.ts'
+import { describeEnd, describeResult, describeWay, hostsOf, rowsOf } from '#core/trace/describe.ts'
+import { minProbeBytes } from '#core/trace/packet.ts'
+import { defaultProbeBytes, maxProbeBytes, maxProbeTimeoutMs } from '#core/trace/probe.ts'
+import type { Trace, TraceHop } from '#core/trace/result.ts'
+import { print, printJson, printLine } from '#terminal/print.ts'
+import { type Cell, table } from '#terminal/table.ts'
+import type { Context } from '../base/context.ts'
+import { parseDuration } from '../base/duration.ts'
+import { parseTarget } from '../streams/session.ts'
+import { entityArgument, type JsonFlag, jsonFlag } from './common.ts'
+
+interface Flags extends JsonFlag {
+  readonly ipv6?: boolean
+  readonly size?: number
+  readonly timeout?: number
+}
+
+export const trace: Command<Context> = buildCommand<Flags, [from: string, to: string], Context>({
+  docs: {
+    brief: 'Follow a probe from one machine to another, and its reply',
+    customUsage: ['[OPTIONS] NAME/ENTITY ENTITY[:NIC]', '[OPTIONS] NAME/ENTITY ADDRESS'],
+    fullDescription:
+      'Sends one ping, and shows each hop that it takes with the hosts below it. If the probe or its reply is dropped, shows where and why, and the exit status is 1. Only owners and operators of the VIOLIN may trace.'
+  },
+  parameters: {
+    flags: {
+      ...jsonFlag,
+      ipv6: { kind: 'boolean', optional: true, withNegated: false, brief: 'Probe the IPv6 address' },
+      size: {
+        kind: 'parsed',
+        parse: readSize,
+        optional: true,
+        placeholder: 'BYTES',
+        brief: `Payload of the probe (default: ${defaultProbeBytes})`
+      },
+      timeout: {
+        kind: 'parsed',
+        parse: readTimeout,
+        optional: true,
+        placeholder: 'DURATION',
+        brief: 'Time for the reply (default: 5s)'
+      }
+    },
+    positional: {
+      kind: 'tuple',
+      parameters: [
+        { ...entityArgument, brief: 'The machine that sends the probe' },
+        { ...entityArgument, placeholder: 'TARGET', brief: 'A machine, one of its vNICs, or an address' }
+      ]
+    }
+  },
+  async func({ json, ipv6, size, timeout }, sender, target) {
+    const { violin, entity: from } = parseTarget(sender)
+    const result = await this.service.trace({
+      violin,
+      from,
+      to: target.startsWith(`${violin}/`) ? target.slice(violin.length + 1) : target,
+      ...(ipv6 === undefined ? {} : { ipv6 }),
+      ...(size === undefined ? {} : { bytes: size }),
+      ...(timeout === undefined ? {} : { timeoutMs: timeout })
+    })
+    if (json === true) printJson(result)
+    else printTrace(result)
+    if (result.drop !== null) throw new ViolinError('refused', describeResult(result), result.drop.remedy)
+  }
+})
+
+function readSize(text: string): number {
+  const bytes = /^\d+$/.test(text) ? Number(text) : 0
+  if (bytes >= minProbeBytes && bytes <= maxProbeBytes) return bytes
+  const remedy = `write a number from ${minProbeBytes} to ${maxProbeBytes}`
+  throw new ViolinError('usage', `${JSON.stringify(text)} is not the size of a probe`, remedy)
+}
+
+function readTimeout(text: string): number {
+  const ms = parseDuration(text)
+  if (ms >= 1_000 && ms <= maxProbeTimeoutMs) return ms
+  throw new ViolinError(
+    'usage',
+    `a trace cannot wait for ${text}`,
+    `choose 1s to ${maxProbeTimeoutMs / 1_000}s`
+  )
+}
+
+function printTrace(result: Trace): void {
+  const { from, to, address, request, reply, unwatched, answered } = result
+  printLine(`probe from ${from} to ${to === null ? address : `${to} (${address})`}`)
+  const rows = [...tableRows(request, ''), ...tableRows(reply, 'reply ')]
+  if (rows.length > 0) print(table(['hop', 'from', 'to', 'vLAN', 'TTL', 'hosts', 'way'], rows))
+  for (const { host, reason } of unwatched) printLine(`not watched: ${host} ${reason}`)
+  if (answered) printLine(describeResult(result))
+}
+
+function tableRows(hops: readonly TraceHop[], prefix: string): (string | Cell[])[] {
+  return rowsOf(hops).flatMap((row) => {
+    if ('text' in row) return [row.text]
+    const { number, hop, notes } = row
+    const ends = [describeEnd(hop.from), describeEnd(hop.to)]
+    return [
+      [`${prefix}${number}`, ...ends, hop.lan, hop.ttl, hostsOf(hop).join(' > '), describeWay(hop)],
+      ...notes
+    ]
+  })
+}

@@ -1,0 +1,72 @@
+/** Chooses the address of a probe, and the command that sends it. */
+import { ViolinError } from '../base/errors.ts'
+import { formatIpv4, parseIpv4 } from '../ip/ipv4.ts'
+import { formatIpv6, parseIpv6 } from '../ip/ipv6.ts'
+import { type Network, portsOf } from './network.ts'
+
+/** Payload of a probe in bytes: the default of `ping`, and the most that an IPv4 packet has room for. */
+export const defaultProbeBytes = 56
+export const maxProbeBytes = 65_507
+/** Time for the reply. Linux gives up ARP after 3 s, and only then reports it. */
+export const defaultProbeTimeoutMs = 5_000
+export const maxProbeTimeoutMs = 60_000
+
+export interface Target {
+  /** The machine; null: an address was named. */
+  readonly to: string | null
+  readonly address: string
+}
+
+/**
+ * Returns the address for `MACHINE`, `MACHINE:NIC` or an address. A machine is probed with IPv4 unless `ipv6` is set or
+ * one of the two has only IPv6. Throws ViolinError.
+ */
+export function chooseTarget(
+  network: Pick<Network, 'name' | 'ports'>,
+  from: string,
+  text: string,
+  ipv6: boolean
+): Target {
+  const [v4, v6] = [parseIpv4(text), parseIpv6(text)]
+  if (v4 !== null && ipv6)
+    throw new ViolinError('usage', `${text} is not an IPv6 address`, 'leave out --ipv6')
+  if (v4 !== null) return { to: null, address: formatIpv4(v4) }
+  if (v6 !== null) return { to: null, address: formatIpv6(v6) }
+  const [to = ''] = text.split(':')
+  if (to === from) throw new ViolinError('usage', `${from} is both ends of the trace`, 'name another machine')
+  const ports = portsOf(network, to).filter(({ nic }) => text === to || text === `${to}:${nic}`)
+  if (ports.length === 0)
+    throw new ViolinError(
+      'unknown-entity',
+      `${network.name} has no ${text === to ? 'connected machine' : 'vNIC'} ${text}`,
+      `name an address, or a machine of violin show ${network.name}`
+    )
+  const own = portsOf(network, from).flatMap(({ addresses }) => addresses)
+  const all = ports.flatMap(({ addresses }) => addresses)
+  const needsIpv6 = ipv6 || (own.length > 0 && own.every(isIpv6))
+  const address = needsIpv6 ? all.find(isIpv6) : (all.find((one) => !isIpv6(one)) ?? all[0])
+  if (address !== undefined) return { to, address }
+  throw new ViolinError(
+    'refused',
+    `the topology gives ${text} no ${needsIpv6 ? 'IPv6 ' : ''}address`,
+    `name its address: violin trace ${network.name}/${from} ADDRESS`
+  )
+}
+
+function isIpv6(address: string): boolean {
+  return address.includes(':')
+}
+
+export interface Probe {
+  readonly address: string
+  /** The byte that fills the payload, 1 to 255. */
+  readonly mark: number
+  readonly bytes: number
+  readonly timeoutMs: number
+}
+
+/** Returns the arguments of busybox's `ping` for one probe. */
+export function pingArguments({ address, mark, bytes, timeoutMs }: Probe): string[] {
+  const seconds = String(Math.ceil(timeoutMs / 1_000))
+  return ['-q', '-c', '1', '-W', seconds, '-s', String(bytes), '-p', mark.toString(16), address]
+}

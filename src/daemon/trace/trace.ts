@@ -1,0 +1,198 @@
+/** `violin trace`: watches the hosts of a VIOLIN while one of its machines sends a probe. */
+import { randomInt } from 'node:crypto'
+import { addAbortSignal, type Duplex } from 'node:stream'
+import type { TraceRequest } from '#api/contract.ts'
+import { macOf } from '#core/base/derive.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import type { HostId } from '#core/base/ids.ts'
+import { printable } from '#core/base/printable.ts'
+import { encodeSessionFrame, sessionFrameType } from '#core/base/session.ts'
+import { selfAssigned } from '#core/layout/addresses.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { hasCapability } from '#core/spec/capabilities.ts'
+import { isMachine } from '#core/spec/drivers.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import { macsOf, type Network, type Port } from '#core/trace/network.ts'
+import {
+  chooseTarget,
+  defaultProbeBytes,
+  defaultProbeTimeoutMs,
+  pingArguments,
+  type Probe
+} from '#core/trace/probe.ts'
+import type { Trace } from '#core/trace/result.ts'
+import { isFinal, ownSightings } from '#core/trace/sighting.ts'
+import { buildTrace, type Observation } from '#core/trace/trace.ts'
+import { toolsOf } from '../slices/guest-tools.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import { crypto } from '../local/crypto.ts'
+import type { Host } from '../peers/host.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import { readSession } from '../slices/read-session.ts'
+import { trunkPathOf } from '../status/paths.ts'
+import { entityState, type StatusMap, switchOf } from '../status/show.ts'
+import type { Violins } from '../status/violins.ts'
+import type { Sessions } from '../violins/sessions.ts'
+import { Watches } from './watches.ts'
+
+/** Most hosts that a trace watches: each needs a connection. */
+const maxTraceHosts = 256
+/** Time for a machine to start `ping`. */
+const pingStartMs = 20_000
+/** Longest error message of `ping` that is kept, characters. */
+const maxComplaint = 200
+
+export interface TraceParts {
+  readonly host: Host
+  readonly records: Records
+  readonly peers: Peers
+  readonly violins: Violins
+  readonly sessions: Sessions
+}
+
+/** Concurrent probes of one daemon have different marks. */
+let lastMark = randomInt(255)
+
+/** Sends one probe and returns its hops. Only owners and operators may do this. Throws ViolinError. */
+export async function trace(parts: TraceParts, request: TraceRequest): Promise<Trace> {
+  const { violins, peers } = parts
+  const violin = violins.assertRole(violins.find(request.violin), 'operator')
+  const { from, bytes = defaultProbeBytes, timeoutMs = defaultProbeTimeoutMs } = request
+  const statuses = await violins.statusesOf(violin)
+  const known = { name: violin.name, ports: portsByMac(violin, statuses) }
+  const sender = findSender(violin, from, statuses)
+  const target = chooseTarget(known, from, request.to, request.ipv6 === true)
+  lastMark = (lastMark % 255) + 1
+  const probe = { address: target.address, mark: lastMark, bytes, timeoutMs }
+  const macs = macsOf(known, from)
+  const settled = new AbortController()
+  using watches = new Watches((sighting) => {
+    if (settled.signal.aborted || !isFinal(sighting, macs)) return
+    if (ownSightings(watches.sightings, macs).includes(sighting)) settled.abort()
+  })
+  await startWatches(parts, violin, { statuses, ports: known.ports, mark: probe.mark }, watches)
+  const problem = watches.unwatched.get(sender.host)
+  if (problem !== undefined)
+    throw new ViolinError(
+      'refused',
+      `cannot follow a probe of ${from}: its host ${peers.nameOf(sender.host)} ${problem}`,
+      'try again, or from a machine on another host'
+    )
+  const pinged = await ping(parts, violin, sender, probe, settled.signal)
+  await watches.finish()
+  const trunks = await violins.trunksOf(violin)
+  const nameOf = (host: string): string => peers.nameOf(host as HostId)
+  const pathOf: Network['pathOf'] = (one, other) => {
+    const trunk = trunks.get(one as HostId)?.find(({ peer }) => peer === other)
+    const { path = null, via = null } = trunk === undefined ? {} : trunkPathOf(trunk, nameOf)
+    return { path, via }
+  }
+  const network = { ...known, unwatched: watches.unwatched, nameOf, pathOf }
+  return buildTrace({ network, sightings: watches.sightings, from, ...target, ...pinged })
+}
+
+function portsByMac(violin: ViolinView, statuses: StatusMap): ReadonlyMap<string, Port> {
+  const ports = (violin.spec?.entities ?? []).flatMap((entity) => {
+    const { state, host, nics } = entityState(violin, entity, statuses)
+    return entity.nics.map(({ name: nic, lan, ips, link }): Port => {
+      const prefixes = [...(nics.get(nic)?.given ?? []), ...ips, ...selfAssigned(entity, nic)]
+      const addresses = prefixes.map((prefix) => prefix.split('/')[0] as string)
+      const mac = macOf(crypto, violin.id, entity.name, nic)
+      return { entity: entity.name, nic, lan, mac, addresses, isCut: link?.down === true, state, host }
+    })
+  })
+  return new Map(ports.map((port) => [port.mac, port]))
+}
+
+interface Sender {
+  readonly entity: SpecEntity
+  readonly host: HostId
+}
+
+function findSender(violin: ViolinView, name: string, statuses: StatusMap): Sender {
+  const entity = findByName(violin.spec?.entities ?? [], name)
+  const see = `see violin show ${violin.name}`
+  if (entity === undefined)
+    throw new ViolinError('unknown-entity', `${violin.name} has no entity ${name}`, see)
+  if (!isMachine(entity))
+    throw new ViolinError('refused', `${name} is not a machine, and cannot send a probe`, 'swap the two ends')
+  const { state, host } = entityState(violin, entity, statuses)
+  if (state === 'running' && host !== null) return { entity, host }
+  const remedy = state === 'stopped' ? `start it: violin start ${violin.name}/${name}` : see
+  throw new ViolinError('not-running-here', `${name} is ${state}, and cannot send a probe`, remedy)
+}
+
+/** Watches the hosts of running machines and of active vSwitches. */
+async function startWatches(
+  parts: TraceParts,
+  violin: ViolinView,
+  { statuses, ports, mark }: { statuses: StatusMap; ports: Network['ports']; mark: number },
+  watches: Watches
+): Promise<void> {
+  const running = [...ports.values()].filter(({ state }) =>
+    ['running', 'booting', 'unreachable'].includes(state)
+  )
+  const vswitches = (violin.spec?.lans ?? []).map(({ name }) => switchOf(name, statuses).active)
+  const hosts = new Set([
+    ...running.map(({ host }) => host as HostId),
+    ...vswitches.filter((host) => host !== null)
+  ])
+  if (hosts.size > maxTraceHosts)
+    throw new ViolinError(
+      'too-large',
+      `${violin.name} runs on ${hosts.size} hosts, and a trace watches at most ${maxTraceHosts}`,
+      'capture single vNICs with violin capture'
+    )
+  const starts = Array.from(hosts, async (host) => {
+    const record = parts.records.view.members.get(host)?.body
+    if (statuses.get(host) == null) watches.unwatched.set(host, 'does not answer')
+    else if (host !== parts.host.identity.id && !hasCapability(record, 'probes'))
+      watches.unwatched.set(host, 'runs a release before 0.3.0')
+    else await watches.start(host, () => open(parts, violin, host, { probeMark: mark }))
+  })
+  await Promise.all(starts)
+}
+
+async function open(
+  { host: own, peers, sessions }: TraceParts,
+  { id }: ViolinView,
+  host: HostId,
+  request: { probeMark: number } | { entity: string; argv: string[] }
+): Promise<Duplex> {
+  if (host !== own.identity.id) await peers.connect(host)
+  return sessions.open(id, host, { violin: id, ...request })
+}
+
+/** Runs the `ping` of busybox, which every machine has, until it ends or the result is `settled`. */
+async function ping(
+  parts: TraceParts,
+  violin: ViolinView,
+  { entity, host }: Sender,
+  probe: Probe,
+  settled: AbortSignal
+): Promise<Pick<Observation, 'isAnswered' | 'complaint'>> {
+  const argv = [`${toolsOf(entity.image)}/ping`, ...pingArguments(probe)]
+  const stream = await open(parts, violin, host, { entity: entity.name, argv })
+  const late = answerTimeout(probe.timeoutMs + pingStartMs)
+  stream.write(encodeSessionFrame(sessionFrameType.stdinEnd, new Uint8Array(0)))
+  let errors = ''
+  const status = await readSession(
+    addAbortSignal(AbortSignal.any([settled, late]), stream),
+    ({ type, payload }) => {
+      if (type === sessionFrameType.stderr)
+        errors = (errors + Buffer.from(payload).toString()).slice(0, maxComplaint)
+    }
+  ).catch((error: unknown) => {
+    if (error instanceof ViolinError) throw error
+    return null
+  })
+  const complaint = printable(errors.trim().split('\n')[0] ?? '')
+  if (status === 0 || status === 1 || settled.aborted) return { isAnswered: status === 0, complaint }
+  throw new ViolinError(
+    'refused',
+    `ping failed in ${entity.name}: ${complaint === '' ? 'it did not end normally' : complaint}`,
+    `check the machine: violin exec ${violin.name}/${entity.name} -- ${argv[0]} -c 1 ${probe.address}`
+  )
+}
