@@ -14,6 +14,8 @@ import { Picture } from './components/picture.tsx'
 import { usePast } from './state/replay.ts'
 import type { Selection } from './state/selection.ts'
 import { TopologyEditor } from './components/topology.tsx'
+import { useTracing } from './trace/state.ts'
+import { TracePanel } from './trace/trace-panel.tsx'
 import { useView } from './state/view.ts'
 
 interface DashboardProps {
@@ -30,6 +32,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
   const [selection, select] = useState<Selection | null>(null)
   const chosen = { selection, select }
   const view = useView()
+  const tracing = useTracing(violin, selection)
   const findField = useRef<HTMLInputElement>(null)
   const { show } = past ?? latest
   const { message, report, consoles, captures, actions } = useActions(violin, show.name)
@@ -55,6 +58,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
         findField={findField}
         view={view}
         isMine={isMine}
+        tracing={tracing}
       />
       <Picture live={live} current={past ?? latest} isPast={past !== null} view={view} {...chosen} />
       {isEditing ? (
@@ -65,6 +69,8 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
           report={report}
           close={() => view.setEditing(false)}
         />
+      ) : tracing.isOpen ? (
+        <TracePanel show={show} tracing={tracing} />
       ) : (
         <Panel
           show={show}

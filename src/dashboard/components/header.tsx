@@ -17,6 +17,7 @@ interface HeaderProps {
   readonly view: View
   /** The owner of this host may edit the VIOLIN. */
   readonly isMine: boolean
+  readonly tracing: { readonly isOpen: boolean; readonly toggle: () => void }
 }
 
 export function Header(props: HeaderProps): VNode {
@@ -45,6 +46,9 @@ export function Header(props: HeaderProps): VNode {
           Map
         </button>
       </div>
+      <button aria-pressed={props.tracing.isOpen} disabled={view.isEditing} onClick={props.tracing.toggle}>
+        Trace
+      </button>
       <button
         aria-pressed={view.isEditing && isMine}
         disabled={!isMine}

@@ -30,7 +30,7 @@ export async function openWindow(): Promise<void> {
   if (key !== undefined) sessionStorage.setItem(storedKey, key)
 }
 
-export async function ask<M extends Unary>(
+export async function ask<M extends Unary | 'trace'>(
   method: M,
   request: Request<M>
 ): Promise<Awaited<ReturnType<Service[M]>>> {
