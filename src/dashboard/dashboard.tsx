@@ -32,7 +32,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
   const [selection, select] = useState<Selection | null>(null)
   const chosen = { selection, select }
   const view = useView()
-  const tracing = useTracing(violin, selection)
+  const tracing = useTracing(violin, selection, select)
   const findField = useRef<HTMLInputElement>(null)
   const { show } = past ?? latest
   const { message, report, consoles, captures, actions } = useActions(violin, show.name)

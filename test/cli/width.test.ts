@@ -74,6 +74,7 @@ hosts:
     ['show', long('net'), '--wide'],
     ['hosts', '--wide'],
     ['list'],
+    ['trace', `${long('net')}/${long('first')}`, long('second')],
     ['image', 'list'],
     ['link', 'show', long('net')]
   ])

@@ -4,8 +4,9 @@ import { describeEnd, describeResult, describeWay, hostsOf, rowsOf } from '#core
 import { minProbeBytes } from '#core/trace/packet.ts'
 import { defaultProbeBytes, maxProbeBytes, maxProbeTimeoutMs } from '#core/trace/probe.ts'
 import type { Trace, TraceHop } from '#core/trace/result.ts'
-import { print, printJson, printLine } from '#terminal/print.ts'
+import { columnsOf, print, printJson, printLine } from '#terminal/print.ts'
 import { type Cell, table } from '#terminal/table.ts'
+import { wrap } from '#terminal/wrap.ts'
 import type { Context } from '../base/context.ts'
 import { parseDuration } from '../base/duration.ts'
 import { parseTarget } from '../streams/session.ts'
@@ -86,11 +87,15 @@ function readTimeout(text: string): number {
 
 function printTrace(result: Trace): void {
   const { from, to, address, request, reply, unwatched, answered } = result
-  printLine(`probe from ${from} to ${to === null ? address : `${to} (${address})`}`)
+  printWrapped(`probe from ${from} to ${to === null ? address : `${to} (${address})`}`)
   const rows = [...tableRows(request, ''), ...tableRows(reply, 'reply ')]
   if (rows.length > 0) print(table(['hop', 'from', 'to', 'vLAN', 'TTL', 'hosts', 'way'], rows))
-  for (const { host, reason } of unwatched) printLine(`not watched: ${host} ${reason}`)
-  if (answered) printLine(describeResult(result))
+  for (const { host, reason } of unwatched) printWrapped(`not watched: ${host} ${reason}`)
+  if (answered) printWrapped(describeResult(result))
+}
+
+function printWrapped(text: string): void {
+  for (const part of wrap(text, columnsOf(process.stdout))) printLine(part)
 }
 
 function tableRows(hops: readonly TraceHop[], prefix: string): (string | Cell[])[] {

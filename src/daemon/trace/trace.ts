@@ -44,6 +44,9 @@ const pingStartMs = 20_000
 /** Longest error message of `ping` that is kept, characters. */
 const maxComplaint = 200
 
+/** Each check reads all sightings. After so many, the trace waits for its time-out. */
+const maxFinalChecks = 16
+
 export interface TraceParts {
   readonly host: Host
   readonly records: Records
@@ -68,8 +71,9 @@ export async function trace(parts: TraceParts, request: TraceRequest): Promise<T
   const probe = { address: target.address, mark: lastMark, bytes, timeoutMs }
   const macs = macsOf(known, from)
   const settled = new AbortController()
+  let checks = 0
   using watches = new Watches((sighting) => {
-    if (settled.signal.aborted || !isFinal(sighting, macs)) return
+    if (settled.signal.aborted || !isFinal(sighting, macs) || ++checks > maxFinalChecks) return
     if (ownSightings(watches.sightings, macs).includes(sighting)) settled.abort()
   })
   await startWatches(parts, violin, { statuses, ports: known.ports, mark: probe.mark }, watches)

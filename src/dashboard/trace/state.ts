@@ -3,7 +3,7 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { namesOnPath } from '#core/trace/describe.ts'
 import type { Trace } from '#core/trace/result.ts'
 import { ask } from '../state/api.ts'
-import type { Selection } from '../state/selection.ts'
+import type { Select, Selection } from '../state/selection.ts'
 
 export interface TraceForm {
   readonly from: string
@@ -29,7 +29,7 @@ export interface Tracing {
 }
 
 /** While the panel is open, selected machines become the sender and the target in turn. */
-export function useTracing(violin: string, selection: Selection | null): Tracing {
+export function useTracing(violin: string, selection: Selection | null, select: Select): Tracing {
   const [isOpen, setOpen] = useState(false)
   const [form, setForm] = useState<TraceForm>({ from: '', to: '', ipv6: false })
   const [outcome, setOutcome] = useState<TraceOutcome>({ kind: 'none' })
@@ -52,13 +52,15 @@ export function useTracing(violin: string, selection: Selection | null): Tracing
   const selected = selection?.kind === 'entity' ? selection.name : null
   useEffect(() => {
     if (!isOpen || selected === null) return
+    // A selection would dim the rest of the path.
+    select(null)
     if (form.from === '' || form.to !== '') return change({ from: selected, to: '' })
     if (selected === form.from) return
     change({ to: selected })
     void send({ ...form, to: selected })
-  }, [selected])
+  }, [selected, isOpen])
   const toggle = (): void => {
-    if (!isOpen && selected !== null && selected !== form.to) change({ from: selected, to: '' })
+    if (!isOpen && selected !== null) change({ from: '', to: '' })
     setOpen(!isOpen)
   }
   const highlight = useMemo(() => {
