@@ -30,9 +30,9 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
   const shown = usePast(moments)
   const { past } = shown
   const [selection, select] = useState<Selection | null>(null)
-  const chosen = { selection, select }
   const view = useView()
   const tracing = useTracing(violin, selection, select)
+  const chosen = { selection, select, highlight: tracing.highlight }
   const findField = useRef<HTMLInputElement>(null)
   const { show } = past ?? latest
   const { message, report, consoles, captures, actions } = useActions(violin, show.name)
