@@ -59,11 +59,14 @@ function describeDetour({ from, to, path, via }: TraceTrunk, isOneOfTwo: boolean
   return path === 'tunnelled' ? [`${leg}over TCP${via === null ? '' : ` by ${via}`}`] : []
 }
 
-/** With these reasons, no drop was observed. */
+/** The verb for a reason, where it is not "was dropped": the text says so itself, or no drop was observed. */
 const verdicts: Partial<Record<TraceReason, string>> = {
   'not-watched': 'could not be followed',
+  'link-down': 'was lost',
+  'link-loss': 'was lost',
+  'dropped-by-host': 'was lost',
   lost: 'is missing',
-  'not-forwarded': 'is missing',
+  'not-forwarded': 'went no further',
   'not-accepted': 'is missing',
   'not-sent': 'is missing'
 }
