@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { parseNic } from '../../src/cli/verbs/link.ts'
 import { type Bench, json, refused, startBench } from './violin.ts'
 
 let bench: Bench
@@ -59,16 +58,10 @@ describe('violin link', () => {
 
   it('rejects invalid vNICs and values', async () => {
     refused(await bench.violin(['link', 'set', 'net/a:eth0']), 2, /no setting given; use one of --delay, /)
-    refused(await bench.violin(['link', 'up', 'net/a']), 2, /"net\/a" is not a vNIC/)
+    refused(await bench.violin(['link', 'up', 'net/a:']), 2, /"net\/a:" is not a vNIC/)
     refused(await bench.violin(['link', 'show', 'net/x']), 1, /net has no x/)
     const wrong = await bench.violin(['link', 'set', 'net/a:eth0', '--rate', '10MBit'])
     assert.equal(wrong.status, 2)
     assert.match(wrong.stderr, /"10MBit" is not a valid rate: write it as 10mbit, or 0/)
-  })
-
-  it('parses NAME/ENTITY:NIC', () => {
-    assert.deepEqual(parseNic('net@home/a:eth0'), { violin: 'net@home', entity: 'a', nic: 'eth0' })
-    for (const text of ['a:eth0', 'net/a:', 'net/:eth0', 'net/a:b:c', ''])
-      assert.throws(() => parseNic(text), { code: 'usage' })
   })
 })

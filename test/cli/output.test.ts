@@ -379,7 +379,7 @@ describe('an error', () => {
     ['too many arguments', ['show', 'a', 'b'], 'unexpected argument "b"; see violin show --help'],
     ['a duration without a unit', ['wait', 'net', '--for', 'gone', '--timeout', '5'], /60s, 5m or 24h/],
     ['a state that is none', ['wait', 'net', '--for', 'ever'], /running/],
-    ['an entity without its VIOLIN', ['exec', 'a', '--', 'true'], /NAME\/ENTITY/],
+    ['an entity that no VIOLIN has', ['exec', 'z', '--', 'true'], /has the entity z/],
     ['no command to run', ['exec', 'net/a'], /no command/],
     ['a copy within this host', ['cp', './a', './b'], /one path must be local/],
     ['a file that is not there', ['apply', '/nonexistent.yaml'], /cannot be read/],

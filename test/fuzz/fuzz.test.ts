@@ -62,7 +62,6 @@ const own = new Set([
   'cli/base/context.ts parseGlobalOptions',
   'cli/input/topology-file.ts parseWithImages',
   'cli/streams/session.ts parseTarget',
-  'cli/verbs/link.ts parseNic',
   'cli/verbs/invite.ts parseUses',
   'topology/import/commands.ts parseCommand',
   'daemon/membership/founding.ts parseEndpoints',

@@ -5,6 +5,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { imageNameOf, parseReference } from '#core/spec/image-reference.ts'
 import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
+import { isName } from '#core/base/name.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import type { Service } from '#api/contract.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
@@ -20,11 +21,11 @@ import {
 import { type ForeignLab, Notes } from '#topology/import/foreign.ts'
 import { withFormerFiles } from '#topology/import/former/files.ts'
 import { imagesOf } from '#topology/import/container.ts'
-import { type WriteOptions, writeTopology } from '#topology/import/write.ts'
+import { violinNameOf, type WriteOptions, writeTopology } from '#topology/import/write.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { openSource } from '#topology/include.ts'
 import type { ReadTopology } from '#topology/scenario/scenario.ts'
-import { declaredVariables } from '#topology/variables.ts'
+import { declaredVariables, replaceVariables } from '#topology/variables.ts'
 import { type ExecPlaces, reportNotes } from './import-notes.ts'
 import { findImages, type GetImages } from './lab-images.ts'
 import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
@@ -99,6 +100,21 @@ export async function readTopology(
   if (former === null) return topology
   const entities = withNeededMemory(former.entities, await images.images({}))
   return { ...topology, former: { lans: former.lans, entities } }
+}
+
+/** Returns the name in a topology file or a lab, even if its other parts are invalid by now. Throws ViolinError. */
+export function readViolinName(path: string): Pick<Topology, 'name' | 'labFolder'> {
+  const opened = openTopology(path, undefined)
+  if ('lab' in opened)
+    return {
+      name: violinNameOf(opened.lab),
+      ...(opened.folder === undefined ? {} : { labFolder: opened.folder })
+    }
+  const source = openSource(opened.text, opened.file, opened.readFile)
+  replaceVariables(source, opened.file, new Map())
+  const { name } = Object(source.value()) as { readonly name?: unknown }
+  if (typeof name === 'string' && isName(name)) return { name }
+  throw source.errorAt(['name'], 'has no valid `name:`', 'use a name of `violin list`')
 }
 
 /** Returns the topology that release 0.2.0 made of a lab; null: it rejected the lab. */

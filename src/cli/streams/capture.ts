@@ -56,6 +56,8 @@ export function parseCaptureTarget(show: Show, part: string): CaptureRequest['ca
       `${show.name} has no ${nic === undefined ? 'vLAN' : 'entity'} ${name}`,
       `see \`violin show ${show.name}\``
     )
+  const [only, ...others] = entity.nics
+  if (nic === undefined && only !== undefined && others.length === 0) return { entity: name, nic: only.name }
   if (nic === undefined || more !== undefined || !entity.nics.some((one) => one.name === nic))
     throw new ViolinError(
       'unknown-entity',

@@ -7,7 +7,7 @@ import { syncPath } from '#process/durable.ts'
 import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { parseCaptureTarget, runCapture, formatCounts } from '../streams/capture.ts'
-import { parseTarget } from '../streams/session.ts'
+import { resolvePart } from '../input/names.ts'
 import { entityArgument, lanArgument } from './common.ts'
 import { cannotWrite } from '../base/user-file.ts'
 
@@ -58,9 +58,10 @@ export const capture: Command<Context> = buildCommand<Flags, [target: string], C
         'standard output is a terminal, and a capture is binary',
         `choose a file, or pipe the output: violin capture ${target} -w FILE`
       )
-    const { violin, entity: part } = parseTarget(target)
+    const [owner = '', ...nic] = target.split(':')
+    const { violin, entity } = await resolvePart(this.service, owner, 'entity or vLAN')
     const show = await this.service.show({ name: violin, here: true })
-    const captureTarget = parseCaptureTarget(show, part)
+    const captureTarget = parseCaptureTarget(show, [entity, ...nic].join(':'))
     const finish = new AbortController()
     const abort = new AbortController()
     // The second signal stops without waiting for pending frames.

@@ -5,6 +5,7 @@ import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import type { ParseOptions } from '#topology/parse.ts'
 import { parseDuration } from '../base/duration.ts'
 import { pullPolicies, type PullPolicy } from '../input/lab-images.ts'
+import { resolveViolin } from '../input/names.ts'
 import type { Show } from '#api/results.ts'
 import { never } from '#core/admission/link.ts'
 import { isName, maxNameLength } from '#core/base/name.ts'
@@ -198,9 +199,11 @@ function noProposals(): readonly never[] {
 
 /** Name of a VIOLIN, with proposals from the daemon. */
 export const violinArgument = {
-  parse: (text: string): string => text,
+  parse(this: Context, text: string): Promise<string> {
+    return resolveViolin(this.service, text)
+  },
   placeholder: 'NAME',
-  brief: 'Name or id of a VIOLIN, or name@owner',
+  brief: 'Name or id of a VIOLIN, name@owner, or its file',
   async proposeCompletions(this: Context): Promise<readonly string[]> {
     const violins = await this.service.list({}).catch(noProposals)
     return violins.map(({ name }) => name)
@@ -249,7 +252,7 @@ function partArgument(
 
 export const entityArgument: PartArgument = partArgument(
   'NAME/ENTITY',
-  'An entity of a VIOLIN',
+  'An entity; NAME/ is optional if only one VIOLIN has it',
   ({ entities }) => entities
 )
 export const lanArgument: PartArgument = partArgument('NAME/LAN', 'A vLAN of a VIOLIN', ({ lans }) => lans)

@@ -13,7 +13,8 @@ import { ProgressLine } from '#terminal/progress-line.ts'
 import { escapedErrors, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import type { NoFlags } from './common.ts'
-import { parseTarget, runSession } from '../streams/session.ts'
+import { runSession } from '../streams/session.ts'
+import { resolvePart } from '../input/names.ts'
 import { unpack } from '../streams/unpack.ts'
 
 interface Remote {
@@ -39,8 +40,8 @@ export const cp: Command<Context> = buildCommand<NoFlags, [from: string, to: str
     }
   },
   async func(_flags, from, to) {
-    const source = remoteOf(from)
-    const target = remoteOf(to)
+    const source = await remoteOf(this.service, from)
+    const target = await remoteOf(this.service, to)
     if ((source === null) === (target === null)) {
       throw new ViolinError(
         'usage',
@@ -58,10 +59,10 @@ export const cp: Command<Context> = buildCommand<NoFlags, [from: string, to: str
 })
 
 /** Parses NAME/ENTITY:PATH; null: a local path. A local path with a colon must start with a dot or a slash. */
-function remoteOf(text: string): Remote | null {
+async function remoteOf(service: Service, text: string): Promise<Remote | null> {
   const colon = text.indexOf(':')
   if (colon < 0 || /^[./]/.test(text)) return null
-  return { ...parseTarget(text.slice(0, colon)), path: text.slice(colon + 1) || '.' }
+  return { ...(await resolvePart(service, text.slice(0, colon))), path: text.slice(colon + 1) || '.' }
 }
 
 /** Converts errors of local files, such as missing permissions, to a ViolinError. */

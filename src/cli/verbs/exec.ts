@@ -3,11 +3,14 @@ import { isatty } from 'node:tty'
 import { buildCommand, type Command } from '@stricli/core'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { type Context, reportError } from '../base/context.ts'
-import { unreachableStatus, parseTarget, runSession } from '../streams/session.ts'
+import { resolvePart } from '../input/names.ts'
+import { unreachableStatus, runSession } from '../streams/session.ts'
+import { hasTerminal, runOnTerminal } from '../streams/terminal.ts'
 import { entityArgument } from './common.ts'
 
 interface Flags {
   readonly interactive?: boolean
+  readonly tty?: boolean
   readonly 'no-input'?: boolean
 }
 
@@ -21,30 +24,29 @@ const flag = (brief: string): { kind: 'boolean'; optional: true; withNegated: fa
 export const exec: Command<Context> = buildCommand<Flags, string[], Context>({
   docs: {
     brief: 'Run a command in an entity',
-    customUsage: ['[-i | -n] NAME/ENTITY -- CMD...'],
+    customUsage: ['[-i | -it | -n] NAME/ENTITY [--] CMD...'],
     fullDescription:
-      'Runs a command in an entity, whichever host runs it. The command gets piped standard input, but a terminal only with -i. Use -n in a loop that reads lines: `while read h; do violin exec -n net/$h -- uptime; done`. Exits with the status of the command; 125: entity not reached, 126: not executable, 127: not found.'
+      'Runs a command in an entity, whichever host runs it. The command gets piped standard input, but what is typed only with -i. Without `--`, all words after the first one of CMD belong to it, except --dir and --debug. Use -n in a loop that reads lines: `while read h; do violin exec -n net/$h -- uptime; done`. Exits with the status of the command; 125: entity not reached, 126: not executable, 127: not found.'
   },
   parameters: {
     flags: {
       interactive: flag('Pass on what is typed at the terminal'),
+      tty: flag('Run it on a terminal, if this is one (Ctrl-] leaves)'),
       'no-input': flag('Read no standard input')
     },
-    aliases: { i: 'interactive', n: 'no-input' },
+    aliases: { i: 'interactive', t: 'tty', n: 'no-input' },
     positional: { kind: 'array', parameter: entityArgument, minimum: 1 }
   },
-  async func(flags, target, ...argv) {
-    if (target === undefined || argv.length === 0) {
-      throw new ViolinError('usage', 'no command given', 'violin exec NAME/ENTITY -- CMD...')
-    }
-    const request = { ...parseTarget(target), argv }
+  async func(flags, target = '', ...argv) {
     const input = inputOf(flags)
+    const onTerminal = flags.tty === true && flags['no-input'] !== true && hasTerminal()
+    if (argv.length === 0 && !onTerminal)
+      throw new ViolinError('usage', 'no command given', `add one, or open a shell: violin console ${target}`)
     try {
-      process.exitCode = await runSession(this.service, request, {
-        input,
-        output: process.stdout,
-        errors: process.stderr
-      })
+      const request = { ...(await resolvePart(this.service, target)), argv }
+      process.exitCode = onTerminal
+        ? await runOnTerminal(this.service, request)
+        : await runSession(this.service, request, { input, output: process.stdout, errors: process.stderr })
     } catch (error: unknown) {
       reportError(error, this.debug)
       process.exitCode = errorData(error).code === 'usage' ? 2 : unreachableStatus

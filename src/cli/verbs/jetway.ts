@@ -3,7 +3,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
-import { parseTarget } from '../streams/session.ts'
+import { resolvePart } from '../input/names.ts'
 import { durationFlag, jetwayArgument, type JsonFlag, jsonFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
@@ -56,7 +56,7 @@ export const jetway: Command<Context> = buildCommand<Flags, [word: JetwayAction,
   },
   async func({ timeout, bridge = [], reach = [], json }, action, target) {
     if (action === 'on' || action === 'off') {
-      const { violin, entity } = parseTarget(target)
+      const { violin, entity } = await resolvePart(this.service, target, 'jetway')
       const done = this.service.jetway({ violin, jetway: entity, open: action === 'on', timeoutMs: timeout })
       return showProgress(done, json === true, `${action === 'on' ? 'opening' : 'closing'} ${target}`)
     }

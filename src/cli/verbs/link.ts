@@ -12,7 +12,7 @@ import { withProgressLine } from '#terminal/progress-line.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
-import { parseTarget } from '../streams/session.ts'
+import { resolveNic, resolveViolinOrEntity } from '../input/names.ts'
 import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from './common.ts'
 
 interface ChangeFlags extends JsonFlag {
@@ -20,17 +20,10 @@ interface ChangeFlags extends JsonFlag {
 }
 export type LinkFlags = Readonly<Partial<Record<LinkParameter, number>>>
 
-/** One vNIC. */
-interface Target {
-  readonly violin: string
-  readonly entity: string
-  readonly nic: string
-}
-
 const nicArgument = {
   ...entityArgument,
   placeholder: 'NAME/ENTITY:NIC',
-  brief: 'A vNIC of an entity'
+  brief: 'A vNIC; :NIC is optional if the entity has only one'
 } as const
 const changeFlags = { timeout: durationFlag('Longest time to wait', '20s'), ...jsonFlag } as const
 
@@ -121,8 +114,8 @@ const show: Command<Context> = buildCommand<JsonFlag, [target: string], Context>
     }
   },
   async func({ json }, target) {
-    const [name = '', rest] = target.split('/')
-    const [entity, nic] = rest === undefined ? [] : rest.split(':')
+    const [owner = '', nic] = target.split(':')
+    const { violin: name, entity } = await resolveViolinOrEntity(this.service, owner)
     const show = await this.service.show({ name, here: true })
     const rows = show.entities.flatMap((one) =>
       one.nics
@@ -134,7 +127,7 @@ const show: Command<Context> = buildCommand<JsonFlag, [target: string], Context>
     if (rows.length === 0)
       throw new ViolinError(
         'unknown-entity',
-        `${name} has no ${rest === undefined ? 'vNIC' : rest}`,
+        `${name} has no ${entity === undefined ? 'vNIC' : target.split('/').at(-1)}`,
         `see \`violin show ${name}\``
       )
     if (json === true) return printJson(rows)
@@ -187,13 +180,14 @@ async function changeLink(
   timeoutMs: number,
   json: boolean | undefined
 ): Promise<void> {
-  const target = parseNic(text)
+  const target = await resolveNic(service, text)
+  const name = `${target.violin}/${target.entity}:${target.nic}`
   const { version, link: now } = await withProgressLine(
-    `changing ${text}`,
+    `changing ${name}`,
     service.link({ ...target, ...linkChange, timeoutMs })
   )
   if (json === true) return printJson({ ...target, version, link: now })
-  printLine(`${text}: ${formatLink(now)} (version ${version})`)
+  printLine(`${name}: ${formatLink(now)} (version ${version})`)
 }
 
 function formatLink(settings: Readonly<Record<string, string>>): string {
@@ -204,19 +198,6 @@ function formatLink(settings: Readonly<Record<string, string>>): string {
     joinLinkSettings(rest)
   ]
   return parts.filter((part) => part !== '').join(', ') || 'plain'
-}
-
-/** Parses `NAME/ENTITY:NIC`. Throws ViolinError `usage`. */
-export function parseNic(text: string): Target {
-  const { violin, entity: rest } = parseTarget(text)
-  const [entity, nic, more] = rest.split(':')
-  if (entity === undefined || entity === '' || nic === undefined || nic === '' || more !== undefined)
-    throw new ViolinError(
-      'usage',
-      `${JSON.stringify(text)} is not a vNIC`,
-      'write it as NAME/ENTITY:NIC, such as figure2/vhost1:eth0'
-    )
-  return { violin, entity, nic }
 }
 
 function parameterFlag(word: LinkParameter): ParameterFlag {

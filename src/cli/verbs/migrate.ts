@@ -1,7 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { parseTarget } from '../streams/session.ts'
+import { resolvePart } from '../input/names.ts'
 import { showProgress } from '../base/progress.ts'
 import { durationFlag, type JsonFlag, jsonFlag } from './common.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -35,7 +35,7 @@ export const migrate: Command<Context> = buildCommand<Flags, [target: string], C
     }
   },
   async func({ to, timeout, json }, target) {
-    const { violin, entity: what } = parseTarget(target)
+    const { violin, entity: what } = await resolvePart(this.service, target, 'entity or vLAN')
     const { entities } = await this.service.show({ name: violin, here: true })
     if (entities.some(({ name }) => name === what)) {
       if (to === undefined)

@@ -1,7 +1,7 @@
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
-import { parseTarget } from '../streams/session.ts'
+import { resolvePart } from '../input/names.ts'
 import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
@@ -38,7 +38,12 @@ const add: Command<Context> = buildCommand<AddFlags, [target: string], Context>(
   },
   async func({ lan, ip, timeout: timeoutMs, json }, target) {
     const address = ip === undefined ? {} : { ip }
-    const adding = this.service.addNic({ ...parseTarget(target), lan, ...address, timeoutMs })
+    const adding = this.service.addNic({
+      ...(await resolvePart(this.service, target)),
+      lan,
+      ...address,
+      timeoutMs
+    })
     await showProgress(adding, json === true, `adding a vNIC to ${target}`)
   }
 })
@@ -56,7 +61,7 @@ const remove: Command<Context> = buildCommand<Flags, [target: string, nic: strin
     }
   },
   async func({ timeout: timeoutMs, json }, target, nic) {
-    const removing = this.service.removeNic({ ...parseTarget(target), nic, timeoutMs })
+    const removing = this.service.removeNic({ ...(await resolvePart(this.service, target)), nic, timeoutMs })
     await showProgress(removing, json === true, `removing ${nic} from ${target}`)
   }
 })

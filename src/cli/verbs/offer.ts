@@ -1,7 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
-import { parseTarget } from '../streams/session.ts'
+import { resolvePart } from '../input/names.ts'
 import { type JsonFlag, jsonFlag, lanArgument } from './common.ts'
 
 interface Flags extends JsonFlag {
@@ -29,7 +29,7 @@ export const offer: Command<Context> = buildCommand<Flags, [target: string], Con
     positional: { kind: 'tuple', parameters: [lanArgument] }
   },
   async func({ to, withdraw = false, json }, target) {
-    const { violin, entity: lan } = parseTarget(target)
+    const { violin, entity: lan } = await resolvePart(this.service, target, 'vLAN')
     const offering = this.service.offer({ violin, lan, to, withdraw })
     await showProgress(
       offering,

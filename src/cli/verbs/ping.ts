@@ -5,7 +5,7 @@ import { printJson, printLine } from '#terminal/print.ts'
 import { milliseconds } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { describeFigures, entitySteps } from '../base/entity-path.ts'
-import { parseTarget } from '../streams/session.ts'
+import { resolvePart, type Target } from '../input/names.ts'
 import { entityArgument, type JsonFlag, jsonFlag, memberArgument } from './common.ts'
 
 export const ping: Command<Context> = buildCommand<JsonFlag, [target: string], Context>({
@@ -36,8 +36,16 @@ export const ping: Command<Context> = buildCommand<JsonFlag, [target: string], C
     }
   },
   async func({ json }, target) {
-    if (target.includes('/')) return pingEntity(this, target, json === true)
-    const answer = await this.service.ping({ host: target })
+    if (target.includes('/')) return pingEntity(this, await resolvePart(this.service, target), json === true)
+    let answer: HostPing
+    try {
+      answer = await this.service.ping({ host: target })
+    } catch (error: unknown) {
+      const isUnknown = error instanceof ViolinError && error.code === 'unknown-host'
+      const entity = isUnknown ? await resolvePart(this.service, target).catch(() => null) : null
+      if (entity === null) throw error
+      return pingEntity(this, entity, json === true)
+    }
     if (json === true) printJson(answer)
     else if (answer.path !== 'none') {
       printLine(describe(answer))
@@ -49,8 +57,11 @@ export const ping: Command<Context> = buildCommand<JsonFlag, [target: string], C
 })
 
 /** Follows the path to an entity. Throws ViolinError at the first step that fails. */
-async function pingEntity({ service }: Context, target: string, json: boolean): Promise<void> {
-  const { violin, entity: name } = parseTarget(target)
+async function pingEntity(
+  { service }: Context,
+  { violin, entity: name }: Target,
+  json: boolean
+): Promise<void> {
   const show = await service.show({ name: violin })
   const entity = show.entities.find((one) => one.name === name)
   if (entity === undefined)

@@ -1,12 +1,14 @@
-import { buildCommand, type Command, type TypedPositionalParameters } from '@stricli/core'
+import { buildCommand, type Command } from '@stricli/core'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
-import { parseTarget } from '../streams/session.ts'
+import { resolvePart, resolveViolinOrEntity, type Target } from '../input/names.ts'
 import { durationFlag, entityArgument, type JsonFlag, jsonFlag, yesFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
   readonly timeout: number
+  readonly yes?: boolean
 }
 
 interface Step {
@@ -15,60 +17,109 @@ interface Step {
 }
 
 const flags = { timeout: durationFlag('Longest time to wait', '120s'), ...jsonFlag }
-const positional: TypedPositionalParameters<[target: string], Context> = {
-  kind: 'tuple',
-  parameters: [entityArgument]
-}
-
-export const stop: Command<Context> = powerCommand('Stop an entity; it keeps its host and addresses', [
+export const stop: Command<Context> = powerCommand('Stop an entity or a VIOLIN; hosts and addresses stay', [
   { on: false }
 ])
-export const start: Command<Context> = powerCommand('Start a stopped entity', [{ on: true }])
+export const start: Command<Context> = powerCommand('Start a stopped entity or VIOLIN', [{ on: true }])
 export const restart: Command<Context> = powerCommand(
-  'Restart an entity; without `keep:` it loses its files',
+  'Restart an entity or a VIOLIN; only `keep:` keeps files',
   [{ on: false }, { on: true }]
 )
 
-export const reset: Command<Context> = buildCommand<
-  Flags & { readonly yes?: boolean },
-  [target: string],
-  Context
->({
+export const reset: Command<Context> = buildCommand<Flags, [target: string], Context>({
   docs: { brief: 'Delete the files of an entity and start it from its image' },
-  parameters: { flags: { ...yesFlag, ...flags }, positional },
-  async func({ yes = false, ...others }, target) {
-    parseTarget(target)
-    await confirm(`delete all changed files of ${target}?`, yes)
-    await switchPower(this, target, [{ on: false, reset: true }, { on: true }], others)
+  parameters: {
+    flags: { ...yesFlag, ...flags },
+    positional: { kind: 'tuple', parameters: [entityArgument] }
+  },
+  async func({ yes = false, ...others }, text) {
+    const target = await resolvePart(this.service, text)
+    await confirm(`delete all changed files of ${target.violin}/${target.entity}?`, yes)
+    await switchEntity(this, target, [{ on: false, reset: true }, { on: true }], others)
   }
 })
 
 function powerCommand(brief: string, steps: readonly Step[]): Command<Context> {
+  const parameter = {
+    ...entityArgument,
+    placeholder: 'NAME[/ENTITY]',
+    brief: 'An entity, or all machines of a VIOLIN'
+  }
   return buildCommand<Flags, [target: string], Context>({
     docs: { brief },
-    parameters: { flags, positional },
-    func(given, target) {
-      return switchPower(this, target, steps, given)
+    parameters: { flags: { ...yesFlag, ...flags }, positional: { kind: 'tuple', parameters: [parameter] } },
+    async func(given, text) {
+      const { violin, entity } = await resolveViolinOrEntity(this.service, text)
+      if (entity === undefined) return switchViolin(this, violin, steps, given)
+      return switchEntity(this, { violin, entity }, steps, given)
     }
   })
 }
 
-/** Stops or starts an entity, or both in order. */
-async function switchPower(
-  { service }: Context,
-  target: string,
+async function switchEntity(
+  context: Context,
+  { violin, entity }: Target,
   steps: readonly Step[],
   { timeout, json }: Flags
 ): Promise<void> {
-  const { violin, entity } = parseTarget(target)
+  const { state, version } = await switchPower(context, violin, [entity], steps, timeout)
+  if (json === true) return printJson({ violin, entity, state, version })
+  printLine(`${violin}/${entity} is ${state} (version ${version})`)
+}
+
+/** Switches all machines. Jetways, attached hosts and the machines of other owners stay as they are. */
+async function switchViolin(
+  context: Context,
+  violin: string,
+  steps: readonly Step[],
+  { timeout, json, yes = false }: Flags
+): Promise<void> {
+  const show = await context.service.show({ name: violin, here: true })
+  const entities = show.entities
+    .filter(({ driver, by }) => driver !== 'tap' && by === null)
+    .map(({ name }) => name)
+  if (entities.length === 0)
+    throw new ViolinError(
+      'refused',
+      `${show.name} has no machines that this host can switch`,
+      `see \`violin show ${violin}\``
+    )
+  if (steps.some(({ on }) => !on))
+    await confirm(
+      `stop all ${entities.length} machines of ${show.name}? Without \`keep:\` they lose their files.`,
+      yes
+    )
+  const { state, version } = await switchPower(context, violin, entities, steps, timeout)
+  if (json === true) return printJson({ violin, entities, state, version })
+  printLine(
+    `${show.name}: ${entities.length === 1 ? '1 machine is' : `${entities.length} machines are`} ${state} (version ${version})`
+  )
+}
+
+/** Stops or starts entities, or both in order. */
+async function switchPower(
+  { service }: Context,
+  violin: string,
+  entities: readonly string[],
+  steps: readonly Step[],
+  timeout: number
+): Promise<{ readonly state: string; readonly version: number }> {
   const deadline = performance.now() + timeout
   let version = 0
-  for (const step of steps) {
-    const timeoutMs = Math.max(0, Math.ceil(deadline - performance.now()))
-    const change = service.power({ violin, entity, ...step, timeoutMs })
-    version = (await withProgressLine(`${step.on ? 'starting' : 'stopping'} ${target}`, change)).version
+  const runStep = async (step: Step): Promise<void> => {
+    // All are switched before the first is awaited, because it can have `after:` another.
+    if (entities.length > 1)
+      for (const entity of entities)
+        await service.power({ violin, entity, ...step, timeoutMs: 0 }).catch((error: unknown) => {
+          if (!['timeout', 'boot-failed'].includes(errorData(error).code)) throw error
+        })
+    for (const entity of entities) {
+      const timeoutMs = Math.max(0, Math.ceil(deadline - performance.now()))
+      version = (await service.power({ violin, entity, ...step, timeoutMs })).version
+    }
   }
-  const state = steps.at(-1)?.on === true ? 'running' : 'stopped'
-  if (json === true) return printJson({ violin, entity, state, version })
-  printLine(`${target} is ${state} (version ${version})`)
+  const what = entities.length === 1 ? `${violin}/${entities[0]}` : violin
+  for (const step of steps)
+    await withProgressLine(`${step.on ? 'starting' : 'stopping'} ${what}`, runStep(step))
+  return { state: steps.at(-1)?.on === true ? 'running' : 'stopped', version }
 }

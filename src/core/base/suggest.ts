@@ -29,3 +29,13 @@ function edits(a: string, b: string): number {
   }
   return row[b.length] as number
 }
+
+/** Number of choices that a message names. */
+const maxChoices = 4
+
+/** Joins the first choices for a message: `a, b or c`, or `a, b, c, d or 7 others`. */
+export function someOf(choices: readonly string[]): string {
+  const others = choices.length - maxChoices
+  const named = others > 1 ? [...choices.slice(0, maxChoices), `${others} others`] : choices
+  return named.length < 2 ? named.join('') : `${named.slice(0, -1).join(', ')} or ${named.at(-1)}`
+}

@@ -1,0 +1,160 @@
+/** Resolves what users write for a VIOLIN or one of its parts: a file for its name, or a part without the VIOLIN. */
+import { existsSync } from 'node:fs'
+import type { Service } from '#api/contract.ts'
+import type { Show } from '#api/results.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { isName } from '#core/base/name.ts'
+import { closestMatch, someOf } from '#core/base/suggest.ts'
+import { parseTarget } from '../streams/session.ts'
+
+/** A part of a VIOLIN. */
+export interface Target {
+  readonly violin: string
+  readonly entity: string
+}
+
+type PartKind = 'entity' | 'vLAN' | 'jetway' | 'entity or vLAN'
+const partKinds: Readonly<Record<PartKind, (show: Show) => readonly { readonly name: string }[]>> = {
+  entity: ({ entities }) => entities,
+  vLAN: ({ lans }) => lans,
+  jetway: ({ jetways }) => jetways,
+  'entity or vLAN': ({ entities, lans }) => [...entities, ...lans]
+}
+
+/**
+ * Returns the name of the VIOLIN that a topology file, a lab or their folder describes, and any other text unchanged.
+ * A text that can be a name is one, even if a folder has that name: `./lab` is the folder. Throws ViolinError.
+ */
+export async function resolveViolin(service: Service, text: string): Promise<string> {
+  if (/^[^./]*$/.test(text) || (text.includes('@') && !existsSync(text))) return text
+  const canBePart = text.split('/').length === 2 && text.split('/').every(isName)
+  if (canBePart && !existsSync(text)) return text
+  const { readViolinName } = await import('./topology-file.ts')
+  let described
+  try {
+    described = readViolinName(text)
+  } catch (error: unknown) {
+    // A Kathará lab has a folder for each machine, so NAME/ENTITY can exist.
+    if (canBePart) return text
+    throw error
+  }
+  if (described.labFolder !== undefined) await checkSameLab(service, described.name, described.labFolder)
+  return described.name
+}
+
+/** Rejects a lab whose name belongs to the lab of another folder, which the command would otherwise change. */
+async function checkSameLab(service: Service, name: string, labFolder: string): Promise<void> {
+  const plan = await service.plan({ topology: { name, labFolder, lans: [], entities: [] } }).catch(() => null)
+  if (plan?.replacesLab !== undefined)
+    throw new ViolinError(
+      'refused',
+      `${name} is the lab of ${plan.replacesLab}, not of ${labFolder}`,
+      'use a name of `violin list`'
+    )
+}
+
+/** Resolves NAME/PART, or a PART that only one VIOLIN has. Throws ViolinError. */
+export async function resolvePart(
+  service: Service,
+  text: string,
+  kind: PartKind = 'entity'
+): Promise<Target> {
+  if (text === '' || text.includes('/')) {
+    const { violin, entity } = parseTarget(text)
+    return { violin: await resolveViolin(service, violin), entity }
+  }
+  const parts = await listParts(service, kind)
+  const named = parts.filter((part) => isNamed(part, text))
+  const found = named.some(({ mine }) => mine) ? named.filter(({ mine }) => mine) : named
+  const [only] = found
+  if (only !== undefined && found.length === 1) return { violin: only.violin, entity: only.entity }
+  if (only !== undefined)
+    throw new ViolinError('usage', `${found.length} VIOLINs have ${text}`, `write ${choices(found)}`)
+  const inside = parts.filter(({ name }) => name === text)
+  if (inside.length > 0)
+    throw new ViolinError('usage', `${text} is a whole VIOLIN`, `write ${choices(inside)}`)
+  const meant = closestMatch(text, new Set(parts.map(({ entity }) => entity)))
+  throw new ViolinError(
+    'usage',
+    `no VIOLIN of this host has the ${kind} ${text}`,
+    meant === null
+      ? 'see `violin list`, and write it with its VIOLIN, such as figure2/vhost1'
+      : `did you mean ${choices(parts.filter(({ entity }) => entity === meant))}?`
+  )
+}
+
+/** Resolves a VIOLIN or an entity. A bare name is a VIOLIN first. Throws ViolinError. */
+export async function resolveViolinOrEntity(
+  service: Service,
+  text: string
+): Promise<{ readonly violin: string; readonly entity?: string }> {
+  if (!isName(text)) {
+    const isFile = existsSync(text) || !text.includes('/') || /\.ya?ml$/.test(text)
+    const violin = isFile ? await resolveViolin(service, text) : text
+    return violin.includes('/') ? resolvePart(service, text) : { violin }
+  }
+  if ((await service.list({})).some(({ name }) => name === text)) return { violin: text }
+  const isEntity = (await listParts(service, 'entity')).some((part) => isNamed(part, text))
+  return isEntity ? resolvePart(service, text) : { violin: text }
+}
+
+/** Resolves [NAME/]ENTITY[:NIC]. Without NIC, the entity must have one vNIC. Throws ViolinError. */
+export async function resolveNic(service: Service, text: string): Promise<Target & { readonly nic: string }> {
+  const [owner = '', nic, more] = text.split(':')
+  if (owner === '' || nic === '' || more !== undefined)
+    throw new ViolinError(
+      'usage',
+      `${JSON.stringify(text)} is not a vNIC`,
+      'write it as NAME/ENTITY:NIC, such as figure2/vhost1:eth0'
+    )
+  const target = await resolvePart(service, owner)
+  if (nic !== undefined) return { ...target, nic }
+  const show = await service.show({ name: target.violin, here: true })
+  const entity = show.entities.find(({ name }) => name === target.entity)
+  const onLan = show.entities.flatMap(({ name, nics }) =>
+    nics.filter(({ lan }) => lan === target.entity).map((one) => `${name}:${one.name}`)
+  )
+  const nics = entity?.nics.map(({ name }) => `${entity.name}:${name}`) ?? onLan
+  const [only] = entity?.nics ?? []
+  if (only !== undefined && nics.length === 1) return { ...target, nic: only.name }
+  if (nics.length === 0)
+    throw new ViolinError(
+      'unknown-entity',
+      `${show.name} has no vNIC of ${target.entity}`,
+      `see \`violin show ${show.name}\``
+    )
+  throw new ViolinError(
+    'usage',
+    entity === undefined
+      ? `${target.entity} is a vLAN, not a vNIC`
+      : `${entity.name} has ${nics.length} vNICs`,
+    `write ${someOf(nics.map((one) => `${target.violin}/${one}`))}`
+  )
+}
+
+type Part = Target & { readonly name: string; readonly mine: boolean }
+
+/** containerlab names its containers clab-LAB-NODE. */
+function isNamed({ name, entity }: Part, text: string): boolean {
+  return text === entity || text === `clab-${name}-${entity}`
+}
+
+async function listParts(service: Service, kind: PartKind): Promise<Part[]> {
+  const rows = await service.list({})
+  const parts = rows.map(async ({ name, id, owner, mine }) => {
+    const violin = rows.filter((row) => row.name === name).length === 1 ? name : `${name}@${owner}`
+    const show = await service.show({ name: id, here: true }).catch((error: unknown) => {
+      // It was deleted meanwhile.
+      if (error instanceof ViolinError && error.code === 'unknown-violin') return null
+      throw error
+    })
+    return show === null
+      ? []
+      : partKinds[kind](show).map((part) => ({ violin, entity: part.name, name, mine }))
+  })
+  return (await Promise.all(parts)).flat()
+}
+
+function choices(targets: readonly Target[]): string {
+  return someOf(targets.map(({ violin, entity }) => `${violin}/${entity}`))
+}
