@@ -44,9 +44,22 @@ async function commandsPage(): Promise<string> {
   return [
     `# Commands\n\n${generated}\n`,
     'Every command also takes `--dir DIR` (the folder of the host, else `$VIOLIN_DIR`) and `--debug`.\n',
+    shortFormsSection,
     ...sections
   ].join('\n')
 }
+
+const shortFormsSection = `## Short forms
+| for | you can write | if |
+| --- | --- | --- |
+| \`NAME\` | its topology file, its lab, or their folder | it has a \`.\` or \`/\`: \`lab\` is a name, \`./lab\` a folder. Variables have their defaults |
+| \`NAME/ENTITY\` | \`ENTITY\`, or \`clab-NAME-ENTITY\` | only one VIOLIN has it, or only one of yours. A VIOLIN or host of that name comes first |
+| \`ENTITY:NIC\` | \`ENTITY\` | it has one vNIC |
+| \`FILE\` | \`-f FILE\`, \`-t FILE\` | the command is \`apply\`, \`plan\`, \`up\`, \`down\`, \`delete\` or \`graph\` |
+
+\`stop\`, \`start\` and \`restart\` of a whole VIOLIN sign one version for each machine, and ignore \`after:\`. Jetways stay as they are.
+For a command of Docker, Compose, containerlab, Kathará or kubectl, such as \`violin ps\`, the error names the line to use.
+`
 
 function eventsPage(): string {
   const rows = Object.entries(eventKinds).map(([kind, meaning]) => `| \`${kind}\` | ${cell(meaning)} |`)
@@ -88,6 +101,17 @@ hosts:
 \`\`\`
 
 This also applies to \`frr:\`, \`firewall:\` and the \`config:\` of \`click:\`. Content that starts with \`#!\` is executable.
+
+\`run: httpd -h /srv\` is a command: it has several words, and no file has that name. A single word is always a path.
+
+## Units
+| of | write | note |
+| --- | --- | --- |
+| time | \`20ms\`, \`20 ms\`, \`1.5s\`, \`10m\`, \`10min\` | links also take \`us\`, and at most seconds |
+| rate | \`10mbit\`, \`10Mbit\`, \`10Mbps\`, \`10 Mbit/s\` | always bits, in steps of 1000. tc reads \`mbps\` as megabytes; \`MB/s\` is rejected |
+| memory | \`128M\`, \`128MB\`, \`128Mi\`, \`1.5g\` | always steps of 1024, as in Docker |
+
+Flags and experiments take the same forms.
 `
 
 const variablesSection = `## Variables
@@ -144,6 +168,7 @@ function tables(place: string, schema: Schema): string[] {
     const required = schema.required?.includes(word) === true ? 'yes' : ''
     rows.push(`| \`${word}\` | ${cell(typeOf(value))} | ${required} | ${cell(value.description ?? '')} |`)
     if (place === '' && word === 'routers') continue
+    if (word === 'link' && place !== 'hosts.NAME') continue
     const path = place === '' ? word : `${place}.${word}`
     for (const [below, object] of objectsIn(path, value)) deeper.push(...tables(below, object))
   }

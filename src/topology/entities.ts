@@ -14,7 +14,7 @@ import {
   parseLinkParameter,
   linkSettingsOrNull
 } from '#core/spec/link.ts'
-import { filesMemory, limitsProgramsField, standardMemory } from '#core/spec/memory.ts'
+import { filesMemory, limitsProgramsField, parseMemoryMiB, standardMemory } from '#core/spec/memory.ts'
 import {
   noAddress,
   type EntityKind,
@@ -222,7 +222,7 @@ function readNics(
       throw source.errorAt([...at, 'name'], `duplicate vNIC ${nicName}`, 'rename one of them')
     seen.add(nicName)
     checkLan(source, file, at, nic.lan)
-    const link = linkOf(nic.link)
+    const link = linkOf({ ...file.lans[nic.lan]?.link, ...nic.link })
     return { name: nicName, lan: nic.lan, ...addressesOf(nic), ...(link === null ? {} : { link }) }
   })
   return { nics: read, nicPaths }
@@ -233,8 +233,8 @@ function addressesOf({ ip, ipv6 }: Pick<FileNic, 'ip' | 'ipv6'>): Pick<TopologyN
 }
 
 /** Returns the settings of a link; the schema has checked its values. */
-function linkOf(written: FileLink | undefined): LinkSettings | null {
-  if (written === undefined) return null
+function linkOf(written: FileLink): LinkSettings | null {
+  if (Object.keys(written).length === 0) return null
   const words = Object.entries(linkParameters).flatMap(([word, { field }]) => {
     const value = parseLinkParameter(word as LinkParameter, String(written[word as LinkParameter] ?? 0))
     return value === null ? [] : [[field, value] as const]
@@ -290,7 +290,7 @@ function readMemory(
     filesMiB
   }: { readonly image: string; readonly driver: DriverName; readonly filesMiB: number }
 ): number {
-  const memoryMiB = memoryOf(text, image) + (text === undefined ? filesMiB : 0)
+  const memoryMiB = text === undefined ? standardMemory(image) + filesMiB : (parseMemoryMiB(text) as number)
   const at = [...path, 'memory']
   if (memoryMiB <= filesMiB)
     throw source.errorAt(
@@ -303,11 +303,6 @@ function readMemory(
     throw source.errorAt(at, `${text} is not enough for a virtual machine`, `use ${minMemoryMiB}M or more`)
   if (memoryMiB > maxMemoryMiB) throw source.errorAt(at, `${text} exceeds the memory of any host`, 'use less')
   return memoryMiB
-}
-
-function memoryOf(text: string | undefined, image: string): number {
-  if (text === undefined) return standardMemory(image)
-  return Number(text.slice(0, -1)) * (text.endsWith('G') ? 1_024 : 1)
 }
 
 function readEnv(source: Source, path: Path, env: NonNullable<FileSettings['env']>): Record<string, string> {

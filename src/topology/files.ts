@@ -47,6 +47,28 @@ export function isFileContent(value: string): boolean {
   return value.includes('\n')
 }
 
+/** Errors of a path that leads to no file (errno(3)). */
+const noSuchFile: ReadonlySet<unknown> = new Set(['ENOENT', 'ENOTDIR', 'ENAMETOOLONG'])
+
+/**
+ * Returns the value of `run:` as the content of a script if it is a command, else unchanged. A command has several
+ * words and names no file. A single word, or a local script with arguments, stays a path, so that it is reported.
+ */
+export function commandAsScript(run: string, readFile: ReadFile): string {
+  const [first = '', ...others] = run.trim().split(/\s+/)
+  if (isFileContent(run) || others.length === 0) return run
+  const errorOf = (path: string): object | null => {
+    try {
+      readFile(path)
+      return null
+    } catch (error: unknown) {
+      return Object(error) as object
+    }
+  }
+  if (!noSuchFile.has(Reflect.get(errorOf(run) ?? {}, 'code'))) return run
+  return first.startsWith('/') || errorOf(first) !== null ? `${run}\n` : run
+}
+
 /** Returns the functions that read files from a table, by their paths. `missing` is the error for other paths. */
 export function readerOf(
   files: ReadonlyMap<string, LocalFile>,
@@ -55,7 +77,7 @@ export function readerOf(
   return {
     readFile: (path) => {
       const file = files.get(path)
-      if (file === undefined) throw new Error(missing)
+      if (file === undefined) throw Object.assign(new Error(missing), { code: 'ENOENT' })
       return file
     },
     listFolder: (folder) => {
@@ -218,8 +240,9 @@ export class LocalFiles {
     path: Path,
     defaults: FileSettings | undefined
   ): { run?: string; original?: string } {
-    const local = entity.run ?? defaults?.run
-    if (local === undefined) return {}
+    const written = entity.run ?? defaults?.run
+    if (written === undefined) return {}
+    const local = this.#read.has(written) ? written : commandAsScript(written, this.#access.readFile)
     const at = entity.run === undefined ? ['defaults', 'run'] : [...path, 'run']
     const file = this.#load(local, at, withUnixLines)
     this.#checkScriptSize(file, local, at)

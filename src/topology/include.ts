@@ -2,7 +2,7 @@
 import { reasonOf } from '#core/base/errors.ts'
 import * as z from 'zod'
 import { decodeText } from '#core/base/text-file.ts'
-import { isFileContent, type ReadFile } from './files.ts'
+import { commandAsScript, isFileContent, type ReadFile } from './files.ts'
 import { type Path, Source } from './source.ts'
 
 /** Maximum number of files that a topology includes, directly and through others. */
@@ -28,7 +28,7 @@ export function openSource(text: string, file: string, readFile: ReadFile): Sour
       if (++count > maxIncluded)
         throw source.errorAt(path, `more than ${maxIncluded} included files`, 'join some of them')
       source.include(open(read(source, path, at, readFile), at, folderOf(at), [...chain, at]), (value) =>
-        rebase(value, folderOf(local))
+        rebase(value, folderOf(local), (file) => readFile(join(folderOf(at), file)))
       )
     }
     return source
@@ -57,11 +57,14 @@ function includedBy(source: Source): { readonly local: string; readonly path: Pa
     : data.include.map((local, index) => ({ local, path: ['include', index] }))
 }
 
-/** Makes the paths of an included file relative to the file that includes it. */
-function rebase(file: unknown, folder: string): unknown {
+/** Makes the paths of an included file relative to the file that includes it. `readFile` reads its own files. */
+function rebase(file: unknown, folder: string, readFile: ReadFile): unknown {
   if (folder === '' || !isMap(file)) return file
-  const rebaseEntity = (entity: unknown): unknown => {
-    if (!isMap(entity)) return entity
+  const rebaseEntity = (written: unknown): unknown => {
+    if (!isMap(written)) return written
+    const { run } = written
+    const entity: typeof written =
+      typeof run === 'string' ? { ...written, run: commandAsScript(run, readFile) } : written
     const { files, shared, click } = entity
     const paths = pathKeys.flatMap((key) =>
       typeof entity[key] === 'string' ? [[key, rebasePath(entity[key], folder)] as const] : []

@@ -3,7 +3,7 @@
  */
 import { noAddress } from '#core/spec/spec.ts'
 import { tinyImage } from '#core/spec/image.ts'
-import { isInterface } from '#core/base/name.ts'
+import { isInterface, maxNameLength } from '#core/base/name.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import {
   isSamePort,
@@ -13,8 +13,59 @@ import {
 } from '#core/spec/published-port.ts'
 import type { PlacedEntity } from './entities.ts'
 import { checkLan, checkName, reserveName } from './names.ts'
-import type { FileJetway, FileLan, TopologyFile } from './schema.ts'
+import type { FileEntity, FileJetway, FileLan, TopologyFile } from './schema.ts'
 import type { Path, Source } from './source.ts'
+
+/** Returns the file with a jetway for the `ports:` of each machine. Throws ViolinError `topology-invalid`. */
+export function expandPorts(source: Source, file: TopologyFile): TopologyFile {
+  const jetways = new Map(Object.entries(file.jetways ?? {}))
+  for (const section of ['hosts', 'routers'] as const)
+    for (const [name, entity] of Object.entries(file[section] ?? {})) {
+      if (entity?.ports === undefined) continue
+      const path = [section, name]
+      checkName(source, path, name, 'a machine', 'key')
+      const jetway = `${name.slice(0, maxNameLength - '-ports'.length)}-ports`
+      if (jetways.has(jetway))
+        throw source.errorAt(
+          [...path, 'ports'],
+          `\`ports:\` needs the name ${jetway} for its jetway`,
+          'rename the other one',
+          'key'
+        )
+      jetways.set(jetway, jetwayFor(source, file, path, entity))
+      source.redirect(['jetways', jetway], path)
+    }
+  return { ...file, jetways: Object.fromEntries(jetways) }
+}
+
+function jetwayFor(source: Source, file: TopologyFile, path: Path, entity: FileEntity): FileJetway {
+  const at = [...path, 'ports']
+  const { count, ports = [], nics = [entity] } = entity
+  if (count !== undefined && count > 1)
+    throw source.errorAt(at, 'machines made by `count` cannot share ports', 'list them one by one', 'key')
+  const lan = nics.find((nic) => {
+    // An unknown vLAN is reported with the machine.
+    const { cable, subnet, ipv6 } = file.lans[nic.lan ?? ''] ?? { subnet: '' }
+    return cable !== true && nic.ip !== noAddress && (subnet ?? ipv6) !== undefined
+  })?.lan
+  if (lan === undefined)
+    throw source.errorAt(
+      at,
+      '`ports:` needs an address on a vLAN that is no cable',
+      'add `lan:` with a `subnet:`',
+      'key'
+    )
+  const published = ports.map((port, index) => {
+    const text = port.replace(/:(?=[^:]*$)/, `:${path[1]}${count ?? ''}:`)
+    if (parsePublishedPort(text) !== null) return text
+    throw source.errorAt(
+      [...at, index],
+      `${JSON.stringify(port)} is not a port of the host with one of the machine`,
+      'write it as 8080:80, 127.0.0.1:8080:80 or 5300:53/udp'
+    )
+  })
+  return { lan, mode: 'ports', ports: published }
+}
 
 /** Returns the jetways, which are stored as entities. Throws ViolinError `topology-invalid`. */
 export function readJetways(

@@ -3,7 +3,6 @@
  * daemon gets a request.
  */
 import { fromFields } from '#core/base/fields.ts'
-import type { ViolinError } from '#core/base/errors.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
@@ -15,13 +14,13 @@ import { checkCables, expandLinks } from './cables.ts'
 import { type PlacedEntity, readEntities } from './entities.ts'
 import { type FileAccess, LocalFiles } from './files.ts'
 import { openSource } from './include.ts'
-import { issueError } from './issues.ts'
-import { checkBridges, checkPorts, readJetways } from './jetways.ts'
+import { checkBridges, checkPorts, expandPorts, readJetways } from './jetways.ts'
 import { checkName, reserveName } from './names.ts'
 import { checkNetworking } from './check-networking.ts'
 import { checkNetworks, readServices } from './networking.ts'
 import { checkExpandedSize } from './expanded-size.ts'
-import { plannedKeys, schema, type TopologyFile, keysBySection } from './schema.ts'
+import type { TopologyFile } from './schema.ts'
+import { checkShape } from './shape.ts'
 import type { Path, Source } from './source.ts'
 import { readRelations } from './relations.ts'
 import { replaceVariables } from './variables.ts'
@@ -42,7 +41,7 @@ export interface ParseOptions extends FileAccess {
 export function parseTopology(text: string, options: ParseOptions): Topology {
   const source = openSource(text, options.file, options.readFile)
   replaceVariables(source, options.file, options.variables ?? new Map())
-  const file = withDriver(expandLinks(source, checkShape(source)), options.driver)
+  const file = withDriver(expandPorts(source, expandLinks(source, checkShape(source))), options.driver)
   checkName(source, ['name'], file.name, 'a VIOLIN')
   checkExpandedSize(source, file)
   const usedNames = new Map<string, Path>()
@@ -86,35 +85,6 @@ function checkImages(source: Source, entities: readonly PlacedEntity[], images: 
       suggestion === null ? howToGet : `did you mean ${suggestion}? Otherwise ${howToGet}`
     )
   }
-}
-
-function checkShape(source: Source): TopologyFile {
-  const value = source.value()
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw source.errorAt([], 'is not a topology', 'start with `name:` and `lans:`')
-  }
-  const parsed = schema.safeParse('links' in value ? { lans: {}, ...value } : value)
-  if (parsed.success) return parsed.data
-  const issues = parsed.error.issues
-  // An unknown key is often the cause of the other issues.
-  const issue = issues.find(({ code }) => code === 'unrecognized_keys') ?? issues[0]
-  const path = (issue?.path ?? []) as Path
-  if (issue?.code === 'unrecognized_keys') throw unknownKey(source, path, issue.keys[0] as string)
-  throw issueError(source, value, issue, 'see config/topology.schema.json')
-}
-
-/** Keys of an entity that contain further keys. */
-const sections: ReadonlySet<string | number> = new Set(['nics', 'link', 'rules', 'click'])
-
-function unknownKey(source: Source, path: Path, key: string): ViolinError {
-  if (plannedKeys.has(key)) {
-    return source.errorAt([...path, key], `\`${key}:\` is not yet supported`, 'remove it', 'key')
-  }
-  const section = path.map((step, depth) => (depth === 0 || sections.has(step) ? step : '*')).join('.')
-  const keys = keysBySection.get(section) ?? []
-  const suggestion = closestMatch(key, keys)
-  const remedy = suggestion === null ? `allowed keys: ${keys.join(', ')}` : `did you mean \`${suggestion}\`?`
-  return source.errorAt([...path, key], `unknown key \`${key}\``, remedy, 'key')
 }
 
 function readLans(source: Source, file: TopologyFile, usedNames: Map<string, Path>): TopologyLan[] {

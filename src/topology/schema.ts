@@ -3,6 +3,7 @@ import { specLimits } from '#core/spec/limits.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import * as z from 'zod'
 import type { Shape } from '#core/base/fields.ts'
+import { memoryPattern, parseMemoryMiB } from '#core/spec/memory.ts'
 import { maxPublishedPorts } from '#core/spec/published-port.ts'
 import { linkParameters, type LinkParameter, parseLinkParameter, linkParameterHint } from '#core/spec/link.ts'
 import { type Jetway, jetwayModes, type LanService, maxCableEnds, maxNicsPerEntity } from '#core/spec/spec.ts'
@@ -96,7 +97,8 @@ const settings = {
   ...wordSchemas(containerWords),
   memory: z
     .string()
-    .regex(/^[1-9][0-9]{0,5}[MG]$/, 'is not a memory size: write 64M or 1G')
+    .refine((value) => parseMemoryMiB(value) !== null, 'is not a memory size: write 64M or 1G')
+    .meta({ pattern: memoryPattern.source })
     .exactOptional()
     .meta({
       description:
@@ -109,10 +111,14 @@ const settings = {
     description:
       'Path inside the entity → folder beside the topology file, or "" for an empty one. Machines on the same host see the changes of each other'
   }),
-  run: localFile.exactOptional().meta({
-    description:
-      'A script beside the topology file, or its text, run once inside. Output lines that begin with `violin: ` are warnings of `apply`'
-  }),
+  run: z
+    .string()
+    .refine((value) => /\s/.test(value) || value.length <= 256, 'is longer than 256 characters')
+    .exactOptional()
+    .meta({
+      description:
+        'A command, a script beside the topology file, or its text, run once inside. Output lines that begin with `violin: ` are warnings of `apply`'
+    }),
   ...wordSchemas(placementWords, hasDefault),
   env: z
     .record(z.string(), scalar)
@@ -127,10 +133,14 @@ const entity = z.strictObject({
   ipv6: text.exactOptional().meta({ description: 'IPv6 address of that vNIC, or `none`' }),
   link,
   nics: z
-    .array(nic)
+    .array(z.union([text.transform((lan) => ({ lan })), nic]))
     .max(maxNicsPerEntity)
     .exactOptional()
-    .meta({ description: 'Its vNICs, instead of `lan:`' }),
+    .meta({ description: 'Its vNICs, instead of `lan:`; the name of a vLAN stands for `{ lan: NAME }`' }),
+  ports: z.array(text).min(1).max(maxPublishedPorts).exactOptional().meta({
+    description:
+      '`8080:80` connects port 8080 of the host to its port 80: a short form for a jetway with `mode: ports`'
+  }),
   ...wordSchemas(placementWords, (word) => !hasDefault(word)),
   count: integerBetween(1, maxEntities).exactOptional().meta({ description: 'Creates name1 … nameN' }),
   frr: localFile.exactOptional().meta({ description: 'FRR configuration file, instead of a generated one' }),
@@ -150,10 +160,16 @@ const entity = z.strictObject({
   ...settings
 } satisfies Shape<OwnFields<FileEntity>>)
 
+const lanLink = link.meta({
+  description:
+    'Defaults for the `link:` of each vNIC on it. A frame passes the links of its sender and its receiver'
+})
+
 const service = z.preprocess(asBoolean, z.union([z.literal(true), text])).exactOptional()
 
 const lan = z.strictObject({
   ...wordSchemas(lanWords),
+  link: lanLink,
   vswitch: z
     .array(text)
     .max(64)
@@ -175,7 +191,8 @@ const cable = z.strictObject({
   ends: z.array(text).length(maxCableEnds).meta({
     description: 'The two interfaces, each as `ENTITY:NIC`. The entities get them as further vNICs'
   }),
-  ...wordSchemas(lanWords, (word) => word.key !== 'cable')
+  ...wordSchemas(lanWords, (word) => word.key !== 'cable'),
+  link: lanLink
 } satisfies Shape<Omit<FileCable, keyof LanWords>>)
 
 const jetway = z.strictObject({
@@ -268,6 +285,7 @@ export interface FileEntity extends FileSettings {
   readonly ipv6?: string
   readonly link?: FileLink
   readonly nics?: readonly FileNic[]
+  readonly ports?: readonly string[]
   readonly count?: number
   readonly frr?: string
   readonly firewall?: string
@@ -277,10 +295,12 @@ export interface FileEntity extends FileSettings {
 export interface FileLan extends Written<LanWords>, Readonly<Partial<Record<LanService, true | string>>> {
   readonly vswitch?: readonly string[]
   readonly gateway?: string
+  readonly link?: FileLink
 }
 
 export interface FileCable extends Written<LanWords> {
   readonly ends: readonly string[]
+  readonly link?: FileLink
 }
 
 export interface FileJetway {
@@ -316,17 +336,17 @@ export const keysBySection: ReadonlyMap<string, readonly string[]> = new Map([
   ['defaults', Object.keys(settings)],
   ['lans.*', Object.keys(lan.shape)],
   ['links.*', Object.keys(cable.shape)],
-  ['hosts.*', entityKeys],
-  ['routers.*', entityKeys],
-  ['routers.*.rules.*', Object.keys(ruleWords)],
-  ['routers.*.click', ['program', 'config']],
+  ['lans.*.link', linkNames],
+  ['links.*.link', linkNames],
   ['jetways.*', Object.keys(jetway.shape)],
-  ['hosts.*.nics.*', Object.keys(nic.shape)],
-  ['routers.*.nics.*', Object.keys(nic.shape)],
-  ['hosts.*.link', linkNames],
-  ['routers.*.link', linkNames],
-  ['hosts.*.nics.*.link', linkNames],
-  ['routers.*.nics.*.link', linkNames]
+  ...['hosts', 'routers'].flatMap((section): [string, string[]][] => [
+    [`${section}.*`, entityKeys],
+    [`${section}.*.rules.*`, Object.keys(ruleWords)],
+    [`${section}.*.click`, ['program', 'config']],
+    [`${section}.*.link`, linkNames],
+    [`${section}.*.nics.*`, Object.keys(nic.shape)],
+    [`${section}.*.nics.*.link`, linkNames]
+  ])
 ])
 
 /** Keys of later releases, which get an error message of their own. */

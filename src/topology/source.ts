@@ -16,10 +16,10 @@ import {
   parseDocument,
   type ScalarTag,
   visit,
-  type YAMLError,
   type YAMLMap
 } from 'yaml'
 import { ViolinError } from '#core/base/errors.ts'
+import { describeYamlError } from './yaml-errors.ts'
 
 /** Maximum size of a topology file, bytes: a thousand entities need some 100 KiB. */
 const maxFileBytes: number = 1024 * 1024
@@ -84,7 +84,7 @@ export class Source {
     const noBreakSpace = text.indexOf('\u00a0')
     if (error !== undefined && noBreakSpace >= 0)
       throw this.#refuseAt(noBreakSpace, 'unexpected no-break space', 'replace it by a space')
-    if (error !== undefined) throw this.#refuseAt(error.pos[0], describeError(error), 'fix the YAML syntax')
+    if (error !== undefined) throw this.#refuseAt(error.pos[0], ...describeYamlError(error))
     this.#checkKeys()
     this.#checkSize()
   }
@@ -97,7 +97,11 @@ export class Source {
         for (const { key } of items) {
           if (!isScalar(key)) continue
           if (seen.has(key.value))
-            throw this.#refuseAt(locationOf(key), 'Map keys must be unique', 'fix the YAML syntax')
+            throw this.#refuseAt(
+              locationOf(key),
+              `duplicate key \`${String(key.value)}\``,
+              'remove or rename one'
+            )
           seen.add(key.value)
         }
       },
@@ -121,6 +125,12 @@ export class Source {
     const sizeOf = (node: unknown): number => {
       if (isPair(node)) return sizeOf(node.key) + sizeOf(node.value)
       if (isAlias(node)) {
+        if (!anchored.has(node.source))
+          throw this.#refuseAt(
+            locationOf(node),
+            `no anchor &${node.source} precedes *${node.source}`,
+            'add the anchor, or put the value in quotes'
+          )
         const size = sizes.get(anchored.get(node.source) as Node)
         if (size !== undefined) return size
         throw this.#refuseAt(
@@ -303,10 +313,4 @@ function isMerge(key: unknown): boolean {
 
 function locationOf(node: unknown, otherwise = 0): number {
   return isNode(node) ? ((node as Node).range?.[0] ?? otherwise) : otherwise
-}
-
-function describeError(mistake: YAMLError): string {
-  if (mistake.code === 'MULTIPLE_DOCS') return 'a second YAML document starts here'
-  if (mistake.message.startsWith('Maximum call stack')) return 'nested too deeply'
-  return mistake.message.split('\n')[0] as string
 }

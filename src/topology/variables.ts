@@ -9,9 +9,7 @@ const maxValueLength = 256
 /** Schema of `vars:`, the default of each variable. */
 export const variables: z.ZodType<Readonly<Record<string, string | number | boolean>>> = z.record(
   z.string(),
-  z.union([z.string().max(maxValueLength), z.number(), z.boolean()], {
-    error: 'is not a text, a number or a boolean'
-  })
+  z.union([z.string().max(maxValueLength), z.number(), z.boolean()])
 )
 
 /** Returns the variables that a file declares, with their defaults. */

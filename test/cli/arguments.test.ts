@@ -53,6 +53,8 @@ describe('a duration', () => {
       '60s': 60_000,
       '5m': 300_000,
       '24h': 86_400_000,
+      '1 s': 1_000,
+      '5min': 300_000,
       '7d': 604_800_000,
       '1.5h': 5_400_000
     }
@@ -60,19 +62,7 @@ describe('a duration', () => {
   })
 
   it('is rejected in any other form', () => {
-    for (const text of [
-      '',
-      '5',
-      's',
-      '-1s',
-      '1.5ms',
-      '1 s',
-      '1S',
-      '1s ',
-      '1h30m',
-      '9999999999s',
-      'Infinitys'
-    ]) {
+    for (const text of ['', '5', 's', '-1s', '1.5ms', '1S', '1s ', '1h30m', '9999999999s', 'Infinitys']) {
       assert.throws(() => parseDuration(text), ViolinError, text)
     }
   })

@@ -65,6 +65,7 @@ const own = new Set([
   'cli/verbs/invite.ts parseUses',
   'topology/import/commands.ts parseCommand',
   'daemon/membership/founding.ts parseEndpoints',
+  'core/spec/memory.ts parseMemoryMiB',
   'core/base/duration.ts parseDurationMs'
 ])
 

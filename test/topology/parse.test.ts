@@ -217,19 +217,19 @@ const mistakes: readonly (readonly [what: string, text: string, refusal: string]
   [
     'broken YAML',
     lines('name: net', '\tlans: {}'),
-    't.yaml:2:1: Tabs are not allowed as indentation; fix the YAML syntax'
+    't.yaml:2:1: a tab indents this line; indent with spaces'
   ],
-  [
-    'a duplicate key',
-    lines('name: a', 'name: b'),
-    't.yaml:2:1: Map keys must be unique; fix the YAML syntax'
-  ],
+  ['a duplicate key', lines('name: a', 'name: b'), 't.yaml:2:1: duplicate key `name`; remove or rename one'],
   [
     'two documents',
     lines('name: a', '---', 'name: b'),
-    't.yaml:2:1: a second YAML document starts here; fix the YAML syntax'
+    't.yaml:2:1: a second YAML document starts here; remove the `---`, or use one file for each'
   ],
-  ['an unknown tag', 'name: !x a\n', 't.yaml:1:7: Unresolved tag: !x; fix the YAML syntax'],
+  [
+    'an unknown tag',
+    'name: !x a\n',
+    't.yaml:1:7: a value that begins with `!` is a tag, which is not supported; put the value in quotes'
+  ],
   [
     'a key that plain data would lose',
     lines('name: net', 'lans: { __proto__: { subnet: 10.0.0.0/24 } }'),
@@ -258,7 +258,7 @@ const mistakes: readonly (readonly [what: string, text: string, refusal: string]
   [
     'an unknown key without a similar one',
     lines(...head, 'defaults: { quux: 1 }'),
-    't.yaml:4:13: unknown key `quux`; allowed keys: driver, image, entrypoint, command, user, services, memory, files, shared, run, restart, keep, env, snapshot, routing, multicast'
+    't.yaml:4:13: unknown key `quux`; see the keys in docs/reference/topology.md'
   ],
   [
     'offers, which come later',
@@ -697,7 +697,7 @@ describe('variables of a topology file', () => {
   it('are checked at the place that uses them', () => {
     assert.throws(() => read({ n: '5001' }), { message: /^t\.yaml:8:12: `count`: above the limit of 5000/ })
     assert.throws(() => read({ n: 'x'.repeat(257) }), { message: /257 characters; the limit is 256/ })
-    assert.match(refusal(lines(...head, 'vars: { a: [1] }')), /`a`: is not a text, a number or a boolean/)
+    assert.match(refusal(lines(...head, 'vars: { a: [1] }')), /`a`: needs a text, not a list/)
     assert.match(refusal(lines(...head, 'vars: { a: }')), /^t\.yaml:4:\d+: `a:` has no value/)
     assert.match(
       refusal(lines(...head, `vars: { a: ${'x'.repeat(257)} }`)),

@@ -1,12 +1,12 @@
-/** Durations as users write them: `500ms`, `60s`, `5m`, `24h`, `7d`. */
+/** Durations as users write them: `500ms`, `60s`, `5m`, `24h`, `7d`, also as `60 s` or `5min`. */
 
 const unitsMs = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as const
 type Unit = keyof typeof unitsMs
 
 /** Returns the milliseconds of a duration; null: not a duration. */
 export function parseDurationMs(text: string): number | null {
-  const match = /^([0-9]{1,9}(?:\.[0-9]{1,3})?)(ms|s|m|h|d)$/.exec(text)
-  return match === null ? null : Number(match[1]) * unitsMs[match[2] as Unit]
+  const match = /^([0-9]{1,9}(?:\.[0-9]{1,3})?) ?(?:(ms|s)(?:ec)?|(m)(?:in)?|(h|d))$/.exec(text)
+  return match === null ? null : Number(match[1]) * unitsMs[(match[2] ?? match[3] ?? match[4]) as Unit]
 }
 
 /** Formats a duration with the largest unit of which it is a multiple. */

@@ -1,14 +1,26 @@
 /** Suggests the word that a user probably meant. */
 
-/** Maximum number of edits. With more, the user probably meant another word. */
-const maxDistance = 3
+/** Returns the name that differs from `word` by a typing mistake, or null if none does. */
+export function closestMatch(word: string, names: Iterable<string>): string | null {
+  return nearest(word, names, word.length < 6 ? 1 : 2)
+}
 
-/** Returns the nearest of `words` by edits (Levenshtein distance), or null if none is near. */
-export function closestMatch(word: string, words: Iterable<string>): string | null {
+/**
+ * Returns the command, flag or key that `word` misspells or begins, or null. Stricter than {@link closestMatch}, because
+ * an unknown keyword is often a correct word of another tool.
+ */
+export function closestKeyword(word: string, keywords: readonly string[]): string | null {
+  const maxEdits = word.length < 3 ? 0 : word.length < 7 ? 1 : 2
+  const begun = keywords.filter((keyword) => maxEdits > 0 && keyword.startsWith(word))
+  return nearest(word, keywords, maxEdits) ?? (begun.length === 1 ? (begun[0] as string) : null)
+}
+
+function nearest(word: string, words: Iterable<string>, maxEdits: number): string | null {
   let best: string | null = null
-  let bestDistance = Math.min(maxDistance, Math.ceil(word.length / 2)) + 1
+  let bestDistance = maxEdits + 1
   for (const candidate of words) {
-    const distance = edits(word, candidate)
+    if (Math.abs(word.length - candidate.length) > maxEdits) continue
+    const distance = edits(word.toLowerCase(), candidate.toLowerCase())
     if (distance < bestDistance) {
       best = candidate
       bestDistance = distance
@@ -17,14 +29,19 @@ export function closestMatch(word: string, words: Iterable<string>): string | nu
   return best
 }
 
+/** Counts inserted, deleted, replaced and swapped characters (optimal string alignment). */
 function edits(a: string, b: string): number {
+  let above: number[] = []
   let row = Array.from({ length: b.length + 1 }, (_, index) => index)
   for (let i = 1; i <= a.length; i++) {
     const next = [i]
     for (let j = 1; j <= b.length; j++) {
-      const swap = (row[j - 1] as number) + (a[i - 1] === b[j - 1] ? 0 : 1)
-      next.push(Math.min(swap, (row[j] as number) + 1, (next[j - 1] as number) + 1))
+      const replaced = (row[j - 1] as number) + (a[i - 1] === b[j - 1] ? 0 : 1)
+      const isSwap = i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1]
+      const swapped = isSwap ? (above[j - 2] as number) + 1 : Infinity
+      next.push(Math.min(replaced, swapped, (row[j] as number) + 1, (next[j - 1] as number) + 1))
     }
+    above = row
     row = next
   }
   return row[b.length] as number

@@ -93,12 +93,20 @@ export const linkParameters: Readonly<Record<LinkParameter, Unit>> = {
 export function parseLinkParameter(word: LinkParameter, text: string): number | null {
   if (text === '0') return 0
   const { scales, max, least } = linkParameters[word]
-  const match = /^(\d{1,12}(?:\.\d{1,6})?)([a-z%]*)$/.exec(text)
-  const scale =
-    match === null || !Object.hasOwn(scales, match[2] as string) ? undefined : scales[match[2] as string]
-  if (match === null || scale === undefined) return null
-  const value = Math.round(Number(match[1]) * scale)
+  const [, number, written] = /^(\d{1,12}(?:\.\d{1,6})?)(?: ?([A-Za-zµμ%/]+))?$/.exec(text) ?? []
+  const unit = standardUnit(written ?? '')
+  if (number === undefined || !Object.hasOwn(scales, unit)) return null
+  const value = Math.round(Number(number) * (scales[unit] as number))
   return value === 0 || (value >= least && value <= max) ? value : null
+}
+
+/** Returns a unit as `scales` has it. `Mbps` and `mbps` count bits, unlike in tc; `MBps` and `MB/s` stay unknown. */
+function standardUnit(unit: string): string {
+  return unit
+    .replace(/(?:bps|b\/s|[Bb]its?\/s(?:ec)?)$/, 'bit')
+    .toLowerCase()
+    .replace(/^[µμ]/, 'u')
+    .replace(/sec$/, 's')
 }
 
 /** Returns how to write a setting whose text is invalid. */

@@ -16,6 +16,15 @@ export function standardMemory(image: string): number {
   return image === 'host' ? hostMemoryMiB : imageMemoryMiB
 }
 
+/** Matches a size such as 128M, 128MB, 128m, 128Mi or 1.5 GiB. */
+export const memoryPattern: RegExp = /^([1-9][0-9]{0,5}(?:\.[0-9]{1,3})?|0\.[0-9]{1,3}) ?([MmGg])i?[Bb]?$/
+
+/** Returns the MiB of a size; null: it is none. All units are binary, as in Docker. */
+export function parseMemoryMiB(text: string): number | null {
+  const [, number, unit] = memoryPattern.exec(text) ?? []
+  return Math.ceil(Number(number) * (unit?.toUpperCase() === 'G' ? 1_024 : 1)) || null
+}
+
 /** A resolved or unresolved entity. */
 type SizedEntity = Pick<SpecEntity, 'driver' | 'memoryMiB' | 'limitsPrograms'> & {
   readonly image: string | ImageRef

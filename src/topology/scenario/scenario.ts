@@ -20,11 +20,12 @@ import { isName } from '#core/base/name.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { matrixWords } from './matrix.ts'
 import { withLinkSeeds } from './link-seeds.ts'
-import { issueError } from '../issues.ts'
+import { issueError, mainIssue, unknownKeyError } from '../issues.ts'
 import { asNumber, booleanScalar, integerBetween } from '../scalars.ts'
 import { type Path, Source } from '../source.ts'
 import { replaceReferences } from '../variables.ts'
 
+const manual = 'docs/guides/experiments.md'
 /** Maximum number of steps. */
 const maxSteps = 1_000
 const defaultTimeoutMs = 300_000
@@ -123,17 +124,10 @@ export function parseScenario(yaml: string, options: ScenarioOptions): Scenario 
   const topology = readTopologyOf(source, options)
   const parsed = schema.safeParse(source.value())
   if (!parsed.success) {
-    const [issue] = parsed.error.issues
-    const path = (issue?.path ?? []) as Path
-    if (issue?.code === 'unrecognized_keys') {
-      const word = issue.keys[0] as string
-      const words = path.length === 0 ? Object.keys(schema.shape) : Object.keys(step.shape)
-      const suggestion = closestMatch(word, words)
-      const remedy =
-        suggestion === null ? `allowed keys: ${words.join(', ')}` : `did you mean \`${suggestion}\`?`
-      throw source.errorAt([...path, word], `unknown key \`${word}\``, remedy, 'key')
-    }
-    throw issueError(source, value, issue, 'see docs/guides/experiments.md')
+    const issue = mainIssue(parsed.error.issues)
+    if (issue.code !== 'unrecognized_keys') throw issueError(source, source.value(), issue, manual)
+    const keys = Object.keys((issue.path.length === 0 ? schema : step).shape)
+    throw unknownKeyError(source, [...(issue.path as Path), issue.keys[0] as string], keys, manual)
   }
   const file = parsed.data
   if (!isName(file.name))
@@ -313,17 +307,8 @@ function readCapture(source: Source, topology: Topology, fileStep: FileStep, pat
 function readSet(source: Source, fileStep: FileStep, path: Path): Partial<Record<LinkField, number>> {
   return Object.fromEntries(
     Object.entries(fileStep.set ?? {}).map(([word, value]) => {
-      if (!Object.hasOwn(linkParameters, word)) {
-        const suggestion = closestMatch(word, Object.keys(linkParameters))
-        throw source.errorAt(
-          [...path, 'set', word],
-          `unknown key \`${word}\``,
-          suggestion === null
-            ? `allowed keys: ${Object.keys(linkParameters).join(', ')}`
-            : `did you mean \`${suggestion}\`?`,
-          'key'
-        )
-      }
+      if (!Object.hasOwn(linkParameters, word))
+        throw unknownKeyError(source, [...path, 'set', word], Object.keys(linkParameters), manual)
       const number = parseLinkParameter(word as LinkParameter, String(value))
       if (number === null)
         throw source.errorAt(
