@@ -8,7 +8,7 @@ import {
   text_en
 } from '@stricli/core'
 import type { Context } from './base/context.ts'
-import { unknownVerbText, usageErrorText } from './base/usage-errors.ts'
+import { usageErrorText } from './base/usage-errors.ts'
 import { describeBuild, describeCapabilities, version } from './base/version.ts'
 
 type Verb = Command<Context> | RouteMap<Context>
@@ -107,7 +107,7 @@ export async function buildApp(
           help: 'Print this help',
           argumentEscapeSequence: 'End of the flags'
         },
-        noCommandRegisteredForInput: ({ input, corrections }) => unknownVerbText(input, corrections),
+        noCommandRegisteredForInput: ({ input }) => `no command \`${input}\``,
         exceptionWhileParsingArguments: usageErrorText,
         exceptionWhileRunningCommand: () => '',
         commandErrorResult: () => ''

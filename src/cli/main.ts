@@ -3,11 +3,12 @@ import { run } from '@stricli/core'
 import { exit, runProgram } from '#process/program.ts'
 import { buildApp } from './app.ts'
 import { complete } from './complete.ts'
-import { createContext, parseGlobalOptions, reportError } from './base/context.ts'
+import { createContext, type GlobalOptions, parseGlobalOptions, reportError } from './base/context.ts'
 import { helpText } from './base/help.ts'
+import { standardArguments } from './habits/accepted.ts'
 import { overview } from './overview.ts'
 import { helpCommandFor } from './base/usage-errors.ts'
-import { print, reportLine } from '#terminal/print.ts'
+import { paragraph, print, report } from '#terminal/print.ts'
 
 /** Arguments that print the overview. */
 const overviewArguments: ReadonlySet<string> = new Set(['help', '--help', '-h', '--help-all', '-H'])
@@ -24,7 +25,8 @@ async function main(args: readonly string[]): Promise<number> {
   try {
     const options = parseGlobalOptions(args, process.env)
     debug = options.debug
-    const [verb, ...others] = options.args
+    const standard = standardArguments(options.args)
+    const [verb, ...others] = standard
     const app = await buildApp((error) => (process.exitCode = reportError(error, debug)), verb)
     if (verb === undefined || (overviewArguments.has(verb) && others.length === 0)) {
       print(overview(app))
@@ -36,13 +38,15 @@ async function main(args: readonly string[]): Promise<number> {
     }
     // Stricli prints help texts and usage errors here. For usage errors, its exit code is negative. Commands print with
     // #terminal.
+    let usageError = ''
     const stdio = {
       stdout: { write: (text: string) => print(helpText(text)) },
-      stderr: { write: (text: string) => reportUsage(text, helpCommandFor(app, options.args)) },
+      stderr: { write: (text: string) => void (usageError += text) },
       exitCode: undefined as number | undefined
     }
-    const commandArgs = verb === 'help' ? [...others, '--help'] : options.args
+    const commandArgs = verb === 'help' ? [...others, '--help'] : standard
     await run(app, commandArgs, createContext(options, stdio as never))
+    if (usageError.trim() !== '') await reportUsage(usageError, options, args)
     const code = stdio.exitCode ?? 0
     if (code < 0) process.exitCode = 2
   } catch (error: unknown) {
@@ -51,10 +55,22 @@ async function main(args: readonly string[]): Promise<number> {
   return Number(process.exitCode ?? 0)
 }
 
-/** Prints a usage error of stricli in the format of all other errors. */
-function reportUsage(text: string, help: string): void {
-  const message = text.trim()
-  if (message !== '') reportLine(`violin: ${message.replaceAll(/\s*\n\s*/g, '; ')}; see ${help}`)
+/** Prints a usage error of stricli in the format of all other errors, with the line that the user probably meant. */
+async function reportUsage(
+  text: string,
+  { args, dir }: GlobalOptions,
+  typed: readonly string[]
+): Promise<void> {
+  const [app, { shellWord, suggestLine }] = await Promise.all([
+    buildApp(() => 1),
+    import('./habits/suggest-line.ts')
+  ])
+  // Without its folder, the line would go to another host.
+  const host = typed.some((arg) => /^--dir(?:=|$)/.test(arg)) ? `--dir ${shellWord(dir)} ` : ''
+  const meant = suggestLine(app, standardArguments(args))
+  const remedy =
+    meant === null ? `see ${helpCommandFor(app, args)}` : `did you mean \`violin ${host}${meant}\`?`
+  report(paragraph(`violin: ${text.trim().replaceAll(/\s*\n\s*/g, '; ')}; ${remedy}`, process.stderr))
 }
 
 process.stdout.on('error', exitOnClosedPipe)

@@ -6,6 +6,7 @@ import { Writable } from 'node:stream'
 import { StringDecoder } from 'node:string_decoder'
 import { styleText } from 'node:util'
 import { printable } from '#core/base/printable.ts'
+import { wrapMessage } from './wrap.ts'
 
 /** Escaped text, which may have colours and several lines. */
 export class Styled {
@@ -71,6 +72,13 @@ export function styled(...parts: readonly Text[]): Styled {
 /** Joins parts to one line. */
 export function line(...parts: readonly Text[]): Styled {
   return styled(...parts, new Styled('\n'))
+}
+
+/** Returns a message as one line, or at a terminal as several that fit it. `used`: the columns that precede it. */
+export function paragraph(text: string, stream: NodeJS.WriteStream, used: number = 0): Styled {
+  const indent = used || 2
+  const parts = wrapMessage(printable(text), columnsOf(stream) - indent)
+  return new Styled(`${parts.join(`\n${' '.repeat(indent)}`)}\n`)
 }
 
 /** Escapes a text with several lines, except for line ends and tabs. */

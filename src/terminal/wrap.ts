@@ -15,6 +15,22 @@ export function wrap(text: string, width: number, at: Breaks = 'words'): string[
   return rest === '' && lines.length > 0 ? lines : [...lines, rest]
 }
 
+/** Matches a command that a message suggests, or else a word. */
+const messagePart = /`[^`]*`\S*|violin [^;,`]*[;,]?|\S+/g
+
+/** Splits a message into lines between words. Cuts no word and no command, so that users can copy them. */
+export function wrapMessage(text: string, width: number): string[] {
+  if (text.length <= width) return [text]
+  const lines: string[] = []
+  let start = 0
+  for (const { 0: part, index } of text.matchAll(messagePart)) {
+    if (index + part.length - start <= width || text.slice(start, index).trim() === '') continue
+    lines.push(text.slice(start, index).trimEnd())
+    start = index
+  }
+  return [...lines, text.slice(start)]
+}
+
 /** Returns the length of the longest part that {@link wrap} does not split. */
 export function longestPart(text: string, at: Breaks = 'words'): number {
   return Math.max(...text.split(breaks[at]).map((part) => part.length))

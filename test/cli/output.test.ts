@@ -84,7 +84,7 @@ describe('the output', () => {
   it('of show lists vSwitches, entities and hosts that did not answer', async () => {
     const { stdout } = await bench.violin(['show', 'net'])
     assert.match(stdout, /^net is running\n/)
-    assert.match(stdout, /\nversion 1, owned by princeton, signed until 2027-11-25\nid \w+\nowner key \w+\n$/)
+    assert.match(stdout, /\nversion 1, owned by princeton, signed until 2027-11-25\n$/)
     assert.match(stdout, /no answer from purdue/)
     assert.match(stdout, /^lan1 +10\.0\.0\.0\/24 +princeton +- +1 +2$/m)
     assert.match(stdout, /^b +running +princeton +eth0 +lan1 +10\.0\.0\.9\/24\n {2}! FRR refused a line$/m)
@@ -360,8 +360,8 @@ describe('an error', () => {
   })
 
   for (const [what, args, line] of [
-    ['an unknown verb', ['aply'], /`aply`, did you mean `apply`\?; see violin --help/],
-    ['an unknown flag', ['list', '--jsn'], 'no flag --jsn, did you mean --json?; see violin list --help'],
+    ['an unknown verb', ['aply'], /`aply`; did you mean `violin --dir \S+ apply`\?/],
+    ['an unknown flag', ['list', '--jsn'], /no flag --jsn; did you mean `violin --dir \S+ list --json`\?/],
     ['an unknown short flag', ['list', '-z'], 'no flag -z; see violin list --help'],
     ['a flag without its value', ['migrate', 'a/b', '--to'], '--to needs a value; see violin migrate --help'],
     [

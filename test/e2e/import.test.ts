@@ -195,6 +195,8 @@ test('a lab replaces one of the same name from another folder only on request', 
   const refused = await home.runViolin(['apply', second, '--driver', 'netns', '--pull', 'never'])
   assert.equal(refused.status, 1)
   assert.match(refused.stderr, /lab is the lab of \S+week1\/lab; run both with --name NAME/)
+  assert.match((await home.runViolin(['delete', second])).stderr, /lab is the lab of \S+week1\/lab, not of /)
+  assert.equal((await home.runViolin(['show', first])).status, 0)
   const answer = (input: string) => {
     const line = home.violinArgv('apply', second, '--driver', 'netns', '--pull', 'never').join(' ')
     return home.run(['script', '-qec', line, '/dev/null'], { input })

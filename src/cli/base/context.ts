@@ -7,7 +7,7 @@ import type { Service } from '#api/contract.ts'
 import { defaultTimeouts } from '#api/response-timeouts.ts'
 import { errorCodes, errorData, ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
-import { lines, report, reportLine } from '#terminal/print.ts'
+import { lines, paragraph, report, reportLine } from '#terminal/print.ts'
 import { daemonRemedies, defaultDir } from './systemd.ts'
 
 export interface Context extends CommandContext {
@@ -73,7 +73,9 @@ export function createContext(options: GlobalOptions, stdio: CommandContext['pro
 /** Prints an error with its remedy in one line, and the stack with `--debug`. Returns the exit status. */
 export function reportError(error: unknown, debug: boolean): number {
   const data = errorData(error)
-  reportLine(`violin: ${`${data.message}; ${data.remedy}`.replaceAll(/\s*\n\s*/g, ' ')}`)
+  report(
+    paragraph(`violin: ${`${data.message}; ${data.remedy}`.replaceAll(/\s*\n\s*/g, ' ')}`, process.stderr)
+  )
   if (debug && error instanceof Error) report(lines(`${error.stack ?? ''}\n`))
   return errorCodes[data.code]
 }

@@ -1,8 +1,8 @@
 /** Shows the progress of long operations: text on standard error, or JSON lines on standard output. */
-import type { Plan, Progress } from '#api/results.ts'
+import type { Progress } from '#api/results.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
-import { table } from '#terminal/table.ts'
-import { emphasis, line, printJson, styled, type Styled } from '#terminal/print.ts'
+import { emphasis, paragraph, printJson, styled } from '#terminal/print.ts'
+import { formatPlan } from './plan-text.ts'
 
 const marks = { step: '✔', warning: '!', done: '✔' } as const
 
@@ -22,38 +22,9 @@ export async function showProgress(
     else if (row.kind === 'plan') progress.report(formatPlan(row.plan, process.stderr))
     else {
       const style = row.kind === 'warning' ? 'yellow' : 'green'
-      progress.report(line(emphasis(style, marks[row.kind], process.stderr), ' ', row.text))
+      progress.report(
+        styled(emphasis(style, marks[row.kind], process.stderr), ' ', paragraph(row.text, process.stderr, 2))
+      )
     }
   }
-}
-
-/** Returns the changes of an apply as a table, followed by old and new values; unchanged objects are only counted. */
-export function formatPlan(plan: Plan, stream: NodeJS.WriteStream = process.stdout): Styled {
-  const changes = plan.steps.filter(({ kind }) => kind !== 'keep')
-  const unchanged = plan.steps.length - changes.length
-  const notes = (plan.notes ?? []).map((text) => line(text))
-  if (changes.length === 0) return styled(line(plan.name, ': nothing to change'), ...notes)
-  const rows = changes.map((step) => [
-    step.kind,
-    step.what,
-    step.name,
-    step.hosts.join(', ') || null,
-    step.why
-  ])
-  const values = changes.flatMap(({ values = [] }) => values)
-  return styled(
-    table(['', 'what', 'name', 'hosts', 'why'], rows, stream),
-    ...values.map(({ of, from, to }) => line(`${of}: ${from ?? '-'} → ${to ?? '-'}`)),
-    ...(unchanged === 0 ? [] : [line(`${unchanged} unchanged`)]),
-    ...notes,
-    ...(plan.skipped ?? []).map((text) => line(text)),
-    ...(plan.placement === undefined ? [] : [line(describeQuality(plan.placement))])
-  )
-}
-
-function describeQuality({ costMs, boundMs }: NonNullable<Plan['placement']>): string {
-  const excessMs = Math.ceil(costMs - boundMs)
-  return excessMs <= 0
-    ? 'no better placement exists'
-    : `another placement could save at most ${excessMs} ms of delay, over all vNICs`
 }

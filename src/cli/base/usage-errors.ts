@@ -3,10 +3,6 @@ import { type Application, ArgumentScannerError, formatMessageForArgumentScanner
 import { ViolinError } from '#core/base/errors.ts'
 import type { Context } from './context.ts'
 
-export function unknownVerbText(input: string, corrections: readonly string[]): string {
-  return `no command \`${input}\`${suggestionOf(corrections)}`
-}
-
 /** Returns the message of a usage error, with the remedy if one of our parsers rejected a value. */
 export function usageErrorText(error: unknown): string {
   if (!(error instanceof ArgumentScannerError)) return error instanceof Error ? error.message : String(error)
@@ -19,8 +15,7 @@ export function usageErrorText(error: unknown): string {
     },
     EnumValidationError: ({ externalFlagName, input, values }) =>
       `--${externalFlagName}: ${JSON.stringify(input)} is not one of ${values.join(', ')}`,
-    FlagNotFoundError: ({ input, corrections }) =>
-      `no flag --${input}${suggestionOf(corrections.map((flag) => `--${flag}`))}`,
+    FlagNotFoundError: ({ input }) => `no flag --${input}`,
     AliasNotFoundError: ({ input }) => `no flag -${input}`,
     InvalidNegatedFlagSyntaxError: ({ externalFlagName }) => `--${externalFlagName} takes no value`,
     UnexpectedFlagError: ({ externalFlagName }) => `--${externalFlagName} is given twice`,
@@ -28,10 +23,6 @@ export function usageErrorText(error: unknown): string {
     UnsatisfiedFlagError: ({ externalFlagName }) => `--${externalFlagName} needs a value`,
     UnsatisfiedPositionalError: ({ placeholder }) => `${placeholder} is missing`
   })
-}
-
-function suggestionOf(corrections: readonly string[]): string {
-  return corrections.length === 0 ? '' : `, did you mean ${corrections.join(' or ')}?`
 }
 
 /** Returns the help command that fits the arguments, such as `violin link set --help`. */

@@ -44,8 +44,9 @@ export async function resolveViolin(service: Service, text: string): Promise<str
 
 /** Rejects a lab whose name belongs to the lab of another folder, which the command would otherwise change. */
 async function checkSameLab(service: Service, name: string, labFolder: string): Promise<void> {
-  const plan = await service.plan({ topology: { name, labFolder, lans: [], entities: [] } }).catch(() => null)
-  if (plan?.replacesLab !== undefined)
+  if (!(await service.list({})).some((row) => row.name === name && row.mine)) return
+  const plan = await service.plan({ topology: { name, labFolder, lans: [], entities: [] } })
+  if (plan.replacesLab !== undefined)
     throw new ViolinError(
       'refused',
       `${name} is the lab of ${plan.replacesLab}, not of ${labFolder}`,

@@ -6,6 +6,7 @@ import { exit } from '#process/program.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
+import { resolvePart } from '../input/names.ts'
 import { parseTarget } from '../streams/session.ts'
 import { type JsonFlag, jsonFlag, lanArgument } from './common.ts'
 
@@ -48,7 +49,15 @@ export const attach: Command<Context> = buildCommand<AttachFlags, [target: strin
     positional: { kind: 'tuple', parameters: [lanArgument] }
   },
   async func({ ip, vhost, driver, json }, target) {
-    const { violin, entity: lan } = parseTarget(target)
+    // `docker attach` opens a terminal.
+    const machine = target.includes('/') ? null : await resolvePart(this.service, target).catch(() => null)
+    if (machine !== null)
+      throw new ViolinError(
+        'usage',
+        `${target} is an entity, and \`attach\` connects this host to a vLAN`,
+        `did you mean \`violin console ${target}\`?`
+      )
+    const { violin, entity: lan } = await resolvePart(this.service, target, 'vLAN')
     const rows = this.service.attach({
       violin,
       lan,

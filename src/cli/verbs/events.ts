@@ -1,6 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
-import { emphasis, printJson, printLine } from '#terminal/print.ts'
+import { emphasis, paragraph, print, printJson, printLine, styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag, violinArgument } from './common.ts'
 
@@ -30,6 +30,7 @@ export const events: Command<Context> = buildCommand<Flags, [name?: string], Con
         '--follow works only for the events of this host',
         'omit the name or --follow'
       )
+    let day = ''
     for await (const row of this.service.events({
       follow,
       ...(name === undefined ? {} : { violin: name })
@@ -37,8 +38,19 @@ export const events: Command<Context> = buildCommand<Flags, [name?: string], Con
       if (json === true) printJson(row)
       else {
         const origin = row.host ?? row.violin
-        printLine(emphasis('dim', row.at), `  ${origin === null ? '' : `${origin}: `}${row.text}`)
+        // A terminal gets the local time, and the date only when it changes.
+        const [date = '', time = row.at] = process.stdout.isTTY ? localTime(row.at) : []
+        if (date !== day) printLine(emphasis('bold', (day = date)))
+        const text = `${origin === null ? '' : `${origin}: `}${row.text}`
+        print(styled(emphasis('dim', time), '  ', paragraph(text, process.stdout, time.length + 2)))
       }
     }
   }
 })
+
+/** Returns the date and the time of day, with milliseconds. */
+function localTime(at: string): readonly string[] {
+  const time = new Date(at)
+  if (Number.isNaN(time.getTime())) return []
+  return new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, -1).split('T')
+}

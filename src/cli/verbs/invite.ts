@@ -1,6 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
 import qrcode from 'qrcode-terminal'
-import { lines, printJson, printLine, report, reportLine } from '#terminal/print.ts'
+import { columnsOf, lines, printJson, printLine, report, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { maxSlots } from '#core/admission/link.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -91,12 +91,15 @@ export const invite: Command<Context> = buildCommand<Flags, [], Context>({
       ...(flags['without-network-key'] === true ? { withoutNetworkKey: true } : {})
     })
     if (flags.json === true) return printJson(created)
-    printLine(created.token)
-    if (!process.stdout.isTTY) return
-    qrcode.generate(created.token, { small: true }, (picture) => report(lines(`${picture}\n`)))
-    reportLine(
-      `${uses === 1 ? '1 host' : `${uses} hosts`} may join until ${created.expiresAt}: violin join TOKEN`
-    )
+    if (!process.stdout.isTTY) return printLine(created.token)
+    const command = `violin join ${created.token}`
+    qrcode.generate(created.token, { small: true }, (picture) => {
+      const rows = picture.split('\n').length + Math.ceil(command.length / columnsOf(process.stdout)) + 3
+      if (rows <= (process.stdout.rows || rows)) report(lines(`${picture}\n`))
+      else reportLine(`a window of ${rows} lines also shows a QR code`)
+    })
+    reportLine(`${uses === 1 ? '1 host' : `${uses} hosts`} may join until ${created.expiresAt}:`)
+    printLine(command)
   }
 })
 

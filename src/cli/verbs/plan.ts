@@ -1,9 +1,9 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
-import { print, printJson, reportLine } from '#terminal/print.ts'
+import { print, printJson, reportLine, styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { formatPlan } from '../base/progress.ts'
+import { formatPlan, formatWiring, isNew } from '../base/plan-text.ts'
 import { readTopology } from '../input/topology-file.ts'
 import { fileArgument } from './apply.ts'
 import {
@@ -31,16 +31,10 @@ export const plan: Command<Context> = buildCommand<
     positional: fileArgument
   },
   async func({ json, update, name, labRoot, ...settings }, file) {
-    const planned = await this.service.plan({
-      topology: await readTopology(file, this.service, {
-        ...topologySettings(settings),
-        name,
-        labRoot
-      }),
-      ...(update === true ? { update } : {})
-    })
+    const topology = await readTopology(file, this.service, { ...topologySettings(settings), name, labRoot })
+    const planned = await this.service.plan({ topology, ...(update === true ? { update } : {}) })
     if (json === true) printJson(planned)
-    else print(formatPlan(planned))
+    else print(styled(formatPlan(planned), isNew(planned) ? formatWiring(topology) : ''))
     if (json !== true && planned.replacesLab !== undefined)
       reportLine(
         printable(

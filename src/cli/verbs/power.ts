@@ -107,7 +107,7 @@ async function switchPower(
   const deadline = performance.now() + timeout
   let version = 0
   const runStep = async (step: Step): Promise<void> => {
-    // All are switched before the first is awaited, because it can have `after:` another.
+    // All are switched before the first is awaited, so that they stop and boot in parallel.
     if (entities.length > 1)
       for (const entity of entities)
         await service.power({ violin, entity, ...step, timeoutMs: 0 }).catch((error: unknown) => {

@@ -7,9 +7,10 @@ import {
   emphasis,
   line,
   lines,
+  paragraph,
   print,
   printJson,
-  reportLine,
+  report,
   printLine,
   styled,
   type Styled
@@ -17,6 +18,7 @@ import {
 import type { Context } from '../base/context.ts'
 import { milliseconds, table } from '#terminal/table.ts'
 import { labsFolder } from '#process/labs-folder.ts'
+import { resolvePart } from '../input/names.ts'
 import { describePath, formatLoss } from '../base/path.ts'
 import {
   warningLines,
@@ -43,7 +45,7 @@ export const show: Command<Context> = buildCommand<Flags, [name: string], Contex
   },
   parameters: {
     flags: {
-      ...wideFlag('Also show MAC addresses, kinds, standby hosts and all paths'),
+      ...wideFlag('Also show MAC addresses, kinds, standby hosts, all paths and the ids'),
       ...jsonFlag,
       config: {
         kind: 'boolean',
@@ -79,14 +81,26 @@ export const show: Command<Context> = buildCommand<Flags, [name: string], Contex
       const counters = await this.service.stats({ name })
       return json === true ? printJson(counters) : print(statsText(counters))
     }
-    const show = await this.service.show({ name })
+    const show = await showOf(this, name)
     if (json === true) return printJson(show)
     print(drops === true ? dropTable(show) : showText(show, wide))
     // The hosts of a lab are lost together, and nobody keeps it for long.
     if (!this.dir.startsWith(labsFolder))
-      for (const text of (show.warnings ?? []).flatMap(warningLines)) reportLine(text)
+      for (const text of (show.warnings ?? []).flatMap(warningLines)) report(paragraph(text, process.stderr))
   }
 })
+
+/** Returns a VIOLIN, or else the one that has an entity of this name. */
+async function showOf({ service }: Context, name: string): Promise<Show> {
+  try {
+    return await service.show({ name })
+  } catch (error: unknown) {
+    const isUnknown = error instanceof ViolinError && error.code === 'unknown-violin'
+    const target = isUnknown ? await resolvePart(service, name).catch(() => null) : null
+    if (target === null) throw error
+    return service.show({ name: target.violin })
+  }
+}
 
 /** Returns the configuration of all entities of a VIOLIN, or of one. */
 async function configOf(context: Context, target: string): Promise<readonly EntityConfig[]> {
@@ -163,8 +177,8 @@ function showText(show: Show, wide: boolean): Styled {
   const isElsewhere = show.lans.length === 0 && show.entities.length === 0
   return styled(
     line(emphasis('bold', name), ' is ', emphasis(colour, show.state)),
-    ...(show.trouble === undefined ? [] : [line(show.trouble)]),
-    ...(show.lost === null ? [] : [line(show.lost)]),
+    ...(show.trouble === undefined ? [] : [paragraph(show.trouble, process.stdout)]),
+    ...(show.lost === null ? [] : [paragraph(show.lost, process.stdout)]),
     ...(stale.length === 0
       ? []
       : [line(`no answer from ${stale.join(', ')}: the state there may be outdated`)]),
@@ -180,11 +194,10 @@ function showText(show: Show, wide: boolean): Styled {
           ...pathTable(show, wide),
           line()
         ]),
-    ...reasonsOf(show).map((reason) => line(reason)),
+    ...reasonsOf(show).map((reason) => paragraph(reason, process.stdout)),
     line(`version ${version}, owned by ${owner}, signed until ${endDay(expiresAt) ?? 'it is deleted'}`),
     ...roleLines(show),
-    line(`id ${id}`),
-    line(`owner key ${ownerKey}`)
+    ...(wide ? [line(`id ${id}`), line(`owner key ${ownerKey}`)] : [])
   )
 }
 
