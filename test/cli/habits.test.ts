@@ -8,6 +8,7 @@ import { splitWords } from '#core/base/shell.ts'
 import { buildApp } from '../../src/cli/app.ts'
 import { standardArguments } from '../../src/cli/habits/accepted.ts'
 import { suggestLine } from '../../src/cli/habits/suggest-line.ts'
+import { parseCaptureTarget } from '../../src/cli/streams/capture.ts'
 import { readTopology } from '../../src/cli/input/topology-file.ts'
 import { type Bench, type Ended, onTerminal, refused, runViolin, startBench } from './violin.ts'
 
@@ -143,6 +144,12 @@ describe('a bare name', () => {
     await assertWorks('stop web', /^web\S* .*stopped/)
     await assertWorks('delete ./web', /lab is gone/)
   })
+})
+
+it('a capture of a machine takes its vNIC, if it has only one', async () => {
+  const show = await bench.service.show({ name: 'lab' })
+  assert.deepEqual(parseCaptureTarget(show, 'web'), { entity: 'web', nic: 'eth0' })
+  assert.throws(() => parseCaptureTarget(show, 'r1'), { remedy: 'name one: lab/r1:eth0, lab/r1:eth1' })
 })
 
 describe('on a terminal', () => {

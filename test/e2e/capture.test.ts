@@ -187,7 +187,6 @@ test('only the owner can capture, also on hosts of others', async () => {
     await there.runViolin(['capture', 'mine/lan1', '-w', '/dev/null']),
     /needs the role operator and has none: mine belongs to here; run the command on here/
   )
-  refused(await here.runViolin(['capture', 'mine/a']), /mine has no vNIC a; name one: mine\/a:eth0/)
   refused(await here.runViolin(['capture', 'mine/a:eth7']), /mine has no vNIC a:eth7/)
   refused(await here.runViolin(['capture', 'mine/nothing']), /mine has no vLAN nothing/)
   refused(await here.runViolin(['capture', 'mine/a:eth0', '-w', join(work, 'no/such')]), /cannot be written/)

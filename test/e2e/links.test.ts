@@ -158,7 +158,7 @@ test('rejects unknown vNICs, invalid values and missing settings', async () => {
   assert.equal(wrong.status, 2)
   assert.match(wrong.stderr, /"20" is not a valid delay: write it as 20ms, or 0/)
   assert.equal((await home.runViolin(['link', 'set', 'net/b:eth0'])).status, 2)
-  assert.equal((await home.runViolin(['link', 'up', 'net/b'])).status, 2)
+  assert.equal((await home.runViolin(['link', 'up', 'net/b:'])).status, 2)
   refused(await lab.host('p2').runViolin(['link', 'down', 'net/b:eth0']), /belongs to p1/)
 })
 

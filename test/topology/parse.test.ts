@@ -701,7 +701,7 @@ describe('variables of a topology file', () => {
     assert.match(refusal(lines(...head, 'vars: { a: }')), /^t\.yaml:4:\d+: `a:` has no value/)
     assert.match(
       refusal(lines(...head, `vars: { a: ${'x'.repeat(257)} }`)),
-      /^t\.yaml:4:\d+: `a`: above the limit of 256/
+      /^t\.yaml:4:\d+: `a`: is longer than 256 characters/
     )
   })
 
