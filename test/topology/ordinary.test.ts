@@ -101,6 +101,7 @@ describe('a wrong file is accepted after the change that its message names', () 
       '6:8: `mtu:` belongs to a vLAN under `lans:`; move it there, or remove it',
       head.replace('/24', '/24, mtu: 1400')
     ],
+    [`\`\`\`yaml\n${head}`, '1:1: a code fence of Markdown; remove the lines with ```', head],
     [host('lan:lan1'), '6:8: a space is missing after `lan:`; write `lan: lan1`', host('lan: lan1')],
     [
       'name: t\nlans: { l: 10.0.0.0/24 }',
