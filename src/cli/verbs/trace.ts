@@ -9,7 +9,7 @@ import { type Cell, table } from '#terminal/table.ts'
 import { wrap } from '#terminal/wrap.ts'
 import type { Context } from '../base/context.ts'
 import { parseDuration } from '../base/duration.ts'
-import { parseTarget } from '../streams/session.ts'
+import { resolvePart } from '../input/names.ts'
 import { entityArgument, type JsonFlag, jsonFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
@@ -53,7 +53,7 @@ export const trace: Command<Context> = buildCommand<Flags, [from: string, to: st
     }
   },
   async func({ json, ipv6, size, timeout }, sender, target) {
-    const { violin, entity: from } = parseTarget(sender)
+    const { violin, entity: from } = await resolvePart(this.service, sender)
     const result = await this.service.trace({
       violin,
       from,
