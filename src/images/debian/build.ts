@@ -96,7 +96,10 @@ async function unpack(
   const mmdebstrap = programPath('mmdebstrap')
   const suite = await hostSuite()
   report(`unpacking ${packages.length} packages of Debian ${suite} and their dependencies`)
+  const isRoot = process.getuid?.() === 0
   const argv = [
+    // Unpacking runs no program of a package, so an ordinary user needs no chroot.
+    ...(isRoot ? [] : ['--mode=chrootless']),
     ...['--verbose', '--variant=extract', '--format=directory', `--include=${packages.join(',')}`],
     ...['doc', 'man', 'locale', 'info'].map((name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`),
     ...(existsSync(mergeHook) ? [`--setup-hook=${mergeHook} "$1"`] : []),
@@ -104,7 +107,8 @@ async function unpack(
   ]
   const child = spawn(mmdebstrap, argv, {
     stdio: ['ignore', 'ignore', 'pipe'],
-    env: downloadEnvironment()
+    // The hook installs an empty package into the new folder.
+    env: { ...downloadEnvironment(), ...(isRoot ? {} : { DPKG_FORCE: 'not-root' }) }
   })
   const output: string[] = []
   let [step, count] = ['', '']
