@@ -35,3 +35,7 @@ export const livePaths: readonly string[] = [
 
 /** Marker file: newer files count as changed since the start of the machine. */
 export const startedPath = '/run/violin/started'
+/** Output of the `run` script, and of the programs that it starts in the background. */
+export const runLogPath = '/var/log/run.log'
+/** Output of the program of a container image. */
+export const programLogPath = '/var/log/program.log'

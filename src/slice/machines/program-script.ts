@@ -2,6 +2,7 @@
  * Generates the script that starts and stops the program of a container image in a machine, for both drivers. Pure.
  */
 import { quote } from '#core/base/shell.ts'
+import { programLogPath as logPath } from '#core/routing/config-paths.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsFolder } from '#images/layout.ts'
 
@@ -13,7 +14,6 @@ const pollMs = 100
 
 const tools = `/${toolsFolder}`
 const pidPath = '/run/violin/program.pid'
-const logPath = '/var/log/program.log'
 const healthPath = '/run/violin/health'
 
 /**

@@ -11,8 +11,8 @@ import { openPipe, pipeBytes } from '#syscalls/files/pipe.ts'
 import type { Jail } from './jail.ts'
 import { launchInside } from './launcher.ts'
 
-/** Maximum number of characters kept of a program's output, which is also the length of an entity's run log. */
-const keptOutputLength: number = 64 * 1024
+/** Maximum number of characters kept of a program's output. */
+export const keptOutputLength: number = 64 * 1024
 /** Maximum number of characters of output in an error. */
 const errorOutputLength = 4_000
 

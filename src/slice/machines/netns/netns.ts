@@ -7,7 +7,7 @@ import { closeSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { firewallPath, startedPath } from '#core/routing/config-paths.ts'
+import { firewallPath, runLogPath, startedPath } from '#core/routing/config-paths.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
 import { limitsPrograms } from '#core/spec/memory.ts'
@@ -23,7 +23,7 @@ import {
   warningsFrom
 } from '../contract.ts'
 import { linkInside, temporaryName, writeInside } from './files.ts'
-import { type ProgramContext, runInside } from './inside.ts'
+import { keptOutputLength, type ProgramContext, runInside } from './inside.ts'
 import { type Jail, makeTools, startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { serveSession } from './session.ts'
@@ -40,9 +40,6 @@ import { programScript, programStopMs } from '../program-script.ts'
 const stepTimeoutMs = 20_000
 /** Time for the start script, and for the entity's own `run` script. */
 const runTimeoutMs = 300_000
-
-/** Output of the entity's own `run` script, as in `uml` entities. */
-const runLogPath = '/var/log/run.log'
 
 /** Starts an entity of driver `netns`; see StartMachine. */
 export const startNetns: StartMachine = (setup) => new NetnsMachine(setup)
@@ -208,9 +205,8 @@ class NetnsMachine implements Machine {
     if (program !== null) await runInside(jail, [`${jail.tools}/mkdir`, '-p', program.folder], step)
     const script = program === null || program.argv.length === 0 ? '' : programScript(program, false)
     const programWarnings = await this.#runScript(jail, 'program', script)
-    const output = Buffer.from(await this.#runScript(jail, 'run', entity.run))
-    if (output.length > 0) await writeFile(jail, { path: runLogPath, mode: 0o644, data: output }, step)
-    const runWarnings = Array.from(output.toString().matchAll(/^violin: (.*)/gm), ([, text]) => text)
+    const output = await this.#runScript(jail, 'run', entity.run)
+    const runWarnings = Array.from(output.matchAll(/^violin: (.*)/gm), ([, text]) => text)
     return warningsFrom([problem, warnings, programWarnings, ...runWarnings].join('\n'))
   }
 
@@ -275,7 +271,8 @@ class NetnsMachine implements Machine {
     if (text === '') return ''
     const script = { path: `/run/violin/${name}`, mode: 0o755, data: Buffer.from(text) }
     await writeFile(jail, script, { env: this.#env, timeoutMs: stepTimeoutMs })
-    const argv = [`${jail.tools}/setsid`, '/bin/sh', script.path]
+    const command = name === 'run' ? ['-c', withRunLog(script.path, jail.tools)] : [script.path]
+    const argv = [`${jail.tools}/setsid`, '/bin/sh', ...command]
     const context = name === 'run' ? this.#context : { env: this.#env }
     return runInside(jail, argv, { ...context, timeoutMs: runTimeoutMs })
   }
@@ -305,6 +302,22 @@ class NetnsMachine implements Machine {
     this.#jail?.kill()
     this.#setup.events.state('failed', reason)
   }
+}
+
+/**
+ * Returns commands that run a script with its output in the run log, and then print that. With a pipe as their output,
+ * background programs would die of SIGPIPE after the end of the script.
+ */
+function withRunLog(script: string, tools: string): string {
+  // The files below /run move together with the memory of programs, which have this one open.
+  const log = `${script}.log`
+  return [
+    `{ ${tools}/mkdir -p ${dirname(runLogPath)} && ${tools}/ln -sf ${log} ${runLogPath}; } 2>/dev/null`,
+    `/bin/sh ${script} >${log} 2>&1`,
+    'set -- $?',
+    `[ ! -s ${log} ] || ${tools}/tail -c ${keptOutputLength} ${log}`,
+    'exit $1'
+  ].join('\n')
 }
 
 function limitOf(entity: SpecEntity): number | null {
