@@ -46,8 +46,8 @@ export interface DaemonRemedies {
 
 /** Remedies for a daemon that the user starts, not a service manager. */
 export const ownDaemonRemedies: DaemonRemedies = {
-  start: 'start it with `violin daemon`',
-  restart: 'violin daemon'
+  start: 'start it with `violin daemon --detach`',
+  restart: 'violin daemon --stop && violin daemon --detach'
 }
 
 /** The socket of a daemon, and how long to wait for it. */
@@ -184,6 +184,11 @@ function openSession(daemon: Daemon, request: SessionRequest | CaptureRequest): 
   })
 }
 
+/** Returns whether the error of a connection means that no daemon runs. */
+export function isAbsence(error: unknown): boolean {
+  return error instanceof Error && ['ENOENT', 'ECONNREFUSED'].includes(Reflect.get(error, 'code') as string)
+}
+
 function unreachable({ path, remedies }: Daemon, error: NodeJS.ErrnoException): ViolinError {
   if (error instanceof ViolinError) return error
   if (error.code === 'EACCES') {
@@ -194,7 +199,7 @@ function unreachable({ path, remedies }: Daemon, error: NodeJS.ErrnoException): 
       { cause: error }
     )
   }
-  if (error.code === 'ENOENT' || error.code === 'ECONNREFUSED') {
+  if (isAbsence(error)) {
     return new ViolinError('not-running', `no daemon is running (${path})`, remedies().start, {
       cause: error
     })

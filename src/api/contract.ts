@@ -109,6 +109,8 @@ export interface Service {
     readonly undo?: boolean
     readonly everywhere?: boolean
   }): Promise<{ readonly owner: string; readonly text: string }>
+  /** Applies `settings.json` now, instead of at the next regular check. */
+  reloadSettings(request: Record<string, never>): Promise<Record<string, never>>
   /** Returns the part of the store that belongs into a recovery file. It contains no keys. */
   storedState(request: Record<string, never>): Promise<StoredState>
   /** Makes this host the successor of the host in a recovery file. `file` names it in errors. */

@@ -33,6 +33,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   admins: 'value',
   revoke: 'value',
   refuse: 'value',
+  reloadSettings: 'value',
   storedState: 'value',
   succeed: 'value',
   restoredViolins: 'value',

@@ -190,6 +190,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   } satisfies Shape<Request<'invite'>>),
   cancelInvite: z.strictObject({ token: z.string().max(65_536) } satisfies Shape<Request<'cancelInvite'>>),
   admins: z.strictObject({ add: name.exactOptional() } satisfies Shape<Request<'admins'>>),
+  reloadSettings: noFields,
   storedState: noFields,
   succeed: z.strictObject({ file: z.string().max(4_096), content: recovery } satisfies Shape<
     Request<'succeed'>

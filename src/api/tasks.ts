@@ -1,4 +1,5 @@
 /** The tasks that the daemon's program does without a running daemon: their options and their results. */
+import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
 import type { ImageHash } from '#core/spec/image.ts'
 import type { BackupResult, Recovery, RecoverySummary, StoredState } from './recovery.ts'
@@ -21,12 +22,17 @@ export interface Tasks {
   /** Returns null if the file needs a passphrase. */
   'read-backup': [{ readonly file: string; readonly passphrase: string | null }, Recovery | null]
   restore: [RestoreOptions, RecoverySummary]
+  /** `value` is as the user typed it; null: the default. */
+  settings: [{ readonly change?: { readonly name: string; readonly value: string | null } | undefined }, HostSettings]
+  folder: [object, FolderState]
   doctor: [object, { readonly checks: readonly Check[] }]
 }
 
 export interface FoundOptions {
   readonly name?: string | undefined
   readonly listen?: readonly string[] | undefined
+  /** Without `listen`: uses another port if the default one is in use. */
+  readonly anyPort?: boolean | undefined
   /** Addresses at which others reach this host through a NAT. */
   readonly announce?: readonly string[] | undefined
   /** File with the key of a closed network. When founding a mesh, `new` creates a key. */
@@ -98,6 +104,24 @@ export interface ImportedContainer {
   readonly user: string
   readonly command: readonly string[]
   readonly ports: readonly string[]
+}
+
+export interface HostSettings {
+  readonly file: string
+  /** All settings in force, with their defaults. */
+  readonly values: Readonly<Record<string, unknown>>
+  /** The settings that the file states. */
+  readonly stated: readonly string[]
+  /** The mistake in the file; `values` are then the last valid ones. Null: it is valid. */
+  readonly error: ErrorData | null
+}
+
+export interface FolderState {
+  /** Name of its host; null: it has no readable identity. */
+  readonly name: string | null
+  /** Number of VIOLINs with a running slice. */
+  readonly slices: number
+  readonly checks: readonly Check[]
 }
 
 export interface Check {

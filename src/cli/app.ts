@@ -15,6 +15,11 @@ type Verb = Command<Context> | RouteMap<Context>
 
 /** Every verb, in the order of the help text. Each is loaded only when it is needed, so that commands start quickly. */
 const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
+  up: async () => (await import('./verbs/up.ts')).up,
+  down: async () => (await import('./verbs/down.ts')).down,
+  status: async () => (await import('./verbs/status.ts')).status,
+  logs: async () => (await import('./verbs/logs.ts')).logs,
+  settings: async () => (await import('./verbs/settings.ts')).settings,
   init: async () => (await import('./verbs/init.ts')).init,
   join: async () => (await import('./verbs/join.ts')).join,
   daemon: async () => (await import('./verbs/daemon.ts')).daemon,

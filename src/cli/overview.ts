@@ -4,6 +4,7 @@ import { emphasis, line, lines, styled, type Styled } from '#terminal/print.ts'
 import type { Context } from './base/context.ts'
 
 const groups: readonly { readonly title: string; readonly verbs: readonly string[] }[] = [
+  { title: 'First steps', verbs: ['up', 'status', 'logs', 'down'] },
   {
     title: 'This host',
     verbs: [
@@ -11,6 +12,7 @@ const groups: readonly { readonly title: string; readonly verbs: readonly string
       'init',
       'join',
       'daemon',
+      'settings',
       'hosts',
       'ping',
       'events',
@@ -64,8 +66,7 @@ const intro = `violin: virtual internetworks on a mesh of ordinary hosts
 const outro = `
 Every command takes --help, --dir DIR (the host's folder; else $VIOLIN_DIR) and
 --debug; most take --json.
-Start with: violin demo, or on a host of your own:
-violin doctor; violin init; violin daemon --detach
+Start with: violin up FILE
 `
 
 /** Returns the overview, styled if standard output is a terminal. */

@@ -14,6 +14,8 @@ import { printable } from '#core/base/printable.ts'
 import { startDaemon } from './daemon.ts'
 import { builtInImages } from '#images/container/import.ts'
 import { buildImage, buildKernelImage, importContainer, pullContainer, pullLabImages } from './local/build.ts'
+import { settingsTask } from './local/settings-task.ts'
+import { folderState } from './checks/folder.ts'
 import { doctor } from './doctor.ts'
 import { foundMesh, parseEndpoints, prepareJoin, joinMesh } from './membership/founding.ts'
 import { writeBackup } from './recovery/backup.ts'
@@ -44,6 +46,9 @@ const importing = z.strictObject({ file: z.string(), path: z.string(), name: z.s
 const pulling = z.strictObject({ image: z.string() })
 const pullingLab = z.strictObject({ images: z.array(z.string()) })
 const joining = founding.extend({ token: z.string().max(64 * 1024), via: z.array(z.string()).optional() })
+const changingSettings = z.strictObject({
+  change: z.strictObject({ name: z.string(), value: z.string().nullable() }).optional()
+})
 const readingBackup = z.strictObject({ file: z.string(), passphrase: z.string().nullable() })
 const backingUp = readingBackup.extend({ force: z.boolean(), state: storedState.nullable() })
 const restoring = founding
@@ -51,7 +56,7 @@ const restoring = founding
   .extend({ file: z.string(), content: recovery })
 
 const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]> } = {
-  init: async (dir) => foundMesh(dir, await options(founding)),
+  init: async (dir) => foundMesh(dir, await options(founding.extend({ anyPort: z.boolean().optional() }))),
   id: prepareJoin,
   join: (dir) => options(joining).then(({ token, ...rest }) => joinMesh(dir, token, rest)),
   rejoin: (dir) => options(joining).then(({ token, ...rest }) => replaceIdentity(dir, token, rest)),
@@ -63,6 +68,8 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
   backup: async (dir) => writeBackup(dir, await options(backingUp)),
   'read-backup': async () => readRecoveryFile(await options(readingBackup)),
   restore: async (dir) => restoreHost(dir, await options(restoring)),
+  settings: async (dir) => settingsTask(dir, await options(changingSettings)),
+  folder: folderState,
   doctor: async (dir) => ({ checks: await doctor(dir) })
 }
 

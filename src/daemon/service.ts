@@ -42,7 +42,7 @@ import type { Confirmation, ConfirmationParts } from './recovery/confirmation.ts
 import { readStoredState } from './recovery/stored-state.ts'
 import { succeed } from './recovery/succession.ts'
 import type { Pointers } from './status/pointers.ts'
-import { setJetwayPermission, blockOwner } from './violins/owner-policy.ts'
+import { setJetwayPermission, blockOwner, reloadSettings } from './violins/owner-policy.ts'
 import type { Sessions } from './violins/sessions.ts'
 import type { Sharing } from './violins/sharing.ts'
 import type { ViolinEditor } from './violins/editor.ts'
@@ -138,6 +138,11 @@ export function createService(parts: ServiceParts): Service {
     jetway: ({ violin, jetway, open, timeoutMs }) => parts.jetways.set(violin, jetway, open, timeoutMs),
     setJetwayPermission: ({ owner, undo = false, bridges = [], reach = [] }) =>
       setJetwayPermission(parts, { owner, undo, bridges, reach }),
+    reloadSettings: async () => {
+      await reloadSettings(parts)
+      parts.slices.applyLimits()
+      return {}
+    },
     attach: ({ vhost, driver = defaultDriver, ...request }) =>
       vhost === undefined
         ? parts.attachments.attach(request)

@@ -9,6 +9,7 @@ import { errorData } from '#core/base/errors.ts'
 import { programPath } from '#process/programs.ts'
 import { runSync, spawn, systemEnvironment } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
+import { violinCommand } from '#process/violin-command.ts'
 import type { HostPlan, LabPlan } from './plan.ts'
 import { processScopeOf } from './plan.ts'
 import { argumentsOf, killAllIn, processesIn } from './processes.ts'
@@ -275,10 +276,4 @@ async function waitUntilServing(child: ChildProcess, name: string): Promise<void
 /** Returns a `violin` command with sudo, for users to type. It has the full path, because sudo uses another PATH. */
 export function asRoot(command: string): string {
   return `sudo ${violinCommand()} ${command}`
-}
-
-/** Returns the `violin` command with its full path, for users to type. */
-export function violinCommand(): string {
-  const source = import.meta.url.endsWith('.ts')
-  return fileURLToPath(new URL(source ? '../../bin/violin' : '../bin/violin', import.meta.url))
 }

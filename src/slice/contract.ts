@@ -213,3 +213,7 @@ export const maxLineBytes: number = 32 * 1024 * 1024
 
 /** Below this folder of its jail, a slice sees its own folder again, read-only. */
 export const readOnlyView = '/read-only'
+
+/** The reason of an entity that boots for long. */
+export const scriptNotice = 'its `run:` script has not ended'
+export const scriptRemedy = 'start a server in the background, with `&` after its command'

@@ -18,7 +18,7 @@ import type { SessionRequest } from '#core/base/session.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import { lanMtu, type RestartPolicy } from '#core/spec/words.ts'
 import type { TapRequest } from './tap-requests.ts'
-import { movedMemoryName, retryNotice, type SliceEntity, type SliceSpec } from './contract.ts'
+import { movedMemoryName, retryNotice, scriptNotice, scriptRemedy, type SliceEntity, type SliceSpec } from './contract.ts'
 import type { EntityState, EntityStatus } from './status.ts'
 import type { PortImpairment, PortSource } from './forwarder/base/contract.ts'
 import { toPortImpairment } from './port-impairment.ts'
@@ -36,6 +36,8 @@ const lastRetryMs = 60_000
 const maxFailures = 8
 /** After a run of this length, a machine's failure count restarts at zero. */
 const failureResetMs = 600_000
+/** Time after which a `run` script is named as the reason of a long boot. */
+const slowScriptMs = 5_000
 
 export interface EntitiesOptions {
   readonly violin: ViolinId
@@ -146,7 +148,7 @@ export class Entities {
       throw new ViolinError(
         'not-running-here',
         `${request.entity} is ${entry.state}${entry.reason === '' ? '' : `: ${entry.reason}`}`,
-        'wait for it: violin wait'
+        entry.reason === scriptNotice ? scriptRemedy : 'wait for it: violin wait'
       )
     return (stream) => run.machine.session(request, stream)
   }
@@ -354,6 +356,7 @@ export class Entities {
           if (run === null) return
           run.isNetworkUp = true
           this.#openPorts(entry, run)
+          this.#watchScript(entry, run)
         },
         state: (...report) => {
           if (run === null) earlyReport = report
@@ -423,6 +426,14 @@ export class Entities {
     await rm(join(this.#options.folder, entry.name), { recursive: true, force: true })
     if (entry.state === 'stopped') this.#setState(entry, 'stopped', '')
     this.#reconcilePending(entry)
+  }
+
+  /** Names the `run` script as the reason if the machine still boots some time after its network is up. */
+  #watchScript(entry: EntityEntry, run: MachineRun): void {
+    if (run.spec.run === '') return
+    setTimeout(() => {
+      if (entry.state === 'booting') this.#handleState(entry, run, 'booting', scriptNotice)
+    }, slowScriptMs).unref()
   }
 
   #handleState(

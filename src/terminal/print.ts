@@ -91,13 +91,12 @@ export function emphasis(style: Style, text: string, stream: NodeJS.WriteStream 
   return new Styled(styleText(style, printable(text), { stream }))
 }
 
-/** Returns a stream that prints the errors of another program on standard error, escaped. */
-export function escapedErrors(): Writable {
+/** Returns a stream that prints the output of another program on `stream`, escaped. */
+export function escapedOutput(stream: NodeJS.WriteStream): Writable {
   const decoder = new StringDecoder('utf8')
   return new Writable({
     write: (chunk: Buffer, _, done) => {
-      report(lines(decoder.write(chunk)))
-      done()
+      stream.write(lines(decoder.write(chunk)).text, () => done())
     }
   })
 }

@@ -279,7 +279,7 @@ describe('the socket', () => {
   it('is missing if no daemon runs, which the error explains', async () => {
     await assert.rejects(connectApi(join(folder, 'none.sock')).about({}), {
       code: 'not-running',
-      remedy: 'start it with `violin daemon`'
+      remedy: 'start it with `violin daemon --detach`'
     })
     await assert.rejects(
       connectApi(join(folder, 'none.sock')).session({ violin: 'x', entity: 'y', argv: [] }),

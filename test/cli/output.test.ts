@@ -342,7 +342,7 @@ describe('an error', () => {
 
   it('without a daemon explains how to start one', async () => {
     const dir = join(bench.dir, 'empty')
-    const line = `no daemon is running (${dir}/api.sock); start it with \`violin daemon\``
+    const line = `no daemon is running (${dir}/api.sock); begin with \`violin up FILE\`, \`violin init\` or \`violin join TOKEN\``
     refused(await runViolin(['list', '--dir', dir]), 1, line)
     refused(await runViolin(['list', `--dir=${dir}`]), 1, line)
     refused(await runViolin(['list'], { env: { VIOLIN_DIR: dir } }), 1, line)

@@ -98,7 +98,7 @@ describe('exec', () => {
       125,
       'no entity nobody; see violin show'
     )
-    refused(await runViolin(['exec', 'net/a', '--dir', '/nonexistent', '--', 'true']), 125, /violin daemon/)
+    refused(await runViolin(['exec', 'net/a', '--dir', '/nonexistent', '--', 'true']), 125, /violin up FILE/)
   })
 
   it('ends its program when it is killed', async () => {

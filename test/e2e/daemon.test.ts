@@ -183,7 +183,7 @@ test('an unprivileged user can run a host, a slice and a virtual machine', async
 })
 
 test('a daemon with --detach answers when the command returns, and reports why it did not start', async () => {
-  refused(await second.runViolin(['daemon', '--detach']), /contains no host; create a mesh/)
+  refused(await second.runViolin(['daemon', '--detach']), /contains no host; begin with `violin up FILE`/)
   await second.violin('init', '--name', 'h2')
   await second.violin('daemon', '--detach')
   assert.equal(((await second.json('hosts')) as unknown[]).length, 1)

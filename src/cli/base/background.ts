@@ -3,7 +3,7 @@ import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { isServing } from '#api/client.ts'
-import { ViolinError } from '#core/base/errors.ts'
+import { noHostRemedy, ViolinError } from '#core/base/errors.ts'
 import { spawn } from '#process/spawn.ts'
 import type { ProgramCommand } from './program.ts'
 
@@ -15,7 +15,7 @@ export async function startInBackground(dir: string, command: ProgramCommand): P
     throw new ViolinError(
       'already-running',
       `a daemon already runs for ${dir}`,
-      'end it first, or use another --dir'
+      'end it with `violin daemon --stop`, or use another --dir'
     )
   const path = join(dir, 'daemon.log')
   const log = openLog(path, dir)
@@ -52,7 +52,6 @@ function openLog(path: string, dir: string): number {
   try {
     return openSync(path, 'a', 0o600)
   } catch (error: unknown) {
-    const remedy = 'create it with `violin init` or `violin join TOKEN`'
-    throw new ViolinError('not-initialised', `there is no host in ${dir} yet`, remedy, { cause: error })
+    throw new ViolinError('not-initialised', `there is no host in ${dir} yet`, noHostRemedy, { cause: error })
   }
 }

@@ -1,7 +1,10 @@
 /** Makes this machine a running host of a mesh, for commands that need one and are often the first that a user runs. */
-import { isServing } from '#api/client.ts'
+import { join } from 'node:path'
+import { isAbsence, isServing } from '#api/client.ts'
+import type { About } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { findProcess, kill, waitForExit } from '#process/process-id.ts'
+import { listeningProcess } from '#process/socket-owner.ts'
 import { reportLine } from '#terminal/print.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { startInBackground } from './background.ts'
@@ -16,14 +19,17 @@ export interface NewHost {
   readonly name?: string
   readonly announce?: readonly string[]
   readonly via?: readonly string[]
+  /** Listens on another port if the default one is in use. */
+  readonly anyPort?: boolean
 }
 
 /** Creates a mesh with this host unless it is a member of one, and starts the daemon. Throws ViolinError. */
 export async function ensureHost(context: Context, options: NewHost): Promise<void> {
   if (!isMember(context.dir)) {
-    assertRoot()
     const created = await runDaemonTask('init', context.dir, options)
     reportLine(`created a mesh with its first host ${created.name}`)
+    const hint = sudoHint(context.dir)
+    if (hint !== null) reportLine(`this is a second host; for the other one: ${hint}`)
   }
   await ensureDaemon(context)
   await assertNamed(context, options)
@@ -48,7 +54,7 @@ export async function joinMesh(context: Context, token: string, options: NewHost
       'this host is already a member of a mesh',
       'join by the name of the private network: violin network join NAME; a clone first needs `violin rejoin TOKEN --name NAME`'
     )
-  assertRoot()
+  await assertRoot(context)
   const joining = runDaemonTask('join', context.dir, { token, ...options })
   const { name } = await withProgressLine('contacting members of the mesh', joining)
   reportLine(`${name} joined the mesh`)
@@ -63,15 +69,26 @@ export async function startNewHost(dir: string): Promise<void> {
 }
 
 /** Starts the daemon unless it runs. Throws ViolinError `not-running`, `needs-root`. */
-async function ensureDaemon({ dir }: Context): Promise<void> {
-  if (await isServing(dir)) return
-  assertRoot()
-  await startDaemon(dir)
+export async function ensureDaemon(context: Context): Promise<void> {
+  if ((await findDaemon(context)) === null) await startDaemon(context.dir)
+}
+
+/** Returns the daemon of the folder; null: none runs. Throws ViolinError if it does not answer, or is another user's. */
+export async function findDaemon({ service }: Context): Promise<About | null> {
+  try {
+    return await service.about({})
+  } catch (error: unknown) {
+    if (error instanceof ViolinError && isAbsence(error.cause)) return null
+    throw error
+  }
 }
 
 /** Stops the daemon; returns whether it ran. Throws ViolinError `timeout`. */
-export async function stopDaemon({ dir, service }: Context): Promise<boolean> {
-  const daemon = (await isServing(dir)) ? findProcess((await service.about({})).pid) : null
+export async function stopDaemon({ dir }: Context): Promise<boolean> {
+  // The socket also names a daemon that no longer answers.
+  const pid = listeningProcess(join(dir, 'api.sock'))
+  // The id is 0 if the daemon runs in another PID namespace.
+  const daemon = pid === undefined || pid === 0 ? null : findProcess(pid)
   if (isStartedBySystemd(dir)) await stopService()
   if (daemon === null) return false
   kill(daemon, 'SIGTERM')
@@ -89,7 +106,8 @@ export async function startDaemon(dir: string): Promise<void> {
   reportLine('the daemon runs until the next reboot; for a service: docs/install.md')
 }
 
-function assertRoot(): void {
-  if (process.getuid?.() === 0) return
+/** Throws ViolinError `needs-root` before an ordinary user starts a daemon that cannot create network devices. */
+export async function assertRoot({ dir }: Context): Promise<void> {
+  if (process.getuid?.() === 0 || (await isServing(dir))) return
   throw new ViolinError('needs-root', 'only root can create network devices', 'run the command with sudo')
 }

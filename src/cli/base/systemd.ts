@@ -3,17 +3,23 @@ import { existsSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { type DaemonRemedies, ownDaemonRemedies } from '#api/client.ts'
-import { ViolinError } from '#core/base/errors.ts'
+import { noHostRemedy, ViolinError } from '#core/base/errors.ts'
 import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { waitUntilServing } from './background.ts'
+import type { ProgramCommand } from './program.ts'
 
 const systemDir = '/var/lib/violin'
 const unit = 'violin.service'
 /** The daemon starts in a second, but may first ask other members to renew its membership. */
 const startTimeoutMs = 60_000
+
+const serviceRemedies: DaemonRemedies = {
+  start: 'start it with `systemctl start violin`; its log: violin logs',
+  restart: 'systemctl restart violin'
+}
 
 /** Returns the folder of this user's host. */
 export function defaultDir(): string {
@@ -44,15 +50,8 @@ export function sudoHint(dir: string): string | null {
 
 /** Returns how the user gets a running daemon for a folder. */
 export function daemonRemedies(dir: string): DaemonRemedies {
-  if (isStartedBySystemd(dir))
-    return {
-      start: isMember(dir)
-        ? 'start it with `systemctl start violin`; its log: journalctl -u violin'
-        : 'create a host with `violin init` or `violin join TOKEN`',
-      restart: 'systemctl restart violin'
-    }
-  const hint = isMember(dir) ? null : sudoHint(dir)
-  return hint === null ? ownDaemonRemedies : { ...ownDaemonRemedies, start: hint }
+  const remedies = isStartedBySystemd(dir) ? serviceRemedies : ownDaemonRemedies
+  return isMember(dir) ? remedies : { ...remedies, start: sudoHint(dir) ?? noHostRemedy }
 }
 
 /** Returns whether the service runs, starts, or waits for its next start. */
@@ -85,10 +84,15 @@ async function start(dir: string): Promise<void> {
   throw new ViolinError('not-running', `the service ${problem}`, 'see `journalctl -u violin`')
 }
 
+/** Returns the command that prints the log of the service. */
+export function journalCommand(...options: readonly string[]): ProgramCommand {
+  return { program: programPath('journalctl'), args: ['--unit', unit, ...options] }
+}
+
 /** Returns the daemon's last error after a colon, or nothing. */
 async function lastError(): Promise<string> {
-  const args = ['--unit', unit, '--boot', '--lines', '20', '--output', 'cat']
-  const journal = await run(programPath('journalctl'), args).catch(() => '')
+  const { program, args } = journalCommand('--boot', '--lines', '20', '--output', 'cat')
+  const journal = await run(program, args).catch(() => '')
   const line = journal.split('\n').findLast((text) => text.startsWith('violin: '))
   return line?.slice('violin'.length) ?? ''
 }

@@ -1,7 +1,8 @@
-/** Gets the container images of labs, so that their nodes run them. */
+/** Gets the container images of labs, and the images that hosts build. */
 import type { Service } from '#api/contract.ts'
 import { errorData } from '#core/base/errors.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
+import { reportLine } from '#terminal/print.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import type { MissingImages } from '#topology/import/container.ts'
 import type { Context } from '../base/context.ts'
@@ -39,6 +40,13 @@ export function findImages(service: Pick<Service, 'images'>): GetImages {
     const why = 'this host does not have it; download it: violin image pull'
     return new Map(missing.map((image) => [image, `${why} ${image}`]))
   }
+}
+
+/** Gets `router` or `host` from a member, or else builds it. Throws ViolinError. */
+export async function getBuiltImage({ service, dir }: Pick<Context, 'service' | 'dir'>, image: string): Promise<void> {
+  if ((await pullFromMembers(service, [image])).length === 0) return reportLine(`fetched the image ${image}`)
+  reportLine(`building the image ${image} from Debian packages; this happens once`)
+  await runDaemonTask('build', dir, { image, own: null })
 }
 
 /** Returns the images that this host does not have; null: its daemon does not run. */

@@ -55,6 +55,10 @@ interface OpenedLab {
 interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver'> {
   /** Pulls a container image that this host does not have; absent: the topology is refused. */
   readonly pullImage?: (image: string) => Promise<void>
+  /** Gets `router` or `host` if this host does not have it; absent: the topology is refused. */
+  readonly buildImage?: (image: string) => Promise<void>
+  /** Prints no notes on the import of a lab. */
+  readonly isQuiet?: boolean
   /** Gets the images of a lab; absent: only those that this host has. */
   readonly getImages?: GetImages
   /** The folder whose files a lab can use; absent: its own. */
@@ -72,14 +76,14 @@ interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver'> {
 export async function readTopology(
   file: string | undefined,
   service?: Pick<Service, 'images'>,
-  { pullImage, getImages, labRoot, onLab, name, ...settings }: ReadOptions = {}
+  { pullImage, buildImage, isQuiet = false, getImages, labRoot, onLab, name, ...settings }: ReadOptions = {}
 ): Promise<Topology> {
   const opened =
     file === '-' ? openInput(await readInput()) : openTopology(file ?? findTopologyFile('.'), labRoot)
   const parse = async ({ text, ...source }: TopologyText): Promise<Topology> =>
     service === undefined
       ? parseTopology(text, { ...source, ...settings })
-      : parseWithImages(text, { ...source, ...settings }, service, pullImage)
+      : parseWithImages(text, { ...source, ...settings }, service, { pullImage, buildImage })
   if (!('lab' in opened)) return { ...(await parse(opened)), ...(name === undefined ? {} : { name }) }
   const images = service ?? { images: () => Promise.resolve([]) }
   const missingImages = await (getImages ?? findImages(images))(imagesOf(opened.lab))
@@ -91,7 +95,7 @@ export async function readTopology(
   }
   const { execPlaces, ...converted } = convertLab(opened, options)
   onLab?.(execPlaces)
-  reportNotes(opened.notes)
+  if (!isQuiet) reportNotes(opened.notes)
   const topology = {
     ...(await parse(converted)),
     ...(opened.folder === undefined ? {} : { labFolder: opened.folder })
@@ -130,23 +134,24 @@ function formerTopology({ lab, source }: OpenedLab, options: WriteOptions): Topo
 }
 
 /**
- * Parses a topology, and checks that the host of the daemon has its images. Calls `pullImage` for container images that
+ * Parses a topology, and checks that the host of the daemon has its images. Calls `pullImage` and `buildImage` for images that
  * it lacks. Throws ViolinError.
  */
 export async function parseWithImages(
   text: string,
   options: ParseOptions,
   service: Pick<Service, 'images'>,
-  pullImage?: (image: string) => Promise<void>
+  { pullImage, buildImage }: Partial<Record<'pullImage' | 'buildImage', ReadOptions['pullImage']>> = {}
 ): Promise<Topology> {
   const topology = parseTopology(text, options)
   if (topology.entities.every(({ image }) => image === tinyImage.name)) return topology
   const rows = await service.images({})
   const images = new Set(rows.flatMap(({ names, bytes }) => (bytes === null ? [] : names)))
-  if (pullImage !== undefined)
     for (const image of new Set(topology.entities.map((entity) => entity.image))) {
-      if (parseReference(image) === null || images.has(imageNameOf(image))) continue
-      await pullImage(image)
+      const isBuilt = image === 'router' || image === 'host'
+      const get = isBuilt ? buildImage : parseReference(image) === null ? undefined : pullImage
+      if (get === undefined || images.has(imageNameOf(image))) continue
+      await get(image)
       images.add(imageNameOf(image))
     }
   const checked = parseTopology(text, { ...options, images })
@@ -289,6 +294,6 @@ export function findTopologyFile(folder: string, command: string = 'violin apply
   throw new ViolinError('usage', `${count} in ${place}`, `specify the topology file: ${command} FILE`)
 }
 
-function topologyFilesIn(folder: string): string[] {
+export function topologyFilesIn(folder: string): string[] {
   return readdirSync(folder).filter((name) => name.endsWith('.violin.yaml'))
 }

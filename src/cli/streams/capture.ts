@@ -17,7 +17,7 @@ import {
   setBlockInterface,
   sectionBlock
 } from '#frame/pcapng.ts'
-import { escapedErrors } from '#terminal/print.ts'
+import { escapedOutput } from '#terminal/print.ts'
 import { runSession } from './session.ts'
 import { version } from '../base/version.ts'
 
@@ -239,7 +239,7 @@ async function captureOnHost(
   options.finish.addEventListener('abort', endInput, { once: true })
   const signal = AbortSignal.any([aborted.signal, ...(options.abort === undefined ? [] : [options.abort])])
   try {
-    await runSession(service, request, { input, output, errors: escapedErrors(), signal })
+    await runSession(service, request, { input, output, errors: escapedOutput(process.stderr), signal })
     // The session can end while its last blocks still wait for a slow reader.
     output.end()
     await finished(output, { signal })

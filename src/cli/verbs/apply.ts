@@ -1,4 +1,4 @@
-import { buildCommand, type Command, type TypedPositionalParameters } from '@stricli/core'
+import { buildCommand, type Command, type TypedCommandParameters, type TypedPositionalParameters } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import type { Progress, ShowEntity } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -6,10 +6,11 @@ import { driverTraits, isMachine } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { report } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
+import { noticeOnInterrupt } from '../base/interruption.ts'
 import { formatPlan } from '../base/plan-text.ts'
 import { showProgress } from '../base/progress.ts'
 import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
-import { findImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
+import { findImages, getBuiltImage, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { pullImage } from '../input/pull-container.ts'
 import { readTopology } from '../input/topology-file.ts'
 import {
@@ -29,7 +30,7 @@ import {
   yesFlag
 } from './common.ts'
 
-interface Flags extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag {
+export interface ApplyFlags extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag {
   readonly wait: boolean
   readonly timeout: number
   readonly pull: PullPolicy
@@ -48,44 +49,77 @@ export const fileArgument: TypedPositionalParameters<[file?: string], Context> =
   ]
 }
 
-export const apply: Command<Context> = buildCommand<Flags, [file?: string], Context>({
+export const applyParameters: TypedCommandParameters<Readonly<ApplyFlags>, [file?: string], Context> = {
+  flags: {
+    wait: { kind: 'boolean', default: true, brief: 'Wait until all entities run' },
+    timeout: durationFlag('Longest time to wait', '120s'),
+    ...updateFlag,
+    ...pullFlag,
+    ...topologyFlags,
+    ...violinNameFlag,
+    ...labRootFlag,
+    ...yesFlag,
+    ...jsonFlag
+  },
+  positional: fileArgument
+}
+
+export const apply: Command<Context> = buildCommand<ApplyFlags, [file?: string], Context>({
   docs: {
     brief: 'Create or change a VIOLIN to match a topology file',
     fullDescription:
       'Create or change a VIOLIN to match a topology file. FILE can also be a lab of another tool: a Kathará folder, a containerlab file (*.clab.yml), a GNS3 project, a CORE scenario, a GraphML file, or a folder with one of them.'
   },
-  parameters: {
-    flags: {
-      wait: { kind: 'boolean', default: true, brief: 'Wait until all entities run' },
-      timeout: durationFlag('Longest time to wait', '120s'),
-      ...updateFlag,
-      ...pullFlag,
-      ...topologyFlags,
-      ...violinNameFlag,
-      ...labRootFlag,
-      ...yesFlag,
-      ...jsonFlag
-    },
-    positional: fileArgument
-  },
-  async func({ wait, timeout, pull, update, yes = false, json = false, name, labRoot, ...settings }, file) {
-    let execPlaces: ExecPlaces = new Map()
-    const topology = await readTopology(file, this.service, {
+  parameters: applyParameters,
+  async func(flags, file) {
+    await applyFile(this, flags, file)
+  }
+})
+
+/**
+ * Applies a file, and returns the name of its VIOLIN. With `setUp`, calls that once before it needs the daemon, and builds
+ * missing images. A mistake in the file is reported before that. Throws ViolinError.
+ */
+export async function applyFile(
+  context: Context,
+  { wait, timeout, pull, update, yes = false, json = false, name, labRoot, ...settings }: ApplyFlags,
+  file: string | undefined,
+  setUp?: () => Promise<void>
+): Promise<string> {
+  const { service } = context
+  let settingUp: Promise<void> | undefined
+  const withHost = async <T>(work: () => Promise<T>): Promise<T> => {
+    await (settingUp ??= setUp?.())
+    return work()
+  }
+  const getImages = pull === 'never' ? findImages(service) : pullImages(context)
+  let execPlaces: ExecPlaces = new Map()
+  const topology = await readTopology(
+    file,
+    { images: () => withHost(() => service.images({})) },
+    {
       onLab: (places) => void (execPlaces = places),
       name,
       labRoot,
       ...topologySettings(settings),
-      ...(pull === 'never'
-        ? { getImages: findImages(this.service) }
-        : { getImages: pullImages(this), pullImage: (image) => pullImage(this, image, { json }) })
-    })
-    const request = { topology, ...(update === true ? { update } : {}) }
-    if (!yes) await confirmOtherLab(this, request)
-    await confirmLosses(this, request, yes)
-    const applying = withExecPlaces(this.service.apply({ ...request, wait, timeoutMs: timeout }), execPlaces)
-    await showProgress(withKernelWarning(applying, topology), json, `applying ${topology.name}`)
-  }
-})
+      getImages: (images) => withHost(() => getImages(images)),
+      ...(pull === 'never' ? {} : { pullImage: (image) => pullImage(context, image, { json }) }),
+      ...(setUp === undefined ? {} : { buildImage: (image) => getBuiltImage(context, image) })
+    }
+  )
+  const request = { topology, ...(update === true ? { update } : {}) }
+  await withHost(async () => {
+    if (!yes) await confirmOtherLab(context, request)
+    await confirmLosses(context, request, yes)
+  })
+  using _notice = noticeOnInterrupt(
+    `stopped waiting; if its plan was accepted, ${topology.name} continues to start`,
+    `watch it: violin wait ${topology.name}; remove it: violin down ${topology.name}`
+  )
+  const applying = withExecPlaces(service.apply({ ...request, wait, timeoutMs: timeout }), execPlaces)
+  await showProgress(withKernelWarning(applying, topology), json, `applying ${topology.name}`)
+  return topology.name
+}
 
 /** Adds a warning to a plan that adds entities in the kernel of their hosts. */
 async function* withKernelWarning(

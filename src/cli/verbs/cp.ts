@@ -10,7 +10,7 @@ import { placeFolder, replaceFile } from '#process/durable.ts'
 import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
-import { escapedErrors, reportLine } from '#terminal/print.ts'
+import { escapedOutput, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import type { NoFlags } from './common.ts'
 import { runSession } from '../streams/session.ts'
@@ -203,7 +203,7 @@ async function run(
   const status = await runSession(
     service,
     { violin, entity, argv },
-    { input, output: output ?? escapedErrors(), errors: escapedErrors(), onTransfer }
+    { input, output: output ?? escapedOutput(process.stderr), errors: escapedOutput(process.stderr), onTransfer }
   )
   if (status !== 0)
     throw new ViolinError(

@@ -3,7 +3,8 @@ import { ViolinError } from '#core/base/errors.ts'
 import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { startInBackground } from '../base/background.ts'
-import { replaceProcess, programCommand } from '../base/program.ts'
+import { replaceProcess, programCommand, runDaemonTask } from '../base/program.ts'
+import { findDaemon, stopDaemon } from '../base/setup.ts'
 import {
   isMember,
   isServiceActive,
@@ -16,15 +17,16 @@ import { announceFlag, listenFlag } from './common.ts'
 
 interface Flags {
   readonly detach?: boolean
+  readonly stop?: boolean
   readonly listen?: readonly string[]
   readonly announce?: readonly string[]
 }
 
-export const daemon: Command<Context> = buildCommand<Flags, [], Context>({
+export const daemon: Command<Context> = buildCommand<Flags, [action?: 'stop'], Context>({
   docs: {
-    brief: 'Run this host, in the foreground or with --detach',
+    brief: 'Run this host, in the foreground or with --detach; --stop ends it',
     fullDescription:
-      'Entities keep running when the daemon ends, and the next daemon adopts them. `violin leave` ends them. Where the systemd service is enabled, --detach starts the service.'
+      'Entities keep running when the daemon ends, and the next daemon adopts them. `violin leave` ends them. Where the systemd service is enabled, --detach starts the service and --stop stops it.'
   },
   parameters: {
     flags: {
@@ -34,11 +36,21 @@ export const daemon: Command<Context> = buildCommand<Flags, [], Context>({
         withNegated: false,
         brief: 'Return when the daemon answers; it logs to daemon.log in its folder'
       },
+      stop: { kind: 'boolean', optional: true, withNegated: false, brief: 'End the daemon; machines keep running' },
       ...listenFlag,
       ...announceFlag
+    },
+    positional: {
+      kind: 'tuple',
+      parameters: [{ parse: parseAction, optional: true, placeholder: 'stop', brief: 'The same as --stop' }]
     }
   },
-  async func({ detach = false, listen = [], announce = [] }) {
+  async func({ detach = false, stop = false, listen = [], announce = [] }, action) {
+    if (stop || action === 'stop') {
+      if (detach || listen.length + announce.length > 0)
+        throw new ViolinError('usage', '--stop takes no other flags', 'stop the daemon, then start it with them')
+      return stopAndReport(this)
+    }
     const addresses = [
       ...listen.flatMap((address) => ['--listen', address]),
       ...announce.flatMap((address) => ['--announce', address])
@@ -50,7 +62,7 @@ export const daemon: Command<Context> = buildCommand<Flags, [], Context>({
     if (isStartedBySystemd(this.dir) && isMember(this.dir) && !isTheService()) {
       if (detach && addresses.length === 0 && !this.debug) {
         await startService(this.dir)
-        return reportLine('the daemon runs as a service; its log: journalctl -u violin')
+        return reportLine('the daemon runs as a service; its log: violin logs')
       }
       await assertServiceStopped(this.dir)
     }
@@ -59,6 +71,23 @@ export const daemon: Command<Context> = buildCommand<Flags, [], Context>({
     reportLine(`the daemon runs; its log is ${log}`)
   }
 })
+
+function parseAction(text: string): 'stop' {
+  if (text === 'stop') return text
+  throw new ViolinError('usage', `no action ${text}`, 'use `violin daemon --detach`, `violin daemon --stop` or `violin status`')
+}
+
+/** Stops the daemon, and reports what keeps running. Throws ViolinError. */
+async function stopAndReport(context: Context): Promise<void> {
+  const { dir } = context
+  if (await stopDaemon(context)) reportLine(`stopped the ${isStartedBySystemd(dir) ? 'service until the next boot' : 'daemon'}`)
+  else if ((await findDaemon(context)) === null) reportLine(sudoHint(dir) ?? `no daemon runs for ${dir}`)
+  else throw new ViolinError('refused', 'the daemon runs in another container', 'stop it there')
+  const { slices } = await runDaemonTask('folder', dir, {})
+  if (slices === 0) return
+  reportLine(`the machines of ${slices === 1 ? '1 VIOLIN' : `${slices} VIOLINs`} keep running here; \`violin down NAME\` removes them`)
+  reportLine('jetways and attachments are closed; private networks close within a minute')
+}
 
 /** Throws `already-running`: a daemon that got the folder first would make the service fail for ever. */
 async function assertServiceStopped(dir: string): Promise<void> {

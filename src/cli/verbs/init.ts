@@ -19,7 +19,7 @@ export const init: Command<Context> = buildCommand<NewHostFlags, [], Context>({
     printLine(`created a mesh with its first host ${founded.name} (${founded.id})`)
     printLine('so that the mesh survives the loss of this host: violin backup FILE')
     await startNewHost(this.dir)
-    const start = isStartedBySystemd(this.dir) ? '' : 'run `violin daemon`, then '
-    printLine(`next: ${start}\`violin invite\``)
+    const start = isStartedBySystemd(this.dir) ? '' : '`violin daemon --detach` and '
+    printLine(`next: \`violin up FILE\`, or ${start}\`violin invite\``)
   }
 })

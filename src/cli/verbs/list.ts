@@ -1,5 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
-import { print, printJson } from '#terminal/print.ts'
+import type { ListRow } from '#api/results.ts'
+import { print, printJson, type Styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
 import { type JsonFlag, jsonFlag } from './common.ts'
@@ -10,6 +11,11 @@ export const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
   async func({ json }) {
     const rows = await this.service.list({})
     if (json === true) return printJson(rows)
+    print(violinTable(rows))
+  }
+})
+
+export function violinTable(rows: readonly ListRow[]): Styled {
     const cells = rows.map((row) => [
       row.name,
       row.mine ? `${row.owner} *` : row.owner,
@@ -17,6 +23,5 @@ export const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
       `${row.running}/${row.entities}`,
       row.id.slice(0, 12)
     ])
-    print(table(['name', 'owner', 'state', 'running', 'id'], cells))
-  }
-})
+    return table(['name', 'owner', 'state', 'running', 'id'], cells)
+}

@@ -7,7 +7,7 @@ import { milliseconds, table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { describePath } from '../base/path.ts'
 import { showProgress } from '../base/progress.ts'
-import { assertNamed, ensureHost, joinMesh } from '../base/setup.ts'
+import { assertNamed, assertRoot, ensureHost, joinMesh } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
 import { warningLines, announceFlag, type JsonFlag, jsonFlag, nameFlag } from './common.ts'
 
@@ -87,6 +87,7 @@ const create: Command<Context> = buildCommand<CreateFlags, [name: string], Conte
     }
   },
   async func({ subnet, approve, announce = [], ...flags }, name) {
+    await assertRoot(this)
     await ensureHost(this, { announce, ...nameOf(flags) })
     const creating = this.service.createNetwork({
       name,

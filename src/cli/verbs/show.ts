@@ -239,7 +239,7 @@ function reasonsOf({ name: violin, entities, jetways, offers }: Show): string[] 
   ]
 }
 
-function entityTable({ entities }: Show): Styled {
+export function entityTable({ entities }: Pick<Show, 'entities'>): Styled {
   const rows = entities.flatMap(({ name, state, host, nics, warnings = [] }) => [
     ...(nics.length === 0 ? [null] : nics).map((nic, index) => [
       ...(index === 0 ? [name, state, host] : ['', '', '']),

@@ -55,6 +55,9 @@ export interface ErrorData {
   readonly remedy: string
 }
 
+/** The remedy if a folder contains no host. */
+export const noHostRemedy = 'begin with `violin up FILE`, `violin init` or `violin join TOKEN`'
+
 /** An expected error. `message` and `remedy` are one line each. */
 export class ViolinError extends Error {
   override readonly name = 'ViolinError'

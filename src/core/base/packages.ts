@@ -34,6 +34,7 @@ export type HostProgram =
   | 'sh'
   | 'systemctl'
   | 'systemd-run'
+  | 'tail'
   | 'tar'
   | 'taskset'
   | 'timeout'
@@ -58,6 +59,7 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   sh: { name: 'bash', 'apt-get': 'dash', apk: 'busybox-binsh' },
   systemctl: systemd,
   'systemd-run': systemd,
+  tail: { name: 'coreutils' },
   tar: { name: 'tar' },
   taskset: utilLinux,
   timeout: { name: 'coreutils' },

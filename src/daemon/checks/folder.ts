@@ -1,8 +1,6 @@
 /** Checks the folder of a host: its identity and settings, and the port and disk space that they need. */
 import { existsSync } from 'node:fs'
-import { statfs } from 'node:fs/promises'
-import { createServer } from 'node:net'
-import { totalmem } from 'node:os'
+import { readdir, statfs } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { isServing } from '#api/client.ts'
 import { errorData } from '#core/base/errors.ts'
@@ -14,16 +12,22 @@ import {
   loadRootSeed,
   rootKeyFile
 } from '../local/identity.ts'
-import { Settings } from '../local/settings.ts'
+import { listenError } from '../local/listen-port.ts'
+import { readSettings } from '../local/settings-task.ts'
+import type { Settings } from '../local/settings.ts'
+import { readJail } from '../slices/start.ts'
 import { failed, failedBy, limited, passed } from './check.ts'
-import type { Check } from '#api/tasks.ts'
+import type { Check, FolderState } from '#api/tasks.ts'
 import type { WallTime } from '#core/base/ids.ts'
+import { isAlive } from '#process/process-id.ts'
 import { missingRenewal } from '#core/records/renewal.ts'
 
 /** Minimum free disk space. A host writes little, but must not lose the records that it signs. */
 const minFreeMiB = 64
 
 export interface FolderChecks {
+  /** Null: it has no readable identity. */
+  readonly name: string | null
   readonly checks: readonly Check[]
   /** The settings that a daemon would use; null: it would not start. */
   readonly settings: Settings | null
@@ -31,10 +35,19 @@ export interface FolderChecks {
 
 export async function checkFolder(dir: string): Promise<FolderChecks> {
   const [identity, identityCheck] = await readIdentity(dir)
-  const [settings, settingsCheck] = await readSettings(dir)
+  const [settings, settingsCheck] = await checkSettings(dir)
   const keys = identity === null ? [] : [await rootKey(dir), await secrets(dir)]
   const port = await meshPort(dir, identity?.listen ?? defaultListen)
-  return { checks: [identityCheck, ...keys, settingsCheck, port, await disk(dir)], settings }
+  const checks = [identityCheck, ...keys, settingsCheck, port, await disk(dir)]
+  return { name: identity?.name ?? null, checks, settings }
+}
+
+/** Returns what the folder shows without a daemon. */
+export async function folderState(dir: string): Promise<FolderState> {
+  const { name, checks } = await checkFolder(dir)
+  const homes = await readdir(join(dir, 'slices')).catch(() => [])
+  const jails = await Promise.all(homes.map((home) => readJail(join(dir, 'slices', home))))
+  return { name, checks, slices: jails.filter((jail) => jail !== null && isAlive(jail)).length }
 }
 
 /** Returns a folder, or the nearest one above it that exists. */
@@ -56,10 +69,10 @@ async function readIdentity(dir: string): Promise<readonly [Identity | null, Che
   }
 }
 
-async function readSettings(dir: string): Promise<readonly [Settings | null, Check]> {
+async function checkSettings(dir: string): Promise<readonly [Settings | null, Check]> {
   const path = join(dir, 'settings.json')
   try {
-    const settings = await Settings.load(dir, Math.floor(totalmem() / 2 ** 20), { isReadOnly: true })
+    const settings = await readSettings(dir)
     if (settings.error !== null)
       return [settings, failed('settings', settings.notice ?? '', settings.error.remedy)]
     return [settings, passed('settings', existsSync(path) ? `${path} is valid` : 'the defaults apply')]
@@ -105,18 +118,6 @@ async function meshPort(dir: string, listen: readonly string[]): Promise<Check> 
     return failed('mesh port', `${address} ${problem}`, remedy)
   }
   return passed('mesh port', `${listen[0] ?? ''} is free`)
-}
-
-/** Listens at a multiaddr for a moment. Returns the code of the error; null: it worked. */
-function listenError(address: string): Promise<string | null> {
-  const [, family, host, , port] = address.split('/')
-  return new Promise((resolve) => {
-    const probe = createServer()
-    probe.once('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message))
-    probe.listen({ host, port: Number(port), ipv6Only: family === 'ip6' }, () =>
-      probe.close(() => resolve(null))
-    )
-  })
 }
 
 async function disk(dir: string): Promise<Check> {

@@ -13,7 +13,7 @@ import { networkFingerprint, networkKeyBytes } from '#core/admission/token.ts'
 import { quote } from '#core/base/shell.ts'
 import type { NetworkMismatch } from '#mesh/contract.ts'
 import { hex, unhex } from '#core/base/derive.ts'
-import { reasonOf, ViolinError } from '#core/base/errors.ts'
+import { reasonOf, noHostRemedy, ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type PublicKey, type Signer } from '#core/base/ids.ts'
 import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
 import { parseJson } from '#core/base/json.ts'
@@ -78,10 +78,16 @@ export interface NewIdentity {
 /** Default UDP ports of trunks. */
 export const defaultPorts = { first: 4790, last: 4889 } as const
 /** Default addresses on which the mesh listens. */
-export const defaultListen: readonly string[] = [
-  `/ip4/0.0.0.0/tcp/${defaultPort}`,
-  `/ip6/::/tcp/${defaultPort}`
-]
+export const defaultListen: readonly string[] = listenAt(defaultPort)
+
+/** Returns the addresses of a TCP port on all interfaces. */
+export function listenAt(port: number): readonly string[] {
+  return [`/ip4/0.0.0.0/tcp/${port}`, `/ip6/::/tcp/${port}`]
+}
+
+export function noHostError(dir: string): ViolinError {
+  return new ViolinError('not-initialised', `${dir} contains no host`, noHostRemedy)
+}
 
 /** All hosts of a closed network have the same key. */
 const networkKeyName = 'network.key'
@@ -377,11 +383,7 @@ export async function loadIdentity(dir: string): Promise<Identity> {
         'run as that user, or use --dir'
       )
     if (existsSync(folder)) throw damagedIdentity(dir, 'host.json')
-    throw new ViolinError(
-      'not-initialised',
-      `${dir} contains no host`,
-      'create a mesh with `violin init`, or join one with `violin join TOKEN`'
-    )
+    throw noHostError(dir)
   })
   const parsed = hostFile.safeParse(parseJson(text))
   if (!parsed.success) throw damagedIdentity(dir, 'host.json')

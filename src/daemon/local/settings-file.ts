@@ -3,6 +3,9 @@ import * as z from 'zod'
 import { isHostId } from '#core/admission/host-id.ts'
 import { parseDurationMs } from '#core/base/duration.ts'
 import { hex256, type HostId, type PublicKey } from '#core/base/ids.ts'
+import { describeJsonMistake } from '#core/base/json.ts'
+import { printable } from '#core/base/printable.ts'
+import { closestMatch } from '#core/base/suggest.ts'
 import { isName } from '#core/base/name.ts'
 import { parseNetwork } from '#core/ip/networks.ts'
 import type { Shape } from '#core/base/fields.ts'
@@ -42,6 +45,8 @@ export interface SettingsFile {
 }
 
 const maxListed = 4_096
+/** Characters of an unknown name that an error quotes. */
+const maxShownLength = 40
 const owner = z.string().refine(isOwnerRef, 'must be an owner key or a host id')
 
 const jetwayPermission = z.strictObject({
@@ -61,7 +66,7 @@ const jetwayPermission = z.strictObject({
     })
 } satisfies Shape<FilePermission>)
 
-export const settingsFile: z.ZodType<SettingsFile> = z.strictObject({
+const fields = {
   vms: z.int().min(0).max(100_000).exactOptional().meta({
     description: 'Entities that can run at once, both virtual machines and namespaces; default: 200'
   }),
@@ -146,7 +151,59 @@ export const settingsFile: z.ZodType<SettingsFile> = z.strictObject({
     description:
       'Owners who can open jetways to the network of this host; default: none. `violin jetway allow OWNER` adds one'
   })
-} satisfies Shape<SettingsFile>)
+} satisfies Shape<SettingsFile>
+
+export const settingsFile: z.ZodType<SettingsFile> = z.strictObject(fields)
+
+const typeNames: Readonly<Record<string, string>> = {
+  int: 'a whole number',
+  number: 'a number',
+  boolean: 'true or false',
+  string: 'a text',
+  array: 'a list',
+  object: 'an object, as {"vms": 40}'
+}
+
+/** Returns valid settings, or else their first mistake. */
+export function checkSettings(json: unknown): SettingsFile | string {
+  const parsed = settingsFile.safeParse(json, { error: describeIssue })
+  if (parsed.success) return parsed.data
+  const [issue] = parsed.error.issues
+  const where = issue?.path.join('.') ?? ''
+  return `${where === '' ? '' : `${where}: `}${issue?.message ?? ''}`
+}
+
+/** Returns the mistake in one setting; null: it is valid. The value undefined stands for the default. */
+export function settingsProblem(name: string, value: unknown): string | null {
+  if (!Object.hasOwn(fields, name)) return describeUnknown(name)
+  const checked = value === undefined ? {} : checkSettings({ [name]: value })
+  return typeof checked === 'string' ? checked : null
+}
+
+/** Returns the value that a user means: JSON, a list with commas, or a text. */
+export function settingFromText(name: string, text: string): unknown {
+  const isJson = describeJsonMistake(text) === null
+  const json: unknown = isJson ? JSON.parse(text) : text
+  if (settingsProblem(name, []) !== null || (isJson && typeof json === 'object')) return json
+  return text.split(/[\s,]+/).filter((word) => word !== '')
+}
+
+function describeIssue(issue: z.core.$ZodRawIssue): string {
+  const isList = Array.isArray(issue.input)
+  if (issue.code === 'invalid_type') return `must be ${typeNames[issue.expected] ?? issue.expected}`
+  if (issue.code === 'unrecognized_keys') return describeUnknown(issue.keys[0] ?? '')
+  if (issue.code === 'too_small') return `must be at least ${issue.minimum}`
+  if (issue.code === 'invalid_format') return 'must be an absolute path'
+  if (issue.code !== 'too_big') return 'is not valid'
+  if (typeof issue.input === 'number') return `must be at most ${issue.maximum}`
+  return `must have at most ${issue.maximum} ${isList ? 'entries' : 'characters'}`
+}
+
+function describeUnknown(name: string): string {
+  const shown = printable(name, maxShownLength)
+  const meant = closestMatch(shown, Object.keys(fields))
+  return `unknown setting ${shown}${meant === null ? '' : ` (did you mean ${meant}?)`}`
+}
 
 /** Returns the JSON Schema of the file. */
 export function settingsSchema(): object {

@@ -10,21 +10,19 @@ import { ViolinError } from '#core/base/errors.ts'
 import { adaptAfter } from '#core/layout/placement/adapt.ts'
 import { type JetwayPermission, type Limits, defaultKeptMiB, defaultLimits } from '#core/layout/limits.ts'
 import { decodeText } from '#core/base/text-file.ts'
-import { printable } from '#core/base/printable.ts'
+import { describeJsonMistake } from '#core/base/json.ts'
 import { type GroupLimits, sliceOverheadMiB } from '#core/run/control-groups.ts'
 import { replaceFile } from '#process/durable.ts'
-import { type OwnerRef, settingsFile, type SettingsFile } from './settings-file.ts'
+import { checkSettings, type OwnerRef, type SettingsFile } from './settings-file.ts'
 
 /** The copy of the last valid settings, in the host's folder. */
 export const settingsCopyName = 'settings.last-valid.json'
-/** Longest message of JSON.parse that is shown, characters. */
-const maxReasonLength = 200
 
 /** Used if the file is missing. */
 const emptySettings = '{}\n'
 
 export class Settings {
-  readonly #path: string
+  readonly path: string
   readonly #copyPath: string
   readonly #memoryMiB: number
   #text = emptySettings
@@ -37,7 +35,7 @@ export class Settings {
   error: ViolinError | null = null
 
   private constructor(dir: string, memoryMiB: number) {
-    this.#path = join(dir, 'settings.json')
+    this.path = join(dir, 'settings.json')
     this.#copyPath = join(dir, settingsCopyName)
     this.#memoryMiB = memoryMiB
     this.#limits = this.#limitsOf({})
@@ -72,6 +70,13 @@ export class Settings {
   /** Returns the settings in force, as the file states them. */
   get file(): SettingsFile {
     return this.#file
+  }
+
+  /** Returns all settings in force, with their defaults; null: none, or no limit. */
+  get values(): Readonly<Record<keyof SettingsFile, unknown>> {
+    const { limits, keptMiB, insecureRegistries, relay, mapPorts, moveMemory, metrics } = this
+    const { cpus = null, adaptAfter: time = `${adaptAfter.usualMs / 60_000}m`, hostsFile = '/etc/hosts' } = this.#file
+    return { ...limits, cpus, keptMiB, insecureRegistries, relay, mapPorts, moveMemory, adaptAfter: time, hostsFile, metrics }
   }
 
   get limits(): Limits {
@@ -137,7 +142,7 @@ export class Settings {
    * were.
    */
   async reload(): Promise<boolean> {
-    const bytes = await readFile(this.#path).catch((error: unknown) => {
+    const bytes = await readFile(this.path).catch((error: unknown) => {
       const { code, message } = error as NodeJS.ErrnoException
       if (code === 'ENOENT') return null
       throw this.#invalid(code === 'EISDIR' ? 'it is a folder' : message)
@@ -192,6 +197,11 @@ export class Settings {
     })
   }
 
+  /** Changes one setting; undefined: its default applies. Throws ViolinError `usage`. */
+  async set(name: string, value: unknown): Promise<void> {
+    await this.#edit((file) => ({ ...file, [name]: value }))
+  }
+
   /** Blocks an owner. The file is written before the block applies. */
   async block(owner: OwnerRef): Promise<void> {
     await this.#edit((file) => {
@@ -238,14 +248,14 @@ export class Settings {
     await this.reload()
     const text = `${JSON.stringify(edit(this.#file), null, 2)}\n`
     this.#parse(text)
-    await replaceFile(this.#path, text, 0o600)
-    await chmod(this.#path, 0o600)
+    await replaceFile(this.path, text, 0o600)
+    await chmod(this.path, 0o600)
     await this.reload()
   }
 
   #decode(bytes: Uint8Array): string {
     try {
-      return decodeText(bytes, this.#path)
+      return decodeText(bytes, this.path)
     } catch (error: unknown) {
       if (error instanceof ViolinError) this.error = error
       throw error
@@ -254,25 +264,16 @@ export class Settings {
 
   #parse(text: string): SettingsFile {
     if (text.trim() === '') throw this.#invalid('it is empty; write `{}` for the defaults')
-    let json: unknown
-    try {
-      json = JSON.parse(text)
-    } catch (error: unknown) {
-      // The message may quote several lines of the file.
-      throw this.#invalid(`not JSON: ${printable((error as SyntaxError).message, maxReasonLength)}`)
-    }
-    const parsed = settingsFile.safeParse(json)
-    if (parsed.success) return parsed.data
-    const [issue] = parsed.error.issues
-    const where = issue?.path.join('.') ?? ''
-    throw this.#invalid(`${where === '' ? '' : `${where}: `}${issue?.message ?? ''}`)
+    const checked = describeJsonMistake(text) ?? checkSettings(JSON.parse(text))
+    if (typeof checked === 'string') throw this.#invalid(checked)
+    return checked
   }
 
   #invalid(reason: string): ViolinError {
     this.error = new ViolinError(
       'usage',
-      `${this.#path} is not valid: ${reason}`,
-      'see docs/reference/settings.md for the settings'
+      `${this.path} is not valid: ${reason}`,
+      'correct it; docs/reference/settings.md lists the settings'
     )
     return this.error
   }

@@ -25,6 +25,7 @@ import {
   rootKeyFile,
   saveIdentity
 } from '../local/identity.ts'
+import { freeListen } from '../local/listen-port.ts'
 import { withPeerId, addressesWithPeerId } from '../peers/known-peers.ts'
 import { type JoinIdentity, redeemInvite, requestAsNonMember } from './join-client.ts'
 import { renewedChain } from './renewal-client.ts'
@@ -33,7 +34,7 @@ import { renewedChain } from './renewal-client.ts'
 export async function foundMesh(dir: string, options: FoundOptions): Promise<Founded> {
   await assertNotInitialised(dir)
   const name = nameOf(options.name)
-  const listen = listenOf(options.listen)
+  const listen = options.anyPort === true && options.listen === undefined ? await freeListen() : listenOf(options.listen)
   const announce = parseEndpoints(options.announce)
   const networkKey =
     options.networkKey === undefined

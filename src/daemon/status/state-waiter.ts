@@ -9,6 +9,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Progress, ViolinState } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import { scriptNotice, scriptRemedy } from '#slice/contract.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import { entityState, jetwayRemedy, lansWithoutUplink, stateOf, switchOf, type StatusMap } from './show.ts'
@@ -101,7 +102,9 @@ export class StateWaiter {
     throw new ViolinError(
       'timeout',
       `${violin.name} is not running after ${formatSeconds(timeoutMs)}: ${missing}`,
-      `it continues to start in the background; see \`violin show ${violin.name}\``
+      missing.includes(scriptNotice)
+        ? `${scriptRemedy}; for a slow script: violin wait ${violin.name}`
+        : `it continues to start in the background; see \`violin show ${violin.name}\``
     )
   }
 

@@ -1,0 +1,109 @@
+/** The checks that need a running daemon, and the output of checks, for `doctor` and `status`. */
+import type { HostRow } from '#api/results.ts'
+import type { Check } from '#api/tasks.ts'
+import { soleAdminWarning } from '#core/admission/sole-host.ts'
+import { maxClockErrorMs } from '#core/records/clock.ts'
+import { columnsOf, emphasis, printLine, type Styled } from '#terminal/print.ts'
+import { wrap } from '#terminal/wrap.ts'
+import type { Context } from '../base/context.ts'
+import { endDay } from '../verbs/common.ts'
+
+/** Checks the membership and the private networks of this host. `rows` is empty if no daemon runs. */
+export async function daemonChecks(context: Context, rows: readonly HostRow[]): Promise<readonly Check[]> {
+  return [...meshChecks(rows), ...(await networkKeyChecks(context, rows)), ...(await privateNetworkChecks(context))]
+}
+
+export function printCheck(check: Check): void {
+  const [first, ...rest] = wrap(`${check.name}: ${check.detail}`, columnsOf(process.stdout) - 2)
+  printLine(markOf(check), ` ${first}`)
+  for (const line of rest) printLine(`  ${line}`)
+  // A line break would split a command that the user copies.
+  if (check.remedy !== '') printLine(`  → ${check.remedy}`)
+}
+
+function markOf({ ok, limited }: Check): Styled {
+  if (!ok) return emphasis('red', '✘')
+  return limited === true ? emphasis('yellow', '!') : emphasis('green', '✔')
+}
+
+function meshChecks(rows: readonly HostRow[]): readonly Check[] {
+  const selfRow = rows.find(({ self }) => self)
+  if (selfRow === undefined) return []
+  const hasNeighbours = rows.some(({ self, state }) => !self && state === 'alive')
+  return [
+    membershipCheck(selfRow),
+    ...adminChecks(rows),
+    ...(hasNeighbours ? [clockCheck(selfRow.clockAheadMs)] : [])
+  ]
+}
+
+/** Returns a check for each private network of which this host is a member. */
+async function privateNetworkChecks({ service }: Context): Promise<readonly Check[]> {
+  const networks = await service.networks({}).catch(() => [])
+  return networks.flatMap(({ name, address, detached }): Check[] => {
+    const check = { name: `private network ${name}`, ok: true, detail: `attached as ${address}`, remedy: '' }
+    if (detached == null) return address === null ? [] : [check]
+    return [
+      {
+        ...check,
+        ok: false,
+        detail: detached,
+        remedy: `remove the cause, and see \`violin network show ${name}\``
+      }
+    ]
+  })
+}
+
+/** Returns a failed check if members rejected the network key and no member is connected. */
+async function networkKeyChecks({ service }: Context, rows: readonly HostRow[]): Promise<readonly Check[]> {
+  if (rows.length === 0 || rows.some(({ self, state }) => !self && state === 'alive')) return []
+  let mismatch: string | null = null
+  for await (const { kind, text } of service.events({ follow: false })) {
+    // The operator may have replaced the key before this daemon started.
+    if (kind === 'daemon-started') mismatch = null
+    if (kind === 'network-key') mismatch ??= text
+  }
+  if (mismatch === null) return []
+  const [detail = '', remedy = ''] = mismatch.split('; ')
+  return [{ name: 'network key', ok: false, detail, remedy }]
+}
+
+function membershipCheck({ state, membershipEndsAt }: HostRow): Check {
+  const remedy = 'ask an admin of the mesh for a new invite, and join in a new folder'
+  const failed = { name: 'membership', ok: false, remedy }
+  if (state === 'revoked') return { ...failed, detail: 'this host was revoked (see `violin events`)' }
+  if (state === 'displaced') return { ...failed, detail: 'another host holds the invite slot of this host' }
+  return {
+    name: 'membership',
+    ok: true,
+    detail: `until ${endDay(membershipEndsAt ?? '') ?? 'it is revoked'}`,
+    remedy: ''
+  }
+}
+
+/** Returns a limited check while the mesh depends on one host. */
+function adminChecks(rows: readonly HostRow[]): readonly Check[] {
+  const members = rows.filter(({ state }) => state !== 'left')
+  // An older daemon reports no roles.
+  if (members.length < 2 || members.some(({ role }) => role === undefined)) return []
+  const admins = members
+    .filter(({ role }) => role === 'admin')
+    .map(({ name, hasBackup = false, isAbsent = false }) => ({ name, hasBackup, isAbsent }))
+  const warning = soleAdminWarning(admins, members.length)
+  if (warning !== null)
+    return [{ name: 'admins', ok: true, limited: true, detail: warning.what, remedy: warning.remedy }]
+  const names = admins.map(({ name, hasBackup }) => (hasBackup ? `${name} (with a recovery file)` : name))
+  return [{ name: 'admins', ok: true, detail: names.join(', '), remedy: '' }]
+}
+
+/** Compares the clock with those of the neighbours. */
+function clockCheck(aheadMs: number): Check {
+  const ok = Math.abs(aheadMs) <= maxClockErrorMs
+  const differenceSeconds = (Math.abs(aheadMs) / 1000).toFixed(1)
+  return {
+    name: 'clock in the mesh',
+    ok,
+    detail: `${differenceSeconds} s ${aheadMs < 0 ? 'behind' : 'ahead of'} the neighbours’ median`,
+    remedy: ok ? '' : 'set the clock: timedatectl set-ntp true'
+  }
+}

@@ -1,0 +1,100 @@
+/** Collects the state of this host, its mesh and its VIOLINs, and what needs attention. */
+import type { HostRow, ListRow, NetworkRow, Show } from '#api/results.ts'
+import type { Check } from '#api/tasks.ts'
+import type { Context } from '../base/context.ts'
+import { runDaemonTask } from '../base/program.ts'
+import { findDaemon } from '../base/setup.ts'
+import { daemonRemedies, isMember, isStartedBySystemd } from '../base/systemd.ts'
+import { version } from '../base/version.ts'
+import { errorData } from '#core/base/errors.ts'
+import { daemonChecks } from './checks.ts'
+
+export interface Problem {
+  /** The part that has the problem, such as `settings` or the name of a VIOLIN. */
+  readonly name: string
+  readonly detail: string
+  readonly remedy: string
+}
+
+/** The output of `violin status --json`. */
+export interface Status {
+  readonly dir: string
+  /** Null: the folder contains no host. */
+  readonly name: string | null
+  /** Null: none answers. The lists of hosts, VIOLINs and private networks are then empty. */
+  readonly daemon: { readonly pid: number; readonly version: string; readonly isService: boolean } | null
+  /** Number of VIOLINs with a process on this host, also without a daemon. */
+  readonly slices: number
+  readonly hosts: readonly HostRow[]
+  readonly violins: readonly ListRow[]
+  readonly networks: readonly NetworkRow[]
+  readonly attention: readonly Problem[]
+}
+
+/** Problems that are listed for one VIOLIN, and lost hosts that are named. */
+const maxNamed = 3
+
+export async function readStatus(context: Context): Promise<Status> {
+  const { dir, service } = context
+  const [folder, about] = await Promise.all([
+    runDaemonTask('folder', dir, {}),
+    findDaemon(context).catch(errorData)
+  ])
+  const local = { dir, name: folder.name, slices: folder.slices }
+  if (about === null || 'code' in about) {
+    const absence = { message: 'it does not run', remedy: daemonRemedies(dir).start }
+    const { message: detail, remedy } = about ?? absence
+    const attention =
+      about === null && !isMember(dir) ? [] : [{ name: 'daemon', detail, remedy }, ...problemsOf(folder.checks)]
+    return { ...local, daemon: null, hosts: [], violins: [], networks: [], attention }
+  }
+  const [hosts, violins, networks] = await Promise.all([service.hosts({}), service.list({}), service.networks({})])
+  // A VIOLIN can be deleted meanwhile.
+  const shows = await Promise.all(violins.map(({ id }) => service.show({ name: id }).catch(() => null)))
+  const restart = daemonRemedies(dir).restart
+  const attention = [
+    ...problemsOf([...folder.checks, ...(await daemonChecks(context, hosts))]),
+    ...(about.version === version
+      ? []
+      : [{ name: 'daemon', detail: `it runs release ${about.version}, not ${version}`, remedy: restart }]),
+    ...hostProblems(hosts),
+    ...shows.flatMap((show) => (show === null ? [] : violinProblems(show)))
+  ]
+  const daemon = { pid: about.pid, version: about.version, isService: isStartedBySystemd(dir) }
+  return { ...local, name: about.name, daemon, hosts, violins, networks, attention }
+}
+
+/** Returns failed checks, and the limitations that can end a membership or a mesh. */
+function problemsOf(checks: readonly Check[]): Problem[] {
+  return checks
+    .filter(({ name, ok, limited }) => !ok || (limited === true && ['identity', 'admins'].includes(name)))
+    .map(({ name, detail, remedy }) => ({ name, detail, remedy }))
+}
+
+export function hostProblems(hosts: readonly HostRow[]): Problem[] {
+  const lost = hosts.filter(({ state }) => state === 'dead' || state === 'suspect').map(({ name }) => name)
+  const names = `${lost.slice(0, maxNamed).join(', ')}${lost.length > maxNamed ? ' and others' : ''}`
+  return [
+    ...(lost.length === 0
+      ? []
+      : [{ name: 'mesh', detail: `no contact with ${names}`, remedy: `violin ping ${lost[0]}` }]),
+    ...(hosts.some(({ self, draining }) => self && draining)
+      ? [{ name: 'drain', detail: 'this host accepts no entities', remedy: 'violin drain --off' }]
+      : [])
+  ]
+}
+
+/** Returns what does not work in a VIOLIN. Stopped machines and cut links are their owner's choice. */
+export function violinProblems({ name, entities, jetways, trouble, lost }: Show): Problem[] {
+  const faults = [...entities, ...jetways].filter(
+    ({ state, reason }) => reason !== '' && !['running', 'stopped', 'open', 'shut'].includes(state)
+  )
+  const details = [
+    ...[trouble ?? [], lost ?? []].flat(),
+    ...faults.map((one) => `${one.name} is ${one.state}: ${one.reason}`),
+    ...entities.flatMap((one) => (one.warnings ?? []).map((text) => `${one.name}: ${text}`))
+  ]
+  const omitted = details.length > maxNamed ? [`and ${details.length - maxNamed} more`] : []
+  const detail = [...details.slice(0, maxNamed), ...omitted].join('; ')
+  return details.length === 0 ? [] : [{ name, detail, remedy: `violin show ${name}` }]
+}

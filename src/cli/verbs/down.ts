@@ -1,0 +1,94 @@
+import { existsSync } from 'node:fs'
+import { buildCommand, type Command } from '@stricli/core'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import { confirm, type Context } from '../base/context.ts'
+import { showProgress } from '../base/progress.ts'
+import { ensureDaemon } from '../base/setup.ts'
+import { isMember } from '../base/systemd.ts'
+import { readTopology, topologyFilesIn } from '../input/topology-file.ts'
+import { durationFlag, type JsonFlag, jsonFlag, violinArgument, yesFlag } from './common.ts'
+
+interface Flags extends JsonFlag {
+  readonly yes?: boolean
+  readonly timeout: number
+}
+
+/** Names that a question or an error lists. */
+const maxNamed = 5
+
+export const down: Command<Context> = buildCommand<Flags, [target?: string], Context>({
+  docs: {
+    brief: 'Remove a VIOLIN; ask first if it keeps files',
+    fullDescription:
+      'Deletes a VIOLIN from all hosts. If machines have `keep:` or shared folders, it asks first, and without a terminal it needs --yes. The daemon keeps running: `violin daemon --stop` ends it.'
+  },
+  parameters: {
+    flags: { ...yesFlag, timeout: durationFlag('Longest time to wait', '60s'), ...jsonFlag },
+    positional: {
+      kind: 'tuple',
+      parameters: [
+        {
+          ...violinArgument,
+          optional: true,
+          placeholder: 'NAME|FILE',
+          brief: 'A VIOLIN or its file (default: the one *.violin.yaml here, or your only VIOLIN)'
+        }
+      ]
+    }
+  },
+  async func({ yes = false, timeout, json = false }, given) {
+    // Machines run without a daemon, but only a daemon can delete them.
+    if (isMember(this.dir)) await ensureDaemon(this)
+    const target = given ?? (topologyFilesIn('.').length > 0 ? '.' : null)
+    const name = target === null ? await onlyViolin(this) : await nameOf(this, target)
+    const keepers = await machinesWithKeptFiles(this, name)
+    if (keepers.length > 0) await confirmKeptFiles(name, keepers, yes)
+    else if (target === null) await confirm(`remove ${name}?`, yes)
+    await showProgress(this.service.delete({ name, timeoutMs: timeout }), json, `deleting ${name}`)
+  }
+})
+
+/** Returns the name of the only VIOLIN of this host's owner, other than a private network. Throws ViolinError. */
+async function onlyViolin({ service }: Context): Promise<string> {
+  const networks = new Set((await service.networks({})).map(({ id }) => id))
+  const names = (await service.list({})).flatMap(({ id, name, mine }) => (mine && !networks.has(id) ? name : []))
+  const [only] = names
+  if (only === undefined) throw new ViolinError('unknown-violin', 'you have no VIOLIN', 'see `violin status`')
+  if (names.length === 1) return only
+  throw new ViolinError('usage', `you have ${names.length} VIOLINs: ${listed(names)}`, 'name one: violin down NAME')
+}
+
+/** Returns a name, or the name in a file. Throws ViolinError if that name belongs to the lab of another folder. */
+async function nameOf({ service }: Context, target: string): Promise<string> {
+  const names = (await service.list({})).map(({ name }) => name)
+  if (names.includes(target) || !(existsSync(target) || /\/|\.ya?ml$/.test(target))) return target
+  const topology = await readTopology(target, undefined, { isQuiet: true })
+  const { name, labFolder } = topology
+  if (labFolder === undefined || !names.includes(name)) return name
+  const { replacesLab } = await service.plan({ topology: { name, labFolder, lans: [], entities: [] } })
+  if (replacesLab === undefined) return name
+  throw new ViolinError('refused', `${name} is the lab of ${replacesLab}`, 'find the name of this one: violin list')
+}
+
+async function machinesWithKeptFiles({ service }: Context, name: string): Promise<readonly string[]> {
+  try {
+    const { entities } = await service.topology({ name })
+    return entities.flatMap((one) => (one.keep === true || (one.shared ?? []).length > 0 ? one.name : []))
+  } catch (error: unknown) {
+    // This host lacks large files of the topology, which list the shared folders.
+    if (errorData(error).code === 'refused') return ['its machines']
+    throw error
+  }
+}
+
+async function confirmKeptFiles(name: string, keepers: readonly string[], yes: boolean): Promise<void> {
+  const fact = `${name} keeps files of ${listed(keepers)}`
+  if (!yes && !process.stdin.isTTY)
+    throw new ViolinError('refused', fact, 'copy them with `violin cp`, or delete them with --yes')
+  await confirm(`${fact}. Delete them?`, yes)
+}
+
+function listed(names: readonly string[]): string {
+  const omitted = names.length - maxNamed
+  return `${names.slice(0, maxNamed).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`
+}

@@ -1,0 +1,42 @@
+import { buildCommand, type Command } from '@stricli/core'
+import type { Show } from '#api/results.ts'
+import { emphasis, line, print, styled, type Styled } from '#terminal/print.ts'
+import type { Context } from '../base/context.ts'
+import { ensureHost } from '../base/setup.ts'
+import { firstCommand } from '../host/first-command.ts'
+import { typedCommand } from '../host/typed-command.ts'
+import { applyFile, type ApplyFlags, applyParameters } from './apply.ts'
+import { entityTable } from './show.ts'
+
+/** More entities would scroll the rest of the output away. */
+const maxListed = 40
+
+export const up: Command<Context> = buildCommand<ApplyFlags, [file?: string], Context>({
+  docs: {
+    brief: 'Run a topology file, and set up this host if necessary',
+    fullDescription:
+      'Does what is missing, then applies the file as `violin apply` does. It creates a mesh with this host, starts the daemon or its systemd service, and gets the images `router` and `host` from members or builds them. To use an existing mesh, run `violin join TOKEN` first.'
+  },
+  parameters: applyParameters,
+  async func(flags, file) {
+    const name = await applyFile(this, flags, file, () => ensureHost(this, { anyPort: true }))
+    if (flags.json !== true) print(summary(await this.service.show({ name }), typedCommand(this.dir)))
+  }
+})
+
+function summary(show: Show, violin: string): Styled {
+  const { name, entities } = show
+  const omitted = entities.length - maxListed
+  const first = firstCommand(show) ?? `wait ${name}`
+  return styled(
+    line(),
+    entityTable({ entities: entities.slice(0, maxListed) }),
+    ...(omitted > 0 ? [line(`and ${omitted} more: ${violin} show ${name}`)] : []),
+    line(),
+    line(emphasis('bold', 'Try')),
+    line(`  ${violin} ${first}`),
+    line(`  ${violin} ui`),
+    line(emphasis('bold', 'Remove it')),
+    line(`  ${violin} down ${name}`)
+  )
+}

@@ -1,0 +1,33 @@
+/** Reads and changes the settings for `violin settings`, with or without a running daemon. */
+import { existsSync } from 'node:fs'
+import { totalmem } from 'node:os'
+import type { HostSettings, Tasks } from '#api/tasks.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { noHostError } from './identity.ts'
+import { settingFromText, settingsProblem } from './settings-file.ts'
+import { Settings } from './settings.ts'
+
+/** Returns the settings that a daemon would use. Throws ViolinError `usage` if it would not start. */
+export function readSettings(dir: string): Promise<Settings> {
+  return Settings.load(dir, Math.floor(totalmem() / 2 ** 20), { isReadOnly: true })
+}
+
+/** Makes a change if one is given, and returns the settings. Throws ViolinError; the file then stays as it was. */
+export async function settingsTask(dir: string, { change }: Tasks['settings'][0]): Promise<HostSettings> {
+  const settings = await readSettings(dir)
+  if (change !== undefined) {
+    const { name } = change
+    const value = change.value === null ? undefined : settingFromText(name, change.value)
+    const problem = settingsProblem(name, value)
+    if (problem !== null) throw new ViolinError('usage', problem, 'see `violin settings`')
+    if (!existsSync(dir)) throw noHostError(dir)
+    await settings.set(name, value)
+  }
+  const { path, values, file, error, notice } = settings
+  return {
+    file: path,
+    values,
+    stated: Object.keys(file),
+    error: error === null ? null : { ...error.toData(), message: notice ?? '' }
+  }
+}
