@@ -319,6 +319,33 @@ paths:
                     description: "`{ owner: string; text: string }`"
         4XX:
           $ref: "#/components/responses/Failed"
+  /reloadSettings:
+    post:
+      operationId: reloadSettings
+      summary: Applies `settings.json` now, instead of at the next regular check
+      description: Applies `settings.json` now, instead of at the next regular check.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties: {}
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    description: "`Record<string, never>`"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /storedState:
     post:
       operationId: storedState

@@ -23,7 +23,10 @@ export interface Tasks {
   'read-backup': [{ readonly file: string; readonly passphrase: string | null }, Recovery | null]
   restore: [RestoreOptions, RecoverySummary]
   /** `value` is as the user typed it; null: the default. */
-  settings: [{ readonly change?: { readonly name: string; readonly value: string | null } | undefined }, HostSettings]
+  settings: [
+    { readonly change?: { readonly name: string; readonly value: string | null } | undefined },
+    HostSettings
+  ]
   folder: [object, FolderState]
   doctor: [object, { readonly checks: readonly Check[] }]
 }

@@ -18,7 +18,14 @@ import type { SessionRequest } from '#core/base/session.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import { lanMtu, type RestartPolicy } from '#core/spec/words.ts'
 import type { TapRequest } from './tap-requests.ts'
-import { movedMemoryName, retryNotice, scriptNotice, scriptRemedy, type SliceEntity, type SliceSpec } from './contract.ts'
+import {
+  movedMemoryName,
+  retryNotice,
+  scriptNotice,
+  scriptRemedy,
+  type SliceEntity,
+  type SliceSpec
+} from './contract.ts'
 import type { EntityState, EntityStatus } from './status.ts'
 import type { PortImpairment, PortSource } from './forwarder/base/contract.ts'
 import { toPortImpairment } from './port-impairment.ts'

@@ -158,7 +158,10 @@ test('an unprivileged user can run a host, a slice and a virtual machine', async
     await run('restart', 'net/b')
     await inKept('ls', '/root/kept')
     const netns = topology.replace('name: net\n', 'name: ns\ndriver: netns\n')
-    refused(await second.run(as('apply', '-', '--timeout', '20s'), { input: netns }), /netns/)
+    refused(
+      await second.run(as('apply', '-', '--timeout', '20s'), { input: netns }),
+      /netns driver.*; use `--driver uml`/
+    )
     // Only root can create devices, so this host cannot attach itself or open jetways.
     refused(await second.run(as('attach', 'net/lan1')), /does not run as root.*; run the daemon as root/)
     const door =

@@ -1,7 +1,7 @@
 /**
  * Runs the commands of the README and of docs/. The word after a fence defines the kind of a block:
  *
- * - `sh`: commands to run, page by page and in order. A page that founds a mesh (`init`) starts on a host
+ * - `sh`: commands to run, page by page and in order. A page that founds a mesh (`init`, `up`) starts on a host
  *   without a mesh, any other on `princeton`, which has a mesh with `purdue`. `sh purdue` runs there.
  * - `console`: an example with commands after `$` and their output. Only the usage of `violin` is checked.
  * - other words: not commands.
@@ -32,7 +32,10 @@ const root = resolve(import.meta.dirname, '../..')
 const pages = ['README.md', ...globSync('docs/**/*.md', { cwd: root }).toSorted()].map(readPage)
 const played = pages.filter(({ blocks }) => blocks.some(isPlayed))
 const foundsMesh = ({ blocks }: Page): boolean =>
-  blocks.some((one) => isPlayed(one) && / init /.test(one.text))
+  blocks.some((one) => isPlayed(one) && / init |^violin up /m.test(one.text))
+
+/** What `npm start` does after set-up and build. */
+const startCommand = /^exec (.*) "\$@"$/m.exec(readFileSync(join(root, 'bin/start'), 'utf8'))?.[1] ?? 'false'
 
 /** Time limit for all commands of a page. */
 const pageMs = 150_000
@@ -66,6 +69,7 @@ function scriptOf({ blocks }: Page, home: string): string {
     const typed = text
       // Set-up and build are already done. Building again would remove the program from other tests.
       .replaceAll(/^npm run (setup|build)$/gm, 'true')
+      .replaceAll(/^npm start$/gm, startCommand)
       // Uses a separate folder, so that two pages can run at once.
       .replaceAll('/tmp/violin-', `${work}/`)
     return `export VIOLIN_DIR=${lab.host(host ?? home).folder}\n${typed}`
@@ -92,6 +96,8 @@ describe('a page of the manual', { concurrency: true }, () => {
       // A daemon reports that it has left before it exits.
       const isOver = (left: readonly unknown[]): boolean => left.length === 0
       await until('all of it ended', async () => reader.processes(), isOver, 20_000)
+      // A page that only stops its daemon leaves an identity.
+      for (const name of readdirSync(reader.folder)) rmSync(join(reader.folder, name), { recursive: true })
     }
   })
 

@@ -28,8 +28,8 @@ export async function ensureHost(context: Context, options: NewHost): Promise<vo
   if (!isMember(context.dir)) {
     const created = await runDaemonTask('init', context.dir, options)
     reportLine(`created a mesh with its first host ${created.name}`)
-    const hint = sudoHint(context.dir)
-    if (hint !== null) reportLine(`this is a second host; for the other one: ${hint}`)
+    if (sudoHint(context.dir) !== null)
+      reportLine('this computer also runs the host of root: sudo reaches that one')
   }
   await ensureDaemon(context)
   await assertNamed(context, options)

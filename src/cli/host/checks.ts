@@ -10,7 +10,11 @@ import { endDay } from '../verbs/common.ts'
 
 /** Checks the membership and the private networks of this host. `rows` is empty if no daemon runs. */
 export async function daemonChecks(context: Context, rows: readonly HostRow[]): Promise<readonly Check[]> {
-  return [...meshChecks(rows), ...(await networkKeyChecks(context, rows)), ...(await privateNetworkChecks(context))]
+  return [
+    ...meshChecks(rows),
+    ...(await networkKeyChecks(context, rows)),
+    ...(await privateNetworkChecks(context))
+  ]
 }
 
 export function printCheck(check: Check): void {

@@ -20,10 +20,16 @@ export interface LogOptions {
 }
 
 /** Returns the exit status of the program that reads the log. Throws ViolinError if there is no log. */
-export async function printDaemonLog(context: Context, { lines, follow, signal }: LogOptions): Promise<number> {
+export async function printDaemonLog(
+  context: Context,
+  { lines, follow, signal }: LogOptions
+): Promise<number> {
   const { program, args }: ProgramCommand = isStartedBySystemd(context.dir)
     ? journalCommand('--no-pager', '--lines', String(lines), ...(follow ? ['--follow'] : []))
-    : { program: programPath('tail'), args: ['-n', String(lines), ...(follow ? ['-F'] : []), await logFile(context)] }
+    : {
+        program: programPath('tail'),
+        args: ['-n', String(lines), ...(follow ? ['-F'] : []), await logFile(context)]
+      }
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   signal.addEventListener('abort', () => child.kill(), { once: true })
   child.stdout.pipe(escapedOutput(process.stdout))

@@ -45,10 +45,16 @@ export async function readStatus(context: Context): Promise<Status> {
     const absence = { message: 'it does not run', remedy: daemonRemedies(dir).start }
     const { message: detail, remedy } = about ?? absence
     const attention =
-      about === null && !isMember(dir) ? [] : [{ name: 'daemon', detail, remedy }, ...problemsOf(folder.checks)]
+      about === null && !isMember(dir)
+        ? []
+        : [{ name: 'daemon', detail, remedy }, ...problemsOf(folder.checks)]
     return { ...local, daemon: null, hosts: [], violins: [], networks: [], attention }
   }
-  const [hosts, violins, networks] = await Promise.all([service.hosts({}), service.list({}), service.networks({})])
+  const [hosts, violins, networks] = await Promise.all([
+    service.hosts({}),
+    service.list({}),
+    service.networks({})
+  ])
   // A VIOLIN can be deleted meanwhile.
   const shows = await Promise.all(violins.map(({ id }) => service.show({ name: id }).catch(() => null)))
   const restart = daemonRemedies(dir).restart

@@ -43,7 +43,10 @@ export function findImages(service: Pick<Service, 'images'>): GetImages {
 }
 
 /** Gets `router` or `host` from a member, or else builds it. Throws ViolinError. */
-export async function getBuiltImage({ service, dir }: Pick<Context, 'service' | 'dir'>, image: string): Promise<void> {
+export async function getBuiltImage(
+  { service, dir }: Pick<Context, 'service' | 'dir'>,
+  image: string
+): Promise<void> {
   if ((await pullFromMembers(service, [image])).length === 0) return reportLine(`fetched the image ${image}`)
   reportLine(`building the image ${image} from Debian packages; this happens once`)
   await runDaemonTask('build', dir, { image, own: null })

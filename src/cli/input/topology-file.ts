@@ -57,8 +57,6 @@ interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver'> {
   readonly pullImage?: (image: string) => Promise<void>
   /** Gets `router` or `host` if this host does not have it; absent: the topology is refused. */
   readonly buildImage?: (image: string) => Promise<void>
-  /** Prints no notes on the import of a lab. */
-  readonly isQuiet?: boolean
   /** Gets the images of a lab; absent: only those that this host has. */
   readonly getImages?: GetImages
   /** The folder whose files a lab can use; absent: its own. */
@@ -76,7 +74,7 @@ interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver'> {
 export async function readTopology(
   file: string | undefined,
   service?: Pick<Service, 'images'>,
-  { pullImage, buildImage, isQuiet = false, getImages, labRoot, onLab, name, ...settings }: ReadOptions = {}
+  { pullImage, buildImage, getImages, labRoot, onLab, name, ...settings }: ReadOptions = {}
 ): Promise<Topology> {
   const opened =
     file === '-' ? openInput(await readInput()) : openTopology(file ?? findTopologyFile('.'), labRoot)
@@ -95,7 +93,7 @@ export async function readTopology(
   }
   const { execPlaces, ...converted } = convertLab(opened, options)
   onLab?.(execPlaces)
-  if (!isQuiet) reportNotes(opened.notes)
+  reportNotes(opened.notes)
   const topology = {
     ...(await parse(converted)),
     ...(opened.folder === undefined ? {} : { labFolder: opened.folder })
@@ -147,13 +145,13 @@ export async function parseWithImages(
   if (topology.entities.every(({ image }) => image === tinyImage.name)) return topology
   const rows = await service.images({})
   const images = new Set(rows.flatMap(({ names, bytes }) => (bytes === null ? [] : names)))
-    for (const image of new Set(topology.entities.map((entity) => entity.image))) {
-      const isBuilt = image === 'router' || image === 'host'
-      const get = isBuilt ? buildImage : parseReference(image) === null ? undefined : pullImage
-      if (get === undefined || images.has(imageNameOf(image))) continue
-      await get(image)
-      images.add(imageNameOf(image))
-    }
+  for (const image of new Set(topology.entities.map((entity) => entity.image))) {
+    const isBuilt = image === 'router' || image === 'host'
+    const get = isBuilt ? buildImage : parseReference(image) === null ? undefined : pullImage
+    if (get === undefined || images.has(imageNameOf(image))) continue
+    await get(image)
+    images.add(imageNameOf(image))
+  }
   const checked = parseTopology(text, { ...options, images })
   return { ...checked, entities: withNeededMemory(checked.entities, await service.images({})) }
 }

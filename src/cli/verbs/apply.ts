@@ -1,4 +1,9 @@
-import { buildCommand, type Command, type TypedCommandParameters, type TypedPositionalParameters } from '@stricli/core'
+import {
+  buildCommand,
+  type Command,
+  type TypedCommandParameters,
+  type TypedPositionalParameters
+} from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import type { Progress, ShowEntity } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'

@@ -203,7 +203,12 @@ async function run(
   const status = await runSession(
     service,
     { violin, entity, argv },
-    { input, output: output ?? escapedOutput(process.stderr), errors: escapedOutput(process.stderr), onTransfer }
+    {
+      input,
+      output: output ?? escapedOutput(process.stderr),
+      errors: escapedOutput(process.stderr),
+      onTransfer
+    }
   )
   if (status !== 0)
     throw new ViolinError(

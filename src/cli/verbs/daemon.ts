@@ -36,7 +36,12 @@ export const daemon: Command<Context> = buildCommand<Flags, [action?: 'stop'], C
         withNegated: false,
         brief: 'Return when the daemon answers; it logs to daemon.log in its folder'
       },
-      stop: { kind: 'boolean', optional: true, withNegated: false, brief: 'End the daemon; machines keep running' },
+      stop: {
+        kind: 'boolean',
+        optional: true,
+        withNegated: false,
+        brief: 'End the daemon; machines keep running'
+      },
       ...listenFlag,
       ...announceFlag
     },
@@ -48,7 +53,11 @@ export const daemon: Command<Context> = buildCommand<Flags, [action?: 'stop'], C
   async func({ detach = false, stop = false, listen = [], announce = [] }, action) {
     if (stop || action === 'stop') {
       if (detach || listen.length + announce.length > 0)
-        throw new ViolinError('usage', '--stop takes no other flags', 'stop the daemon, then start it with them')
+        throw new ViolinError(
+          'usage',
+          '--stop takes no other flags',
+          'stop the daemon, then start it with them'
+        )
       return stopAndReport(this)
     }
     const addresses = [
@@ -74,18 +83,25 @@ export const daemon: Command<Context> = buildCommand<Flags, [action?: 'stop'], C
 
 function parseAction(text: string): 'stop' {
   if (text === 'stop') return text
-  throw new ViolinError('usage', `no action ${text}`, 'use `violin daemon --detach`, `violin daemon --stop` or `violin status`')
+  throw new ViolinError(
+    'usage',
+    `no action ${text}`,
+    'use `violin daemon --detach`, `violin daemon --stop` or `violin status`'
+  )
 }
 
 /** Stops the daemon, and reports what keeps running. Throws ViolinError. */
 async function stopAndReport(context: Context): Promise<void> {
   const { dir } = context
-  if (await stopDaemon(context)) reportLine(`stopped the ${isStartedBySystemd(dir) ? 'service until the next boot' : 'daemon'}`)
+  if (await stopDaemon(context))
+    reportLine(`stopped the ${isStartedBySystemd(dir) ? 'service until the next boot' : 'daemon'}`)
   else if ((await findDaemon(context)) === null) reportLine(sudoHint(dir) ?? `no daemon runs for ${dir}`)
   else throw new ViolinError('refused', 'the daemon runs in another container', 'stop it there')
   const { slices } = await runDaemonTask('folder', dir, {})
   if (slices === 0) return
-  reportLine(`the machines of ${slices === 1 ? '1 VIOLIN' : `${slices} VIOLINs`} keep running here; \`violin down NAME\` removes them`)
+  reportLine(
+    `the machines of ${slices === 1 ? '1 VIOLIN' : `${slices} VIOLINs`} keep running here; \`violin down NAME\` removes them`
+  )
   reportLine('jetways and attachments are closed; private networks close within a minute')
 }
 

@@ -62,4 +62,3 @@ function printChecks(checks: readonly Check[], json: boolean): void {
   else for (const check of checks) printCheck(check)
   if (checks.some(({ ok }) => !ok)) process.exitCode = 1
 }
-

@@ -1,11 +1,11 @@
-import { existsSync } from 'node:fs'
 import { buildCommand, type Command } from '@stricli/core'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
 import { ensureDaemon } from '../base/setup.ts'
 import { isMember } from '../base/systemd.ts'
-import { readTopology, topologyFilesIn } from '../input/topology-file.ts'
+import { resolveViolin } from '../input/names.ts'
+import { topologyFilesIn } from '../input/topology-file.ts'
 import { durationFlag, type JsonFlag, jsonFlag, violinArgument, yesFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
@@ -29,6 +29,8 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
       parameters: [
         {
           ...violinArgument,
+          // The file is read when the daemon runs.
+          parse: String,
           optional: true,
           placeholder: 'NAME|FILE',
           brief: 'A VIOLIN or its file (default: the one *.violin.yaml here, or your only VIOLIN)'
@@ -40,7 +42,7 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
     // Machines run without a daemon, but only a daemon can delete them.
     if (isMember(this.dir)) await ensureDaemon(this)
     const target = given ?? (topologyFilesIn('.').length > 0 ? '.' : null)
-    const name = target === null ? await onlyViolin(this) : await nameOf(this, target)
+    const name = target === null ? await onlyViolin(this) : await resolveViolin(this.service, target)
     const keepers = await machinesWithKeptFiles(this, name)
     if (keepers.length > 0) await confirmKeptFiles(name, keepers, yes)
     else if (target === null) await confirm(`remove ${name}?`, yes)
@@ -51,23 +53,17 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
 /** Returns the name of the only VIOLIN of this host's owner, other than a private network. Throws ViolinError. */
 async function onlyViolin({ service }: Context): Promise<string> {
   const networks = new Set((await service.networks({})).map(({ id }) => id))
-  const names = (await service.list({})).flatMap(({ id, name, mine }) => (mine && !networks.has(id) ? name : []))
+  const names = (await service.list({})).flatMap(({ id, name, mine }) =>
+    mine && !networks.has(id) ? name : []
+  )
   const [only] = names
   if (only === undefined) throw new ViolinError('unknown-violin', 'you have no VIOLIN', 'see `violin status`')
   if (names.length === 1) return only
-  throw new ViolinError('usage', `you have ${names.length} VIOLINs: ${listed(names)}`, 'name one: violin down NAME')
-}
-
-/** Returns a name, or the name in a file. Throws ViolinError if that name belongs to the lab of another folder. */
-async function nameOf({ service }: Context, target: string): Promise<string> {
-  const names = (await service.list({})).map(({ name }) => name)
-  if (names.includes(target) || !(existsSync(target) || /\/|\.ya?ml$/.test(target))) return target
-  const topology = await readTopology(target, undefined, { isQuiet: true })
-  const { name, labFolder } = topology
-  if (labFolder === undefined || !names.includes(name)) return name
-  const { replacesLab } = await service.plan({ topology: { name, labFolder, lans: [], entities: [] } })
-  if (replacesLab === undefined) return name
-  throw new ViolinError('refused', `${name} is the lab of ${replacesLab}`, 'find the name of this one: violin list')
+  throw new ViolinError(
+    'usage',
+    `you have ${names.length} VIOLINs: ${listed(names)}`,
+    'name one: violin down NAME'
+  )
 }
 
 async function machinesWithKeptFiles({ service }: Context, name: string): Promise<readonly string[]> {

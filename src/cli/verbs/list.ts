@@ -16,12 +16,12 @@ export const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
 })
 
 export function violinTable(rows: readonly ListRow[]): Styled {
-    const cells = rows.map((row) => [
-      row.name,
-      row.mine ? `${row.owner} *` : row.owner,
-      row.state,
-      `${row.running}/${row.entities}`,
-      row.id.slice(0, 12)
-    ])
-    return table(['name', 'owner', 'state', 'running', 'id'], cells)
+  const cells = rows.map((row) => [
+    row.name,
+    row.mine ? `${row.owner} *` : row.owner,
+    row.state,
+    `${row.running}/${row.entities}`,
+    row.id.slice(0, 12)
+  ])
+  return table(['name', 'owner', 'state', 'running', 'id'], cells)
 }

@@ -5,7 +5,8 @@ import { escapedOutput, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { untilInterrupted } from '../base/interruption.ts'
 import { type LogOptions, printDaemonLog } from '../host/daemon-log.ts'
-import { parseTarget, runSession } from '../streams/session.ts'
+import { resolvePart } from '../input/names.ts'
+import { runSession } from '../streams/session.ts'
 import { entityArgument } from './common.ts'
 
 interface Flags {
@@ -22,7 +23,13 @@ export const logs: Command<Context> = buildCommand<Flags, [target?: string], Con
   parameters: {
     flags: {
       follow: { kind: 'boolean', optional: true, withNegated: false, brief: 'Print new lines until Ctrl-C' },
-      tail: { kind: 'parsed', parse: parseCount, default: '200', placeholder: 'N', brief: 'Lines from the end' }
+      tail: {
+        kind: 'parsed',
+        parse: parseCount,
+        default: '200',
+        placeholder: 'N',
+        brief: 'Lines from the end'
+      }
     },
     aliases: { f: 'follow', n: 'tail' },
     positional: { kind: 'tuple', parameters: [{ ...entityArgument, optional: true }] }
@@ -50,7 +57,10 @@ async function printMachineLog(context: Context, target: string, options: LogOpt
   let bytes = 0
   const status = await runSession(
     context.service,
-    { ...parseTarget(target), argv: ['/bin/sh', '-c', `PATH=/usr/bin:/bin; ${script}`] },
+    {
+      ...(await resolvePart(context.service, target)),
+      argv: ['/bin/sh', '-c', `PATH=/usr/bin:/bin; ${script}`]
+    },
     {
       input: null,
       output: escapedOutput(process.stdout),

@@ -94,7 +94,8 @@ async function applyChange(context: Context, name: string): Promise<string> {
     return later
   }
   if (name === 'hostsFile') return `to write the names now, restart: ${daemonRemedies(context.dir).restart}`
-  if (name === 'cpus' && process.getuid?.() !== 0) return 'it applies to VIOLINs that start on this host from now on'
+  if (name === 'cpus' && process.getuid?.() !== 0)
+    return 'it applies to VIOLINs that start on this host from now on'
   return delayed.has(name) ? later : 'no restart is needed: the daemon has applied it'
 }
 

@@ -34,7 +34,8 @@ function validLength(text: string): number {
   while (invalid - valid > 1) {
     const length = Math.floor((valid + invalid) / 2)
     const error = syntaxError(text.slice(0, length))
-    const isAtEnd = error === null || error.startsWith('Unexpected end') || error.includes(` at position ${length} `)
+    const isAtEnd =
+      error === null || error.startsWith('Unexpected end') || error.includes(` at position ${length} `)
     if (isAtEnd) valid = length
     else invalid = length
   }

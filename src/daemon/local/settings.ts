@@ -75,8 +75,23 @@ export class Settings {
   /** Returns all settings in force, with their defaults; null: none, or no limit. */
   get values(): Readonly<Record<keyof SettingsFile, unknown>> {
     const { limits, keptMiB, insecureRegistries, relay, mapPorts, moveMemory, metrics } = this
-    const { cpus = null, adaptAfter: time = `${adaptAfter.usualMs / 60_000}m`, hostsFile = '/etc/hosts' } = this.#file
-    return { ...limits, cpus, keptMiB, insecureRegistries, relay, mapPorts, moveMemory, adaptAfter: time, hostsFile, metrics }
+    const {
+      cpus = null,
+      adaptAfter: time = `${adaptAfter.usualMs / 60_000}m`,
+      hostsFile = '/etc/hosts'
+    } = this.#file
+    return {
+      ...limits,
+      cpus,
+      keptMiB,
+      insecureRegistries,
+      relay,
+      mapPorts,
+      moveMemory,
+      adaptAfter: time,
+      hostsFile,
+      metrics
+    }
   }
 
   get limits(): Limits {

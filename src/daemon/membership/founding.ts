@@ -34,7 +34,8 @@ import { renewedChain } from './renewal-client.ts'
 export async function foundMesh(dir: string, options: FoundOptions): Promise<Founded> {
   await assertNotInitialised(dir)
   const name = nameOf(options.name)
-  const listen = options.anyPort === true && options.listen === undefined ? await freeListen() : listenOf(options.listen)
+  const listen =
+    options.anyPort === true && options.listen === undefined ? await freeListen() : listenOf(options.listen)
   const announce = parseEndpoints(options.announce)
   const networkKey =
     options.networkKey === undefined

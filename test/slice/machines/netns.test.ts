@@ -415,15 +415,19 @@ test(
   }
 )
 
-test('a background program of the `run` script writes to the log after the script has ended', needs, async (context) => {
-  const run = '(until [ -e /tmp/go ]; do usleep 10000; done; /bin/echo later; touch /tmp/done) &'
-  const { machine, settled } = await start(context, { run })
-  await settled
-  const script = 'touch /tmp/go; until [ -e /tmp/done ]; do usleep 10000; done; cat /var/log/run.log'
-  const caller = await Caller.open(machine, { argv: ['sh', '-c', script] })
-  await caller.end()
-  assert.equal(caller.stdout.toString(), 'later\n')
-})
+test(
+  'a background program of the `run` script writes to the log after the script has ended',
+  needs,
+  async (context) => {
+    const run = '(until [ -e /tmp/go ]; do usleep 10000; done; /bin/echo later; touch /tmp/done) &'
+    const { machine, settled } = await start(context, { run })
+    await settled
+    const script = 'touch /tmp/go; until [ -e /tmp/done ]; do usleep 10000; done; cat /var/log/run.log'
+    const caller = await Caller.open(machine, { argv: ['sh', '-c', script] })
+    await caller.end()
+    assert.equal(caller.stdout.toString(), 'later\n')
+  }
+)
 
 test('an entity fails with the last output of its failed `run` script', needs, async (context) => {
   const { machine, settled } = await start(context, { run: 'echo the reason >&2\nexit 3' })

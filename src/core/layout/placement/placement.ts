@@ -207,7 +207,8 @@ function driverRemedy({ driver }: EntitySize, rooms: readonly Room[]): string | 
   const host = hosts.find(({ missingDrivers }) => missingDrivers?.has(driver) === true) ?? hosts[0]
   if (host === undefined) return null
   const gap = host.missingDrivers?.get(driver)
-  return `on ${host.name}: ${gap === undefined ? 'run `violin doctor`' : describeGap(gap).remedy}`
+  const instead = gap === 'root' && driver === 'netns' ? 'use `--driver uml` or `driver: uml`, or ' : ''
+  return `${instead}on ${host.name}: ${gap === undefined ? 'run `violin doctor`' : describeGap(gap).remedy}`
 }
 
 /**
