@@ -136,13 +136,7 @@ export function createService(parts: ServiceParts): Service {
     pullImage: ({ image, from }) => parts.images.pull(image, from),
     removeImage: ({ image }) => parts.images.remove(image),
     jetway: ({ violin, jetway, open, timeoutMs }) => parts.jetways.set(violin, jetway, open, timeoutMs),
-    setJetwayPermission: ({ owner, undo = false, bridges = [], reach = [] }) =>
-      setJetwayPermission(parts, { owner, undo, bridges, reach }),
-    reloadSettings: async () => {
-      await reloadSettings(parts)
-      parts.slices.applyLimits()
-      return {}
-    },
+    ...settingsMethods(parts),
     attach: ({ vhost, driver = defaultDriver, ...request }) =>
       vhost === undefined
         ? parts.attachments.attach(request)
@@ -166,6 +160,18 @@ export function createService(parts: ServiceParts): Service {
     trace: (request) => trace(parts, request),
     captureHosts: ({ violin, what }) => captureHosts(parts, violin, what),
     session: (request) => ('capture' in request ? capture(parts, request) : session(parts, request))
+  }
+}
+
+function settingsMethods(parts: ServiceParts): Pick<Service, 'setJetwayPermission' | 'reloadSettings'> {
+  return {
+    setJetwayPermission: ({ owner, undo = false, bridges = [], reach = [] }) =>
+      setJetwayPermission(parts, { owner, undo, bridges, reach }),
+    reloadSettings: async () => {
+      await reloadSettings(parts)
+      parts.slices.applyLimits()
+      return {}
+    }
   }
 }
 

@@ -1,12 +1,12 @@
 /** Collects the state of this host, its mesh and its VIOLINs, and what needs attention. */
 import type { HostRow, ListRow, NetworkRow, Show } from '#api/results.ts'
 import type { Check } from '#api/tasks.ts'
+import { errorData, errorFrom } from '#core/base/errors.ts'
 import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { findDaemon } from '../base/setup.ts'
 import { daemonRemedies, isMember, isStartedBySystemd } from '../base/systemd.ts'
 import { version } from '../base/version.ts'
-import { errorData } from '#core/base/errors.ts'
 import { daemonChecks } from './checks.ts'
 
 export interface Problem {
@@ -40,6 +40,7 @@ export async function readStatus(context: Context): Promise<Status> {
     runDaemonTask('folder', dir, {}),
     findDaemon(context).catch(errorData)
   ])
+  if (about !== null && 'code' in about && about.code === 'needs-root') throw errorFrom(about)
   const local = { dir, name: folder.name, slices: folder.slices }
   if (about === null || 'code' in about) {
     const absence = { message: 'it does not run', remedy: daemonRemedies(dir).start }

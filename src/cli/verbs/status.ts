@@ -33,8 +33,8 @@ export const status: Command<Context> = buildCommand<JsonFlag, [], Context>({
 function daemonText({ daemon, slices }: Status): string {
   if (daemon !== null)
     return `runs${daemon.isService ? ' as a service' : ''}, release ${daemon.version}, process ${daemon.pid}`
-  if (slices === 0) return 'none'
-  return `none; ${slices === 1 ? '1 VIOLIN keeps' : `${slices} VIOLINs keep`} running without it`
+  if (slices === 0) return 'none answers'
+  return `none answers; ${slices === 1 ? '1 VIOLIN keeps' : `${slices} VIOLINs keep`} running without it`
 }
 
 function printMesh({ hosts, violins, networks }: Status): void {
