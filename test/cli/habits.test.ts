@@ -67,7 +67,7 @@ describe('a wrong command names a line that works', () => {
     ['deploy -t lab.yaml --reconfigure', 'apply lab.yaml', /lab runs/],
     ['lstart --noterminals', 'apply', /net runs/],
     ['apply -f lab.yaml --dry-run=client', 'plan lab.yaml', /nothing to change/],
-    ['destroy -t lab.clab.yml --cleanup', 'delete lab.clab.yml', /lab is gone/],
+    ['destroy -t lab.clab.yml --cleanup', 'down lab.clab.yml', /lab is gone/],
     ['rm -f lab', 'delete lab --yes', /lab is gone/],
     ['ps -a', 'list', /^NAME /],
     ['inspect --name lab --format json', 'show lab --json', /^{"name":"lab"/],
@@ -104,6 +104,9 @@ describe('a suggestion', async () => {
   it('translates the words of other tools', () => {
     for (const [line, right] of Object.entries({
       'compose -f lab.yaml config': 'plan lab.yaml',
+      'compose -f lab.yaml up -d': 'up lab.yaml',
+      'down -v --remove-orphans': 'down',
+      'log -f web': 'logs web -f',
       'lstart -d my-lab': 'apply my-lab',
       'connect web': 'console web',
       'describe pod web -n lab': 'show lab/web',

@@ -13,7 +13,9 @@ export const objectKinds: RegExp = /^(?:all|pods?|po|deploy|deployments?|namespa
 export const foreignVerbs: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries({
     'deploy|dep|create|lstart': ['apply'],
-    'destroy|des|lclean|rm|remove|del': ['delete'],
+    'destroy|des|lclean': ['down'],
+    'rm|remove|del': ['delete'],
+    info: ['status'],
     'redeploy|lrestart|reboot': ['restart'],
     'kill|shutdown|halt': ['stop'],
     'ps|ls|get|inspect|ins|describe|linfo': ['list', 'show'],
