@@ -210,6 +210,37 @@ paths:
                     description: "`Record<string, never>`"
         4XX:
           $ref: "#/components/responses/Failed"
+  /invites:
+    post:
+      operationId: invites
+      summary: Lists the open invites that this host created
+      description: Lists the open invites that this host created. With `cancel`, first cancels the invite with that id.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                cancel:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    description: "`InviteRow[]`"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /admins:
     post:
       operationId: admins

@@ -16,6 +16,7 @@ import type {
   HostRow,
   HostPing,
   AdminRow,
+  InviteRow,
   Revoked,
   Plan,
   Progress,
@@ -89,6 +90,8 @@ export interface Service {
   invite(request: InviteRequest): Promise<{ readonly token: string; readonly expiresAt: string }>
   /** Cancels an invite that this mesh created. */
   cancelInvite(request: { readonly token: string }): Promise<Record<string, never>>
+  /** Lists the open invites that this host created. With `cancel`, first cancels the invite with that id. */
+  invites(request: { readonly cancel?: string }): Promise<readonly InviteRow[]>
   /** Lists the admins, the most senior first. With `add`, first makes that member an admin. */
   admins(request: { readonly add?: string }): Promise<readonly AdminRow[]>
   /**

@@ -30,6 +30,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   ping: 'value',
   invite: 'value',
   cancelInvite: 'value',
+  invites: 'value',
   admins: 'value',
   revoke: 'value',
   refuse: 'value',

@@ -189,6 +189,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     withoutNetworkKey: z.boolean().exactOptional()
   } satisfies Shape<Request<'invite'>>),
   cancelInvite: z.strictObject({ token: z.string().max(65_536) } satisfies Shape<Request<'cancelInvite'>>),
+  invites: z.strictObject({ cancel: name.exactOptional() } satisfies Shape<Request<'invites'>>),
   admins: z.strictObject({ add: name.exactOptional() } satisfies Shape<Request<'admins'>>),
   reloadSettings: noFields,
   storedState: noFields,

@@ -51,6 +51,17 @@ export interface HostRow {
   readonly membershipEndsAt: string | null
 }
 
+/** An invite of this host with which further hosts can join. */
+export interface InviteRow {
+  /** Public key of the invite. The daemon does not store the token. */
+  readonly id: string
+  /** Null: an earlier release created the invite, and only its token can cancel it. */
+  readonly role: 'member' | 'admin' | null
+  readonly uses: number
+  readonly used: number
+  readonly expiresAt: string
+}
+
 export type AdminRow = Pick<HostRow, 'id' | 'name' | 'self' | 'state'>
 
 export interface HostPing {

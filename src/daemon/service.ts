@@ -110,6 +110,7 @@ export function createService(parts: ServiceParts): Service {
       await invites.cancel(token)
       return {}
     },
+    invites: async ({ cancel }) => (cancel === undefined ? invites.list() : invites.cancelById(cancel)),
     admins: async ({ add }) => (add === undefined ? parts.admins.list() : parts.admins.promote(add)),
     revoke: ({ host, andBelow, dryRun, undo }) => parts.revocations.revoke(host, andBelow, dryRun, undo),
     refuse: ({ owner, undo = false, everywhere = false }) => blockOwner(parts, { owner, undo, everywhere }),

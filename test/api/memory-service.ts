@@ -119,6 +119,7 @@ export function createMemoryService(): MemoryService {
     invite: ({ uses, role }) =>
       Promise.resolve({ token: `token-${uses}-${role}`, expiresAt: '2030-01-01T00:00:00.000Z' }),
     reloadSettings: () => Promise.resolve({}),
+    invites: () => Promise.resolve([]),
     storedState: () => Promise.resolve({ entries: [], violins: [] }),
     succeed: ({ file }) =>
       Promise.reject(new ViolinError('refused', `${file} is of another mesh`, 'choose another')),

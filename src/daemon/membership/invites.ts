@@ -1,13 +1,16 @@
-/** Creates and cancels invites, and reports invites that expire with unused slots. */
+/** Creates, lists and cancels invites, and reports invites that expire with unused slots. */
 import { isInvalidChain, verifyInviteChain } from '#core/admission/chain.ts'
 import { inviteAddresses } from '#core/admission/endpoint.ts'
+import { type TokenLink, tokenLinkFromWire, tokenLinkToWire } from '#core/admission/link.ts'
 import { maxTokenAddresses, mintToken, networkFingerprint, parseToken } from '#core/admission/token.ts'
+import { decodeCbor, encodeCbor, MalformedDataError } from '#core/base/cbor.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import { dueExpiryWarning } from '#core/records/renewal.ts'
 import type { InviteRequest } from '#api/contract.ts'
+import type { InviteRow } from '#api/results.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
 import * as z from 'zod'
@@ -26,7 +29,21 @@ const maxPrintedName = 64
 const inviteNoticeMs: number = 3600 * 1000
 /** Section of the store with the invites created here, by their keys. */
 const invitesSection = 'invites'
-const storedInvite = z.strictObject({ slots: z.number(), redeemBy: z.number() })
+const storedInvite = z.strictObject({
+  slots: z.number(),
+  redeemBy: z.number(),
+  /** The public part of the token, as CBOR in base64. Releases before 0.3.0 did not store it. */
+  link: z.string().optional()
+})
+
+interface StoredInvite {
+  readonly key: string
+  readonly slots: number
+  readonly redeemBy: number
+  readonly link: TokenLink | null
+  readonly unused: number
+  readonly isCancelled: boolean
+}
 
 export interface InvitesParts {
   readonly revocations: Revocations
@@ -74,15 +91,15 @@ export class Invites {
     const hosts = `${request.uses} ${request.role}${request.uses === 1 ? '' : 's'}`
     eventLog.add('invited', null, `created an invite for ${hosts}`)
     const { subject, slots, redeemBy } = token.invite
-    const value = encodeJson({ slots, redeemBy })
+    const link = Buffer.from(encodeCbor(tokenLinkToWire(token.invite))).toString('base64')
+    const value = encodeJson({ slots, redeemBy, link })
     await store.write([{ section: invitesSection, key: subject, value }], { sync: true })
     return { token: text, expiresAt: new Date(redeemBy).toISOString() }
   }
 
   /** Cancels an invite in the whole mesh; hosts that joined with it stay members. Throws ViolinError. */
   async cancel(text: string): Promise<void> {
-    const { host, records, joinServer, revocations, eventLog } = this.#parts
-    const { identity } = host
+    const { identity } = this.#parts.host
     const token = parseToken(text, crypto, publicKeyOfSeed)
     if (token instanceof ViolinError) throw token
     if (token.root !== identity.mesh)
@@ -91,9 +108,42 @@ export class Invites {
         'the invite is for another mesh',
         'run the command on a host of that mesh'
       )
-    const { issuer, subject } = token.invite
+    await this.#revoke(token.invite)
+  }
+
+  /** Lists the invites of this host with which further hosts can join, ordered by their expiry. */
+  list(): readonly InviteRow[] {
+    const { now } = this.#parts.records
+    return this.#stored()
+      .filter(({ unused, isCancelled, redeemBy }) => unused > 0 && !isCancelled && redeemBy > now)
+      .toSorted((a, b) => a.redeemBy - b.redeemBy)
+      .map(({ key, link, slots, unused, redeemBy }) => ({
+        id: key,
+        role: link?.role ?? null,
+        uses: slots,
+        used: slots - unused,
+        expiresAt: new Date(redeemBy).toISOString()
+      }))
+  }
+
+  /** Cancels an invite of this host without its token, and returns the remaining invites. Throws ViolinError. */
+  async cancelById(id: string): Promise<readonly InviteRow[]> {
+    const link = this.#stored().find(({ key }) => key === id)?.link ?? null
+    if (link === null)
+      throw new ViolinError(
+        'refused',
+        'this host cannot cancel the invite without its token',
+        'run: violin invite --cancel TOKEN'
+      )
+    await this.#revoke(link)
+    return this.list()
+  }
+
+  async #revoke(invite: TokenLink): Promise<void> {
+    const { host, records, joinServer, revocations, eventLog } = this.#parts
+    const { issuer, subject } = invite
     const inviter = chainOf(issuer, host, records)
-    const target = inviter === null ? null : verifyInviteChain(inviter, token.invite, crypto)
+    const target = inviter === null ? null : verifyInviteChain(inviter, invite, crypto)
     if (target === null || isInvalidChain(target))
       throw new ViolinError(
         'unknown-host',
@@ -107,14 +157,8 @@ export class Invites {
   /** Reports invites of this host that expire with unused slots. */
   async checkExpiry(): Promise<void> {
     const { records, store, eventLog } = this.#parts
-    const { set, now } = records
-    for (const { key, value } of store.entries(invitesSection)) {
-      const stored = storedInvite.safeParse(parseJsonBytes(value))
-      // Keep entries that only a newer release can read.
-      if (!stored.success) continue
-      const { slots, redeemBy } = stored.data
-      const unused = slots - set.usedSlots(key as PublicKey).size
-      const isCancelled = set.entries('mesh').some((one) => one.kind === 'revocation' && one.body.key === key)
+    const { now } = records
+    for (const { key, slots, redeemBy, unused, isCancelled } of this.#stored()) {
       const notice = dueExpiryWarning(redeemBy as WallTime, now)
       const text = `${unused} of ${slots} uses of an invite are unused`
       if (unused <= 0 || isCancelled || notice === 0) {
@@ -125,6 +169,22 @@ export class Invites {
         eventLog.add('invite-ends', null, `${text}; it expires on ${new Date(redeemBy).toISOString()}`)
       }
     }
+  }
+
+  #stored(): StoredInvite[] {
+    const { records, store } = this.#parts
+    const { set } = records
+    const revoked = new Set<string>(
+      set.entries('mesh').flatMap((one) => (one.kind === 'revocation' ? [one.body.key] : []))
+    )
+    return [...store.entries(invitesSection)].flatMap(({ key, value }) => {
+      const stored = storedInvite.safeParse(parseJsonBytes(value))
+      // Skips entries that only a newer release can read, so that they stay in the store.
+      if (!stored.success) return []
+      const { slots, redeemBy, link } = stored.data
+      const unused = slots - set.usedSlots(key as PublicKey).size
+      return [{ key, slots, redeemBy, link: linkOf(link), unused, isCancelled: revoked.has(key) }]
+    })
   }
 
   /**
@@ -173,5 +233,16 @@ export class Invites {
       others.map((address) => address.replace(/\/p2p\/[^/]+$/, '')),
       maxTokenAddresses
     )
+  }
+}
+
+/** Returns null for a missing or damaged link. */
+function linkOf(text: string | undefined): TokenLink | null {
+  if (text === undefined) return null
+  try {
+    return tokenLinkFromWire(decodeCbor(Buffer.from(text, 'base64'), text.length))
+  } catch (error: unknown) {
+    if (error instanceof MalformedDataError) return null
+    throw error
   }
 }
