@@ -3,6 +3,8 @@ import { render, type VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { openWindow } from './state/api.ts'
 import { Dashboard } from './dashboard.tsx'
+import { PageHeader } from './components/header.tsx'
+import { Pages } from './pages.tsx'
 import { useLive } from './state/live.ts'
 
 function App(): VNode {
@@ -43,13 +45,16 @@ function App(): VNode {
 
 function Notice({ title, text }: { readonly title: string; readonly text: string }): VNode {
   return (
-    <main class="notice">
-      <h1>{title}</h1>
-      <p>{text}</p>
-    </main>
+    <>
+      <PageHeader />
+      <main class="notice">
+        <h1>{title}</h1>
+        <p>{text}</p>
+      </main>
+    </>
   )
 }
 
 void openWindow()
   .catch(() => undefined)
-  .then(() => render(<App />, document.querySelector('#app') as HTMLElement))
+  .then(() => render(<Pages violins={<App />} />, document.querySelector('#app') as HTMLElement))

@@ -22,6 +22,7 @@ import type { Service } from '#api/contract.ts'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { daemonRemedies } from '../base/systemd.ts'
 import { Access, isLocalHost, isOwnOrigin } from './access.ts'
+import { serveMembers } from './members.ts'
 import { maxMessageBytes, serveSocket } from './socket.ts'
 import { serveTopology } from './topology.ts'
 
@@ -31,12 +32,15 @@ export const defaultDashboardPort = 4788
 const maxCodeBytes = 256
 
 /**
- * Methods of the daemon that the page may call. None of them changes members, keys or attached hosts. topology.ts serves
- * `plan` and `apply`.
+ * Methods of the daemon that the page may call with any request. None of them admits or revokes hosts, or changes keys or
+ * attached hosts. topology.ts serves `plan` and `apply`; members.ts serves `invite` and `revoke`.
  */
 const allowed: ReadonlySet<string> = new Set<Method>([
   'about',
   'hosts',
+  'invites',
+  'networks',
+  'network',
   'list',
   'watch',
   'stats',
@@ -129,6 +133,8 @@ export async function serveDashboard(options: DashboardOptions): Promise<Dashboa
         const { message, remedy } = errorData(error)
         refuse(response, 409, message, remedy)
       })
+    if (path === '/api/invite' || path === '/api/revoke')
+      return serveMembers(options.service, path, request, response)
     const method = path.slice('/api/'.length)
     if (!path.startsWith('/api/') || !allowed.has(method)) return refuse(response, 404, 'no such method')
     return forward(options.api, method, request, response)

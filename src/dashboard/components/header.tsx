@@ -1,9 +1,12 @@
-/** The header: the chosen VIOLIN with its state in one sentence, the search, and the view. */
-import type { RefObject, VNode } from 'preact'
+/** The header: the choice of the page, the chosen VIOLIN with its state in one sentence, the search, and the view. */
+import type { ComponentChildren, RefObject, VNode } from 'preact'
+import { useContext } from 'preact/hooks'
 import type { ListRow, Show } from '#api/results.ts'
 import { summarize } from '#picture/summary.ts'
 import { Find } from './find.tsx'
 import { Icon } from './icons.tsx'
+import { ChosenPage } from '../state/page.ts'
+import { changeTheme } from '../state/theme.ts'
 import type { Select } from '../state/selection.ts'
 import type { View } from '../state/view.ts'
 
@@ -25,7 +28,7 @@ export function Header(props: HeaderProps): VNode {
   const { health, text, details } = summarize(show)
   return (
     <header>
-      <b class="brand">VIOLIN</b>
+      <PageChoice />
       <select aria-label="VIOLIN" value={violin} onChange={({ currentTarget }) => pick(currentTarget.value)}>
         {violins.map(({ id, name, owner }, _, all) => (
           <option key={id} value={id}>
@@ -56,12 +59,43 @@ export function Header(props: HeaderProps): VNode {
       >
         Edit
       </button>
-      <button class="plain" onClick={view.changeTheme} aria-label="Light or dark">
-        <Icon name="theme" />
-      </button>
+      <ThemeButton />
       <button class="plain" onClick={() => view.setHelp(true)} aria-label="Keys">
         ?
       </button>
     </header>
+  )
+}
+
+/** The header of a page that shows no VIOLIN. */
+export function PageHeader({ children }: { readonly children?: ComponentChildren }): VNode {
+  return (
+    <header>
+      <PageChoice />
+      <p class="summary">{children}</p>
+      <ThemeButton />
+    </header>
+  )
+}
+
+function PageChoice(): VNode {
+  const { page, setPage } = useContext(ChosenPage)
+  return (
+    <nav class="pages" aria-label="Pages">
+      <button aria-current={page === 'violins' && 'page'} onClick={() => setPage('violins')}>
+        VIOLINs
+      </button>
+      <button aria-current={page === 'mesh' && 'page'} onClick={() => setPage('mesh')}>
+        Mesh
+      </button>
+    </nav>
+  )
+}
+
+function ThemeButton(): VNode {
+  return (
+    <button class="plain" onClick={changeTheme} aria-label="Light or dark">
+      <Icon name="theme" />
+    </button>
   )
 }

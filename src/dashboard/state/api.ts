@@ -4,7 +4,8 @@ import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 
 type Request<M extends keyof Service> = Parameters<Service[M]>[0]
-type Unary = 'about' | 'hosts' | 'list' | 'stats' | 'link' | 'power' | 'migrate'
+type Unary = 'about' | 'hosts' | 'list' | 'stats' | 'link' | 'power' | 'migrate' | MeshMethod
+type MeshMethod = 'invite' | 'invites' | 'revoke' | 'networks' | 'network'
 type Streamed = 'watch' | 'events' | 'move'
 type Row<M extends Streamed> = ReturnType<Service[M]> extends AsyncIterable<infer R> ? R : never
 
@@ -17,7 +18,9 @@ interface Envelope {
 const storedKey = 'violin-key'
 
 /** The window has no valid key. */
-export class NoAccessError extends Error {}
+export class NoAccessError extends Error {
+  override readonly message = 'this window has no access; open an address that violin ui printed'
+}
 
 /** Exchanges the code in the address for a key, which lasts as long as the window. */
 export async function openWindow(): Promise<void> {

@@ -1,5 +1,6 @@
 /** The keys of the dashboard. */
-import { useEffect, useRef } from 'preact/hooks'
+import { useContext, useEffect, useRef } from 'preact/hooks'
+import { ChosenPage } from './page.ts'
 
 /** Each key with what it does, as the help shows it. */
 export const keyHelp: readonly (readonly [key: string, text: string])[] = [
@@ -19,7 +20,9 @@ export const keyHelp: readonly (readonly [key: string, text: string])[] = [
 export function useKeys(handlers: Readonly<Record<string, () => void>>): void {
   const current = useRef(handlers)
   current.current = handlers
+  const isShown = useContext(ChosenPage).page === 'violins'
   useEffect(() => {
+    if (!isShown) return
     const pressed = (event: KeyboardEvent): void => {
       const target = event.target as HTMLElement
       const isTyping =
@@ -39,7 +42,7 @@ export function useKeys(handlers: Readonly<Record<string, () => void>>): void {
     }
     addEventListener('keydown', pressed)
     return () => removeEventListener('keydown', pressed)
-  }, [])
+  }, [isShown])
 }
 
 /** Moves the focus to the nearest card in a direction; without one, to the first card. */

@@ -132,7 +132,7 @@ async function watch(
 }
 
 /** Repeats a request while the page is visible. Starts it only after the previous one has ended. */
-function useRepeated(
+export function useRepeated(
   everyMs: number,
   key: string | null,
   run: () => Promise<void>,

@@ -1,6 +1,7 @@
 /** How the page is displayed: which view, at which size, light or dark. */
-import { useLayoutEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import type { Density } from '#picture/layout.ts'
+import { changeTheme } from './theme.ts'
 
 export interface View {
   readonly isMap: boolean
@@ -12,7 +13,6 @@ export interface View {
   readonly setMap: (isMap: boolean) => void
   readonly setHelp: (isHelp: boolean) => void
   readonly setEditing: (isEditing: boolean) => void
-  readonly changeTheme: () => void
   /** Handlers by key. */
   readonly keys: Readonly<Record<string, () => void>>
 }
@@ -22,8 +22,6 @@ export function useView(): View {
   const [density, setDensity] = useState<Density | null>(null)
   const [isHelp, setHelp] = useState(false)
   const [isEditing, setEditing] = useState(false)
-  const [theme, setTheme] = useTheme()
-  const changeTheme = (): void => setTheme(theme === 'dark' ? 'light' : 'dark')
   return {
     isMap,
     density,
@@ -32,7 +30,6 @@ export function useView(): View {
     setMap,
     setHelp,
     setEditing,
-    changeTheme,
     keys: {
       m: () => setMap(!isMap),
       e: () => setEditing(!isEditing),
@@ -43,21 +40,4 @@ export function useView(): View {
       '?': () => setHelp(true)
     }
   }
-}
-
-type Theme = 'light' | 'dark'
-
-function useTheme(): readonly [Theme, (theme: Theme) => void] {
-  const preferred = matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light'
-  const [theme, setTheme] = useState<Theme>((localStorage.getItem('theme') as Theme | null) ?? preferred)
-  useLayoutEffect(() => {
-    document.documentElement.dataset['theme'] = theme
-  }, [theme])
-  return [
-    theme,
-    (next) => {
-      localStorage.setItem('theme', next)
-      setTheme(next)
-    }
-  ]
 }

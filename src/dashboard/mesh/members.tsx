@@ -1,0 +1,129 @@
+/** The members of the mesh, with the path to each and its release. */
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import type { HostRow } from '#api/results.ts'
+import { printable } from '#core/base/printable.ts'
+import { describePath } from '#picture/path.ts'
+import { Icon, type IconName } from '../components/icons.tsx'
+import { formatRtt, Head, useFirstRows } from './parts.tsx'
+import { RevokeDialog } from './revoke.tsx'
+
+interface MembersProps {
+  readonly hosts: readonly HostRow[]
+  /** This host may revoke others. */
+  readonly isAdmin: boolean
+  readonly refresh: () => Promise<void>
+}
+
+const stateLooks: Readonly<Record<HostRow['state'], readonly [icon: IconName, style: string]>> = {
+  alive: ['running', ''],
+  suspect: ['starting', 'starting'],
+  dead: ['lost', 'broken'],
+  revoked: ['failed', 'broken'],
+  displaced: ['failed', 'broken'],
+  left: ['stopped', 'dim'],
+  unknown: ['stopped', 'dim']
+}
+
+export function Members({ hosts, isAdmin, refresh }: MembersProps): VNode {
+  const [filter, setFilter] = useState('')
+  const [revoking, setRevoking] = useState<HostRow | null>(null)
+  const [result, setResult] = useState('')
+  const words = filter.toLowerCase().split(/\s+/)
+  const found = hosts.filter((host) => words.every((word) => matches(host, word)))
+  // Hosts that need attention come first, because a long table shows only its beginning.
+  const rank = ({ self, state }: HostRow): number =>
+    self ? 0 : state === 'dead' || state === 'suspect' ? 1 : 2
+  const { rows, more } = useFirstRows(found.toSorted((a, b) => rank(a) - rank(b)))
+  const revoked = (text: string): void => {
+    setResult(text)
+    void refresh()
+  }
+  return (
+    <section class="members" aria-label="Members">
+      <div class="title">
+        <h2>Members</h2>
+        <span class="dim">{releasesOf(hosts)}</span>
+        <input
+          type="search"
+          aria-label="Filter members"
+          placeholder="Name, state, path or release"
+          value={filter}
+          onInput={({ currentTarget }) => setFilter(currentTarget.value)}
+        />
+      </div>
+      <p role="status">{result}</p>
+      <table>
+        <Head names={['Name', 'State', 'Path', 'Round trip', 'Release', 'Entities', '']} />
+        <tbody>
+          {rows.map((host) => (
+            <Member key={host.id} host={host} revoke={isAdmin ? setRevoking : null} />
+          ))}
+        </tbody>
+      </table>
+      {found.length === 0 && <p class="dim">No member matches the filter.</p>}
+      {more}
+      {revoking !== null && (
+        <RevokeDialog host={revoking} revoked={revoked} closed={() => setRevoking(null)} />
+      )}
+    </section>
+  )
+}
+
+interface MemberProps {
+  readonly host: HostRow
+  readonly revoke: ((host: HostRow) => void) | null
+}
+
+function Member({ host, revoke }: MemberProps): VNode {
+  const [icon, style] = stateLooks[host.state]
+  const name = printable(host.name)
+  return (
+    <tr data-member={host.name}>
+      <td title={host.id}>
+        <b>{name}</b> {host.role === 'admin' && <span class="badge">admin</span>}
+      </td>
+      <td class={style}>
+        <Icon name={icon} /> {stateOf(host)}
+      </td>
+      <td>{printable(pathOf(host))}</td>
+      <td>{host.self ? '' : formatRtt(host.rttMs)}</td>
+      <td>{printable(host.version ?? '')}</td>
+      <td>{host.entities}</td>
+      <td>
+        {revoke !== null && host.role === 'member' && (
+          <button aria-label={`Revoke ${name}`} onClick={() => revoke(host)}>
+            Revoke…
+          </button>
+        )}
+      </td>
+    </tr>
+  )
+}
+
+function stateOf({ state, draining }: HostRow): string {
+  return `${state === 'displaced' ? 'no slot' : state}${draining ? ', draining' : ''}`
+}
+
+function pathOf({ self, rttMs, via = null }: HostRow): string {
+  if (self) return 'this host'
+  if (via === null && rttMs === null) return 'not connected'
+  return describePath({ path: via === null ? 'direct' : 'relayed', via })
+}
+
+function matches(host: HostRow, word: string): boolean {
+  const text = [host.name, host.role, stateOf(host), pathOf(host), host.version].join(' ')
+  // A short word would match many ids by chance.
+  return text.toLowerCase().includes(word) || host.id.toLowerCase() === word
+}
+
+/** Counts the hosts of the three most common releases; empty if all run the same one. */
+function releasesOf(hosts: readonly HostRow[]): string {
+  const releases = [...Map.groupBy(hosts, ({ version }) => printable(version ?? 'unknown'))]
+  if (releases.length < 2) return ''
+  return releases
+    .toSorted(([, a], [, b]) => b.length - a.length)
+    .slice(0, 3)
+    .map(([release, { length }]) => `${length} on ${release}`)
+    .join(', ')
+}

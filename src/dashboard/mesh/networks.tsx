@@ -1,0 +1,87 @@
+/** The private networks. The daemon pings the members of a network, so they are requested only while it is expanded. */
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import type { NetworkMember, NetworkRow } from '#api/results.ts'
+import { printable } from '#core/base/printable.ts'
+import { describePath } from '#picture/path.ts'
+import { ask } from '../state/api.ts'
+import { counted, formatRtt, Head, Problem, useFirstRows } from './parts.tsx'
+import { usePolled } from './polled.ts'
+
+export function Networks(): VNode {
+  const { value: networks, problem } = usePolled(() => ask('networks', {}))
+  return (
+    <section class="networks" aria-label="Private networks">
+      <h2>Private networks</h2>
+      <Problem text={problem} />
+      {networks?.map((network) => (
+        <Network key={network.id} network={network} />
+      ))}
+      {networks?.length === 0 && (
+        <>
+          <p class="dim">There is none yet. A private network connects the hosts themselves:</p>
+          <code class="command">violin network create NAME</code>
+        </>
+      )}
+    </section>
+  )
+}
+
+function Network({ network }: { readonly network: NetworkRow }): VNode {
+  const { name, subnet, owner, members, detached, open } = network
+  const [isExpanded, setExpanded] = useState(false)
+  const size = members === null ? (open ? 'can join' : 'needs approval') : counted(members, 'member')
+  return (
+    <details onToggle={({ currentTarget }) => setExpanded(currentTarget.open)}>
+      <summary>
+        <b>{printable(name)}</b>{' '}
+        <span class="dim">{printable(`${subnet ?? ''} · ${size} · of ${owner}`)}</span>
+        {detached !== null && <span class="broken"> not attached</span>}
+      </summary>
+      <Problem text={detached ?? ''} />
+      {isExpanded && members !== null && <NetworkMembers id={network.id} />}
+      {members === null && (
+        <>
+          <p class="dim">{`Only its members see each other. To join${open ? '' : ' after its owner approved'}:`}</p>
+          <code class="command">{printable(`violin network join ${name}`)}</code>
+        </>
+      )}
+    </details>
+  )
+}
+
+function NetworkMembers({ id }: { readonly id: string }): VNode {
+  const { value: shown, problem } = usePolled(() => ask('network', { name: id }))
+  const { rows, more } = useFirstRows(shown?.members ?? [])
+  return (
+    <>
+      {[problem, ...(shown?.warnings ?? [])].map((text) => (
+        <Problem key={text} text={text} />
+      ))}
+      <table>
+        <Head names={['Member', 'Address', 'Path', 'Round trip']} />
+        <tbody>
+          {rows.map((member) => (
+            <tr key={member.name}>
+              <td>{printable(member.name)}</td>
+              <td>
+                {member.address}
+                {member.routes.map((route) => (
+                  <small key={route}>{`routes ${route}`}</small>
+                ))}
+              </td>
+              <td>{printable(pathOf(member))}</td>
+              <td>{member.self ? '' : formatRtt(member.rttMs)}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {more}
+    </>
+  )
+}
+
+function pathOf({ self, path, ...way }: NetworkMember): string {
+  if (self) return 'this host'
+  return path === null ? 'not probed' : describePath({ ...way, path })
+}

@@ -1,0 +1,50 @@
+/** The page of the mesh: its members, invites and private networks. */
+import type { VNode } from 'preact'
+import { useEffect } from 'preact/hooks'
+import { PageHeader } from '../components/header.tsx'
+import { ask } from '../state/api.ts'
+import { Invites } from './invites.tsx'
+import { Members } from './members.tsx'
+import { Networks } from './networks.tsx'
+import { counted, Problem } from './parts.tsx'
+import { usePolled } from './polled.ts'
+
+export function MeshPage(): VNode {
+  const { value: hosts, problem, refresh } = usePolled(() => ask('hosts', {}))
+  useEffect(() => {
+    const before = document.title
+    document.title = 'Mesh · VIOLIN'
+    return () => void (document.title = before)
+  }, [])
+  const self = hosts?.find((host) => host.self)
+  const isAdmin = self?.role === 'admin' && self.state === 'alive'
+  const alive = hosts?.filter(({ state }) => state === 'alive').length
+  return (
+    <div class="page mesh">
+      <PageHeader>
+        {hosts !== null && <span>{`${counted(hosts.length, 'member')}, ${alive} alive`}</span>}
+      </PageHeader>
+      <main>
+        <Problem text={problem} />
+        {hosts !== null && (
+          <div class="sections">
+            <Members hosts={hosts} isAdmin={isAdmin} refresh={refresh} />
+            <div>
+              {isAdmin ? <Invites /> : <NoInvites />}
+              <Networks />
+            </div>
+          </div>
+        )}
+      </main>
+    </div>
+  )
+}
+
+function NoInvites(): VNode {
+  return (
+    <section aria-label="Invites">
+      <h2>Invites</h2>
+      <p class="dim">Only admins invite and revoke hosts. Open the dashboard on an admin.</p>
+    </section>
+  )
+}

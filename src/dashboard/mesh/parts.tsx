@@ -1,0 +1,47 @@
+/** Small parts that the sections of the mesh page share. */
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import { printable } from '#core/base/printable.ts'
+
+/** Rows that a table shows at first, and adds with each *Show more*. */
+const rowsAtOnce = 50
+
+export function Problem({ text }: { readonly text: string }): VNode | null {
+  return text === '' ? null : (
+    <p class="problem" role="alert">
+      {printable(text)}
+    </p>
+  )
+}
+
+/** Returns the first rows of a long table, and the button that adds further ones. */
+export function useFirstRows<T>(all: readonly T[]): {
+  readonly rows: readonly T[]
+  readonly more: VNode | null
+} {
+  const [count, setCount] = useState(rowsAtOnce)
+  const more =
+    all.length <= count ? null : (
+      <p class="more">
+        <button onClick={() => setCount(count + rowsAtOnce)}>Show more</button>
+        <span class="dim">{`${count} of ${all.length}`}</span>
+      </p>
+    )
+  return { rows: all.slice(0, count), more }
+}
+
+export function Head({ names }: { readonly names: readonly string[] }): VNode {
+  return (
+    <thead>
+      <tr>{names.map((name) => (name === '' ? <td key={name} /> : <th key={name}>{name}</th>))}</tr>
+    </thead>
+  )
+}
+
+export function formatRtt(rttMs: number | null): string {
+  return rttMs === null ? '' : `${rttMs.toFixed(rttMs < 10 ? 1 : 0)} ms`
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
