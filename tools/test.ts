@@ -24,7 +24,7 @@ interface Phase {
 }
 
 /** Folders of tests that start no other processes. */
-const unit = /^test\/(core|frame|topology|store|contracts|syscalls|api|cli|picture|sim|examples)\//
+const unit = /^test\/(core|frame|topology|store|contracts|syscalls|api|cli|picture|packet|sim|examples)\//
 /** Tests that measure time, so they run without load. */
 const alone =
   /^test\/(e2e\/(entities|failover|restart|revocation|ring|sites)\.|net\/nat\.|ui\/)|\/failover\.test\.ts$/

@@ -2,8 +2,8 @@
 import type { VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { type Actions, createActions } from './state/actions.ts'
-import { type Captures, useCaptures } from './state/captures.ts'
-import { type Consoles, Footer, useConsoles } from './components/footer.tsx'
+import { type Dock, useDock } from './dock/dock.ts'
+import { Footer } from './components/footer.tsx'
 import { Header } from './components/header.tsx'
 import { Help } from './components/help.tsx'
 import type { Moment } from './state/history.ts'
@@ -35,7 +35,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
   const chosen = { selection, select, highlight: tracing.highlight }
   const findField = useRef<HTMLInputElement>(null)
   const { show } = past ?? latest
-  const { message, report, consoles, captures, actions } = useActions(violin, show.name)
+  const { message, report, dock, actions } = useActions(violin, show.name)
   const isMine = live.violins?.find(({ id }) => id === violin)?.mine ?? false
   const isEditing = view.isEditing && isMine
   const actOn = selection?.kind === 'entity' ? selection.name : null
@@ -43,7 +43,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
     ...view.keys,
     ...shown.keys,
     '/': () => findField.current?.focus(),
-    c: () => (actOn === null ? undefined : consoles.open(actOn)),
+    c: () => (actOn === null ? undefined : dock.openConsole(actOn)),
     Escape: () => (view.isHelp ? view.setHelp(false) : select(null))
   })
   useEffect(() => void (document.title = `${show.name} · VIOLIN`), [show.name])
@@ -79,7 +79,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
           shortcuts={past === null ? live.shortcuts : null}
           {...chosen}
           actions={actions}
-          captures={captures.running}
+          captures={dock.captures.running}
           isReadOnly={past !== null || !isMine}
         />
       )}
@@ -89,7 +89,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
         earlier={live.earlier}
         moments={moments}
         {...shown}
-        consoles={consoles}
+        dock={dock}
       />
       {view.isHelp && <Help close={() => view.setHelp(false)} />}
     </div>
@@ -100,15 +100,13 @@ interface ActionState {
   /** Progress or result of the last action. */
   readonly message: string
   readonly report: (text: string) => void
-  readonly consoles: Consoles
-  readonly captures: Captures
+  readonly dock: Dock
   readonly actions: Actions
 }
 
 function useActions(violin: string, name: string): ActionState {
   const [message, report] = useState('')
-  const consoles = useConsoles()
-  const captures = useCaptures(name, report)
-  const actions = createActions(violin, report, consoles.open, captures.toggle)
-  return { message, report, consoles, captures, actions }
+  const dock = useDock(violin, name)
+  const actions = createActions(violin, report, dock.openConsole, dock.captures.toggle)
+  return { message, report, dock, actions }
 }

@@ -40,7 +40,6 @@ function open(port: MessagePort): void {
   addEventListener('resize', () => fit.fit())
   fit.fit()
   send({ kind: 'size', rows: terminal.rows, columns: terminal.cols })
-  terminal.focus()
 }
 
 addEventListener(

@@ -152,6 +152,25 @@ export function setBlockInterface({ bytes }: Block, index: number): void {
   new DataView(bytes.buffer, bytes.byteOffset).setUint32(8, index, true)
 }
 
+export interface CapturedFrame {
+  /** Microseconds since 1970. */
+  readonly atUs: number
+  /** Length before truncation. */
+  readonly length: number
+  readonly bytes: Uint8Array
+}
+
+/** Returns the content of a frame block from {@link parseBlocks}. */
+export function parseFrame({ bytes }: Block): CapturedFrame {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  const nanoseconds = (BigInt(view.getUint32(12, true)) << 32n) | BigInt(view.getUint32(16, true))
+  return {
+    atUs: Number(nanoseconds / 1_000n),
+    length: view.getUint32(24, true),
+    bytes: bytes.subarray(28, 28 + view.getUint32(20, true))
+  }
+}
+
 /** Returns the counters of a statistics block; a missing one is 0. */
 export function parseStatistics({ bytes }: Block): { readonly received: number; readonly dropped: number } {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)

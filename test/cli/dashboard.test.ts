@@ -14,6 +14,7 @@ import { serveApi } from '#api/server.ts'
 import { type Dashboard, serveDashboard } from '#cli/dashboard/server.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { createMemoryService } from '../api/memory-service.ts'
+import { idOf, type ScriptedMesh, scriptMesh } from '../ui/members.ts'
 
 interface Answer {
   readonly status: number
@@ -37,11 +38,13 @@ describe('the server of the dashboard', () => {
   const addresses: string[] = []
   let dashboard: Dashboard
   let origin: string
+  let mesh: ScriptedMesh
   before(async () => {
     const folder = await mkdtemp(join(tmpdir(), 'violin-dashboard-'))
     stack.defer(() => rm(folder, { recursive: true, force: true }))
     const api = join(folder, 'api.sock')
     const daemon = createMemoryService()
+    mesh = scriptMesh(daemon, 6)
     for await (const _ of daemon.apply({ topology: net, wait: true, timeoutMs: 1 }));
     const server = await serveApi(api, daemon)
     stack.defer(() => server.close())
@@ -104,6 +107,28 @@ describe('the server of the dashboard', () => {
     assert.match(file, /this VIOLIN has no such file/)
     assert.equal((await send('/topology/read', '{}', { authorization })).status, 409)
     assert.equal((await send('/topology/read', '{}')).status, 401)
+  })
+
+  it('invites and revokes plain members, but changes no admin', async () => {
+    const authorization = `Bearer ${await newKey()}`
+    const status = async (method: string, request: object): Promise<number> =>
+      (await send(`/api/${method}`, JSON.stringify(request), { authorization })).status
+    const invite = { expiresMs: 60_000, uses: 1, role: 'member' }
+    const host = idOf('laptop')
+    assert.equal((await send('/api/invite', JSON.stringify(invite))).status, 401)
+    assert.equal((await send('/api/revoke', JSON.stringify({ host }))).status, 401)
+    assert.equal(await status('invite', { ...invite, role: 'admin' }), 409)
+    assert.equal(await status('admins', { add: 'laptop' }), 404)
+    // The admin purdue would be revoked with washington.
+    for (const name of ['purdue', 'washington', 'stranger'])
+      assert.equal(await status('revoke', { host: idOf(name) }), 409, name)
+    assert.equal(await status('revoke', { host, undo: true }), 409)
+    assert.equal(await status('revoke', { host, andBelow: true }), 409)
+    assert.equal(await status('revoke', { host, dryRun: true }), 200)
+    assert.deepEqual([mesh.invites.length, mesh.hosts.length], [0, 6])
+    assert.equal(await status('invite', invite), 200)
+    assert.equal(await status('revoke', { host }), 200)
+    assert.deepEqual([mesh.invites.length, mesh.hosts.length], [1, 5])
   })
 
   it('refuses WebSockets from other pages and without a key', async () => {

@@ -11,6 +11,7 @@ import { joinSpreadMs } from '#core/records/join-evidence.ts'
 import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '#daemon/local/crypto.ts'
 import { joinMesh } from '#daemon/membership/founding.ts'
 import { requestRenewal } from '#daemon/membership/renewal-client.ts'
+import { openStore } from '#store/level.ts'
 import { meshOf, startHost, type TestHost, until } from './hosts.ts'
 
 const listen = ['/ip4/127.0.0.1/tcp/0']
@@ -45,6 +46,33 @@ test('a membership is renewed at the join, or as soon as an admin is connected',
   assert.ok(newcomer.host.chain.endsAt < Date.now() + inviteGraceMs + 60_000)
   await newcomer.renewal.check()
   assert.ok(newcomer.host.chain.endsAt > Date.now() + 364 * dayMs)
+})
+
+test('an open invite is listed with its uses, and is cancelled without its token after a restart', async () => {
+  await using stack = new AsyncDisposableStack()
+  const { founder, token } = await joinedWithoutAdmin(stack)
+  const [open, ...others] = founder.invites.list()
+  assert.deepEqual([open?.role, open?.uses, open?.used, others], ['member', 2, 1, []])
+  assert.deepEqual(await founder.invites.cancelById(open?.id ?? ''), [])
+  const dir = joinPath(founder.dir, '..', 'late')
+  await assert.rejects(joinMesh(dir, token, { name: 'late', listen }), /cancelled/)
+})
+
+test('an invite of an earlier release is listed, but only its token cancels it', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [before] = (await meshOf(['princeton'], stack)) as [TestHost]
+  await before.close()
+  const key = 'ab'.repeat(32)
+  const value = Buffer.from(JSON.stringify({ slots: 3, redeemBy: Date.now() + dayMs }))
+  const store = await openStore(joinPath(before.dir, 'store'))
+  await store.write([{ section: 'invites', key, value }])
+  await store.close()
+  const { invites } = stack.adopt(await startHost(before.dir), (host) => host.close())
+  assert.deepEqual(
+    invites.list().map(({ id, role, uses }) => [id, role, uses]),
+    [[key, null, 3]]
+  )
+  await assert.rejects(invites.cancelById(key), /without its token/)
 })
 
 test('hosts that a revoked host admitted are revoked with it, also after a renewal', async () => {

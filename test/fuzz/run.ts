@@ -10,6 +10,7 @@ import { guests } from './targets/guests.ts'
 import { liveness } from './targets/liveness.ts'
 import { local } from './targets/local.ts'
 import { messages } from './targets/messages.ts'
+import { packets } from './targets/packets.ts'
 
 /** All decoders of foreign data. */
 export const targets: readonly Target[] = [
@@ -17,6 +18,7 @@ export const targets: readonly Target[] = [
   ...messages,
   ...liveness,
   ...dataPlane,
+  packets,
   ...local,
   ...files,
   ...containers,

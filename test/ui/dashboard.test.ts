@@ -162,7 +162,7 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     await page.keyboard.press('Control+j')
     await terminal.locator('text=4242').waitFor()
     await page.keyboard.press('Control+]')
-    await page.waitForSelector('[data-entity="bob"]:focus')
+    await page.waitForSelector('[aria-label="Console of bob"]:focus')
     await page.keyboard.press('c')
     await terminal.locator('textarea:focus').waitFor({ state: 'attached' })
     assert.deepEqual(errors, [])

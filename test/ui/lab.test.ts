@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { after, before, describe, it } from 'node:test'
-import type { Page } from 'playwright-core'
+import type { FrameLocator, Page } from 'playwright-core'
 import { connectApi } from '#api/client.ts'
 import type { ShowEntity } from '#api/results.ts'
 import { serveDashboard } from '#cli/dashboard/server.ts'
 import type { Lab } from '#lab/lab.ts'
-import { apply, meshOf, show, until } from '../e2e/world.ts'
+import { apply, exec, meshOf, show, until } from '../e2e/world.ts'
 import { openBrowser, openPage } from './browser.ts'
 
 /** Longest time until the page shows that a host is gone and another one switches. */
@@ -50,6 +50,8 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     await terminal.locator('.xterm-screen').waitFor()
     await page.keyboard.type('ping -c 2 10.0.0.2\n')
     await terminal.locator('text=2 packets transmitted').waitFor()
+    await page.click('[aria-label="Capture of a:eth0"][role=tab]')
+    await page.waitForSelector('[data-protocol="ICMP"] >> text=echo reply')
     const [download] = await Promise.all([page.waitForEvent('download'), page.click('.panel >> text=Save')])
     const bytes = await readFile(await download.path())
     // A section header, then frames of the pings.
@@ -61,6 +63,61 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     await until('a delay', delay, (text) => text === '20ms')
     await page.click('text=What happened')
     await page.waitForSelector('.event >> text=Link of a:eth0')
+    assert.deepEqual(errors, [])
+  })
+
+  it('keeps the sessions of hidden consoles, and sends them their new size', async () => {
+    const consoleOf = (entity: string): FrameLocator => page.frameLocator(`[title="Console of ${entity}"]`)
+    let marks = 0
+    /** Returns the output of a command, which the terminal's echo of the command does not match. */
+    const run = async (entity: string, command: string): Promise<string> => {
+      await consoleOf(entity).locator('textarea:focus').waitFor({ state: 'attached' })
+      await page.keyboard.type(`echo "${++marks}"=$(${command})=\n`)
+      const line = consoleOf(entity).locator(`.xterm-rows > div:has-text("${marks}=")`)
+      return (await line.filter({ hasText: /^\d+=.*=/ }).innerText()).split('=')[1] ?? ''
+    }
+    const rowsOf = async (entity: string): Promise<number> => Number.parseInt(await run(entity, 'stty size'))
+    await page.click('[data-entity="b"]')
+    await page.keyboard.press('c')
+    const shell = await run('b', 'echo $$')
+    const before = await rowsOf('b')
+    await page.click('[role=tab][aria-label="Console of a"]')
+    const { x, y } = (await page.locator('.panes .handle').boundingBox()) ?? assert.fail()
+    await page.mouse.move(x + 300, y + 5)
+    await page.mouse.down()
+    await page.mouse.move(x + 300, y - 145)
+    await page.mouse.up()
+    await page.click('.pages >> text=Mesh')
+    await page.click('.mesh .pages >> text=VIOLINs')
+    await page.click('[role=tab][aria-label="Console of a"]')
+    await consoleOf('a').locator('textarea:focus').waitFor({ state: 'attached' })
+    for (const key of ['Control+]', 'ArrowRight']) {
+      await page.keyboard.press(key)
+      await page.waitForSelector(`[aria-label="Console of ${key === 'ArrowRight' ? 'b' : 'a'}"]:focus`)
+    }
+    await page.keyboard.press('Enter')
+    await consoleOf('b').locator(`text=1=${shell}=`).waitFor()
+    assert.equal(await run('b', 'echo $$'), shell)
+    const larger = await until(
+      'more rows',
+      () => rowsOf('b'),
+      (rows) => rows > before
+    )
+    await page.press('.panes .handle', 'ArrowDown')
+    await page.click('[role=tab][aria-label="Console of b"]')
+    await until(
+      'fewer rows',
+      () => rowsOf('b'),
+      (rows) => rows < larger
+    )
+    await page.press('[role=tab][aria-label="Console of b"]', 'Delete')
+    await page.waitForSelector('[title="Console of b"]', { state: 'detached' })
+    await until(
+      'the end of the shell',
+      () => exec(lab.host('p1'), 'net/b', 'kill', '-0', shell),
+      ({ status }) => status !== 0
+    )
+    await page.click('text=What happened')
     assert.deepEqual(errors, [])
   })
 
@@ -116,6 +173,38 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     t.diagnostic(`silent and switched after ${times.join(' and ')} ms`)
     assert.ok(Math.max(...times) < promisedMs, `${times.join(' and ')} ms`)
     await page.waitForSelector('[data-entity="b"].broken')
+    assert.deepEqual(errors, [])
+  })
+
+  it('creates and withdraws invites, and revokes a member', async () => {
+    const admin = lab.host('p1')
+    const service = connectApi(admin.api)
+    const openUses = async (): Promise<number[]> =>
+      (await service.invites({})).map(({ uses }) => uses).filter((uses) => uses > 70)
+    await page.context().grantPermissions(['clipboard-read', 'clipboard-write'])
+    await page.click('.pages >> text=Mesh')
+    for (const uses of [71, 72]) {
+      await page.fill('.invites input', String(uses))
+      await page.click('text=Create invite')
+      await page.waitForSelector(`tr:has-text("${uses} members") .badge`)
+    }
+    assert.deepEqual(
+      (await openUses()).toSorted((a, b) => a - b),
+      [71, 72]
+    )
+    await page.click('tr:has-text("71 members") >> text=Withdraw')
+    await page.waitForSelector('text=71 members', { state: 'detached' })
+    assert.deepEqual(await openUses(), [72])
+    await page.click('text=Copy token')
+    await page.waitForSelector('text=Copied')
+    const token = await page.evaluate<string>('navigator.clipboard.readText()')
+    assert.equal(await page.innerText('.token code'), `violin join ${token}`)
+    await service.cancelInvite({ token })
+    assert.deepEqual(await openUses(), [])
+    await page.click('[aria-label="Revoke s2"]')
+    await page.click('dialog .danger')
+    await page.waitForSelector('[data-member="s2"]', { state: 'detached' })
+    assert.ok((await service.hosts({})).every(({ name }) => name !== 's2'))
     assert.deepEqual(errors, [])
   })
 })

@@ -1,6 +1,8 @@
 /** Makes the pictures of docs/guides/dashboard.md. Run by `npm run pictures`. */
 import { join } from 'node:path'
+import { blockOf, samples } from '../packet/frames.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
+import { scriptMesh } from './members.ts'
 import { campus, campusFailover, campusShortcuts, scriptedDaemon } from './network.ts'
 
 const folder = join(import.meta.dirname, '../../docs/pictures')
@@ -48,3 +50,21 @@ await dark.page.waitForSelector('.lan i:not(:empty)')
 // Long enough for a curve.
 await dark.page.waitForTimeout(12_000)
 await dark.page.screenshot({ path: join(folder, 'dashboard-router.png') })
+
+const tabs = (await openPage(browser, dashboard.address, size, stack)).page
+await tabs.routeWebSocket(/./, (socket) => {
+  socket.send(Buffer.concat(samples.map(({ frame }, place) => blockOf(frame, 1.8e15 + place * 13_217))))
+})
+await tabs.waitForSelector('[data-entity="r-dc"]')
+await tabs.reload()
+await tabs.click('[data-entity="r-dc"]')
+await tabs.click('.panel >> text=Capture')
+await tabs.waitForSelector('[data-protocol]')
+await tabs.locator('footer').screenshot({ path: join(folder, 'dashboard-packets.png') })
+
+scriptMesh(daemon, 16)
+await tabs.click('.pages >> text=Mesh')
+await tabs.click('text=Create invite')
+await tabs.click('.networks summary')
+await tabs.waitForSelector('.networks tbody tr')
+await tabs.screenshot({ path: join(folder, 'dashboard-mesh.png') })

@@ -71,7 +71,7 @@ async function sendCapture(
   await runCapture(service, show, parseCaptureTarget(show, part), {
     write: (bytes) => send(socket, bytes),
     onStarted: () => undefined,
-    warn: () => undefined,
+    warn: (text) => socket.send(JSON.stringify({ error: text })),
     finish: finish.signal,
     abort: abort.signal
   })

@@ -1,44 +1,12 @@
-/** The footer: the events, or one of the open consoles. */
+/** The footer: the events, or a console or capture. */
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
-import { Console } from './console.tsx'
+import type { Dock } from '../dock/dock.ts'
+import { Panes } from '../dock/panes.tsx'
+import { Tabs } from '../dock/tabs.tsx'
 import type { EarlierEvent } from '../state/earlier.ts'
 import type { Moment } from '../state/history.ts'
 import { Icon } from './icons.tsx'
 import { formatTime, Timeline } from './timeline.tsx'
-
-export interface Consoles {
-  /** Entities with a console. */
-  readonly entities: readonly string[]
-  /** The entity whose console is visible; null: the events are visible. */
-  readonly shown: string | null
-  /** Grows each time the user opens a console, also one that is visible already: its terminal gets the focus. */
-  readonly openCount: number
-  readonly open: (entity: string) => void
-  readonly close: (entity: string) => void
-  readonly showEvents: () => void
-}
-
-export function useConsoles(): Consoles {
-  const [entities, setEntities] = useState<readonly string[]>([])
-  const [shown, setShown] = useState<string | null>(null)
-  const [openCount, setOpenCount] = useState(0)
-  return {
-    entities,
-    shown,
-    openCount,
-    open: (entity) => {
-      setEntities((open) => (open.includes(entity) ? open : [...open, entity]))
-      setShown(entity)
-      setOpenCount((count) => count + 1)
-    },
-    close: (entity) => {
-      setEntities((open) => open.filter((one) => one !== entity))
-      setShown(null)
-    },
-    showEvents: () => setShown(null)
-  }
-}
 
 interface FooterProps {
   readonly violin: string
@@ -49,32 +17,15 @@ interface FooterProps {
   readonly past: Moment | null
   readonly choose: (moment: Moment | null) => void
   readonly replay: () => void
-  readonly consoles: Consoles
+  readonly dock: Dock
 }
 
 export function Footer(props: FooterProps): VNode {
-  const { violin, message, earlier, moments, past, choose, replay, consoles } = props
-  const { entities, shown, openCount } = consoles
+  const { violin, message, earlier, moments, past, choose, replay, dock } = props
   return (
     <footer>
-      <div class="tabs" role="tablist">
-        <button role="tab" aria-selected={shown === null} onClick={consoles.showEvents}>
-          What happened
-        </button>
-        {entities.map((entity) => (
-          <span key={entity} class="tab">
-            <button role="tab" aria-selected={shown === entity} onClick={() => consoles.open(entity)}>
-              <Icon name="console" /> {entity}
-            </button>
-            <button
-              class="plain"
-              aria-label={`Close the console of ${entity}`}
-              onClick={() => consoles.close(entity)}
-            >
-              <Icon name="close" />
-            </button>
-          </span>
-        ))}
+      <div class="tabs">
+        <Tabs dock={dock} />
         <span class="message" role="status">
           {message}
         </span>
@@ -86,23 +37,10 @@ export function Footer(props: FooterProps): VNode {
           {past === null ? 'Live' : 'Back to live'}
         </button>
       </div>
-      <div hidden={shown !== null}>
+      <div hidden={dock.shown !== null}>
         <Timeline earlier={earlier} moments={moments} current={past} choose={choose} />
       </div>
-      {entities.map((entity) => (
-        <Console
-          key={entity}
-          violin={violin}
-          entity={entity}
-          isShown={shown === entity}
-          openCount={openCount}
-          left={() => focusCard(entity)}
-        />
-      ))}
+      <Panes violin={violin} dock={dock} />
     </footer>
   )
-}
-
-function focusCard(entity: string): void {
-  document.querySelector<HTMLElement>(`[data-entity="${CSS.escape(entity)}"]`)?.focus()
 }

@@ -9,6 +9,12 @@ import { usePolled } from './polled.ts'
 
 const validities = { '1 hour': 1, '24 hours': 24, '7 days': 7 * 24, '30 days': 30 * 24 } as const
 const hourMs = 3_600_000
+const expiryFormat = new Intl.DateTimeFormat(undefined, {
+  month: 'short',
+  day: 'numeric',
+  hour: 'numeric',
+  minute: 'numeric'
+})
 
 export function Invites(): VNode {
   const invites = usePolled(() => ask('invites', {}))
@@ -138,7 +144,7 @@ function Invite({ row, isNew, withdraw }: InviteProps): VNode {
         {counted(uses, role ?? 'host')} {isNew && <span class="badge">new</span>}
       </td>
       <td>{used}</td>
-      <td>{new Date(expiresAt).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' })}</td>
+      <td>{expiryFormat.format(new Date(expiresAt))}</td>
       <td>
         <button onClick={() => withdraw(id)}>Withdraw</button>
       </td>

@@ -8,8 +8,11 @@ import { ask } from '../state/api.ts'
 import { counted, formatRtt, Head, Problem, useFirstRows } from './parts.tsx'
 import { usePolled } from './polled.ts'
 
+/** Both requests cause messages to other members. */
+const everyMs = 15_000
+
 export function Networks(): VNode {
-  const { value: networks, problem } = usePolled(() => ask('networks', {}))
+  const { value: networks, problem } = usePolled(() => ask('networks', {}), everyMs)
   return (
     <section class="networks" aria-label="Private networks">
       <h2>Private networks</h2>
@@ -51,7 +54,7 @@ function Network({ network }: { readonly network: NetworkRow }): VNode {
 }
 
 function NetworkMembers({ id }: { readonly id: string }): VNode {
-  const { value: shown, problem } = usePolled(() => ask('network', { name: id }))
+  const { value: shown, problem } = usePolled(() => ask('network', { name: id }), everyMs)
   const { rows, more } = useFirstRows(shown?.members ?? [])
   return (
     <>

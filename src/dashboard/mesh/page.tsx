@@ -21,9 +21,7 @@ export function MeshPage(): VNode {
   const alive = hosts?.filter(({ state }) => state === 'alive').length
   return (
     <div class="page mesh">
-      <PageHeader>
-        {hosts !== null && <span>{`${counted(hosts.length, 'member')}, ${alive} alive`}</span>}
-      </PageHeader>
+      <PageHeader>{hosts !== null && `${counted(hosts.length, 'member')}, ${alive} alive`}</PageHeader>
       <main>
         <Problem text={problem} />
         {hosts !== null && (

@@ -2,8 +2,6 @@
 import { useRef, useState } from 'preact/hooks'
 import { useRepeated } from '../state/live.ts'
 
-const everyMs = 3_000
-
 export interface Polled<T> {
   /** The last answer; null: none has arrived. */
   readonly value: T | null
@@ -13,7 +11,7 @@ export interface Polled<T> {
   readonly refresh: () => Promise<void>
 }
 
-export function usePolled<T>(request: () => Promise<T>): Polled<T> {
+export function usePolled<T>(request: () => Promise<T>, everyMs = 3_000): Polled<T> {
   const [value, setValue] = useState<T | null>(null)
   const [problem, setProblem] = useState('')
   const requests = useRef(0)

@@ -1,57 +1,113 @@
-/** Captures in the page. They collect pcapng data until the user stops them, and are then saved as a file. */
-import { useRef, useState } from 'preact/hooks'
+/** Captures in the page. Each collects pcapng data for its file, and lists its newest packets. */
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { PacketList } from '#packet/list.ts'
 import { openSocket } from './api.ts'
 
 /** Maximum size of a capture, bytes, because the page keeps it in memory. `violin capture` writes larger ones. */
 const maxCaptureBytes: number = 256 * 1024 * 1024
+/** Shortest time between two updates of the page. */
+const updateEveryMs = 250
 
-export interface Captures {
-  /** Bytes so far, by `ENTITY:NIC` or vLAN. */
-  readonly running: ReadonlyMap<string, number>
-  readonly toggle: (part: string) => void
-}
+export class Capture {
+  readonly packets: PacketList = new PacketList()
+  bytes = 0
+  isRunning = true
+  /** Why the capture ended by itself, or the last change of its hosts; empty: neither happened. */
+  problem = ''
+  readonly #fileName: string
+  readonly #socket: WebSocket
+  readonly #chunks: ArrayBuffer[] = []
+  #isDiscarded = false
 
-export function useCaptures(violin: string, report: (text: string) => void): Captures {
-  const [running, setRunning] = useState<ReadonlyMap<string, number>>(new Map())
-  const sockets = useRef(new Map<string, WebSocket>())
-  const begin = (part: string): void => {
-    const chunks: ArrayBuffer[] = []
-    let bytes = 0
-    const socket = openSocket({ kind: 'capture', violin, part })
-    const update = (value: number | null): void =>
-      setRunning((before) => {
-        const next = new Map(before)
-        if (value === null) next.delete(part)
-        else next.set(part, value)
-        return next
-      })
-    sockets.current.set(part, socket)
-    update(0)
-    socket.addEventListener('message', ({ data }: MessageEvent<ArrayBuffer | string>) => {
-      if (typeof data === 'string') return report((JSON.parse(data) as { error: string }).error)
-      chunks.push(data)
-      bytes += data.byteLength
-      update(bytes)
-      if (bytes > maxCaptureBytes) socket.send('end')
+  /** Starts a capture of `ENTITY:NIC` or of a vLAN. `changed` is called after each change of a public field. */
+  constructor(violin: { readonly id: string; readonly name: string }, part: string, changed: () => void) {
+    this.#fileName = `${violin.name}-${part.replace(':', '-')}.pcapng`
+    this.#socket = openSocket({ kind: 'capture', violin: violin.id, part })
+    this.#socket.addEventListener('message', ({ data }: MessageEvent<ArrayBuffer | string>) => {
+      if (typeof data === 'string') this.problem = (JSON.parse(data) as { error: string }).error
+      else this.#receive(data)
+      changed()
     })
-    socket.addEventListener('close', () => {
-      sockets.current.delete(part)
-      update(null)
-      if (bytes > 0) save(`${violin}-${part.replace(':', '-')}.pcapng`, chunks)
+    this.#socket.addEventListener('close', ({ code }) => {
+      if (code !== 1_000) this.problem ||= 'the connection to violin ui ended'
+      this.isRunning = false
+      const hasFailed = code !== 1_000 && this.packets.count === 0
+      if (!this.#isDiscarded && !hasFailed) this.save()
+      changed()
     })
   }
+
+  /** Ends the capture if it runs, and downloads its file. */
+  save(): void {
+    if (this.isRunning) this.end()
+    else if (this.bytes > 0) download(this.#fileName, this.#chunks)
+  }
+
+  /** Ends a running capture. The last frames still arrive, then the file is downloaded. */
+  end(): void {
+    if (this.#socket.readyState === WebSocket.OPEN) this.#socket.send('end')
+    else this.#socket.close()
+  }
+
+  discard(): void {
+    this.#isDiscarded = true
+    this.#socket.close()
+  }
+
+  #receive(data: ArrayBuffer): void {
+    this.#chunks.push(data)
+    this.bytes += data.byteLength
+    this.packets.add(new Uint8Array(data))
+    if (this.bytes <= maxCaptureBytes) return
+    this.problem = `the capture reached ${maxCaptureBytes / 2 ** 20} MiB; violin capture writes larger ones`
+    this.end()
+  }
+}
+
+export interface Captures {
+  /** Running and ended captures, by `ENTITY:NIC` or vLAN. */
+  readonly all: ReadonlyMap<string, Capture>
+  /** Bytes so far of the running ones. */
+  readonly running: ReadonlyMap<string, number>
+  /** Starts a capture, or ends and saves the running one. */
+  readonly toggle: (part: string) => void
+  readonly discard: (part: string) => void
+}
+
+export function useCaptures(id: string, name: string, started: (part: string) => void): Captures {
+  const all = useRef(new Map<string, Capture>()).current
+  const [, setRevision] = useState(0)
+  const isUpdateDue = useRef(false)
+  const update = (): void => setRevision((revision) => revision + 1)
+  const updateSoon = (): void => {
+    if (isUpdateDue.current) return
+    isUpdateDue.current = true
+    setTimeout(() => {
+      isUpdateDue.current = false
+      update()
+    }, updateEveryMs)
+  }
+  // When the user chooses another VIOLIN, nothing could end these captures later.
+  useEffect(() => () => all.forEach((capture) => capture.end()), [])
   return {
-    running,
+    all,
+    running: new Map([...all].flatMap(([part, { isRunning, bytes }]) => (isRunning ? [[part, bytes]] : []))),
     toggle: (part) => {
-      const socket = sockets.current.get(part)
-      if (socket === undefined) begin(part)
-      // The last frames still arrive, then the server closes the connection.
-      else if (socket.readyState === WebSocket.OPEN) socket.send('end')
+      const capture = all.get(part)
+      if (capture?.isRunning === true) return capture.save()
+      all.set(part, new Capture({ id, name }, part, updateSoon))
+      started(part)
+      update()
+    },
+    discard: (part) => {
+      all.get(part)?.discard()
+      all.delete(part)
+      update()
     }
   }
 }
 
-function save(name: string, chunks: readonly ArrayBuffer[]): void {
+function download(name: string, chunks: readonly ArrayBuffer[]): void {
   const link = document.createElement('a')
   link.href = URL.createObjectURL(new Blob([...chunks], { type: 'application/x-pcapng' }))
   link.download = name

@@ -6,7 +6,8 @@ import { ChosenPage } from './page.ts'
 export const keyHelp: readonly (readonly [key: string, text: string])[] = [
   ['/', 'Find an entity, a vLAN, a host or an address'],
   ['← ↑ → ↓', 'Go to the next entity; Enter selects it'],
-  ['C', 'Console of the selected entity; Ctrl-] leaves it'],
+  ['C', 'Console of the selected entity; Ctrl-] goes to its tab'],
+  ['← → Del', 'On a tab: choose another tab, or close it'],
   ['[ ]', 'Previous and next event'],
   ['L', 'Back to the present'],
   ['M', 'Map, or by host'],

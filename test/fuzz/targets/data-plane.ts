@@ -24,6 +24,7 @@ import { Packer, dataHeaderBytes } from '#frame/trunk/packer.ts'
 import {
   parseBlocks,
   blockType,
+  parseFrame,
   parseStatistics,
   frameBlockBytes,
   interfaceBlock,
@@ -301,7 +302,7 @@ writeFrameBlock(capturedFrame, 0, 1, captureStamp, 2, new Uint8Array(60).fill(3)
 
 const captures: Target = {
   name: 'capture blocks',
-  enters: ['frame/pcapng.ts parseBlocks', 'frame/pcapng.ts parseStatistics'],
+  enters: ['frame/pcapng.ts parseBlocks', 'frame/pcapng.ts parseFrame', 'frame/pcapng.ts parseStatistics'],
   form: 'bytes',
   samples: [
     Buffer.concat([
@@ -317,6 +318,7 @@ const captures: Target = {
       const blocks = parseBlocks(Uint8Array.from(bytes))
       for (const block of blocks) {
         if (block.type === blockType.interface) continue
+        if (block.type === blockType.frame) assert.ok(parseFrame(block).bytes.length < block.bytes.length)
         setBlockInterface(block, blockInterface(block))
         const { received, dropped } = parseStatistics(block)
         assert.ok(block.type === blockType.statistics ? received >= 0 && dropped >= 0 : true)

@@ -13,14 +13,13 @@ import type { TerminalMessage } from '../terminal.ts'
 interface ConsoleProps {
   readonly violin: string
   readonly entity: string
-  readonly isShown: boolean
-  /** The terminal gets the focus when this changes. */
-  readonly openCount: number
+  /** The terminal gets the focus each time this is another object. */
+  readonly focus: object | null
   /** The user pressed Ctrl-]. */
   readonly left: () => void
 }
 
-export function Console({ violin, entity, isShown, openCount, left }: ConsoleProps): VNode {
+export function Console({ violin, entity, focus, left }: ConsoleProps): VNode {
   const frame = useRef<HTMLIFrameElement>(null)
   const port = useRef<MessagePort | null>(null)
   const leave = useRef(left)
@@ -37,17 +36,9 @@ export function Console({ violin, entity, isShown, openCount, left }: ConsolePro
     return end
   }, [violin, entity])
   useEffect(() => {
-    if (isShown) port.current?.postMessage('focus')
-  }, [isShown, openCount])
-  return (
-    <iframe
-      ref={frame}
-      class="console"
-      hidden={!isShown}
-      sandbox="allow-scripts"
-      title={`Console of ${entity}`}
-    />
-  )
+    if (focus !== null) port.current?.postMessage('focus')
+  }, [focus])
+  return <iframe ref={frame} class="console" sandbox="allow-scripts" title={`Console of ${entity}`} />
 }
 
 /**

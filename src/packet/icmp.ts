@@ -1,0 +1,72 @@
+/** Reads ICMP and ICMPv6 with neighbour discovery. */
+import { type Bytes, joined, type Layer, listItems, type Names } from './layer.ts'
+
+const unreachable: Names = {
+  0: 'network unreachable',
+  1: 'host unreachable',
+  2: 'protocol unreachable',
+  3: 'port unreachable',
+  9: 'network prohibited',
+  10: 'host prohibited',
+  13: 'communication prohibited'
+}
+const unreachable6: Names = {
+  0: 'no route',
+  1: 'communication prohibited',
+  2: 'beyond the scope of the source',
+  3: 'address unreachable',
+  4: 'port unreachable'
+}
+const otherTypes6: Names = {
+  4: 'parameter problem',
+  130: 'multicast listener query',
+  131: 'multicast listener report',
+  132: 'multicast listener done',
+  133: 'router solicitation',
+  143: 'multicast listener report v2'
+}
+
+export function readIcmp(bytes: Bytes): Layer {
+  const [type, code] = [bytes.u8(0), bytes.u8(1)]
+  // An error quotes the packet that caused it.
+  const error = (text: string): Layer => ({ summary: `${text}, for a packet to ${bytes.ipv4(24)}` })
+  if (type === 0 || type === 8) return echo(type === 8, bytes)
+  if (type === 3 && code === 4) return error(`fragmentation needed, MTU ${bytes.u16(6)}`)
+  if (type === 3) return error(unreachable[code] ?? `unreachable, code ${code}`)
+  if (type === 5) return error(`redirect to ${bytes.ipv4(4)}`)
+  if (type === 11) return error(code === 0 ? 'TTL exceeded' : 'reassembly time exceeded')
+  return { summary: `type ${type}, code ${code}` }
+}
+
+export function readIcmp6(bytes: Bytes): Layer {
+  const [type, code] = [bytes.u8(0), bytes.u8(1)]
+  const error = (text: string): Layer => ({ summary: `${text}, for a packet to ${bytes.ipv6(32)}` })
+  if (type === 128 || type === 129) return echo(type === 128, bytes)
+  if (type === 1) return error(unreachable6[code] ?? `unreachable, code ${code}`)
+  if (type === 2) return error(`packet too big, MTU ${bytes.u32(4)}`)
+  if (type === 3) return error(code === 0 ? 'hop limit exceeded' : 'reassembly time exceeded')
+  if (type === 134) return discovery(`router advertisement, lifetime ${bytes.u16(6)} s`, bytes.slice(16))
+  if (type === 135) return discovery(`neighbour solicitation for ${bytes.ipv6(8)}`, bytes.slice(24))
+  if (type === 136) return discovery(`neighbour advertisement of ${bytes.ipv6(8)}`, bytes.slice(24))
+  if (type === 137) return { summary: `redirect to ${bytes.ipv6(8)}, for a packet to ${bytes.ipv6(24)}` }
+  return { summary: otherTypes6[type] ?? `type ${type}, code ${code}` }
+}
+
+function echo(isRequest: boolean, bytes: Bytes): Layer {
+  return { summary: `echo ${isRequest ? 'request' : 'reply'}, id ${bytes.u16(4)}, seq ${bytes.u16(6)}` }
+}
+
+function discovery(text: string, options: Bytes): Layer {
+  const describe = (at: number): string => {
+    const type = options.u8(at)
+    if (type === 1 || type === 2) return `${type === 1 ? 'from' : 'at'} ${options.mac(at + 2)}`
+    if (type === 3) return `prefix ${options.ipv6(at + 16)}/${options.u8(at + 2)}`
+    return type === 5 ? `MTU ${options.u32(at + 4)}` : ''
+  }
+  return {
+    summary: joined(
+      text,
+      listItems(options, (at) => [describe(at), options.u8(at + 1) * 8])
+    )
+  }
+}
