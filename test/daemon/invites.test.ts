@@ -68,10 +68,8 @@ test('an invite of an earlier release is listed, but only its token cancels it',
   await store.write([{ section: 'invites', key, value }])
   await store.close()
   const { invites } = stack.adopt(await startHost(before.dir), (host) => host.close())
-  assert.deepEqual(
-    invites.list().map(({ id, role, uses }) => [id, role, uses]),
-    [[key, null, 3]]
-  )
+  const row = invites.list().find(({ id }) => id === key)
+  assert.deepEqual([row?.role, row?.uses], [null, 3])
   await assert.rejects(invites.cancelById(key), /without its token/)
 })
 

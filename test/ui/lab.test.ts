@@ -51,7 +51,12 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     await page.keyboard.type('ping -c 2 10.0.0.2\n')
     await terminal.locator('text=2 packets transmitted').waitFor()
     await page.click('[aria-label="Capture of a:eth0"][role=tab]')
-    await page.waitForSelector('[data-protocol="ICMP"] >> text=echo reply')
+    // The capture may have started after the first pings.
+    const replies = async (): Promise<number> => {
+      await exec(lab.host('p1'), 'net/a', 'ping', '-c', '1', '10.0.0.2')
+      return page.locator('[data-protocol="ICMP"] >> text=echo reply').count()
+    }
+    await until('a listed reply', replies, (count) => count > 0)
     const [download] = await Promise.all([page.waitForEvent('download'), page.click('.panel >> text=Save')])
     const bytes = await readFile(await download.path())
     // A section header, then frames of the pings.
