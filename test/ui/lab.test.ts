@@ -78,8 +78,8 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     const run = async (entity: string, command: string): Promise<string> => {
       await consoleOf(entity).locator('textarea:focus').waitFor({ state: 'attached' })
       await page.keyboard.type(`echo "${++marks}"=$(${command})=\n`)
-      const line = consoleOf(entity).locator(`.xterm-rows > div:has-text("${marks}=")`)
-      return (await line.filter({ hasText: /^\d+=.*=/ }).innerText()).split('=')[1] ?? ''
+      const line = consoleOf(entity).locator('.xterm-rows > div', { hasText: new RegExp(`^${marks}=.*=`) })
+      return (await line.innerText()).split('=')[1] ?? ''
     }
     const rowsOf = async (entity: string): Promise<number> => Number.parseInt(await run(entity, 'stty size'))
     await page.click('[data-entity="b"]')
