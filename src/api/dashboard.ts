@@ -1,5 +1,5 @@
 /** Messages between the page of the dashboard and `violin ui`, apart from the methods of the daemon. */
-import type { Plan } from './results.ts'
+import type { Plan, ShowEntity, ShowJetway, ShowLan } from './results.ts'
 
 /**
  * The first message of a WebSocket of the dashboard, in JSON. Later text messages are errors; all others are binary.
@@ -32,4 +32,14 @@ export interface TextProblem {
   /** Place in the text, from 1; 0: the problem has no place. */
   readonly line: number
   readonly column: number
+}
+
+/** The parts of a VIOLIN that its map shows. A `Show` has them, and so has a topology that is not applied yet. */
+export interface Outline {
+  readonly name: string
+  readonly lans: readonly Pick<ShowLan, 'name' | 'subnet' | 'ipv6'>[]
+  readonly entities: readonly (Pick<ShowEntity, 'name' | 'kind'> & {
+    readonly nics: readonly Pick<ShowEntity['nics'][number], 'name' | 'lan' | 'ips' | 'link'>[]
+  })[]
+  readonly jetways: readonly Pick<ShowJetway, 'name' | 'lan' | 'mode'>[]
 }

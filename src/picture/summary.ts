@@ -1,5 +1,6 @@
 /** Describes the state of a VIOLIN in one sentence: the cause first, then its effects. Pure. */
 import type { Show, ShowEntity } from '#api/results.ts'
+import { isCut } from './conditions.ts'
 
 export type Health = 'good' | 'starting' | 'broken'
 
@@ -50,10 +51,14 @@ export function summarize({ entities, lans, stale }: Show): Summary {
     }
   const stopped = entities.filter(({ state }) => state === 'stopped')
   const running = entities.length - stopped.length
+  const cut = entities.flatMap(({ name, nics }) =>
+    nics.flatMap((nic) => (isCut(nic.link) ? [`${name}:${nic.name}`] : []))
+  )
   return {
     health: 'good',
     text: stopped.length === 0 ? `All ${running} entities run` : `${running} entities run`,
     details: [
+      ...(cut.length > 0 ? [`${list(cut)} ${verb(cut, 'is', 'are')} cut`] : []),
       ...(stopped.length > 0 ? [`${names(stopped)} ${verb(stopped, 'is', 'are')} stopped`] : []),
       ...(stale.length > 0
         ? [`${list(stale)} ${verb(stale, 'does', 'do')} not answer; this VIOLIN does not need it`]

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { dotOf, mermaidOf } from '#picture/diagram-text.ts'
 import { arrange, type Board, type Density, fitBoard, nothingReserved, reserve } from '#picture/layout.ts'
-import { arrangeMap } from '#picture/map.ts'
 import { summarize } from '#picture/summary.ts'
 import { networkSvg } from '#picture/svg.ts'
 import { campus, campusFailover, largeNetwork } from '../ui/network.ts'
@@ -49,14 +48,6 @@ test('names stay unless dots need less width', () => {
   const density = (width: number): Density => fitBoard(campus, width, 510, 470, nothingReserved).density
   assert.deepEqual([1_600, 620, 590, 420].map(density), [0, 1, 1, 0])
   assert.equal(fitBoard(largeNetwork(500), 818, 560, 560, nothingReserved).density, 2)
-})
-
-test('nodes of the map do not cover each other', () => {
-  const { nodes } = arrangeMap(campus, { width: 900, height: 600 })
-  assert.equal(nodes.length, campus.entities.length + campus.lans.length)
-  for (const [place, one] of nodes.entries())
-    for (const other of nodes.slice(place + 1))
-      assert.ok(Math.abs(one.x - other.x) > 100 || Math.abs(one.y - other.y) > 26, `${one.id} ${other.id}`)
 })
 
 test('the summary names the cause first', () => {

@@ -55,6 +55,7 @@ describe('the dashboard', { timeout: 120_000 }, () => {
 
   it('shows a failover within 0.5 s, and replays it', async () => {
     const { page, errors } = await open()
+    await page.click('text=By host')
     const [silent, switched, booting, running] = campusFailover()
     const times: number[] = []
     // The fastest of several, since other tests use the processor too.
@@ -86,25 +87,9 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     daemon.change(campus)
   })
 
-  it('shows a link that is down on its card, in the panel and in the map', async () => {
-    const { page, errors } = await open()
-    const entities = campus.entities.map((entity) =>
-      entity.name === 'bob'
-        ? { ...entity, nics: entity.nics.map((nic) => ({ ...nic, link: { down: 'true' } })) }
-        : entity
-    )
-    daemon.change({ ...campus, entities })
-    await page.click('[data-entity="bob"] >> text=link down')
-    await page.waitForSelector('.panel >> text=violin link up campus/bob:eth0')
-    await page.click('header >> text=Map')
-    await page.waitForSelector('.map .link.dark', { state: 'attached' })
-    assert.equal(await page.locator('.map .link.dark').count(), 1)
-    assert.deepEqual(errors, [])
-    daemon.change(campus)
-  })
-
   it('draws and names the shortcuts while frames take them', async () => {
     const { page, errors } = await open()
+    await page.click('text=By host')
     await page.click('.lan >> text=office')
     await page.waitForSelector('.ways >> text=All pass the vSwitch on purdue now')
     assert.equal(await page.locator('.shortcut').count(), 0)

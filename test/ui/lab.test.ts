@@ -62,7 +62,9 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     // A section header, then frames of the pings.
     assert.equal(bytes.readUInt32LE(0), 0x0a0d0d0a)
     assert.ok(bytes.includes(Buffer.from([10, 0, 0, 1, 10, 0, 0, 2])))
-    await page.locator('.slider input').first().fill('5')
+    await page.click('.panel >> text=Conditions…')
+    await page.fill('[aria-label="a:eth0"] [name=delay]', '20ms')
+    await page.keyboard.press('Enter')
     const delay = async (): Promise<string | undefined> =>
       (await show(lab.host('p1'), 'net')).entities.find(({ name }) => name === 'a')?.nics[0]?.link['delay']
     await until('a delay', delay, (text) => text === '20ms')
@@ -150,6 +152,7 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     await move('Move c to another host', to)
     await page.waitForSelector(`text=c runs on ${to}`)
     assert.equal((await entity())?.host, to)
+    await page.click('text=By host')
     await page.click('.lan >> text=lan1')
     // If s1 started more slowly, s2 has the vSwitch.
     const { active } = (await show(lab.host('p1'), 'net')).lans[0]?.vswitch ?? {}

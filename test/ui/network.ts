@@ -6,7 +6,7 @@ import { createMemoryService, type MemoryService } from '../api/memory-service.t
 
 type State = ShowEntity['state']
 
-interface Machine {
+export interface Machine {
   readonly name: string
   readonly host: string
   /** vLANs, each with an address. */
@@ -23,7 +23,7 @@ interface Lan {
   readonly standby: string | null
 }
 
-function showOf(
+export function showOf(
   name: string,
   hosts: readonly string[],
   lans: readonly Lan[],

@@ -5,6 +5,7 @@
 import type { VNode } from 'preact'
 import type { HostRow, Show } from '#api/results.ts'
 import { type Board, type Card, type Density, shortAddress } from '#picture/layout.ts'
+import { conditionsOf, isCut } from '#picture/conditions.ts'
 import { arcsOf, type Shortcut, shortcutKey } from '#picture/shortcuts.ts'
 import { healthOf } from '#picture/summary.ts'
 import type { Trail } from '../state/history.ts'
@@ -165,9 +166,7 @@ const CardView = pure(({ card, density, lans, isNear, isSelected, select }: Card
     isSelected ? 'selected' : ''
   ]
   const links = entity.nics.map(({ link }) => link)
-  const impaired = links.some((link) => 'down' in link)
-    ? 'link down'
-    : links.flatMap(Object.values<string>)[0]
+  const impaired = links.some(isCut) ? 'link cut' : links.flatMap(conditionsOf)[0]
   return (
     <button
       class={`card ${classes.join(' ')}`}

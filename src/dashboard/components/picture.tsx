@@ -5,7 +5,8 @@ import { arrange, fitBoard } from '#picture/layout.ts'
 import { BoardView, HostFloor, LanLabels } from './board.tsx'
 import { type Moment, trailMs, trailsAt } from '../state/history.ts'
 import type { Live } from '../state/live.ts'
-import { MapView } from './map-view.tsx'
+import { MapView } from '../map/map-view.tsx'
+import type { Highlight } from '#picture/map/highlight.ts'
 import type { Selection } from '../state/selection.ts'
 import type { View } from '../state/view.ts'
 
@@ -21,16 +22,26 @@ interface PictureProps {
   readonly view: View
   readonly selection: Selection | null
   readonly select: (selection: Selection | null) => void
+  /** The path of a packet, to mark on the map. */
+  readonly highlight?: Highlight | null
 }
 
-export function Picture({
-  live,
-  current,
-  isPast,
-  view: { isMap, density },
-  selection,
-  select
-}: PictureProps): VNode {
+export function Picture(props: PictureProps): VNode {
+  const { live, current, isPast, view, selection, select, highlight = null } = props
+  if (!view.isMap) return <ByHost {...props} />
+  return (
+    <MapView
+      outline={current.show}
+      show={current.show}
+      rates={isPast ? null : live.rates}
+      isPast={isPast}
+      zoom={view.zoom}
+      {...{ selection, select, highlight }}
+    />
+  )
+}
+
+function ByHost({ live, current, isPast, view: { density }, selection, select }: PictureProps): VNode {
   const area = useRef<HTMLElement>(null)
   const [width, height] = useSize(area)
   const { moments, reserved } = live.history
@@ -59,32 +70,13 @@ export function Picture({
     ),
     [board, selection, nowMs, current, shortcuts]
   )
-  const map = useMemo(
-    () =>
-      isMap ? (
-        <MapView
-          show={show}
-          selection={selection}
-          select={select}
-          width={width}
-          height={height + floorHeight}
-        />
-      ) : null,
-    [isMap, show, selection, width, height]
-  )
   return (
     <main ref={area} class={`${board.isNarrow ? 'narrow' : ''}${isPast ? ' past' : ''}`}>
-      {isMap ? (
-        map
-      ) : (
-        <>
-          <div class="scene">
-            <LanLabels board={board} show={show} selection={selection} select={select} rates={live.rates} />
-            {picture}
-          </div>
-          <HostFloor board={board} show={show} hosts={live.hosts} selection={selection} select={select} />
-        </>
-      )}
+      <div class="scene">
+        <LanLabels board={board} show={show} selection={selection} select={select} rates={live.rates} />
+        {picture}
+      </div>
+      <HostFloor board={board} show={show} hosts={live.hosts} selection={selection} select={select} />
     </main>
   )
 }

@@ -1,9 +1,11 @@
 /** The actions of the page on the chosen VIOLIN. Each action reports its progress in the footer. */
-import { type LinkParameter, linkParameters } from '#core/spec/link.ts'
+import type { Service } from '#api/contract.ts'
 import { ask, finish, follow } from './api.ts'
 
 /** Time to wait for the effect of an action. */
 const actionTimeoutMs = 60_000
+
+export type LinkChange = Pick<Parameters<Service['link']>[0], 'set' | 'down' | 'carrier'>
 
 export interface Actions {
   readonly openConsole: (entity: string) => void
@@ -14,7 +16,7 @@ export interface Actions {
   readonly move: (entity: string, to: string) => void
   readonly moveVswitch: (lan: string, to: string) => void
   /** Resolves when the change has ended, also if it failed. */
-  readonly setLink: (entity: string, nic: string, parameter: LinkParameter, value: number) => Promise<void>
+  readonly setLink: (entity: string, nic: string, change: LinkChange) => Promise<void>
 }
 
 export function createActions(
@@ -54,9 +56,12 @@ export function createActions(
       run(`Moving the vSwitch of ${lan} to ${to}…`, `${to} switches ${lan}`, () =>
         ask('migrate', { violin, lan, to })
       ),
-    setLink: (entity, nic, parameter, value) =>
-      run(`Changing the link of ${entity}:${nic}…`, `The link of ${entity}:${nic} changed`, () =>
-        ask('link', { violin, entity, nic, set: { [linkParameters[parameter].field]: value }, timeoutMs })
+    setLink: (entity, nic, change) => {
+      const link = `link of ${entity}:${nic}`
+      const result = change.down === undefined ? 'changed' : change.down ? 'is cut' : 'is restored'
+      return run(`Changing the ${link}…`, `The ${link} ${result}`, () =>
+        ask('link', { violin, entity, nic, ...change, timeoutMs })
       )
+    }
   }
 }

@@ -2,7 +2,8 @@
 import type { Show } from '#api/results.ts'
 
 export interface Selection {
-  readonly kind: 'entity' | 'lan' | 'host'
+  readonly kind: 'entity' | 'lan' | 'host' | 'link'
+  /** A link has the name of one of its vNICs, as `ENTITY:NIC`. */
   readonly name: string
 }
 
@@ -13,7 +14,7 @@ export function relatedTo(show: Show, selection: Selection | null): ReadonlySet<
   if (selection === null) return null
   const { kind, name } = selection
   const entities = show.entities.filter((entity) => {
-    if (kind === 'entity') return entity.name === name
+    if (kind === 'entity' || kind === 'link') return entity.name === name.split(':')[0]
     return kind === 'host' ? entity.host === name : entity.nics.some(({ lan }) => lan === name)
   })
   const lans = kind === 'lan' ? [name] : entities.flatMap(({ nics }) => nics.map(({ lan }) => lan))

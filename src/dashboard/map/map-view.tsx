@@ -1,0 +1,108 @@
+/** The map: machines, switches and their links, independent of the hosts that run them. */
+import type { RefObject, VNode } from 'preact'
+import { useEffect, useLayoutEffect, useMemo, useRef } from 'preact/hooks'
+import type { Outline } from '#api/dashboard.ts'
+import type { Show } from '#api/results.ts'
+import { type Box, drawMap } from '#picture/map/drawing.ts'
+import { type Highlight, marksOf } from '#picture/map/highlight.ts'
+import type { Rates } from '#picture/rates.ts'
+import type { Select, Selection } from '../state/selection.ts'
+import { type Zoom, zoomStep } from '../state/view.ts'
+import { Links } from './links.tsx'
+import { Nodes } from './nodes.tsx'
+import { type Arrangement, useArrangement } from './places.ts'
+import { createViewport, type Viewport } from './viewport.ts'
+
+interface MapProps {
+  /** What to draw: the VIOLIN, or its edited topology. */
+  readonly outline: Outline
+  /** What runs; null: nothing yet. */
+  readonly show: Show | null
+  readonly rates: Rates | null
+  readonly isPast: boolean
+  readonly highlight: Highlight | null
+  readonly selection: Selection | null
+  readonly select: Select
+  /** Receives the zoom of the map, for the keys. */
+  readonly zoom: RefObject<Zoom | null>
+}
+
+export function MapView({
+  outline,
+  show,
+  rates,
+  isPast,
+  highlight,
+  selection,
+  select,
+  zoom
+}: MapProps): VNode {
+  const arrangement = useArrangement(outline)
+  const { graph, places } = arrangement
+  const { nodes, links, bounds, isDense } = useMemo(() => drawMap(graph, places), [graph, places])
+  const marks = useMemo(() => marksOf(graph, highlight), [graph, highlight])
+  const { frame, world, viewport } = useViewport(arrangement, bounds, zoom)
+  useEffect(() => {
+    const chosen = world.current?.querySelector('.selected')
+    if (chosen != null) viewport.current?.reveal(chosen)
+  }, [selection])
+  const parts = { show, marks, selection, select }
+  return (
+    <main class={`map${isPast ? ' replayed' : ''}`}>
+      <div
+        ref={frame}
+        class="frame"
+        onClick={({ target }) => target === frame.current && select(null)}
+        onFocusIn={({ target }) => viewport.current?.reveal(target as Element)}
+      >
+        <div ref={world} class={`world${isDense ? ' dense' : ''}`}>
+          <Links links={links} rates={rates} {...parts} />
+          <Nodes nodes={nodes} {...parts} />
+        </div>
+      </div>
+      <div class="bar zoom" role="group" aria-label="Zoom">
+        <button aria-label="Zoom out" onClick={() => zoom.current?.by(1 / zoomStep)}>
+          −
+        </button>
+        <button aria-label="Zoom in" onClick={() => zoom.current?.by(zoomStep)}>
+          +
+        </button>
+        <button onClick={() => zoom.current?.fit()}>Fit</button>
+        {arrangement.isManual && (
+          <button title="Forget the places of dragged nodes" onClick={arrangement.reset}>
+            Arrange
+          </button>
+        )}
+      </div>
+    </main>
+  )
+}
+
+interface Mounted {
+  readonly frame: RefObject<HTMLDivElement | null>
+  readonly world: RefObject<HTMLDivElement | null>
+  readonly viewport: RefObject<Viewport | null>
+}
+
+/** Creates the viewport, and keeps the whole map in it when the window or the network changes. */
+function useViewport(arrangement: Arrangement, bounds: Box, zoom: MapProps['zoom']): Mounted {
+  const frame = useRef<HTMLDivElement>(null)
+  const world = useRef<HTMLDivElement>(null)
+  const viewport = useRef<Viewport>(null)
+  const latest = useRef({ arrangement, bounds })
+  latest.current = { arrangement, bounds }
+  useLayoutEffect(() => {
+    const created = createViewport(frame.current as HTMLElement, world.current as HTMLElement, {
+      bounds: () => latest.current.bounds,
+      placeOf: (id) => latest.current.arrangement.places.get(id),
+      dragged: (id, to) => latest.current.arrangement.place(id, to)
+    })
+    viewport.current = zoom.current = created
+    created.fit()
+    const observer = new ResizeObserver(() => created.follow(false))
+    observer.observe(frame.current as HTMLElement)
+    return () => observer.disconnect()
+  }, [])
+  useLayoutEffect(() => viewport.current?.follow(arrangement.isManual), [arrangement.shape])
+  return { frame, world, viewport }
+}

@@ -1,0 +1,134 @@
+/** Draws the machines, switches and jetways of the map. */
+import type { ComponentClass, VNode } from 'preact'
+import type { Show, ShowEntity } from '#api/results.ts'
+import { describeLink, isCut } from '#picture/conditions.ts'
+import type { DrawnNode } from '#picture/map/drawing.ts'
+import { type Point, tile, tileBlock } from '#picture/map/graph.ts'
+import type { Marks } from '#picture/map/highlight.ts'
+import { healthOf } from '#picture/summary.ts'
+import { Icon, stateIcon } from '../components/icons.tsx'
+import { pure } from '../components/pure.ts'
+import type { Select, Selection } from '../state/selection.ts'
+import { NodeSymbol } from './symbols.tsx'
+
+export interface PartsProps {
+  /** What runs; null: nothing yet. Other parts are drawn as planned. */
+  readonly show: Show | null
+  readonly marks: Marks
+  readonly selection: Selection | null
+  readonly select: Select
+}
+
+export const placeAt = ({ x, y }: Point): { left: string; top: string } => ({ left: `${x}px`, top: `${y}px` })
+
+type State = Pick<ShowEntity, 'state'>
+
+/** Returns the state of each machine, vLAN and jetway by its name, in the terms of a machine. */
+function statesOf(show: Show | null): ReadonlyMap<string, State> {
+  const doorStates = { shut: 'stopped', opening: 'booting', open: 'running' } as const
+  return new Map<string, State>([
+    ...(show?.lans ?? []).map(({ name, vswitch, ports }) => {
+      const state = vswitch.active === null && ports.length > 0 ? 'unreachable' : 'running'
+      return [name, { state }] as const
+    }),
+    ...(show?.jetways ?? []).map(({ name, state }) => {
+      const isDoorState = state === 'shut' || state === 'opening' || state === 'open'
+      return [name, { state: isDoorState ? doorStates[state] : state }] as const
+    }),
+    ...(show?.entities ?? []).map((entity) => [entity.name, entity] as const)
+  ])
+}
+
+type NodesProps = PartsProps & { readonly nodes: readonly DrawnNode[] }
+
+export const Nodes: ComponentClass<NodesProps> = pure((props: NodesProps): VNode => {
+  const { nodes, show, marks, selection, select } = props
+  const states = statesOf(show)
+  const classOf = (name: string): string => {
+    const state = states.get(name)
+    return [
+      state === undefined ? 'planned' : healthOf(state),
+      state?.state === 'stopped' && 'stopped',
+      selection?.name === name && selection.kind !== 'host' && 'selected',
+      marks.steps.has(name) && 'on-path',
+      marks.drop === name && 'drop'
+    ]
+      .filter(Boolean)
+      .join(' ')
+  }
+  return (
+    <>
+      {nodes.map((node) => (
+        <div key={node.id} class="spot" style={placeAt(node)}>
+          <NodeButton {...props} node={node} state={states.get(node.name)} classes={classOf(node.name)} />
+          {node.tiles.length > 0 && <Tiles node={node} classOf={classOf} select={select} />}
+        </div>
+      ))}
+    </>
+  )
+})
+
+interface NodeProps extends PartsProps {
+  readonly node: DrawnNode
+  readonly state: State | undefined
+  readonly classes: string
+}
+
+function NodeButton({ node, state, classes, show, marks, select }: NodeProps): VNode {
+  const { id, name, kind, detail, side } = node
+  const isMachine = kind === 'host' || kind === 'router'
+  const lan = show?.jetways.find((jetway) => jetway.name === name)?.lan ?? name
+  const step = marks.steps.get(name)
+  return (
+    <button
+      class={`node ${classes}`}
+      data-node={id}
+      data-kind={kind}
+      data-entity={isMachine ? name : undefined}
+      aria-pressed={classes.includes('selected')}
+      title={kind === 'switch' ? `vLAN ${name}` : `${name} is ${state?.state ?? 'not applied yet'}`}
+      onClick={() => select(isMachine ? { kind: 'entity', name } : { kind: 'lan', name: lan })}
+    >
+      <NodeSymbol kind={kind} />
+      {state !== undefined && state.state !== 'running' && (
+        <span class="badge">
+          <Icon name={stateIcon(state)} />
+        </span>
+      )}
+      {step !== undefined && <span class="badge step">{step}</span>}
+      <span class={`naming ${side}`}>
+        <b>{name}</b>
+        <small>{detail}</small>
+        {marks.drop === name && <em>dropped here</em>}
+      </span>
+    </button>
+  )
+}
+
+interface TilesProps {
+  readonly node: DrawnNode
+  readonly classOf: (name: string) => string
+  readonly select: Select
+}
+
+function Tiles({ node, classOf, select }: TilesProps): VNode {
+  const { width } = tileBlock(node)
+  return (
+    <div class="tiles" style={{ ...placeAt({ x: -width / 2, y: tile.top }), width: `${width}px` }}>
+      {node.tiles.map(({ entity, link }) => {
+        const state = describeLink(link)
+        return (
+          <button
+            key={entity}
+            class={`tile ${classOf(entity)}${isCut(link) ? ' cut' : state === '' ? '' : ' slowed'}`}
+            data-entity={entity}
+            title={`${entity} ${state}`.trim()}
+            onClick={() => select({ kind: 'entity', name: entity })}
+          >
+            {entity}
+          </button>
+        )
+      })}
+    </div>
+  )
+}

@@ -1,0 +1,41 @@
+/** The panel of a host. */
+import type { VNode } from 'preact'
+import { Icon, stateIcon } from '../components/icons.tsx'
+import { Command, Go, type PanelProps } from './parts.tsx'
+
+export function HostPanel({ show, hosts, name, select }: PanelProps & { readonly name: string }): VNode {
+  const row = hosts.find((one) => one.name === name)
+  const hostEntities = show.entities.filter(({ host }) => host === name)
+  const switched = show.lans.filter(({ vswitch }) => vswitch.active === name)
+  return (
+    <>
+      <h2>{name}</h2>
+      <p class={show.stale.includes(name) ? 'state broken' : 'state'}>
+        {show.stale.includes(name) ? 'Does not answer' : row?.self === true ? 'This host' : 'Answers'}
+      </p>
+      {row !== undefined && (
+        <dl>
+          <dt>Load</dt>
+          <dd>{row.load?.toFixed(2) ?? '-'}</dd>
+          <dt>Memory</dt>
+          <dd>{row.memoryMiB === null ? '-' : `${row.memoryMiB} MiB`}</dd>
+          <dt>Round trip</dt>
+          <dd>{row.rttMs === null ? '-' : `${row.rttMs.toFixed(1)} ms`}</dd>
+          <dt>Release</dt>
+          <dd>{row.version ?? '-'}</dd>
+        </dl>
+      )}
+      {switched.length > 0 && <p class="dim">{`Switches ${switched.map((lan) => lan.name).join(', ')}`}</p>}
+      <h3>{`${hostEntities.length} entities of ${show.name}`}</h3>
+      <ul>
+        {hostEntities.map((entity) => (
+          <li key={entity.name}>
+            <Icon name={stateIcon(entity)} /> <Go kind="entity" name={entity.name} select={select} />
+          </li>
+        ))}
+      </ul>
+      <p class="dim">To move all entities away, run on this host:</p>
+      <Command text="violin drain" />
+    </>
+  )
+}

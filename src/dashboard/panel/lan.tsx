@@ -1,0 +1,50 @@
+/** The panel of a vLAN. */
+import type { VNode } from 'preact'
+import type { ShowLan } from '#api/results.ts'
+import { FrameWays } from '../components/frame-ways.tsx'
+import { CaptureButton, Curve, Go, MoveTo, type PanelProps } from './parts.tsx'
+
+export function LanPanel(props: PanelProps & { readonly lan: ShowLan }): VNode {
+  const { show, lan, rates, select, actions, isReadOnly } = props
+  const { active, standby, term } = lan.vswitch
+  const others = show.hosts.filter((one) => one !== active && !show.stale.includes(one))
+  return (
+    <>
+      <h2>{lan.name}</h2>
+      <p class="dim">{[lan.subnet, lan.ipv6].filter(Boolean).join(' ')}</p>
+      <dl>
+        <dt>vSwitch</dt>
+        <dd>
+          {active === null ? (
+            <span class="broken">none</span>
+          ) : (
+            <Go kind="host" name={active} select={select} />
+          )}
+        </dd>
+        <dt>Standby</dt>
+        <dd>{standby === null ? 'none' : <Go kind="host" name={standby} select={select} />}</dd>
+        <dt>Term</dt>
+        <dd>{term ?? '-'}</dd>
+      </dl>
+      <Curve values={rates.get(lan.name) ?? []} />
+      <div class="actions">
+        <CaptureButton {...props} part={lan.name} />
+        <MoveTo
+          title={`Move the vSwitch of ${lan.name}`}
+          hosts={others}
+          isReadOnly={isReadOnly}
+          move={(to) => actions.moveVswitch(lan.name, to)}
+        />
+      </div>
+      <FrameWays lan={lan} shortcuts={props.shortcuts} />
+      <h3>{`${lan.ports.length} ports`}</h3>
+      <ul>
+        {lan.ports.map(({ entity, nic }) => (
+          <li key={`${entity}:${nic}`}>
+            <Go kind="entity" name={entity} select={select} /> {nic}
+          </li>
+        ))}
+      </ul>
+    </>
+  )
+}

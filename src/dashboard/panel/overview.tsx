@@ -1,0 +1,71 @@
+/** The panel without a selection: what needs attention, and the vSwitches. */
+import type { VNode } from 'preact'
+import { describeLink, isCut } from '#picture/conditions.ts'
+import { healthOf } from '#picture/summary.ts'
+import { Icon, stateIcon } from '../components/icons.tsx'
+import { Go, type PanelProps } from './parts.tsx'
+
+export function Overview({ show, select }: PanelProps): VNode {
+  const { name, entities, lans, hosts, owner } = show
+  const impaired = entities.filter((entity) => healthOf(entity) !== 'good')
+  return (
+    <>
+      <h2>{name}</h2>
+      <p>{`${entities.length} entities, ${lans.length} vLANs, ${hosts.length} hosts. Owner: ${owner}.`}</p>
+      <ul class="ill">
+        {impaired.map((entity) => (
+          <li key={entity.name} class={healthOf(entity)}>
+            <Icon name={stateIcon(entity)} /> <Go kind="entity" name={entity.name} select={select} />{' '}
+            <span>{entity.reason === '' ? entity.state : entity.reason}</span>
+          </li>
+        ))}
+        <ChangedLinks show={show} select={select} />
+      </ul>
+      <table>
+        <thead>
+          <tr>
+            <th>vLAN</th>
+            <th>vSwitch</th>
+            <th>Standby</th>
+          </tr>
+        </thead>
+        <tbody>
+          {lans.map((lan) => (
+            <tr key={lan.name}>
+              <td>
+                <Go kind="lan" name={lan.name} select={select} />
+              </td>
+              <td>
+                {lan.vswitch.active === null ? (
+                  <span class="broken">none</span>
+                ) : (
+                  <Go kind="host" name={lan.vswitch.active} select={select} />
+                )}
+              </td>
+              <td>{lan.vswitch.standby ?? '-'}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      <p class="dim">
+        Select a machine, a link or a vLAN. <kbd>/</kbd> finds, <kbd>?</kbd> shows all keys.
+      </p>
+    </>
+  )
+}
+
+function ChangedLinks({ show, select }: Pick<PanelProps, 'show' | 'select'>): VNode {
+  const changed = show.entities
+    .flatMap(({ name, nics }) => nics.map(({ name: nic, link }) => ({ id: `${name}:${nic}`, link })))
+    .filter(({ link }) => describeLink(link) !== '')
+  return (
+    <>
+      {changed.map(({ id, link }) => (
+        <li key={id} class={isCut(link) ? 'broken' : 'starting'}>
+          <Icon name={isCut(link) ? 'failed' : 'conditions'} /> <Go kind="link" name={id} select={select} />{' '}
+          <span>{describeLink(link)}</span>
+        </li>
+      ))}
+    </>
+  )
+}

@@ -1,0 +1,73 @@
+/** Networks with well-known shapes, for tests and pictures of the map. */
+import type { Show } from '#api/results.ts'
+import { showOf } from './network.ts'
+
+const hosts = ['princeton', 'purdue', 'washington']
+
+/** Returns a VIOLIN of vLANs, each with its subnet and its members in the order of their addresses. */
+function networkOf(name: string, lans: Readonly<Record<string, readonly string[]>>): Show {
+  const all = Object.entries(lans).map(([lan, [subnet = '', ...members]]) => ({ lan, subnet, members }))
+  const machines = [...new Set(all.flatMap(({ members }) => members))].map((machine, index) => ({
+    name: machine,
+    host: hosts[index % hosts.length] as string,
+    on: Object.fromEntries(
+      all
+        .filter(({ members }) => members.includes(machine))
+        .map(({ lan, subnet, members }) => [
+          lan,
+          subnet.replace(/0\/\d+$/, String(members.indexOf(machine) + 1))
+        ])
+    )
+  }))
+  const switched = all.map(({ lan, subnet }, index) => ({
+    name: lan,
+    subnet,
+    active: hosts[index % hosts.length] as string,
+    standby: hosts[(index + 1) % hosts.length] as string
+  }))
+  return showOf(name, hosts, switched, machines)
+}
+
+/** Returns the VIOLIN with other settings of links, by `ENTITY:NIC`. */
+export function withLinks(
+  show: Show,
+  links: Readonly<Record<string, Readonly<Record<string, string>>>>
+): Show {
+  const entities = show.entities.map((entity) => ({
+    ...entity,
+    nics: entity.nics.map((nic) => ({ ...nic, link: links[`${entity.name}:${nic.name}`] ?? nic.link }))
+  }))
+  return { ...show, entities }
+}
+
+export const ring: Show = networkOf('ring', {
+  office: ['10.1.0.0/24', 'r1', 'pc1', 'pc2', 'pc3'],
+  'r1-r2': ['10.0.12.0/30', 'r1', 'r2'],
+  'r2-r3': ['10.0.23.0/30', 'r2', 'r3'],
+  'r3-r4': ['10.0.34.0/30', 'r3', 'r4'],
+  'r4-r1': ['10.0.41.0/30', 'r4', 'r1'],
+  servers: ['10.2.0.0/24', 'r3', 'web'],
+  guests: ['10.3.0.0/24', 'r4', 'laptop']
+})
+
+export const figure2: Show = networkOf('figure2', {
+  lan1: ['192.168.1.0/24', 'vrouter1', 'vhost1', 'vhost2'],
+  lan2: ['192.168.2.0/24', 'vrouter1', 'vhost3', 'vhost4']
+})
+
+/** A fat tree with four pods. */
+export const fatTree: Show = networkOf(
+  'fat-tree',
+  Object.fromEntries(
+    Array.from({ length: 8 }, (_, index) => {
+      const [pod, side] = [index - (index % 2), index % 2]
+      return [1, 2].flatMap((n) => [
+        [`edge${index + 1}`, `h${index * 2 + n}`],
+        [`agg${pod + n}`, `edge${index + 1}`],
+        [`core${side * 2 + n}`, `agg${index + 1}`]
+      ])
+    })
+      .flat()
+      .map((ends, index) => [ends.join('-'), [`10.0.${index}.0/30`, ...ends]])
+  )
+)
