@@ -17,15 +17,45 @@ export type SocketRequest =
   /** Starts a capture. The server sends pcapng until the page sends any message. `part`: `ENTITY:NIC`, or a vLAN. */
   | { readonly kind: 'capture'; readonly key: string; readonly violin: string; readonly part: string }
 
-/** A request of the topology editor to `/topology/read`, `/topology/plan` or `/topology/apply`. */
+/** A request of the topology editor to `/topology/ACTION`. */
 export interface EditRequest {
+  /** Empty: the VIOLIN does not exist yet. */
   readonly violin: string
-  /** The edited YAML; empty for `read`. */
+  /** The edited YAML; empty for `start` and `read`. */
   readonly text: string
+  /** Identifies the content of the user's file from which the text began; absent: the text is not of that file. */
+  readonly stamp?: string
+  /** For `draw`. */
+  readonly stroke?: Stroke
 }
 
-/** The answer of `/topology/plan`. */
-export type PlannedText = { readonly plan: Plan } | { readonly problem: TextProblem }
+/** What the user has drawn: a node, or a link between two machines or vLANs. */
+export type Stroke = { readonly add: 'host' | 'router' | 'switch' } | { readonly link: readonly [string, string] }
+
+/** The answers of the actions, apart from `apply`, which sends rows of progress. */
+export interface EditAnswers {
+  readonly start: Start
+  readonly read: SourceText
+  readonly plan: PlannedText
+  /** `name`: the part that was added or joined. */
+  readonly draw: { readonly text: string; readonly name: string }
+  readonly save: SourceText
+}
+
+export interface SourceText {
+  readonly text: string
+  /** The user's file; absent: the text is made from the VIOLIN, or is an example. */
+  readonly file?: { readonly path: string; readonly stamp: string }
+}
+
+export interface Start {
+  /** They belong to the user's file only while that is empty. */
+  readonly examples: readonly { readonly title: string; readonly source: SourceText; readonly outline: Outline }[]
+  /** The user's file, if it has a text. `violin`: the id of the VIOLIN that it describes; null: that does not run. */
+  readonly opened: { readonly source: SourceText; readonly violin: string | null } | null
+}
+
+export type PlannedText = { readonly plan: Plan; readonly outline: Outline } | { readonly problem: TextProblem }
 
 export interface TextProblem {
   readonly message: string

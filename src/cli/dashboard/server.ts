@@ -23,6 +23,7 @@ import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { daemonRemedies } from '../base/systemd.ts'
 import { Access, isLocalHost, isOwnOrigin } from './access.ts'
 import { serveMembers } from './members.ts'
+import type { EditedFile } from './edited-file.ts'
 import { maxMessageBytes, serveSocket } from './socket.ts'
 import { serveTopology } from './topology.ts'
 
@@ -92,6 +93,8 @@ export interface DashboardOptions {
   readonly service: Service
   /** Socket of the daemon. */
   readonly api: string
+  /** The topology file that the page edits and saves. */
+  readonly file?: EditedFile
   /** 0: any free port. */
   readonly port: number
   /** Called when a window was opened, with the address for another one. */
@@ -126,9 +129,9 @@ export async function serveDashboard(options: DashboardOptions): Promise<Dashboa
     }
     const [, key = ''] = /^Bearer (.+)$/.exec(request.headers.authorization ?? '') ?? []
     if (!access.isKey(key)) return refuse(response, 401, 'open the page with an address from the terminal')
-    const [, edit] = /^\/topology\/(read|plan|apply)$/.exec(path) ?? []
+    const [, edit] = /^\/topology\/(start|read|plan|draw|save|apply)$/.exec(path) ?? []
     if (edit !== undefined)
-      return serveTopology(options.service, edit, request, response).catch((error: unknown) => {
+      return serveTopology(options, edit, request, response).catch((error: unknown) => {
         if (response.headersSent) throw error
         const { message, remedy } = errorData(error)
         refuse(response, 409, message, remedy)

@@ -1,6 +1,6 @@
 /**
  * Serves the topology editor of the dashboard: the topology of a VIOLIN as text, and `plan` and `apply` of the edited
- * text. The text can use the files that the VIOLIN already has, but no others of this machine.
+ * text. The text can use the files that the VIOLIN or the user's file already has, but no others of this machine.
  */
 import { type IncomingMessage, type ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
@@ -9,27 +9,58 @@ import { pipeline } from 'node:stream/promises'
 import * as z from 'zod'
 import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
-import type { EditRequest, PlannedText, TextProblem } from '#api/dashboard.ts'
+import type { EditAnswers, EditRequest, Outline, PlannedText, SourceText, Start, TextProblem } from '#api/dashboard.ts'
 import { encodeRows } from '#api/rows.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
+import { formatLinkSettings } from '#core/spec/link.ts'
+import { isAddress } from '#core/ip/address.ts'
 import type { Topology } from '#core/spec/spec.ts'
-import { type ListFolder, readerOf } from '#topology/files.ts'
+import { type FileAccess, type ListFolder, readerOf } from '#topology/files.ts'
+import { withLink, withNode } from '#topology/output/draw.ts'
 import { writeTopologyText } from '#topology/output/write.ts'
+import { parseTopology } from '#topology/parse.ts'
 import { parseWithImages } from '../input/topology-file.ts'
+import type { EditedFile } from './edited-file.ts'
+import { examples } from './examples.ts'
 
 /** Maximum length of a request, bytes: a text with as many entities as a VIOLIN can have. */
 const maxRequestBytes: number = 1024 * 1024
 /** Longest time to wait until all entities run. */
 const applyTimeoutMs = 120_000
 
+/** The start of a message about the text. */
+const place = /^line:(\d+):(\d+): /
+
+const name = z.string().max(256)
 const editRequest: z.ZodType<EditRequest> = z.strictObject({
-  violin: z.string().min(1).max(256),
-  text: z.string()
+  violin: name,
+  text: z.string(),
+  stamp: name.exactOptional(),
+  stroke: z
+    .union([
+      z.strictObject({ add: z.enum(['host', 'router', 'switch']) }),
+      z.strictObject({ link: z.tuple([name, name]) })
+    ])
+    .exactOptional()
 })
 
-/** Answers a request to `/topology/read`, `plan` or `apply`. Throws ViolinError. */
+interface Editor {
+  readonly service: Service
+  /** Absent: the user named none. */
+  readonly file?: EditedFile
+}
+
+const actions: { readonly [A in keyof EditAnswers]: (editor: Editor, edit: EditRequest) => Promise<EditAnswers[A]> } = {
+  start,
+  read: readText,
+  plan: planText,
+  draw,
+  save
+}
+
+/** Answers a request to `/topology/ACTION`. Throws ViolinError. */
 export async function serveTopology(
-  service: Service,
+  editor: Editor,
   action: string,
   request: IncomingMessage,
   response: ServerResponse
@@ -37,9 +68,9 @@ export async function serveTopology(
   const edit = await readRequest(request)
   if (action === 'apply') {
     response.setHeader('content-type', 'application/x-ndjson')
-    return pipeline(Readable.from(encodeRows(applyText(service, edit))), response)
+    return pipeline(Readable.from(encodeRows(applyText(editor, edit))), response)
   }
-  const ok = action === 'plan' ? await planText(service, edit) : await readText(service, edit.violin)
+  const ok = await actions[action as keyof EditAnswers](editor, edit)
   response.setHeader('content-type', 'application/json').end(JSON.stringify({ ok }))
 }
 
@@ -54,39 +85,117 @@ async function readRequest(request: IncomingMessage): Promise<EditRequest> {
   )
 }
 
-async function readText(service: Service, name: string): Promise<string> {
-  const topology = await service.topology({ name })
-  return writeTopologyText(topology, `${topology.name}, as it is now`).yaml
+function sourceOf(file: EditedFile): SourceText {
+  const { text, stamp } = file.read()
+  return { text, file: { path: file.path, stamp } }
+}
+
+async function start({ service, file }: Editor): Promise<Start> {
+  const violins = await service.list({})
+  const source = file === undefined ? { text: '' } : sourceOf(file)
+  const isEmpty = source.text.trim() === ''
+  const described = file?.nameIn(source.text)
+  const violin = violins.find((one) => one.mine && one.name === described)?.id ?? null
+  return {
+    opened: isEmpty ? null : { source, violin },
+    examples: examples.map(({ title, name: wanted, body }) => {
+      // An example must not replace a VIOLIN.
+      let free = wanted
+      for (let number = 2; violins.some((one) => one.name === free); number++) free = `${wanted}${number}`
+      const text = `name: ${free}\n${body}`
+      const outline = outlineOf(parseTopology(text, { file: title, ...readerOf(new Map(), '') }))
+      return { title, outline, source: isEmpty ? { ...source, text } : { text } }
+    })
+  }
+}
+
+/** Returns the user's file if it describes the VIOLIN, else a text of the VIOLIN as it runs. */
+async function readText({ service, file }: Editor, { violin }: EditRequest): Promise<SourceText> {
+  const topology = await service.topology({ name: violin })
+  const source = file === undefined ? undefined : sourceOf(file)
+  if (source !== undefined && file?.nameIn(source.text) === topology.name) return source
+  return { text: writeTopologyText(topology, `${topology.name}, as it is now`).yaml }
 }
 
 /** Returns what applying the text would change, or the first problem of the text. */
-async function planText(service: Service, edit: EditRequest): Promise<PlannedText> {
+async function planText(editor: Editor, edit: EditRequest): Promise<PlannedText> {
   try {
-    return { plan: await service.plan({ topology: await parseText(service, edit) }) }
+    const topology = await parseText(editor, edit)
+    return { plan: await editor.service.plan({ topology }), outline: outlineOf(topology) }
   } catch (error: unknown) {
     if (error instanceof ViolinError) return { problem: problemOf(error) }
     throw error
   }
 }
 
-async function* applyText(service: Service, edit: EditRequest): AsyncGenerator<Progress, void, void> {
-  const topology = await parseText(service, edit)
-  yield* service.apply({ topology, wait: true, timeoutMs: applyTimeoutMs })
+async function* applyText(editor: Editor, edit: EditRequest): AsyncGenerator<Progress, void, void> {
+  const topology = await parseText(editor, edit)
+  yield* editor.service.apply({ topology, wait: true, timeoutMs: applyTimeoutMs })
 }
 
-async function parseText(service: Service, { violin, text }: EditRequest): Promise<Topology> {
+/** Returns the text with a stroke. Refuses a stroke after which the text would have a mistake. */
+async function draw(editor: Editor, edit: EditRequest): Promise<EditAnswers['draw']> {
+  const { text, stroke } = edit
+  if (stroke === undefined) throw new ViolinError('usage', 'nothing was drawn', 'send a stroke')
+  const access = await accessOf(editor, edit)
+  const parse = (yaml: string, failure: string): Topology => {
+    try {
+      return parseTopology(yaml, { file: 'line', ...access })
+    } catch (error: unknown) {
+      if (!(error instanceof ViolinError)) throw error
+      throw new ViolinError('usage', `${failure}: ${error.message.replace(place, '')}`, errorData(error).remedy)
+    }
+  }
+  const topology = parse(text, 'the text has a mistake')
+  const drawn = 'add' in stroke ? withNode(text, topology, stroke.add) : withLink(text, topology, stroke.link)
+  parse(drawn.text, 'not drawn')
+  return drawn
+}
+
+async function save({ file }: Editor, { text, stamp }: EditRequest): Promise<SourceText> {
+  if (file === undefined || stamp === undefined)
+    throw new ViolinError('refused', 'this text has no file', 'choose Download, or start `violin ui FILE`')
+  return { text, file: { path: file.path, stamp: await file.save(text, stamp) } }
+}
+
+async function parseText(editor: Editor, edit: EditRequest): Promise<Topology> {
+  return parseWithImages(edit.text, { file: 'line', ...(await accessOf(editor, edit)) }, editor.service)
+}
+
+async function accessOf({ service, file }: Editor, { violin, stamp }: EditRequest): Promise<FileAccess> {
+  if (file !== undefined && stamp !== undefined) return file.access()
+  const missing = 'this VIOLIN has no such file; `violin apply` adds files'
+  if (violin === '') return readerOf(new Map(), missing)
   const topology = await service.topology({ name: violin })
-  const { files } = writeTopologyText(topology, '')
-  const reader = readerOf(files, 'this VIOLIN has no such file; `violin apply` adds files')
+  const reader = readerOf(writeTopologyText(topology, '').files, missing)
   // A shared folder may be empty.
   const folders = new Set(topology.entities.flatMap(({ shared = [] }) => shared.map(({ source }) => source)))
   const listFolder: ListFolder = (path) => reader.listFolder(path) ?? (folders.has(path) ? [] : null)
-  return parseWithImages(text, { file: 'line', ...reader, listFolder }, service)
+  return { ...reader, listFolder }
+}
+
+/** Returns the map of a topology. It has only those addresses that the text gives. */
+function outlineOf({ name: violin, lans, entities }: Topology): Outline {
+  return {
+    name: violin,
+    lans: lans.map((lan) => ({ name: lan.name, subnet: lan.subnet ?? null, ipv6: lan.ipv6 ?? null })),
+    entities: entities.flatMap(({ kind, ...entity }) => {
+      const nics = entity.nics.map(({ ip = '', ipv6 = '', link = {}, ...nic }) => ({
+        ...nic,
+        ips: [ip, ipv6].filter((one) => isAddress(one)),
+        link: formatLinkSettings(link)
+      }))
+      return kind === 'jetway' ? [] : [{ name: entity.name, kind, nics }]
+    }),
+    jetways: entities.flatMap(({ jetway, nics: [nic], ...entity }) =>
+      jetway === undefined ? [] : [{ name: entity.name, lan: nic?.lan ?? '', mode: jetway.mode }]
+    )
+  }
 }
 
 /** Splits the place from a message such as `line:4:7: unknown key`. */
 function problemOf(error: ViolinError): TextProblem {
   const { message, remedy } = errorData(error)
-  const [, line, column, problem = message] = /^line:(\d+):(\d+): (.*)$/s.exec(message) ?? []
-  return { message: `${problem}; ${remedy}`, line: Number(line ?? 0), column: Number(column ?? 0) }
+  const [, line, column] = place.exec(message) ?? []
+  return { message: `${message.replace(place, '')}; ${remedy}`, line: Number(line ?? 0), column: Number(column ?? 0) }
 }

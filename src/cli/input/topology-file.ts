@@ -209,7 +209,7 @@ function convertLab(
 }
 
 /** Reads each file once, because a topology is parsed again after its images are known. */
-function readBeside(folder: string): Required<Pick<FileAccess, 'readFile' | 'listFolder'>> {
+export function readBeside(folder: string): Required<Pick<FileAccess, 'readFile' | 'listFolder'>> {
   const files = new Map<string, LocalFile>()
   const readFile: ReadFile = (local) => {
     const path = resolve(folder, local)

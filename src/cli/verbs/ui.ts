@@ -4,13 +4,14 @@ import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
+import { EditedFile } from '../dashboard/edited-file.ts'
 import { serveDashboard, defaultDashboardPort } from '../dashboard/server.ts'
 
 interface Flags {
   readonly port: number
 }
 
-export const ui: Command<Context> = buildCommand<Flags, [], Context>({
+export const ui: Command<Context> = buildCommand<Flags, [file?: string], Context>({
   docs: {
     brief: 'Serve the dashboard for a browser on this host',
     fullDescription:
@@ -26,15 +27,17 @@ export const ui: Command<Context> = buildCommand<Flags, [], Context>({
         brief: 'Port on 127.0.0.1 (0: any free one)'
       }
     },
-    positional: { kind: 'tuple', parameters: [] }
+    positional: { kind: 'tuple', parameters: [{ parse: String, optional: true, placeholder: 'FILE', brief: 'Topology file to edit and save; it need not exist' }] }
   },
-  async func({ port }) {
+  async func({ port }, path) {
+    const file = path === undefined ? {} : { file: new EditedFile(path) }
     // Fails before the server starts if no daemon is running.
     await this.service.about({})
     await using dashboard = await serveDashboard({
       service: this.service,
       api: join(this.dir, 'api.sock'),
       port,
+      ...file,
       opened: (address) => printLine(`opened; for another window: ${address}`)
     })
     printLine(`open ${dashboard.address}`)

@@ -1,0 +1,101 @@
+/**
+ * The topology file of `violin ui FILE`: the only file that the page can write. The page can read only those other
+ * files that the topology used when the command started.
+ */
+import { createHash } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { ViolinError } from '#core/base/errors.ts'
+import { decodeText } from '#core/base/text-file.ts'
+import type { FileAccess } from '#topology/files.ts'
+import { parseTopology } from '#topology/parse.ts'
+import { readFileAt, writeUserFile } from '../base/user-file.ts'
+import { isContainerlab, isNamedAsLab } from '../input/import-source.ts'
+import { readBeside } from '../input/topology-file.ts'
+
+interface Content {
+  /** With LF as the line end; empty: the file is empty, or does not exist. */
+  readonly text: string
+  /** Identifies the bytes on disk. */
+  readonly stamp: string
+  readonly hasCrLf: boolean
+}
+
+export class EditedFile {
+  readonly path: string
+  readonly #used = new Set<string>()
+  #saving: Promise<unknown> = Promise.resolve()
+
+  /** The file need not exist. Throws ViolinError `usage` if it is no text, or a lab of another tool. */
+  constructor(path: string) {
+    this.path = path
+    const { text } = this.read()
+    if (isNamedAsLab(path) || isContainerlab(path, text))
+      throw new ViolinError('usage', `${path} is a lab of another tool`, `convert it first: violin import ${path}`)
+    this.#nameIn(text, (local) => this.#used.add(local))
+  }
+
+  read(): Content {
+    const data = existsSync(this.path) ? readFileAt(this.path, 'choose a topology file') : new Uint8Array()
+    const text = decodeText(data, this.path)
+    const stamp = createHash('sha256').update(data).digest('hex')
+    return { text: text.replaceAll('\r\n', '\n'), stamp, hasCrLf: text.includes('\r\n') }
+  }
+
+  /** Returns the name of the VIOLIN that a text of the file describes; null: the text has a mistake. */
+  nameIn(text: string): string | null {
+    return this.#nameIn(text, (local) => this.#check(local))
+  }
+
+  access(): FileAccess {
+    return this.#access((local) => this.#check(local))
+  }
+
+  /** Replaces the file if it still has the bytes of `stamp`, and returns the new stamp. Throws ViolinError. */
+  save(text: string, stamp: string): Promise<string> {
+    const write = async (): Promise<string> => {
+      const now = this.read()
+      if (now.stamp !== stamp)
+        throw new ViolinError(
+          'refused',
+          `${this.path} changed on disk, so it was not saved`,
+          'choose Download to keep your text, then Discard to load the file'
+        )
+      const data = now.hasCrLf ? text.replaceAll('\n', '\r\n') : text
+      await writeUserFile(this.path, data)
+      return createHash('sha256').update(data).digest('hex')
+    }
+    // One at a time, so that two windows cannot both pass the check.
+    const saved = this.#saving.then(write, write)
+    this.#saving = saved
+    return saved
+  }
+
+  #check(local: string): void {
+    if (!this.#used.has(local))
+      throw new Error(`${this.path} did not use it when \`violin ui\` started; save, then start that again`)
+  }
+
+  #access(before: (local: string) => void): FileAccess {
+    const { readFile, listFolder } = readBeside(dirname(this.path))
+    return {
+      readFile: (local) => {
+        before(local)
+        return readFile(local)
+      },
+      listFolder: (local) => {
+        before(local)
+        return listFolder(local)
+      }
+    }
+  }
+
+  #nameIn(text: string, before: (local: string) => void): string | null {
+    try {
+      return parseTopology(text, { file: this.path, ...this.#access(before) }).name
+    } catch (error: unknown) {
+      if (error instanceof ViolinError) return null
+      throw error
+    }
+  }
+}
