@@ -30,7 +30,9 @@ export interface EditRequest {
 }
 
 /** What the user has drawn: a node, or a link between two machines or vLANs. */
-export type Stroke = { readonly add: 'host' | 'router' | 'switch' } | { readonly link: readonly [string, string] }
+export type Stroke =
+  | { readonly add: 'host' | 'router' | 'switch' }
+  | { readonly link: readonly [string, string] }
 
 /** The answers of the actions, apart from `apply`, which sends rows of progress. */
 export interface EditAnswers {
@@ -50,12 +52,19 @@ export interface SourceText {
 
 export interface Start {
   /** They belong to the user's file only while that is empty. */
-  readonly examples: readonly { readonly title: string; readonly source: SourceText; readonly outline: Outline }[]
+  readonly examples: readonly {
+    readonly title: string
+    readonly source: SourceText
+    readonly outline: Outline
+  }[]
   /** The user's file, if it has a text. `violin`: the id of the VIOLIN that it describes; null: that does not run. */
-  readonly opened: { readonly source: SourceText; readonly violin: string | null } | null
+  readonly opened: { readonly path: string; readonly violin: string | null } | null
 }
 
-export type PlannedText = { readonly plan: Plan; readonly outline: Outline } | { readonly problem: TextProblem }
+/** A text has an outline unless the mistake is in the text itself. */
+export type PlannedText = ({ readonly plan: Plan } | { readonly problem: TextProblem }) & {
+  readonly outline?: Outline
+}
 
 export interface TextProblem {
   readonly message: string

@@ -1,19 +1,20 @@
 /** Starts the page, and shows the chosen VIOLIN. */
 import { render, type VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { openWindow } from './state/api.ts'
+import { askEditor, openWindow } from './state/api.ts'
 import { Dashboard } from './dashboard.tsx'
 import { PageHeader } from './components/header.tsx'
 import { Pages } from './pages.tsx'
+import { StartPage } from './edit/start.tsx'
 import { useLive } from './state/live.ts'
 
 function App(): VNode {
   const [chosenViolin, choose] = useState<string | null>(sessionStorage.getItem('violin'))
-  const [violin, setViolin] = useState<string | null>(chosenViolin)
+  const [violin, setViolin] = useState<string | null>(chosenViolin || null)
   const live = useLive(violin)
   useEffect(() => {
     const violins = live.violins
-    if (violins === null) return
+    if (violins === null || chosenViolin === '') return
     // Compares ids, because several VIOLINs can have the same name.
     const next = violins.find(({ id }) => id === chosenViolin)?.id ?? violins[0]?.id ?? null
     if (next !== violin) setViolin(next)
@@ -30,16 +31,9 @@ function App(): VNode {
       />
     )
   const latest = live.history.moments.at(-1)
-  if (latest === undefined || violin === null) {
-    if (live.violins?.length === 0)
-      return (
-        <Notice
-          title="No VIOLIN yet"
-          text="Create one: violin apply examples/hello.yaml. It appears here by itself."
-        />
-      )
-    return <Notice title="Loading" text={live.problem} />
-  }
+  if (chosenViolin === '' || live.violins?.length === 0)
+    return <StartPage pick={pick} refresh={live.refresh} other={violin ?? live.violins?.[0]?.id} />
+  if (violin === null || latest?.show.id !== violin) return <Notice title="Loading" text={live.problem} />
   return <Dashboard key={violin} violin={violin} live={live} latest={latest} pick={pick} />
 }
 
@@ -55,6 +49,15 @@ function Notice({ title, text }: { readonly title: string; readonly text: string
   )
 }
 
+/** Chooses the VIOLIN of the user's file for a new window, or the page that creates it. */
+async function chooseFile(): Promise<void> {
+  if (sessionStorage.getItem('violin') !== null) return
+  const { opened, examples } = await askEditor('start', { violin: '', text: '' })
+  if (opened !== null || examples[0]?.source.file !== undefined)
+    sessionStorage.setItem('violin', opened?.violin ?? '')
+}
+
 void openWindow()
+  .then(chooseFile)
   .catch(() => undefined)
   .then(() => render(<Pages violins={<App />} />, document.querySelector('#app') as HTMLElement))

@@ -13,15 +13,17 @@ import { Panel } from './components/panel.tsx'
 import { Picture } from './components/picture.tsx'
 import { usePast } from './state/replay.ts'
 import type { Selection } from './state/selection.ts'
-import { TopologyEditor } from './components/topology.tsx'
 import { useTracing } from './trace/state.ts'
 import { TracePanel } from './trace/trace-panel.tsx'
+import { useDraft } from './edit/draft.ts'
+import { TopologyEditor } from './edit/topology.tsx'
 import { useView } from './state/view.ts'
 
 interface DashboardProps {
   readonly violin: string
   readonly live: Live
   readonly latest: Moment
+  /** Shows a VIOLIN by its id; empty: the page for a new one. */
   readonly pick: (id: string) => void
 }
 
@@ -38,6 +40,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
   const { message, report, dock, actions } = useActions(violin, show.name)
   const isMine = live.violins?.find(({ id }) => id === violin)?.mine ?? false
   const isEditing = view.isEditing && isMine
+  const draft = useDraft({ violin, name: show.name, version: latest.show.version, isOpen: isEditing, report })
   const actOn = selection?.kind === 'entity' ? selection.name : null
   useKeys({
     ...view.keys,
@@ -60,11 +63,20 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
         isMine={isMine}
         tracing={tracing}
       />
-      <Picture live={live} current={past ?? latest} isPast={past !== null} view={view} {...chosen} />
+      <Picture
+        live={live}
+        current={past ?? latest}
+        isPast={past !== null}
+        view={view}
+        draft={isEditing ? draft : null}
+        {...chosen}
+      >
+        {isMine && <button onClick={() => view.setEditing(true)}>Draw</button>}
+        <button onClick={() => pick('')}>New VIOLIN</button>
+      </Picture>
       {isEditing ? (
         <TopologyEditor
-          violin={violin}
-          version={latest.show.version}
+          draft={draft}
           selected={selection?.name ?? null}
           report={report}
           close={() => view.setEditing(false)}

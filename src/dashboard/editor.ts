@@ -2,7 +2,7 @@
  * The text field of the topology editor. The page loads this file when the editor is first opened. The field is in a
  * shadow tree, where CodeMirror adds its styles without the inline `<style>` that the policy of the page forbids.
  */
-import { defaultKeymap, history, historyKeymap } from '@codemirror/commands'
+import { defaultKeymap, history, historyKeymap, isolateHistory, undo } from '@codemirror/commands'
 import { yaml } from '@codemirror/lang-yaml'
 import { HighlightStyle, indentOnInput, syntaxHighlighting } from '@codemirror/language'
 import { lintGutter, setDiagnostics } from '@codemirror/lint'
@@ -14,6 +14,7 @@ import type { TextProblem } from '#api/dashboard.ts'
 export interface TextField {
   /** Replaces the text, without calling `changed`. */
   setText(text: string): void
+  undo(): void
   /** Marks the place of a problem; null: there is none. */
   setProblem(problem: TextProblem | null): void
   /** Shows the line that defines a name. */
@@ -43,6 +44,21 @@ const colours = HighlightStyle.define([
   { tag: tags.comment, color: 'var(--secondary)', fontStyle: 'italic' }
 ])
 
+/** Replaces only the part that differs, so that the cursor stays and the change comes into view. */
+function replaceText(view: EditorView, text: string): void {
+  const before = view.state.doc.toString()
+  if (before === text) return
+  const shorter = Math.min(before.length, text.length)
+  let [from, tail] = [0, 0]
+  while (from < shorter && before[from] === text[from]) from++
+  while (tail < shorter - from && before.at(-1 - tail) === text.at(-1 - tail)) tail++
+  view.dispatch({
+    changes: { from, to: before.length - tail, insert: text.slice(from, text.length - tail) },
+    effects: EditorView.scrollIntoView(from),
+    annotations: before === '' ? Transaction.addToHistory.of(false) : isolateHistory.of('full')
+  })
+}
+
 export function createTextField(parent: HTMLElement, changed: (text: string) => void): TextField {
   const root = parent.attachShadow({ mode: 'open' })
   const view = new EditorView({
@@ -68,7 +84,8 @@ export function createTextField(parent: HTMLElement, changed: (text: string) => 
     ]
   })
   return {
-    setText: (text) => view.dispatch({ changes: { from: 0, to: view.state.doc.length, insert: text } }),
+    setText: (text) => replaceText(view, text),
+    undo: () => void undo(view),
     setProblem: (problem) => {
       const { doc } = view.state
       if (problem === null || problem.line === 0 || problem.line > doc.lines)
@@ -82,7 +99,7 @@ export function createTextField(parent: HTMLElement, changed: (text: string) => 
       const { doc } = view.state
       for (let number = 1; number <= doc.lines; number++) {
         const line = doc.line(number)
-        if (!line.text.startsWith(`  ${name}:`)) continue
+        if (!line.text.startsWith(' ') || !line.text.trimStart().startsWith(`${name}:`)) continue
         const effects = EditorView.scrollIntoView(line.from, { y: 'center' })
         return view.dispatch({ selection: { anchor: line.from }, effects })
       }

@@ -95,7 +95,7 @@ describe('the server of the dashboard', () => {
       const request = JSON.stringify({ violin: 'net', text })
       return (await send(`/topology/${action}`, request, { authorization })).body.ok
     }
-    const yaml = String(await edit('read', ''))
+    const { text: yaml } = (await edit('read', '')) as { text: string }
     assert.match(yaml, /^ {2}a: \{ lan: lan1, ip: 10\.0\.0\.9 \}$/m)
     assert.deepEqual(await edit('plan', yaml.replace('ip:', 'ipp:')), {
       problem: { message: 'unknown key `ipp`; did you mean `ip`?', line: 7, column: 19 }

@@ -7,7 +7,8 @@ import { withLink, withNode } from '#topology/output/draw.ts'
 import { parseTopology } from '#topology/parse.ts'
 
 const parse = (text: string): Topology => parseTopology(text, { file: 'net', ...readerOf(new Map(), '') })
-const add = (text: string, kind: 'host' | 'router' | 'switch'): string => withNode(text, parse(text), kind).text
+const add = (text: string, kind: 'host' | 'router' | 'switch'): string =>
+  withNode(text, parse(text), kind).text
 const link = (text: string, from: string, to: string): string => withLink(text, parse(text), [from, to]).text
 const nicsOf = (text: string, entity: string): string[] =>
   parse(text)
@@ -55,7 +56,11 @@ test('a drawn link keeps the address, the script and all comments of its machine
 })
 
 test('a network can be drawn from an empty text, in each style of YAML', () => {
-  for (const empty of ['name: net\nlans: {}', 'name: net\nlans: {} # none\nhosts: {}\n', '{"name": "net", "lans": {}}']) {
+  for (const empty of [
+    'name: net\nlans: {}',
+    'name: net\nlans: {} # none\nhosts: {}\n',
+    '{"name": "net", "lans": {}}'
+  ]) {
     const nodes = (['host', 'router', 'router', 'switch'] as const).reduce(add, empty)
     const text = link(link(link(link(nodes, 'lan1', 'h1'), 'r1', 'lan1'), 'r1', 'r2'), 'r2', 'r1')
     assert.deepEqual(nicsOf(text, 'h1'), ['eth0 lan1'])
@@ -65,7 +70,8 @@ test('a network can be drawn from an empty text, in each style of YAML', () => {
 })
 
 test('a drawn vNIC takes no name of an end of `links:`', () => {
-  const cabled = 'name: net\nlinks:\n  l: { ends: [a:eth0, b:eth1], subnet: 10.0.1.0/30 }\nhosts:\n  a:\n  b:\n'
+  const cabled =
+    'name: net\nlinks:\n  l: { ends: [a:eth0, b:eth1], subnet: 10.0.1.0/30 }\nhosts:\n  a:\n  b:\n'
   const text = link(link(cabled, 'a', 'b'), 'a', 'b')
   assert.deepEqual(nicsOf(text, 'a').toSorted(), ['eth0 l', 'eth1 lan1', 'eth2 lan2'])
   assert.deepEqual(nicsOf(text, 'b').toSorted(), ['eth0 lan1', 'eth1 l', 'eth2 lan2'])

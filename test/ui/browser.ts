@@ -6,6 +6,7 @@ import { type Browser, chromium, type Page } from 'playwright-core'
 import { serveApi } from '#api/server.ts'
 import type { Service } from '#api/contract.ts'
 import { connectApi } from '#api/client.ts'
+import { EditedFile } from '#cli/dashboard/edited-file.ts'
 import { type Dashboard, serveDashboard } from '#cli/dashboard/server.ts'
 
 export interface Window {
@@ -25,13 +26,24 @@ export async function openBrowser(stack: AsyncDisposableStack): Promise<Browser>
 }
 
 /** Serves the dashboard of a service that has no daemon around it. */
-export async function openDashboard(service: Service, stack: AsyncDisposableStack): Promise<Dashboard> {
+export async function openDashboard(
+  service: Service,
+  stack: AsyncDisposableStack,
+  path?: string
+): Promise<Dashboard> {
   const folder = await mkdtemp(join(tmpdir(), 'violin-ui-'))
   stack.defer(() => rm(folder, { recursive: true, force: true }))
   const api = join(folder, 'api.sock')
   const server = await serveApi(api, service)
   stack.defer(() => server.close())
-  const dashboard = await serveDashboard({ service: connectApi(api), api, port: 0, opened: () => undefined })
+  const file = path === undefined ? {} : { file: new EditedFile(path) }
+  const dashboard = await serveDashboard({
+    service: connectApi(api),
+    api,
+    port: 0,
+    opened: () => undefined,
+    ...file
+  })
   return stack.use(dashboard)
 }
 

@@ -128,6 +128,59 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     assert.deepEqual(errors, [])
   })
 
+  it('cuts, restores and shapes a link, and stops and starts a machine', async () => {
+    const answers = async (): Promise<boolean> =>
+      (await exec(lab.host('p1'), 'net/a', 'ping', '-c', '1', '-W', '1', '10.0.0.2')).status === 0
+    const entity = async (name: string): Promise<ShowEntity | undefined> =>
+      (await show(lab.host('p1'), 'net')).entities.find((one) => one.name === name)
+    await page.click('[data-link="a:eth0"] em')
+    await page.click('.panel button:text-is("Cut")')
+    await page.waitForSelector('text=The link of a:eth0 is cut')
+    await page.waitForSelector('.link.cut em >> text=cut')
+    assert.equal(await answers(), false)
+    await page.click('.panel >> text=Restore')
+    await page.waitForSelector('text=The link of a:eth0 is restored')
+    assert.equal(await answers(), true)
+    await page.click('.panel >> text=Unplug')
+    await page.waitForSelector('.link.cut em >> text=unplugged')
+    await page.click('.panel >> text=Restore')
+    await page.waitForSelector('.link.cut', { state: 'detached' })
+    const form = page.locator('[aria-label="b:eth0"]')
+    const all = {
+      delay: '2ms',
+      jitter: '1ms',
+      loss: '1%',
+      duplicate: '2%',
+      reorder: '3%',
+      rate: '5mbit',
+      queue: '50',
+      seed: '7'
+    }
+    for (const [word, value] of Object.entries({ ...all, loss: 'much' }))
+      await form.locator(`[name=${word}]`).fill(value)
+    await page.keyboard.press('Enter')
+    await form.locator('text=Not a valid loss: write it as 1%, or 0').waitFor()
+    assert.deepEqual((await entity('b'))?.nics[0]?.link, {})
+    await form.locator('[name=loss]').fill(all.loss)
+    await form.locator('button:text-is("Set")').click()
+    await page.waitForSelector('text=The link of b:eth0 changed')
+    assert.deepEqual((await entity('b'))?.nics[0]?.link, all)
+    await form.locator('text=Clear').click()
+    await until(
+      'a plain link',
+      () => entity('b'),
+      (b) => Object.keys(b?.nics[0]?.link ?? all).length === 0
+    )
+    await page.click('[data-entity="b"]')
+    await page.click('.panel button:text-is("Stop")')
+    await page.waitForSelector('[data-entity="b"].stopped')
+    assert.equal(await answers(), false)
+    await page.click('.panel button:text-is("Start")')
+    await page.waitForSelector('.message >> text=b runs')
+    await until('an answer', answers, (isAnswered) => isAnswered)
+    assert.deepEqual(errors, [])
+  })
+
   it('restarts and moves an entity, and moves a vSwitch', async () => {
     const entity = async (): Promise<ShowEntity | undefined> =>
       (await show(lab.host('p1'), 'net')).entities.find(({ name }) => name === 'c')

@@ -24,6 +24,7 @@ interface Content {
 export class EditedFile {
   readonly path: string
   readonly #used = new Set<string>()
+  #name: string | null = null
   #saving: Promise<unknown> = Promise.resolve()
 
   /** The file need not exist. Throws ViolinError `usage` if it is no text, or a lab of another tool. */
@@ -31,7 +32,11 @@ export class EditedFile {
     this.path = path
     const { text } = this.read()
     if (isNamedAsLab(path) || isContainerlab(path, text))
-      throw new ViolinError('usage', `${path} is a lab of another tool`, `convert it first: violin import ${path}`)
+      throw new ViolinError(
+        'usage',
+        `${path} is a lab of another tool`,
+        `convert it first: violin import ${path}`
+      )
     this.#nameIn(text, (local) => this.#used.add(local))
   }
 
@@ -42,7 +47,7 @@ export class EditedFile {
     return { text: text.replaceAll('\r\n', '\n'), stamp, hasCrLf: text.includes('\r\n') }
   }
 
-  /** Returns the name of the VIOLIN that a text of the file describes; null: the text has a mistake. */
+  /** Returns the name of the VIOLIN that a text of the file describes. For a text with a mistake, that is the last known one. */
   nameIn(text: string): string | null {
     return this.#nameIn(text, (local) => this.#check(local))
   }
@@ -92,10 +97,10 @@ export class EditedFile {
 
   #nameIn(text: string, before: (local: string) => void): string | null {
     try {
-      return parseTopology(text, { file: this.path, ...this.#access(before) }).name
+      this.#name = parseTopology(text, { file: this.path, ...this.#access(before) }).name
     } catch (error: unknown) {
-      if (error instanceof ViolinError) return null
-      throw error
+      if (!(error instanceof ViolinError)) throw error
     }
+    return this.#name
   }
 }

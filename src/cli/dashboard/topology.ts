@@ -9,7 +9,15 @@ import { pipeline } from 'node:stream/promises'
 import * as z from 'zod'
 import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
-import type { EditAnswers, EditRequest, Outline, PlannedText, SourceText, Start, TextProblem } from '#api/dashboard.ts'
+import type {
+  EditAnswers,
+  EditRequest,
+  Outline,
+  PlannedText,
+  SourceText,
+  Start,
+  TextProblem
+} from '#api/dashboard.ts'
 import { encodeRows } from '#api/rows.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
@@ -50,7 +58,9 @@ interface Editor {
   readonly file?: EditedFile
 }
 
-const actions: { readonly [A in keyof EditAnswers]: (editor: Editor, edit: EditRequest) => Promise<EditAnswers[A]> } = {
+const actions: {
+  readonly [A in keyof EditAnswers]: (editor: Editor, edit: EditRequest) => Promise<EditAnswers[A]>
+} = {
   start,
   read: readText,
   plan: planText,
@@ -97,7 +107,7 @@ async function start({ service, file }: Editor): Promise<Start> {
   const described = file?.nameIn(source.text)
   const violin = violins.find((one) => one.mine && one.name === described)?.id ?? null
   return {
-    opened: isEmpty ? null : { source, violin },
+    opened: isEmpty || file === undefined ? null : { path: file.path, violin },
     examples: examples.map(({ title, name: wanted, body }) => {
       // An example must not replace a VIOLIN.
       let free = wanted
@@ -111,6 +121,7 @@ async function start({ service, file }: Editor): Promise<Start> {
 
 /** Returns the user's file if it describes the VIOLIN, else a text of the VIOLIN as it runs. */
 async function readText({ service, file }: Editor, { violin }: EditRequest): Promise<SourceText> {
+  if (violin === '' && file !== undefined) return sourceOf(file)
   const topology = await service.topology({ name: violin })
   const source = file === undefined ? undefined : sourceOf(file)
   if (source !== undefined && file?.nameIn(source.text) === topology.name) return source
@@ -119,11 +130,13 @@ async function readText({ service, file }: Editor, { violin }: EditRequest): Pro
 
 /** Returns what applying the text would change, or the first problem of the text. */
 async function planText(editor: Editor, edit: EditRequest): Promise<PlannedText> {
+  let drawn = {}
   try {
     const topology = await parseText(editor, edit)
-    return { plan: await editor.service.plan({ topology }), outline: outlineOf(topology) }
+    drawn = { outline: outlineOf(topology) }
+    return { plan: await editor.service.plan({ topology }), ...drawn }
   } catch (error: unknown) {
-    if (error instanceof ViolinError) return { problem: problemOf(error) }
+    if (error instanceof ViolinError) return { problem: problemOf(error), ...drawn }
     throw error
   }
 }
@@ -143,7 +156,11 @@ async function draw(editor: Editor, edit: EditRequest): Promise<EditAnswers['dra
       return parseTopology(yaml, { file: 'line', ...access })
     } catch (error: unknown) {
       if (!(error instanceof ViolinError)) throw error
-      throw new ViolinError('usage', `${failure}: ${error.message.replace(place, '')}`, errorData(error).remedy)
+      throw new ViolinError(
+        'usage',
+        `${failure}: ${error.message.replace(place, '')}`,
+        errorData(error).remedy
+      )
     }
   }
   const topology = parse(text, 'the text has a mistake')
@@ -197,5 +214,9 @@ function outlineOf({ name: violin, lans, entities }: Topology): Outline {
 function problemOf(error: ViolinError): TextProblem {
   const { message, remedy } = errorData(error)
   const [, line, column] = place.exec(message) ?? []
-  return { message: `${message.replace(place, '')}; ${remedy}`, line: Number(line ?? 0), column: Number(column ?? 0) }
+  return {
+    message: `${message.replace(place, '')}; ${remedy}`,
+    line: Number(line ?? 0),
+    column: Number(column ?? 0)
+  }
 }

@@ -27,7 +27,17 @@ export const ui: Command<Context> = buildCommand<Flags, [file?: string], Context
         brief: 'Port on 127.0.0.1 (0: any free one)'
       }
     },
-    positional: { kind: 'tuple', parameters: [{ parse: String, optional: true, placeholder: 'FILE', brief: 'Topology file to edit and save; it need not exist' }] }
+    positional: {
+      kind: 'tuple',
+      parameters: [
+        {
+          parse: String,
+          optional: true,
+          placeholder: 'FILE',
+          brief: 'Topology file to edit and save; it need not exist'
+        }
+      ]
+    }
   },
   async func({ port }, path) {
     const file = path === undefined ? {} : { file: new EditedFile(path) }

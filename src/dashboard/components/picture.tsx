@@ -1,10 +1,12 @@
 /** The picture of the chosen view, with the names of vLANs and hosts around it. */
-import type { VNode } from 'preact'
+import type { ComponentChildren, VNode } from 'preact'
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { arrange, fitBoard } from '#picture/layout.ts'
 import { BoardView, HostFloor, LanLabels } from './board.tsx'
 import { type Moment, trailMs, trailsAt } from '../state/history.ts'
 import type { Live } from '../state/live.ts'
+import type { Draft } from '../edit/draft.ts'
+import { withAddresses } from '#picture/map/graph.ts'
 import { MapView } from '../map/map-view.tsx'
 import type { Highlight } from '#picture/map/highlight.ts'
 import type { Selection } from '../state/selection.ts'
@@ -24,19 +26,27 @@ interface PictureProps {
   readonly select: (selection: Selection | null) => void
   /** The path of a packet, to mark on the map. */
   readonly highlight?: Highlight | null
+  /** The topology in the open editor; null: it is closed. */
+  readonly draft: Draft | null
+  /** Buttons on the map while the editor is closed. */
+  readonly children: ComponentChildren
 }
 
 export function Picture(props: PictureProps): VNode {
-  const { live, current, isPast, view, selection, select, highlight = null } = props
+  const { live, current, isPast, view, selection, select, highlight = null, children } = props
+  const { show } = current
+  const draft = isPast ? null : props.draft
+  const edited = draft?.outline ?? null
+  const outline = useMemo(() => (edited === null ? show : withAddresses(edited, show)), [edited, show])
   if (!view.isMap) return <ByHost {...props} />
   return (
     <MapView
-      outline={current.show}
-      show={current.show}
+      name={show.name}
+      draw={draft?.source == null ? null : draft.draw}
       rates={isPast ? null : live.rates}
       isPast={isPast}
       zoom={view.zoom}
-      {...{ selection, select, highlight }}
+      {...{ outline, show, selection, select, highlight, children }}
     />
   )
 }

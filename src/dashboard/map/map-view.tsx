@@ -1,5 +1,5 @@
 /** The map: machines, switches and their links, independent of the hosts that run them. */
-import type { RefObject, VNode } from 'preact'
+import type { ComponentChildren, RefObject, VNode } from 'preact'
 import { useEffect, useLayoutEffect, useMemo, useRef } from 'preact/hooks'
 import type { Outline } from '#api/dashboard.ts'
 import type { Show } from '#api/results.ts'
@@ -11,9 +11,12 @@ import { type Zoom, zoomStep } from '../state/view.ts'
 import { Links } from './links.tsx'
 import { Nodes } from './nodes.tsx'
 import { type Arrangement, useArrangement } from './places.ts'
+import { Band, type Draw, Toolbar, type Tools, useTools } from './tools.tsx'
 import { createViewport, type Viewport } from './viewport.ts'
 
 interface MapProps {
+  /** The name under which the places of nodes are stored. */
+  readonly name: string
   /** What to draw: the VIOLIN, or its edited topology. */
   readonly outline: Outline
   /** What runs; null: nothing yet. */
@@ -25,57 +28,75 @@ interface MapProps {
   readonly select: Select
   /** Receives the zoom of the map, for the keys. */
   readonly zoom: RefObject<Zoom | null>
+  /** Null: the map has no tools, and shows `children` in their place. */
+  readonly draw: Draw | null
+  readonly children?: ComponentChildren
 }
 
-export function MapView({
-  outline,
-  show,
-  rates,
-  isPast,
-  highlight,
-  selection,
-  select,
-  zoom
-}: MapProps): VNode {
-  const arrangement = useArrangement(outline)
+export function MapView(props: MapProps): VNode {
+  const { name, outline, show, rates, isPast, highlight, selection, select, zoom, draw, children } = props
+  const arrangement = useArrangement(name, outline)
+  const tools = useTools(draw, arrangement)
   const { graph, places } = arrangement
   const { nodes, links, bounds, isDense } = useMemo(() => drawMap(graph, places), [graph, places])
   const marks = useMemo(() => marksOf(graph, highlight), [graph, highlight])
-  const { frame, world, viewport } = useViewport(arrangement, bounds, zoom)
+  const { frame, world, viewport } = useViewport({ arrangement, bounds, tools }, zoom)
   useEffect(() => {
     const chosen = world.current?.querySelector('.selected')
     if (chosen != null) viewport.current?.reveal(chosen)
   }, [selection])
+  const clicked = (event: MouseEvent): void => {
+    if (tools.tool === 'select') return event.target === frame.current ? select(null) : undefined
+    event.stopPropagation()
+    if (viewport.current !== null) tools.use(event.target as Element, viewport.current.pointOf(event))
+  }
   const parts = { show, marks, selection, select }
   return (
     <main class={`map${isPast ? ' replayed' : ''}`}>
       <div
         ref={frame}
-        class="frame"
-        onClick={({ target }) => target === frame.current && select(null)}
+        class={`frame${tools.tool === 'select' ? '' : ' drawing'}`}
+        onClickCapture={clicked}
+        onPointerMove={(event) =>
+          tools.band && viewport.current && tools.pointed(viewport.current.pointOf(event))
+        }
         onFocusIn={({ target }) => viewport.current?.reveal(target as Element)}
       >
         <div ref={world} class={`world${isDense ? ' dense' : ''}`}>
           <Links links={links} rates={rates} {...parts} />
+          <Band {...tools} />
           <Nodes nodes={nodes} {...parts} />
         </div>
       </div>
-      <div class="bar zoom" role="group" aria-label="Zoom">
-        <button aria-label="Zoom out" onClick={() => zoom.current?.by(1 / zoomStep)}>
-          −
-        </button>
-        <button aria-label="Zoom in" onClick={() => zoom.current?.by(zoomStep)}>
-          +
-        </button>
-        <button onClick={() => zoom.current?.fit()}>Fit</button>
-        {arrangement.isManual && (
-          <button title="Forget the places of dragged nodes" onClick={arrangement.reset}>
-            Arrange
-          </button>
-        )}
-      </div>
+      {draw === null ? <div class="bar tools">{children}</div> : <Toolbar {...tools} />}
+      <ZoomButtons zoom={zoom} arrangement={arrangement} />
     </main>
   )
+}
+
+function ZoomButtons({ zoom, arrangement }: Pick<MapProps, 'zoom'> & Pick<Shown, 'arrangement'>): VNode {
+  return (
+    <div class="bar zoom" role="group" aria-label="Zoom">
+      <button aria-label="Zoom out" onClick={() => zoom.current?.by(1 / zoomStep)}>
+        −
+      </button>
+      <button aria-label="Zoom in" onClick={() => zoom.current?.by(zoomStep)}>
+        +
+      </button>
+      <button onClick={() => zoom.current?.fit()}>Fit</button>
+      {arrangement.isManual && (
+        <button title="Forget the places of dragged nodes" onClick={arrangement.reset}>
+          Arrange
+        </button>
+      )}
+    </div>
+  )
+}
+
+interface Shown {
+  readonly arrangement: Arrangement
+  readonly bounds: Box
+  readonly tools: Tools
 }
 
 interface Mounted {
@@ -85,17 +106,26 @@ interface Mounted {
 }
 
 /** Creates the viewport, and keeps the whole map in it when the window or the network changes. */
-function useViewport(arrangement: Arrangement, bounds: Box, zoom: MapProps['zoom']): Mounted {
+function useViewport(shown: Shown, zoom: MapProps['zoom']): Mounted {
   const frame = useRef<HTMLDivElement>(null)
   const world = useRef<HTMLDivElement>(null)
   const viewport = useRef<Viewport>(null)
-  const latest = useRef({ arrangement, bounds })
-  latest.current = { arrangement, bounds }
+  const latest = useRef(shown)
+  latest.current = shown
+  const { arrangement } = shown
   useLayoutEffect(() => {
     const created = createViewport(frame.current as HTMLElement, world.current as HTMLElement, {
       bounds: () => latest.current.bounds,
       placeOf: (id) => latest.current.arrangement.places.get(id),
-      dragged: (id, to) => latest.current.arrangement.place(id, to)
+      dragged: (id, to) => {
+        const { tools } = latest.current
+        if (tools.tool === 'link') tools.beginLink(id)
+        else latest.current.arrangement.place(id, to)
+      },
+      dropped: (element) => {
+        const { band, use } = latest.current.tools
+        if (band !== null) use(element, band.to)
+      }
     })
     viewport.current = zoom.current = created
     created.fit()

@@ -85,6 +85,7 @@ function NodeButton({ node, state, classes, show, marks, select }: NodeProps): V
       data-node={id}
       data-kind={kind}
       data-entity={isMachine ? name : undefined}
+      data-lan={kind === 'switch' ? name : undefined}
       aria-pressed={classes.includes('selected')}
       title={kind === 'switch' ? `vLAN ${name}` : `${name} is ${state?.state ?? 'not applied yet'}`}
       onClick={() => select(isMachine ? { kind: 'entity', name } : { kind: 'lan', name: lan })}

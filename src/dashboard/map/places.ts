@@ -16,8 +16,8 @@ export interface Arrangement {
   readonly reset: () => void
 }
 
-export function useArrangement(outline: Outline): Arrangement {
-  const key = `places ${outline.name}`
+export function useArrangement(name: string, outline: Outline): Arrangement {
+  const key = keyOf(name)
   const [changes, setChanges] = useState(0)
   const [resets, setResets] = useState(0)
   const placed = useMemo(() => readPlaces(key), [key, changes])
@@ -38,7 +38,7 @@ export function useArrangement(outline: Outline): Arrangement {
     shape,
     isManual: placed.size > 0,
     place: (id, at) => {
-      localStorage.setItem(key, JSON.stringify([...new Map([...readPlaces(key), ...places, [id, snap(at)]])]))
+      localStorage.setItem(key, JSON.stringify([...new Map([...places, ...readPlaces(key), [id, snap(at)]])]))
       setChanges((count) => count + 1)
     },
     reset: () => {
@@ -47,6 +47,16 @@ export function useArrangement(outline: Outline): Arrangement {
       setResets((count) => count + 1)
     }
   }
+}
+
+/** Gives the places of a draft to the VIOLIN that it became; null: forgets them. */
+export function movePlaces(from: string, to: string | null): void {
+  if (to !== null) localStorage.setItem(keyOf(to), localStorage.getItem(keyOf(from)) ?? '[]')
+  localStorage.removeItem(keyOf(from))
+}
+
+function keyOf(name: string): string {
+  return `places ${name}`
 }
 
 function readPlaces(key: string): Places {

@@ -23,9 +23,18 @@ const symbols = {
 
 export function NodeSymbol({ kind }: Pick<MapNode, 'kind'>): VNode {
   return (
-    <svg class={`symbol ${kind}-symbol`} viewBox="0 0 44 44" aria-hidden="true">
+    <svg class="symbol" viewBox="0 0 44 44" aria-hidden="true">
+      <SymbolPaths kind={kind} />
+    </svg>
+  )
+}
+
+/** Draws a symbol of 44 × 44 units. */
+export function SymbolPaths({ kind }: Pick<MapNode, 'kind'>): VNode {
+  return (
+    <g class={`${kind}-symbol`}>
       <path class="body" d={symbols[kind].body} />
       <path class="sign" d={symbols[kind].sign} />
-    </svg>
+    </g>
   )
 }

@@ -7,7 +7,7 @@ import type { Point } from '#picture/map/graph.ts'
 import type { Zoom } from '../state/view.ts'
 
 /** Free room around a whole map, px. */
-const margin = { x: 32, y: 44 }
+const margin = { x: 32, y: 52 }
 const maxFitScale = 1.15
 /** The least scale of each level of detail. map.css decides what each one shows. */
 const details = [
@@ -30,6 +30,8 @@ interface Listener {
   /** Returns the place of a node that can be dragged now. */
   readonly placeOf: (id: string) => Point | undefined
   readonly dragged: (id: string, to: Point) => void
+  /** Called at the end of a drag, with the element below the pointer. */
+  readonly dropped: (element: Element | null) => void
 }
 
 const nodeAt = ({ target }: Event): string =>
@@ -90,26 +92,33 @@ export function createViewport(frame: HTMLElement, world: HTMLElement, listener:
 }
 
 /** Must listen before the zoom does, which then gets no gesture that begins on a node. */
-function dragNodes(frame: HTMLElement, { placeOf, dragged }: Listener): void {
+function dragNodes(frame: HTMLElement, { placeOf, dragged, dropped }: Listener): void {
   type Grip = Point & { readonly id: string }
   type Dragging = D3DragEvent<HTMLElement, unknown, Grip>
   const clickDistance = 4
   let isDragged = false
+  /** From the centre of the node to the pointer. */
+  let offset = { x: 0, y: 0 }
   const dragging = drag<HTMLElement, unknown, Grip>()
     .container(frame)
     .clickDistance(clickDistance)
     .filter((event: MouseEvent) => !event.button && placeOf(nodeAt(event)) !== undefined)
-    .subject(({ sourceEvent }: Dragging) => {
+    .subject(({ sourceEvent, ...pointer }: Dragging) => {
       const id = nodeAt(sourceEvent as Event)
       const place = placeOf(id) as Point
       const [x, y] = zoomTransform(frame).apply([place.x, place.y])
       isDragged = false
+      offset = { x: pointer.x - x, y: pointer.y - y }
       return { id, x, y }
     })
     .on('drag', ({ subject, x, y }: Dragging) => {
       isDragged ||= Math.hypot(x - subject.x, y - subject.y) > clickDistance
       const [toX, toY] = zoomTransform(frame).invert([x, y])
       if (isDragged) dragged(subject.id, { x: toX, y: toY })
+    })
+    .on('end', ({ x, y }: Dragging) => {
+      const { left, top } = frame.getBoundingClientRect()
+      if (isDragged) dropped(document.elementFromPoint(left + x + offset.x, top + y + offset.y))
     })
   select(frame).call(dragging)
 }

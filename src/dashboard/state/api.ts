@@ -1,5 +1,5 @@
 /** Requests of the page to `violin ui`, with the key of this window. */
-import type { EditRequest, PlannedText, SocketRequest } from '#api/dashboard.ts'
+import type { EditAnswers, EditRequest, SocketRequest } from '#api/dashboard.ts'
 import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 
@@ -48,13 +48,11 @@ export function follow<M extends Streamed>(
   return rowsOf(`api/${method}`, request, signal)
 }
 
-/** Returns the topology of a VIOLIN as YAML. */
-export async function readTopology(violin: string): Promise<string> {
-  return (await answerOf('topology/read', { violin, text: '' } satisfies EditRequest)) as string
-}
-
-export async function planTopology(request: EditRequest): Promise<PlannedText> {
-  return (await answerOf('topology/plan', request)) as PlannedText
+export async function askEditor<A extends keyof EditAnswers>(
+  action: A,
+  request: EditRequest
+): Promise<EditAnswers[A]> {
+  return (await answerOf(`topology/${action}`, request)) as EditAnswers[A]
 }
 
 export function applyTopology(request: EditRequest): AsyncIterable<Progress> {

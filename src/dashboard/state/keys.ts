@@ -11,8 +11,8 @@ export const keyHelp: readonly (readonly [key: string, text: string])[] = [
   ['[ ]', 'Previous and next event'],
   ['L', 'Back to the present'],
   ['M', 'Map, or by host'],
-  ['E', 'Edit the topology'],
-  ['+ - 0', 'Larger, smaller, automatic size'],
+  ['E', 'Edit the topology, and draw on the map'],
+  ['+ - 0', 'Zoom in, zoom out, fit'],
   ['T', 'Light or dark'],
   ['Esc', 'Close, or select nothing']
 ]

@@ -25,6 +25,8 @@ export interface Live {
   /** Why the data is outdated; empty: the data is current. */
   readonly problem: string
   readonly hasAccess: boolean
+  /** Reads the list of VIOLINs at once. */
+  readonly refresh: () => Promise<void>
 }
 
 export function useLive(violin: string | null): Live {
@@ -53,16 +55,13 @@ export function useLive(violin: string | null): Live {
     return () => cancellation.abort()
   }, [violin])
   useRepeated(hostsEveryMs, null, async () => setHosts(await ask('hosts', {})))
-  useRepeated(
-    listEveryMs,
-    null,
-    async () => {
-      setViolins(await ask('list', {}))
-      if (violin === null) setProblem('')
-    },
-    failed
-  )
-  return { history, earlier, rates, shortcuts, hosts, violins, problem, hasAccess }
+  const list = async (): Promise<void> => {
+    setViolins(await ask('list', {}))
+    if (violin === null) setProblem('')
+  }
+  useRepeated(listEveryMs, null, list, failed)
+  const refresh = (): Promise<void> => list().catch(failed)
+  return { history, earlier, rates, shortcuts, hosts, violins, problem, hasAccess, refresh }
 }
 
 /** Returns the rates and shortcuts of a VIOLIN. They change with its traffic, so `watch` does not report them. */

@@ -7,7 +7,7 @@ import { tierPlaces } from './tiers.ts'
 /** Length of a link. Labels are wider than high, so a vertical link needs less. */
 const hop = { x: 230, y: 170 }
 /** Room of a node with its name. */
-const room = { x: 112, y: 100 }
+const room = { x: 112, y: 84 }
 /** Usual width of the map in units of its height. */
 const aspect = 1.9
 const maxStretch = 1.2
@@ -20,7 +20,7 @@ export function snap({ x, y }: Point): Point {
 /** Returns the place of each node. Nodes in `placed` stay there, and the others go beside their neighbours. */
 export function arrangeMap(graph: Graph, placed: Places): Places {
   const { nodes } = graph
-  if (nodes.some(({ id }) => placed.has(id))) return extend(graph, placed)
+  if (nodes.length === 0 || nodes.some(({ id }) => placed.has(id))) return extend(graph, placed)
   const points = tierPlaces(graph) ?? separate(nodes, spread(graph))
   return new Map(nodes.map(({ id }, index) => [id, snap(points[index] as Point)]))
 }

@@ -108,6 +108,22 @@ export function graphOf({ lans, entities, jetways }: Outline, placed: Places): G
   return { nodes, links: links.filter(({ from, to }) => ids.has(from) && ids.has(to)) }
 }
 
+/** Returns an edited topology with the addresses that its vNICs have now, where its text gives none. */
+export function withAddresses(edited: Outline, running: Outline): Outline {
+  const known = new Map(
+    running.entities.flatMap(({ name, nics }) =>
+      nics.map((nic) => [`${name}:${nic.name} ${nic.lan}`, nic.ips])
+    )
+  )
+  const entities = edited.entities.map((entity) => ({
+    ...entity,
+    nics: entity.nics.map((nic) =>
+      nic.ips.length > 0 ? nic : { ...nic, ips: known.get(`${entity.name}:${nic.name} ${nic.lan}`) ?? [] }
+    )
+  }))
+  return { ...edited, entities }
+}
+
 /** Returns the indices of the neighbours of each node, each once. */
 export function neighboursOf({ nodes, links }: Graph): number[][] {
   const index = new Map(nodes.map(({ id }, place) => [id, place]))

@@ -57,7 +57,8 @@ function withNic(text: string, { name, kind, nics }: TopologyEntity, lan: string
     )
   const nic = firstFree(new Set(nics.map((one) => one.name)), 'eth', 0)
   return rewrite(text, path, (document, inner) => {
-    if (!isMap(document.getIn(inner, true))) document.setIn(inner, flow(new YAMLMap(), document.getIn(inner, true)))
+    if (!isMap(document.getIn(inner, true)))
+      document.setIn(inner, flow(new YAMLMap(), document.getIn(inner, true)))
     appendNic(document, document.getIn(inner, true) as YAMLMap, { name: nic, lan })
   })
 }

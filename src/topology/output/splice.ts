@@ -1,5 +1,14 @@
 /** Changes one entry of a YAML text, and leaves all other lines as they are. */
-import { type Document, isMap, isNode, isScalar, type Node, type Pair, parseDocument, type YAMLMap } from 'yaml'
+import {
+  type Document,
+  isMap,
+  isNode,
+  isScalar,
+  type Node,
+  type Pair,
+  parseDocument,
+  type YAMLMap
+} from 'yaml'
 
 /** The lines of an entry of a block map. */
 interface Lines {

@@ -1,0 +1,157 @@
+/** The topology editor beside the picture: the text, what applying it would change, and its buttons. */
+import type { RefObject, VNode } from 'preact'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import type { Plan, PlanStep } from '#api/results.ts'
+import { Icon } from '../components/icons.tsx'
+import type { TextField } from '../editor.ts'
+import { saveFile } from '../state/save-file.ts'
+import type { Draft } from './draft.ts'
+
+interface TopologyProps {
+  readonly draft: Draft
+  /** Entity, vLAN or `ENTITY:NIC` to show in the text. */
+  readonly selected: string | null
+  readonly report: (text: string) => void
+  /** The last report, on a page that has no other place for it. */
+  readonly message?: string
+  /** Absent: the editor cannot be closed. */
+  readonly close?: () => void
+}
+
+export function TopologyEditor({ draft, selected, report, message = '', close }: TopologyProps): VNode {
+  const { source, planned, isEdited, isApplying } = draft
+  const place = useRef<HTMLDivElement>(null)
+  const field = useTextField(place, draft, selected, report)
+  const plan = planned !== null && 'plan' in planned ? planned.plan : null
+  const changes = plan?.steps.filter(({ kind }) => kind !== 'keep') ?? []
+  const canApply = !isApplying && changes.length > 0 && plan?.refused === undefined
+  const file = source?.file
+  return (
+    <aside class="panel editor" aria-label="Topology">
+      <h2>
+        {file?.path ?? 'Topology'} {isEdited && file !== undefined && <small>not saved</small>}
+      </h2>
+      {close !== undefined && (
+        <button class="plain close" onClick={close} aria-label="Close the editor">
+          <Icon name="close" />
+        </button>
+      )}
+      <div class="text" ref={place} />
+      <div class="plan" role="status">
+        {message !== '' && <p>{message}</p>}
+        {planned === null && (
+          <p class="dim">
+            {isEdited || file !== undefined
+              ? 'Checking…'
+              : 'Draw on the map or change the text to see what would change.'}
+          </p>
+        )}
+        {planned !== null && 'problem' in planned && (
+          <p class="broken">
+            {planned.problem.line > 0 && <b>{`Line ${planned.problem.line}: `}</b>}
+            {planned.problem.message}
+          </p>
+        )}
+        {plan !== null && <Changes plan={plan} changes={changes} />}
+      </div>
+      <div class="actions">
+        <button class="main" disabled={!canApply} onClick={draft.apply}>
+          {isApplying ? 'Applying…' : `Apply${changes.length === 0 ? '' : ` ${changes.length}`}`}
+        </button>
+        {file !== undefined && (
+          <button disabled={!isEdited} onClick={draft.save}>
+            Save
+          </button>
+        )}
+        <button disabled={source === null} onClick={() => download(source?.text ?? '')}>
+          Download
+        </button>
+        <button class="small" disabled={!isEdited || isApplying} onClick={() => field?.undo()}>
+          Undo
+        </button>
+        <button disabled={(!isEdited && close !== undefined) || isApplying} onClick={draft.discard}>
+          Discard
+        </button>
+      </div>
+    </aside>
+  )
+}
+
+function download(text: string): void {
+  const [, name = 'topology'] = /^name: *([a-z0-9-]+)/m.exec(text) ?? []
+  saveFile(`${name}.violin.yaml`, new Blob([text]))
+}
+
+/** Creates the text field inside `place`, and keeps it equal to the draft; null: it is being loaded. */
+function useTextField(
+  place: RefObject<HTMLDivElement | null>,
+  { source, planned, type }: Draft,
+  selected: string | null,
+  report: (text: string) => void
+): TextField | null {
+  const [field, setField] = useState<TextField | null>(null)
+  useEffect(() => {
+    let open: TextField | null = null
+    let isClosed = false
+    const load = async (): Promise<void> => {
+      // A file of its own, since only owners who edit need it.
+      const path = '/editor.js'
+      const { createTextField } = (await import(path)) as typeof import('../editor.ts')
+      if (isClosed || place.current === null) return
+      open = createTextField(place.current, type)
+      setField(open)
+    }
+    load().catch((error: unknown) => report((error as Error).message))
+    return () => {
+      isClosed = true
+      open?.close()
+    }
+  }, [])
+  // A later effect could put back a text to which the user has added since.
+  useLayoutEffect(() => {
+    if (source !== null) field?.setText(source.text)
+  }, [field, source?.text])
+  useEffect(
+    () => field?.setProblem(planned !== null && 'problem' in planned ? planned.problem : null),
+    [field, planned]
+  )
+  useEffect(() => {
+    if (selected !== null) field?.reveal(selected.split(':')[0] as string)
+  }, [field, selected, source === null])
+  return field
+}
+
+const signs = { add: '+', change: '~', restart: '↻', remove: '−', keep: '' } as const
+const whats = { violin: 'VIOLIN ', lan: 'vLAN ', entity: '' } as const
+
+function Changes({ plan, changes }: { readonly plan: Plan; readonly changes: readonly PlanStep[] }): VNode {
+  const lost = changes.filter(
+    ({ kind, what, keptFiles }) =>
+      what === 'entity' && keptFiles !== 'kept' && (kind === 'restart' || kind === 'remove')
+  )
+  return (
+    <>
+      {changes.length === 0 && <p class="dim">This text changes nothing.</p>}
+      {plan.refused !== undefined && (
+        <p class="broken">{`${plan.refused.message}; ${plan.refused.remedy}`}</p>
+      )}
+      <ul>
+        {changes.map((step) => (
+          <li key={`${step.what} ${step.name}`} class={step.kind}>
+            <b>{`${signs[step.kind]} ${step.kind} ${whats[step.what]}${step.name}`}</b>{' '}
+            <span>{describe(step)}</span>
+          </li>
+        ))}
+      </ul>
+      {lost.length > 0 && (
+        <p class="broken">{`Files and processes of ${lost.map(({ name }) => name).join(', ')} will be lost.`}</p>
+      )}
+    </>
+  )
+}
+
+function describe({ kind, hosts, why, values = [] }: PlanStep): string {
+  if (kind === 'add') return hosts[0] === undefined ? '' : `on ${hosts[0]}`
+  if (values.length === 0) return why
+  return values.map(({ of, from, to }) => `${of}: ${from ?? 'none'} → ${to ?? 'none'}`).join(', ')
+}
