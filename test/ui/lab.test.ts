@@ -140,7 +140,7 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     assert.equal(await answers(), false)
     await page.click('.panel >> text=Restore')
     await page.waitForSelector('text=The link of a:eth0 is restored')
-    assert.equal(await answers(), true)
+    await until('an answer', answers, (isAnswered) => isAnswered)
     await page.click('.panel >> text=Unplug')
     await page.waitForSelector('.link.cut em >> text=unplugged')
     await page.click('.panel >> text=Restore')

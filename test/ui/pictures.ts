@@ -4,6 +4,7 @@ import { blockOf, samples } from '../packet/frames.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
 import { scriptMesh } from './members.ts'
 import { campus, campusFailover, campusShortcuts, scriptedDaemon } from './network.ts'
+import { ring, withLinks } from './shapes.ts'
 
 const folder = join(import.meta.dirname, '../../docs/pictures')
 const size = { width: 1280, height: 740 }
@@ -20,6 +21,7 @@ daemon.paths = campusShortcuts.filter(
 const dashboard = await openDashboard(daemon, stack)
 
 const { page } = await openPage(browser, dashboard.address, size, stack)
+await page.click('text=By host')
 await page.waitForSelector('.lan i:not(:empty)')
 for (const show of campusFailover().slice(0, 2)) {
   daemon.change(show)
@@ -29,28 +31,30 @@ await page.waitForSelector('.trail', { state: 'attached' })
 await page.waitForTimeout(settleMs)
 await page.screenshot({ path: join(folder, 'dashboard-failover.png') })
 
-daemon.change(campus)
-daemon.paths = campusShortcuts
-await page.waitForSelector('.summary >> text=All 12 entities run')
-await page.keyboard.press('e')
-await page.click('.cm-line >> text=alice')
-await page.keyboard.press('End')
-await page.keyboard.type('\ndave: { lan: office, ip: 10.0.2.20 }')
-await page.waitForSelector('.plan >> text=add dave')
-await page.click('.cm-line >> text=bench3')
-await page.keyboard.press('Control+Shift+K')
-await page.waitForSelector('.plan >> text=remove bench3')
-// Long enough for the arrows to disappear.
-await page.waitForTimeout(6_000)
-await page.screenshot({ path: join(folder, 'dashboard-edit.png') })
+const links = { 'r1:eth1': { down: 'true' }, 'r3:eth1': { delay: '20ms', rate: '10mbit' } }
+const ringDaemon = scriptedDaemon([withLinks(ring, links)])
+const ringDashboard = await openDashboard(ringDaemon, stack)
+const map = (await openPage(browser, ringDashboard.address, { ...size, height: 820 }, stack)).page
+await map.waitForSelector('.rate')
+await map.screenshot({ path: join(folder, 'dashboard-map.png') })
 
-const dark = await openPage(browser, dashboard.address, { ...size, theme: 'dark' }, stack)
-await dark.page.click('[data-entity="r-dc"]')
-await dark.page.waitForSelector('.lan i:not(:empty)')
+await map.keyboard.press('t')
+await map.click('[data-lan="r3-r4"] em')
 // Long enough for a curve.
-await dark.page.waitForTimeout(12_000)
-await dark.page.screenshot({ path: join(folder, 'dashboard-router.png') })
+await map.waitForTimeout(12_000)
+await map.screenshot({ path: join(folder, 'dashboard-link.png') })
 
+await map.keyboard.press('t')
+await map.keyboard.press('Escape')
+await map.click('text=Draw')
+await map.click('.tools >> text=Router')
+await map.mouse.click(640, 200)
+await map.click('.tools >> text=Link')
+for (const name of ['r5', 'r2', 'r5', 'r1']) await map.click(`[data-node="${name}"]`)
+await map.waitForSelector('[data-lan="lan2"]', { state: 'attached' })
+await map.screenshot({ path: join(folder, 'dashboard-edit.png') })
+
+daemon.change(campus)
 const tabs = (await openPage(browser, dashboard.address, size, stack)).page
 await tabs.routeWebSocket(/./, (socket) => {
   socket.send(Buffer.concat(samples.map(({ frame }, place) => blockOf(frame, 1.8e15 + place * 13_217))))
