@@ -35,8 +35,9 @@ function spread(graph: Graph): Point[] {
   // A map with many nodes for its hops grows until they have room.
   if (growth > 1) return stretch(points, hop.x * growth * 1.15, (hop.y * growth) / 1.15)
   const isSwitch = nodes.map(({ kind }) => kind === 'switch')
-  const candidates = Array.from({ length: nodes.length > 100 ? 1 : 36 }, (_, step) =>
-    straighten(turn(points, (step * Math.PI) / 36), neighbours, isSwitch)
+  const angles = nodes.length > 60 ? 6 : 36
+  const candidates = Array.from({ length: angles }, (_, step) =>
+    straighten(turn(points, (step * Math.PI) / angles), neighbours, isSwitch)
   )
   const costs = candidates.map((all) => costOf(all, neighbours))
   const best = candidates[costs.indexOf(Math.min(...costs))] as Point[]

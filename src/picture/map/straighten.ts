@@ -39,7 +39,7 @@ export function straighten(
     for (const [one, others] of neighbours.entries()) {
       const mean = (axis: keyof Point): number =>
         others.reduce(
-          (sum, other, link) => sum + (places[other] as Point)[axis] - (wanted[one]?.[link] as Point)[axis],
+          (sum, other, link) => sum + (places[other] as Point)[axis] - (wanted[one]?.[link]?.[axis] ?? 0),
           0
         ) / others.length
       if (others.length > 0) places[one] = { x: mean('x'), y: mean('y') }
