@@ -64,16 +64,11 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
         tracing={tracing}
       />
       <Picture
-        live={live}
         current={past ?? latest}
         isPast={past !== null}
-        view={view}
-        draft={isEditing ? draft : null}
+        {...{ live, view, draft, isMine, pick }}
         {...chosen}
-      >
-        {isMine && <button onClick={() => view.setEditing(true)}>Draw</button>}
-        <button onClick={() => pick('')}>New VIOLIN</button>
-      </Picture>
+      />
       {isEditing ? (
         <TopologyEditor
           draft={draft}

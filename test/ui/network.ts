@@ -34,7 +34,7 @@ export function showOf(
       name: `eth${place}`,
       lan,
       mac: `02:7a:cf:d1:4c:${String(place).padStart(2, '0')}`,
-      ips: [`${ip}/24`],
+      ips: [`${ip}/${lans.find((one) => one.name === lan)?.subnet.split('/')[1] ?? 24}`],
       up: true,
       link: place === 0 ? (machine.link ?? {}) : {}
     }))

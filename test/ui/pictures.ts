@@ -46,6 +46,7 @@ await map.screenshot({ path: join(folder, 'dashboard-link.png') })
 
 await map.keyboard.press('t')
 await map.keyboard.press('Escape')
+ringDaemon.change(ring)
 await map.click('text=Draw')
 await map.click('.tools >> text=Router')
 await map.mouse.click(640, 200)

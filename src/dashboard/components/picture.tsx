@@ -1,5 +1,5 @@
 /** The picture of the chosen view, with the names of vLANs and hosts around it. */
-import type { ComponentChildren, VNode } from 'preact'
+import type { VNode } from 'preact'
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { arrange, fitBoard } from '#picture/layout.ts'
 import { BoardView, HostFloor, LanLabels } from './board.tsx'
@@ -26,16 +26,17 @@ interface PictureProps {
   readonly select: (selection: Selection | null) => void
   /** The path of a packet, to mark on the map. */
   readonly highlight?: Highlight | null
-  /** The topology in the open editor; null: it is closed. */
-  readonly draft: Draft | null
-  /** Buttons on the map while the editor is closed. */
-  readonly children: ComponentChildren
+  /** The map shows it while the editor is open. */
+  readonly draft: Draft
+  /** The owner of this host may edit the VIOLIN. */
+  readonly isMine: boolean
+  readonly pick: (id: string) => void
 }
 
 export function Picture(props: PictureProps): VNode {
-  const { live, current, isPast, view, selection, select, highlight = null, children } = props
+  const { live, current, isPast, view, selection, select, highlight = null, isMine, pick } = props
   const { show } = current
-  const draft = isPast ? null : props.draft
+  const draft = view.isEditing && isMine && !isPast ? props.draft : null
   const edited = draft?.outline ?? null
   const outline = useMemo(() => (edited === null ? show : withAddresses(edited, show)), [edited, show])
   if (!view.isMap) return <ByHost {...props} />
@@ -46,8 +47,11 @@ export function Picture(props: PictureProps): VNode {
       rates={isPast ? null : live.rates}
       isPast={isPast}
       zoom={view.zoom}
-      {...{ outline, show, selection, select, highlight, children }}
-    />
+      {...{ outline, show, selection, select, highlight }}
+    >
+      {isMine && <button onClick={() => view.setEditing(true)}>Draw</button>}
+      <button onClick={() => pick('')}>New VIOLIN</button>
+    </MapView>
   )
 }
 

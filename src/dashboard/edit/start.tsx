@@ -5,6 +5,7 @@ import type { Outline, SourceText, Start } from '#api/dashboard.ts'
 import { arrangeMap } from '#picture/map/arrange.ts'
 import { drawMap } from '#picture/map/drawing.ts'
 import { graphOf } from '#picture/map/graph.ts'
+import { PageHeader } from '../components/header.tsx'
 import { MapView } from '../map/map-view.tsx'
 import { movePlaces } from '../map/places.ts'
 import { SymbolPaths } from '../map/symbols.tsx'
@@ -49,16 +50,14 @@ export function StartPage({ pick, refresh, other }: StartProps): VNode {
     )
   }, [isDrafting])
   const header = (
-    <header>
-      <p class="summary">
-        <span>New VIOLIN</span>{' '}
-        {other !== undefined && (
-          <button class="go" onClick={() => pick(other)}>
-            Back to the running ones
-          </button>
-        )}
-      </p>
-    </header>
+    <PageHeader>
+      <span>New VIOLIN</span>{' '}
+      {other !== undefined && (
+        <button class="go" onClick={() => pick(other)}>
+          Back to the running ones
+        </button>
+      )}
+    </PageHeader>
   )
   if (isDrafting)
     return (
@@ -71,7 +70,7 @@ export function StartPage({ pick, refresh, other }: StartProps): VNode {
   return (
     <>
       {header}
-      <section class="start">
+      <main class="start">
         <h1>Start from an example</h1>
         <p class="dim">{message || 'Draw on it or edit its text. Nothing runs before you choose Apply.'}</p>
         <div class="examples">
@@ -85,7 +84,7 @@ export function StartPage({ pick, refresh, other }: StartProps): VNode {
         {opened?.violin === null && (
           <button class="main" onClick={() => begin(null)}>{`Open ${opened.path}`}</button>
         )}
-      </section>
+      </main>
     </>
   )
 }
