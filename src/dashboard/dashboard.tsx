@@ -54,14 +54,7 @@ export function Dashboard({ violin, live, latest, pick }: DashboardProps): VNode
     <div class={`app${selection === null ? '' : ' chosen'}${isEditing ? ' editing' : ''}`}>
       <Header
         violins={live.violins ?? []}
-        violin={violin}
-        pick={pick}
-        show={show}
-        select={select}
-        findField={findField}
-        view={view}
-        isMine={isMine}
-        tracing={tracing}
+        {...{ violin, pick, show, select, findField, view, isMine, tracing }}
       />
       <Picture
         current={past ?? latest}

@@ -52,7 +52,7 @@ export function useTracing(violin: string, selection: Selection | null, select: 
   const selected = selection?.kind === 'entity' ? selection.name : null
   useEffect(() => {
     if (!isOpen || selected === null) return
-    // A selection would dim the rest of the path.
+    // A selection would mark other links than those of the path.
     select(null)
     if (form.from === '' || form.to !== '') return change({ from: selected, to: '' })
     if (selected === form.from) return
