@@ -7,6 +7,7 @@ import { after, afterEach, before, describe, it } from 'node:test'
 import type { Browser, Page } from 'playwright-core'
 import type { Service } from '#api/contract.ts'
 import { createMemoryService } from '../api/memory-service.ts'
+import { toR2, traceOf } from '../core/trace/traces.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
 import { scriptedDaemon } from './network.ts'
 import { ring, withLinks } from './shapes.ts'
@@ -105,6 +106,18 @@ describe('the map', { timeout: 120_000 }, () => {
     await page.waitForSelector('text=Arrange', { state: 'detached' })
     assert.equal(await placeOf(page, 'r2'), arranged)
     assert.deepEqual(errors, [])
+  })
+
+  it('marks the path of a probe, and its drop', async () => {
+    const daemon = scriptedDaemon([ring])
+    daemon.trace = async () => traceOf(toR2)
+    const { page } = await open(daemon)
+    await page.click('header >> text=Trace')
+    await page.click(node('pc1'))
+    await page.waitForFunction('document.querySelector(".trace [name=from]").value === "pc1"')
+    await page.click(node('web'))
+    await page.waitForSelector(`${node('r2')} >> text=dropped here`)
+    assert.deepEqual(await page.locator('.node .step').allInnerTexts(), ['1', '2'])
   })
 
   it('creates the first VIOLIN from an example and a drawing, and downloads its text', async () => {

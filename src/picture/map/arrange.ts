@@ -7,7 +7,7 @@ import { tierPlaces } from './tiers.ts'
 /** Length of a link. Labels are wider than high, so a vertical link needs less. */
 const hop = { x: 230, y: 170 }
 /** Room of a node with its name. */
-const room = { x: 112, y: 84 }
+const room = { x: 112, y: 90 }
 /** Usual width of the map in units of its height. */
 const aspect = 1.9
 const maxStretch = 1.2

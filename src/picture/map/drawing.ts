@@ -21,6 +21,7 @@ const rateLength = 10
 const parallelGap = 64
 const cellSize = 6
 const maxLabelled = 24
+const maxSided = 70
 
 /** Directions in which the name of a node can stand, in order of preference. */
 const sides = { below: [0, 1], above: [0, -1], right: [1, 0], left: [-1, 0] } as const
@@ -77,7 +78,9 @@ export function drawMap(graph: Graph, places: Places): Drawing {
   const nodes = graph.nodes.map((node): DrawnNode => {
     const place = places.get(node.id) as Point
     const towards = (leaving.get(node.id) ?? []).map((one) => one.towards)
-    return { ...node, ...place, side: node.tiles.length > 0 ? 'above' : freeSide(place, towards) }
+    // Among many nodes, names on different sides would meet.
+    const side = graph.nodes.length > maxSided ? 'below' : freeSide(place, towards)
+    return { ...node, ...place, side: node.tiles.length > 0 ? 'above' : side }
   })
   const boxes = nodes.flatMap(boxesOf)
   const taken = new Set(boxes.flatMap(cellsOf))

@@ -16,11 +16,14 @@ export interface Marks {
   readonly drop: string | null
 }
 
-export function marksOf({ links }: Graph, highlight: Highlight | null): Marks {
+export function marksOf({ nodes, links }: Graph, highlight: Highlight | null): Marks {
   const { path = [], drop = null } = highlight ?? {}
   const lans = new Set(links.map(({ lan }) => lan))
+  const machines = new Set(
+    nodes.flatMap(({ kind, name, tiles }) => (kind === 'switch' ? tiles.map(({ entity }) => entity) : name))
+  )
   const steps = new Map<string, number>()
-  for (const name of path) if (!lans.has(name) && !steps.has(name)) steps.set(name, steps.size + 1)
+  for (const name of path) if (machines.has(name) && !steps.has(name)) steps.set(name, steps.size + 1)
   const passed = path.slice(1).flatMap((next, index) => {
     const pair = [path[index] as string, next]
     const lan = pair.find((name) => lans.has(name))
