@@ -3,7 +3,7 @@ import { type Document, isMap, isScalar, isSeq, type Node, YAMLMap, YAMLSeq } fr
 import { ViolinError } from '#core/base/errors.ts'
 import { parseSubnet } from '#core/ip/ipv4.ts'
 import type { Topology, TopologyEntity } from '#core/spec/spec.ts'
-import { parseYaml, rewrite, withEntry } from './splice.ts'
+import { documentOf, rewrite, withEntry } from './splice.ts'
 
 /** A changed text, and the name of the part that was added or joined. */
 interface Drawn {
@@ -45,7 +45,7 @@ export function withLink(text: string, topology: Topology, ends: readonly [strin
 
 function withNic(text: string, { name, kind, nics }: TopologyEntity, lan: string): string {
   const path = [kind === 'router' ? 'routers' : 'hosts', name]
-  const written = parseYaml(text).getIn(path, true)
+  const written = documentOf(text).getIn(path, true)
   const isOwn = isMap(written) && written.anchor === undefined && !written.has('<<') && !written.has('count')
   const listed = isMap(written) ? written.get('nics', true) : undefined
   const hasOwnList = listed === undefined || (isSeq(listed) && listed.anchor === undefined)

@@ -17,14 +17,14 @@ interface Lines {
   readonly indent: string
 }
 
-export function parseYaml(text: string): Document {
+export function documentOf(text: string): Document {
   return parseDocument(text, { schema: 'failsafe', customTags: ['null'] })
 }
 
 /** Adds `name: value` at the end of a section, which need not exist. `value` is YAML of one line. */
 export function withEntry(text: string, section: string, name: string, value: string): string {
   const whole = text.endsWith('\n') ? text : `${text}\n`
-  const root = parseYaml(whole).contents as YAMLMap
+  const root = documentOf(whole).contents as YAMLMap
   const entries = root.get(section, true)
   const insert = ({ end }: Lines, lines: string): string => whole.slice(0, end) + lines + whole.slice(end)
   if (isMap(entries) && entries.flow !== true) {
@@ -39,7 +39,7 @@ export function withEntry(text: string, section: string, name: string, value: st
     const map = document.getIn(path, true)
     // `{}` becomes a block, so that each entry has a line.
     if (isMap(map) && map.items.length === 0) map.flow = false
-    document.setIn([...path, name], parseYaml(value).contents)
+    document.setIn([...path, name], documentOf(value).contents)
   })
 }
 
@@ -52,7 +52,7 @@ export function rewrite(
   path: readonly string[],
   change: (document: Document, path: readonly string[]) => void
 ): string {
-  let node: unknown = parseYaml(text).contents
+  let node: unknown = documentOf(text).contents
   let lines: Lines = { start: 0, end: text.length, indent: '' }
   let inner = path
   for (const [depth, key] of path.entries()) {
@@ -64,7 +64,7 @@ export function rewrite(
     node = pair.value
   }
   const { start, end, indent } = lines
-  const document = parseYaml(text.slice(start, end))
+  const document = documentOf(text.slice(start, end))
   change(document, inner)
   const changed = document.toString({ lineWidth: 0, verifyAliasOrder: false })
   return text.slice(0, start) + changed.replaceAll(/^(?=.)/gm, indent) + text.slice(end)
