@@ -85,7 +85,10 @@ ${links.join('')}`
   }
   for (const [name, files] of Object.entries(labs)) {
     const lab = await read(files, name)
-    assert.ok(lab.lans.every(({ cable, switching }) => cable === true || switching === 'hub'))
+    const wires = lab.lans.filter((lan) => lan.name !== 'mgmt')
+    assert.ok(
+      wires.length > 0 && wires.every(({ cable, switching }) => cable === true || switching === 'hub')
+    )
     const before = await applyAsFormer(lab)
     assert.equal(recordVersionOf(before).version, 1)
     assert.deepEqual(await apply(lab), before)
