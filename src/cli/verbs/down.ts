@@ -1,5 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { errorData, ViolinError } from '#core/base/errors.ts'
+import { listFirst } from '#core/base/list-first.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
 import { ensureDaemon } from '../base/setup.ts'
@@ -61,7 +62,7 @@ async function onlyViolin({ service }: Context): Promise<string> {
   if (names.length === 1) return only
   throw new ViolinError(
     'usage',
-    `you have ${names.length} VIOLINs: ${listed(names)}`,
+    `you have ${names.length} VIOLINs: ${listFirst(names, maxNamed)}`,
     'name one: violin down NAME'
   )
 }
@@ -78,13 +79,8 @@ async function machinesWithKeptFiles({ service }: Context, name: string): Promis
 }
 
 async function confirmKeptFiles(name: string, keepers: readonly string[], yes: boolean): Promise<void> {
-  const fact = `${name} keeps files of ${listed(keepers)}`
+  const fact = `${name} keeps files of ${listFirst(keepers, maxNamed)}`
   if (!yes && !process.stdin.isTTY)
     throw new ViolinError('refused', fact, 'copy them with `violin cp`, or delete them with --yes')
   await confirm(`${fact}. Delete them?`, yes)
-}
-
-function listed(names: readonly string[]): string {
-  const omitted = names.length - maxNamed
-  return `${names.slice(0, maxNamed).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`
 }

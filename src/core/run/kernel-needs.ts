@@ -1,4 +1,5 @@
 /** Finds the kernel features that the scripts and FRR configurations of a machine use, and describes those that are missing. */
+import { listFirst } from '../base/list-first.ts'
 import { latin1Text } from '../routing/services.ts'
 import type { MachineDriver } from '../spec/drivers.ts'
 import { tinyImage } from '../spec/image.ts'
@@ -89,8 +90,8 @@ export function kernelWarnings(machines: readonly PlacedNeeds[]): string[] {
   return Array.from(
     Map.groupBy(missing, ({ text }) => text),
     ([text, group]) => {
-      const users = group.slice(0, maxNames).map(({ user }) => user)
-      return `${users.join(', ')}${group.length > maxNames ? ` and ${group.length - maxNames} more` : ''}: ${text}`
+      const users = group.map(({ user }) => user)
+      return `${listFirst(users, maxNames)}: ${text}`
     }
   )
 }

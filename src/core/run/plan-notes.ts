@@ -1,4 +1,5 @@
 /** Describes what the steps of a plan do not show: converted files, inherited values, and names that mislead. */
+import { listFirst } from '../base/list-first.ts'
 import type { Inherited } from '../layout/inherited.ts'
 import type { Topology } from '../spec/spec.ts'
 import { type Change, startedBy } from './plan.ts'
@@ -40,9 +41,8 @@ function grouped(notes: readonly { readonly name: string; readonly text: string 
   return Array.from(
     Map.groupBy(notes, ({ text }) => text),
     ([text, group]) => {
-      const names = group.slice(0, maxNames).map(({ name }) => name)
-      const more = group.length > maxNames ? ` and ${group.length - maxNames} more` : ''
-      return `${names.join(', ')}${more}: ${text}`
+      const names = group.map(({ name }) => name)
+      return `${listFirst(names, maxNames)}: ${text}`
     }
   )
 }

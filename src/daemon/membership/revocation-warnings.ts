@@ -7,6 +7,7 @@ import type { RecordDraft } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import { viewRecords } from '#core/records/view.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
+import { listFirst } from '#core/base/list-first.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -57,9 +58,8 @@ function keptRevocations(
     draft.kind === 'revocation' && draft.body.key !== key ? [draft.body.key] : []
   )
   if (kept.length === 0) return null
-  const names = kept.slice(0, maxNamed).map((one) => peers.nameOf(hostIdOf(one)))
-  const more = kept.length > maxNamed ? ` and ${kept.length - maxNamed} more` : ''
-  return `${name} revoked ${names.join(', ')}${more}; that stays in force, unless you add --undo`
+  const names = kept.map((one) => peers.nameOf(hostIdOf(one)))
+  return `${name} revoked ${listFirst(names, maxNamed)}; that stays in force, unless you add --undo`
 }
 
 function endedViolins({ view, now }: Records, next: RecordSet, { name }: Target): string | null {

@@ -9,6 +9,7 @@ import type { Grant, ShareRole } from '#core/records/format/sharing-body.ts'
 import { grantedRole, describeLostParts, lostParts } from '#core/records/sharing/access.ts'
 import { isBasedOn, signedVersionOf } from '#core/records/lineage.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { summarizeEdit } from '#core/layout/edit-summary.ts'
 import { withoutWaiting, withStartOrder } from '#core/layout/start-order.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { withoutMulticast6 } from '#core/routing/multicast-tree.ts'
@@ -431,10 +432,11 @@ export class ViolinEditor {
     const isInForce = (violin.sharing?.records ?? [violin.record]).some(({ hash }) => hash === record.hash)
     if (!isInForce && content.spec !== null) throw conflictError(violin)
     if (before !== null && violin.sharing !== null && content.spec !== null) this.assertCurrent(before)
+    const edits = before?.spec == null || violin.spec === null ? '' : summarizeEdit(before.spec, violin.spec)
     this.#parts.eventLog.add(
       content.spec === null ? 'deleted' : before === null ? 'created' : 'changed',
       violin,
-      `version ${violin.version}`
+      `version ${violin.version} ${edits}`.trimEnd()
     )
     return violin
   }

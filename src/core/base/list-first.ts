@@ -1,0 +1,5 @@
+/** Joins the first `max` items and counts the others: `a, b and 3 more`. */
+export function listFirst(items: readonly string[], max: number): string {
+  const omitted = items.length - max
+  return `${items.slice(0, max).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`
+}

@@ -1,0 +1,51 @@
+/** Says in one line what a new version of a VIOLIN changes. */
+import { findByName } from '../base/find-by-name.ts'
+import { listFirst } from '../base/list-first.ts'
+import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
+import { formatLinkSettings, joinLinkSettings, type LinkSettings } from '../spec/link.ts'
+import type { Spec, SpecEntity } from '../spec/spec.ts'
+
+const maxListed = 3
+
+/** Returns a text such as `cuts r1:eth0, stops pc1`; empty: no entity and no vLAN differs. */
+export function summarizeEdit(before: Spec, after: Spec): string {
+  const edits = [
+    ...editsOf(before.entities, after.entities, entityEdits),
+    ...editsOf(before.lans, after.lans, ({ name }) => [`changes ${name}`])
+  ]
+  return listFirst(edits, maxListed)
+}
+
+function editsOf<Part extends { readonly name: string }>(
+  before: readonly Part[],
+  after: readonly Part[],
+  describe: (before: Part, after: Part) => readonly string[]
+): string[] {
+  const remaining = new Map(before.map((part) => [part.name, part]))
+  const edits = after.flatMap((part) => {
+    const former = remaining.get(part.name)
+    remaining.delete(part.name)
+    if (former === undefined) return `adds ${part.name}`
+    return isDeepEqual(former, part) ? [] : describe(former, part)
+  })
+  return [...edits, ...Array.from(remaining.keys(), (name) => `removes ${name}`)]
+}
+
+function entityEdits(before: SpecEntity, after: SpecEntity): string[] {
+  const { name } = after
+  if (before.stopped !== after.stopped) return [`${after.stopped === true ? 'stops' : 'starts'} ${name}`]
+  if (before.generation !== after.generation)
+    return [`${before.hosts[0] === after.hosts[0] ? 'restarts' : 'moves'} ${name}`]
+  const links = after.nics.flatMap(({ name: nic, link = {} }) => {
+    const former = findByName(before.nics, nic)?.link ?? {}
+    return isDeepEqual(former, link) ? [] : linkEdit(`${name}:${nic}`, former, link)
+  })
+  const [former, current] = [before, after].map((one) => ({ ...one, nics: withoutLinkSettings(one.nics) }))
+  return isDeepEqual(former, current) ? links : [`changes ${name}`, ...links]
+}
+
+function linkEdit(nic: string, before: LinkSettings, after: LinkSettings): string {
+  if (before.down !== after.down) return `${after.down === true ? 'cuts' : 'restores'} ${nic}`
+  const settings = joinLinkSettings(formatLinkSettings(after))
+  return settings === '' ? `resets ${nic}` : `sets ${nic} (${settings})`
+}
