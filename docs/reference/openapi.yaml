@@ -1917,8 +1917,9 @@ paths:
   /power:
     post:
       operationId: power
-      summary: Stops or starts an entity and waits for it
-      description: Stops or starts an entity and waits for it. A stopped entity keeps its host and addresses.
+      summary: Stops or starts an entity, or several at once, and waits for them
+      description: Stops or starts an entity, or several at once, and waits for them. A stopped entity keeps its
+        host and addresses.
       requestBody:
         required: true
         content:
@@ -1931,9 +1932,17 @@ paths:
                   minLength: 1
                   maxLength: 256
                 entity:
-                  type: string
-                  minLength: 1
-                  maxLength: 256
+                  anyOf:
+                    - type: string
+                      minLength: 1
+                      maxLength: 256
+                    - minItems: 1
+                      maxItems: 5000
+                      type: array
+                      items:
+                        type: string
+                        minLength: 1
+                        maxLength: 256
                 on:
                   type: boolean
                 reset:

@@ -237,10 +237,10 @@ export interface Service {
     readonly violin?: string
     readonly lan?: string
   }): Promise<{ readonly from: readonly string[] }>
-  /** Stops or starts an entity and waits for it. A stopped entity keeps its host and addresses. */
+  /** Stops or starts an entity, or several at once, and waits for them. A stopped entity keeps its host and addresses. */
   power(request: {
     readonly violin: string
-    readonly entity: string
+    readonly entity: string | readonly string[]
     readonly on: boolean
     /** Also deletes the files that the entity keeps. */
     readonly reset?: boolean

@@ -289,7 +289,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   >),
   power: z.strictObject({
     violin: name,
-    entity: name,
+    entity: z.union([name, z.array(name).min(1).max(specLimits.entities)]),
     on: z.boolean(),
     reset: z.boolean().exactOptional(),
     timeoutMs

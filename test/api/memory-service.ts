@@ -266,12 +266,13 @@ export function createMemoryService(): MemoryService {
     },
     detach: ({ violin, lan }) => Promise.resolve({ from: [`${violin}/${lan}`] }),
     power: async ({ violin, entity, on }) => {
-      if (find(violin).entities.some(({ name }) => name === entity)) {
-        if (on) stopped.delete(`${violin}/${entity}`)
-        else stopped.add(`${violin}/${entity}`)
-        return { version: 2 }
+      for (const one of [entity].flat()) {
+        if (!find(violin).entities.some(({ name }) => name === one))
+          throw new ViolinError('unknown-entity', `no entity ${one}`, 'see violin show')
+        if (on) stopped.delete(`${violin}/${one}`)
+        else stopped.add(`${violin}/${one}`)
       }
-      throw new ViolinError('unknown-entity', `no entity ${entity}`, 'see violin show')
+      return { version: 2 }
     },
     link: async ({ violin, entity, nic, reset, set, down }) => {
       const topology = find(violin)

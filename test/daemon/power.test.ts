@@ -22,3 +22,19 @@ test('a stop succeeds only after the host of the machine has carried it out', as
     []
   )
 })
+
+test('one version stops several machines, and an unknown name stops none', async () => {
+  await using stack = new AsyncDisposableStack()
+  const hosts = (await meshOf(['one', 'two'], stack)) as [TestHost, TestHost]
+  await collect(hosts[0].changes.apply(oneLan('net', ['one', 'two']), true, 20_000))
+  const changes = new EntityChanges(hosts[0])
+  const power = (entity: string[], on: boolean) =>
+    changes.power({ violin: 'net', entity, on, timeoutMs: 60_000 })
+  const machines = () =>
+    hosts.flatMap(({ slices }) => [...slices.specs.values()].flatMap((one) => one.entities))
+  await assert.rejects(power(['vhost1', 'vhost9'], false), /has no entity vhost9/)
+  assert.deepEqual(await power(['vhost1', 'vhost2'], false), { version: 2 })
+  assert.equal(machines().length, 0)
+  assert.deepEqual(await power(['vhost1', 'vhost2'], true), { version: 3 })
+  assert.equal(machines().length, 2)
+})

@@ -1,5 +1,5 @@
 import { buildCommand, type Command } from '@stricli/core'
-import { errorData, ViolinError } from '#core/base/errors.ts'
+import { ViolinError } from '#core/base/errors.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
@@ -106,20 +106,12 @@ async function switchPower(
 ): Promise<{ readonly state: string; readonly version: number }> {
   const deadline = performance.now() + timeout
   let version = 0
-  const runStep = async (step: Step): Promise<void> => {
-    // All are switched before the first is awaited, so that they stop and boot in parallel.
-    if (entities.length > 1)
-      for (const entity of entities)
-        await service.power({ violin, entity, ...step, timeoutMs: 0 }).catch((error: unknown) => {
-          if (!['timeout', 'boot-failed'].includes(errorData(error).code)) throw error
-        })
-    for (const entity of entities) {
-      const timeoutMs = Math.max(0, Math.ceil(deadline - performance.now()))
-      version = (await service.power({ violin, entity, ...step, timeoutMs })).version
-    }
-  }
+  const entity = entities.length === 1 ? (entities[0] as string) : entities
   const what = entities.length === 1 ? `${violin}/${entities[0]}` : violin
-  for (const step of steps)
-    await withProgressLine(`${step.on ? 'starting' : 'stopping'} ${what}`, runStep(step))
+  for (const step of steps) {
+    const timeoutMs = Math.max(0, Math.ceil(deadline - performance.now()))
+    const switching = service.power({ violin, entity, ...step, timeoutMs })
+    version = (await withProgressLine(`${step.on ? 'starting' : 'stopping'} ${what}`, switching)).version
+  }
   return { state: steps.at(-1)?.on === true ? 'running' : 'stopped', version }
 }

@@ -1,10 +1,11 @@
 /**
- * Changes one entity of this host's owner: publishes a new version and waits until the entity's host has applied it.
+ * Changes entities of this host's owner: publishes a new version and waits until their hosts have applied it.
  */
 import { expectedRunner, publishedClaimHolder } from '#core/run/claims.ts'
 import { entityOf, nicOf, withLink, withPower, withReset } from '#core/layout/edits.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import type { HostId } from '#core/base/ids.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import type { ViolinView } from '#core/records/view.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import { addNic, type NicSpec, removeNic } from '#core/layout/nics.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
@@ -16,6 +17,9 @@ import type { ViolinEditor } from './editor.ts'
 import { formatSeconds } from '../status/state-waiter.ts'
 import { entityState, type StatusMap } from '../status/show.ts'
 import type { HostStatus, Statuses } from '../status/statuses.ts'
+
+/** Entities that an error names. */
+const maxNamed = 3
 
 export interface EntityChangesParts {
   readonly changes: ViolinEditor
@@ -48,40 +52,32 @@ export class EntityChanges {
     )
   }
 
-  /** Stops or starts an entity. Throws ViolinError. */
+  /** Stops or starts entities with one version. Throws ViolinError. */
   async power(request: Parameters<Service['power']>[0]): ReturnType<Service['power']> {
     const { changes, statuses } = this.#parts
-    const { on, timeoutMs } = request
+    const { on, reset = false, timeoutMs } = request
+    const names = [request.entity].flat()
     const deadline = AbortSignal.timeout(timeoutMs)
-    const violin = await changes.change(request.violin, (spec, { runs }) => {
-      const ranOn = expectedRunner(runs, entityOf(spec, request.entity))
-      return withPower(
-        request.reset === true ? withReset(spec, request.entity) : spec,
-        request.entity,
-        on,
-        ranOn
-      )
+    const violin = await changes.change(request.violin, (former, { runs }) => {
+      let spec = former
+      for (const name of names) {
+        const ranOn = expectedRunner(runs, entityOf(spec, name))
+        spec = withPower(reset ? withReset(spec, name) : spec, name, on, ranOn)
+      }
+      return spec
     })
-    const { version } = violin
-    const entity = entityOf(violin.spec as Spec, request.entity)
-    const runner = publishedClaimHolder(violin.runs, entity)
+    let awaited = names.map((name) => entityOf(violin.spec as Spec, name))
+    const hosts = [...new Set(awaited.flatMap((entity) => entity.hosts))]
     void changes.distributeInBackground(violin)
-    for await (const latest of statuses.follow(entity.hosts, violin.id, deadline)) {
+    for await (const latest of statuses.follow(hosts, violin.id, deadline)) {
       changes.assertCurrent(violin)
-      const { state, reason, again } = entityState(violin, entity, latest)
-      if (on && state === 'running') return { version }
-      if (on && ((state === 'failed' && !again) || state === 'refused'))
-        throw new ViolinError(
-          'boot-failed',
-          `${entity.name} did not start: ${reason}`,
-          `see \`violin show ${violin.name}\``
-        )
-      if (!on && latest.size === entity.hosts.length && isStopped(version, entity, runner, latest))
-        return { version }
+      awaited = awaited.filter((entity) => !(on ? hasStarted : isStopped)(violin, entity, latest))
+      if (awaited.length === 0) return { version: violin.version }
     }
+    const late = awaited.map(({ name }) => name)
     throw new ViolinError(
       'timeout',
-      `${entity.name} is not ${on ? 'running' : 'stopped'} after ${formatSeconds(timeoutMs)}`,
+      `${listFirst(late, maxNamed)} ${late.length === 1 ? 'is' : 'are'} not ${on ? 'running' : 'stopped'} after ${formatSeconds(timeoutMs)}`,
       `it will be once its hosts are reachable: violin show ${violin.name}`
     )
   }
@@ -138,17 +134,27 @@ function isApplied(version: number, { name, hosts }: SpecEntity, statuses: Statu
   return running.length > 0 ? running.some(hasApplied) : hosts.every((host) => hasApplied(statuses.get(host)))
 }
 
+/** Returns whether the entity runs. Throws ViolinError `boot-failed` if it will not. */
+function hasStarted(violin: ViolinView, entity: SpecEntity, statuses: StatusMap): boolean {
+  const { state, reason, again } = entityState(violin, entity, statuses)
+  if ((state === 'failed' && !again) || state === 'refused')
+    throw new ViolinError(
+      'boot-failed',
+      `${entity.name} did not start: ${reason}`,
+      `see \`violin show ${violin.name}\``
+    )
+  return state === 'running'
+}
+
 /**
- * Returns whether all reachable hosts of the entity have this version and none of them runs the entity. Its `runner` must
- * answer: a machine outlives the daemon of its host, which would miss a stop that a start follows.
+ * Returns whether all reachable hosts of the entity have this version and none of them runs the entity. The host that ran it
+ * must answer: a machine outlives the daemon of its host, which would miss a stop that a start follows.
  */
-function isStopped(
-  version: number,
-  { name, hosts }: SpecEntity,
-  runner: HostId | null,
-  statuses: StatusMap
-): boolean {
+function isStopped({ version, runs }: ViolinView, entity: SpecEntity, statuses: StatusMap): boolean {
+  const { name, hosts } = entity
+  const runner = publishedClaimHolder(runs, entity)
   return hosts.every((host) => {
+    if (!statuses.has(host)) return false
     const status = statuses.get(host) ?? null
     if (status === null) return host !== runner
     const entityStatus = status.entities.find((one) => one.name === name)
