@@ -2,6 +2,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { PacketList } from '#packet/list.ts'
 import { openSocket } from './api.ts'
+import { saveFile } from './save-file.ts'
 
 /** Maximum size of a capture, bytes, because the page keeps it in memory. `violin capture` writes larger ones. */
 const maxCaptureBytes: number = 256 * 1024 * 1024
@@ -40,7 +41,8 @@ export class Capture {
   /** Ends the capture if it runs, and downloads its file. */
   save(): void {
     if (this.isRunning) this.end()
-    else if (this.bytes > 0) download(this.#fileName, this.#chunks)
+    else if (this.bytes > 0)
+      saveFile(this.#fileName, new Blob(this.#chunks, { type: 'application/x-pcapng' }))
   }
 
   /** Ends a running capture. The last frames still arrive, then the file is downloaded. */
@@ -105,12 +107,4 @@ export function useCaptures(id: string, name: string, started: (part: string) =>
       update()
     }
   }
-}
-
-function download(name: string, chunks: readonly ArrayBuffer[]): void {
-  const link = document.createElement('a')
-  link.href = URL.createObjectURL(new Blob([...chunks], { type: 'application/x-pcapng' }))
-  link.download = name
-  link.click()
-  setTimeout(() => URL.revokeObjectURL(link.href), 60_000)
 }
