@@ -22,7 +22,7 @@ interface Variant {
 
 const service = [steps.daemonBesideService, steps.failingService, steps.ordinaryUser]
 const limits = [steps.runNamespaces, steps.limitMemory]
-const hardships = [steps.powerCut, steps.withoutMemoryController]
+const hardships = [steps.powerCut, steps.upAndDown, steps.withoutMemoryController]
 const variants: Readonly<Record<string, Variant>> = {
   quick: {
     system: { suite: 'trixie', emulator: 'uml' },
@@ -44,6 +44,7 @@ const variants: Readonly<Record<string, Variant>> = {
     system: { suite: 'bookworm', emulator: 'qemu' },
     steps: [steps.install, steps.withOldAppArmor, ...limits, steps.purge]
   },
+  'first-ping': { system: { suite: 'trixie', emulator: 'qemu' }, steps: [steps.firstPing] },
   demo: { system: { suite: 'trixie', emulator: 'qemu' }, steps: [steps.demo] },
   mesh: { system: { suite: 'trixie', emulator: 'qemu' }, steps: 'mesh' }
 }

@@ -124,6 +124,30 @@ export const powerCut: Step = {
   }
 }
 
+export const upAndDown: Step = {
+  title: '`up` creates the host and starts the service; `logs`, `daemon --stop` and `down` use the service',
+  async run(machine) {
+    await machine.run('violin leave --yes; while systemctl -q is-active violin; do sleep 1; done')
+    await machine.run(`violin up ${patience} - <<'END'\n${namespaces}\nEND`)
+    await ping(machine, 'n/a', 'b')
+    assert.match(await machine.run('systemctl is-active violin; violin logs'), /^active\n[^]*version 1/)
+    await machine.run('violin daemon --stop')
+    assert.equal((await machine.attempt('systemctl is-active violin')).output, 'inactive\n')
+    await machine.run(`violin down n ${patience}; systemctl is-active violin`)
+    assert.equal(await machine.run("systemctl list-units --no-legend --state active 'violin-*'"), '')
+  }
+}
+
+export const firstPing: Step = {
+  title: 'two commands lead from the Debian package to a ping between virtual machines',
+  async run(machine) {
+    await copyDebianPackage(machine)
+    await machine.run(commandsUnder('Debian package')[0] as string)
+    await machine.run(`violin up ${patience} /usr/share/doc/violin/examples/hello.yaml`)
+    await ping(machine, 'hello/vhost1', 'vhost2')
+  }
+}
+
 export const withoutMemoryController: Step = {
   title: 'without the memory controller the network runs, and `doctor` names the boot option',
   async run(machine) {
