@@ -6,14 +6,14 @@ import { defaultKeymap, history, historyKeymap, isolateHistory, undo } from '@co
 import { yaml } from '@codemirror/lang-yaml'
 import { HighlightStyle, indentOnInput, syntaxHighlighting } from '@codemirror/language'
 import { lintGutter, setDiagnostics } from '@codemirror/lint'
-import { EditorState, Transaction } from '@codemirror/state'
+import { Compartment, EditorState, Transaction } from '@codemirror/state'
 import { drawSelection, EditorView, highlightActiveLine, keymap, lineNumbers } from '@codemirror/view'
 import { tags } from '@lezer/highlight'
 import type { TextProblem } from '#api/dashboard.ts'
 
 export interface TextField {
-  /** Replaces the text, without calling `changed`. */
-  setText(text: string): void
+  /** Replaces the text, without calling `changed`. Undo does not go back beyond a text that `isLoaded`. */
+  setText(text: string, isLoaded: boolean): void
   undo(): void
   /** Marks the place of a problem; null: there is none. */
   setProblem(problem: TextProblem | null): void
@@ -43,9 +43,10 @@ const colours = HighlightStyle.define([
   { tag: [tags.propertyName, tags.definition(tags.propertyName)], color: 'var(--accent)' },
   { tag: tags.comment, color: 'var(--secondary)', fontStyle: 'italic' }
 ])
+const undoHistory = new Compartment()
 
 /** Replaces only the part that differs, so that the cursor stays and the change comes into view. */
-function replaceText(view: EditorView, text: string): void {
+function replaceText(view: EditorView, text: string, isLoaded: boolean): void {
   const before = view.state.doc.toString()
   if (before === text) return
   const shorter = Math.min(before.length, text.length)
@@ -57,6 +58,10 @@ function replaceText(view: EditorView, text: string): void {
     effects: EditorView.scrollIntoView(from),
     annotations: before === '' ? Transaction.addToHistory.of(false) : isolateHistory.of('full')
   })
+  if (!isLoaded) return
+  // An older text would lack what the user has changed in the file, and Save would accept it.
+  view.dispatch({ effects: undoHistory.reconfigure([]) })
+  view.dispatch({ effects: undoHistory.reconfigure(history()) })
 }
 
 export function createTextField(parent: HTMLElement, changed: (text: string) => void): TextField {
@@ -67,7 +72,7 @@ export function createTextField(parent: HTMLElement, changed: (text: string) => 
     extensions: [
       lineNumbers(),
       lintGutter(),
-      history(),
+      undoHistory.of(history()),
       drawSelection(),
       highlightActiveLine(),
       indentOnInput(),
@@ -84,7 +89,7 @@ export function createTextField(parent: HTMLElement, changed: (text: string) => 
     ]
   })
   return {
-    setText: (text) => replaceText(view, text),
+    setText: (text, isLoaded) => replaceText(view, text, isLoaded),
     undo: () => void undo(view),
     setProblem: (problem) => {
       const { doc } = view.state

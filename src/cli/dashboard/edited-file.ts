@@ -47,6 +47,17 @@ export class EditedFile {
     return { text: text.replaceAll('\r\n', '\n'), stamp, hasCrLf: text.includes('\r\n') }
   }
 
+  /** Throws ViolinError `refused` if the file no longer has the bytes of `stamp`. */
+  readUnchanged(stamp: string, action: 'saved' | 'applied'): Content {
+    const now = this.read()
+    if (now.stamp === stamp) return now
+    throw new ViolinError(
+      'refused',
+      `${this.path} changed on disk, so it was not ${action}`,
+      'choose Download to keep your text, then Discard to load the file'
+    )
+  }
+
   /** Returns the name of the VIOLIN that a text of the file describes. For a text with a mistake, that is the last known one. */
   nameIn(text: string): string | null {
     return this.#nameIn(text, (local) => this.#check(local))
@@ -59,13 +70,7 @@ export class EditedFile {
   /** Replaces the file if it still has the bytes of `stamp`, and returns the new stamp. Throws ViolinError. */
   save(text: string, stamp: string): Promise<string> {
     const write = async (): Promise<string> => {
-      const now = this.read()
-      if (now.stamp !== stamp)
-        throw new ViolinError(
-          'refused',
-          `${this.path} changed on disk, so it was not saved`,
-          'choose Download to keep your text, then Discard to load the file'
-        )
+      const now = this.readUnchanged(stamp, 'saved')
       const data = now.hasCrLf ? text.replaceAll('\n', '\r\n') : text
       await writeUserFile(this.path, data)
       return createHash('sha256').update(data).digest('hex')

@@ -142,6 +142,7 @@ async function planText(editor: Editor, edit: EditRequest): Promise<PlannedText>
 }
 
 async function* applyText(editor: Editor, edit: EditRequest): AsyncGenerator<Progress, void, void> {
+  if (edit.stamp !== undefined) editor.file?.readUnchanged(edit.stamp, 'applied')
   const topology = await parseText(editor, edit)
   yield* editor.service.apply({ topology, wait: true, timeoutMs: applyTimeoutMs })
 }

@@ -108,6 +108,8 @@ interface SourceState extends Pick<Draft, 'source' | 'isEdited'> {
 function useSource({ violin, name, version, isOpen, report }: DraftOptions): SourceState {
   const [edited, setEdited] = useState(() => keptText(name))
   const [read, setRead] = useState<SourceText | null>(null)
+  const [reloads, setReloads] = useState(0)
+  const reload = (): void => setReloads((count) => count + 1)
   const source = edited ?? read
   const current = useRef(source)
   current.current = source
@@ -119,12 +121,18 @@ function useSource({ violin, name, version, isOpen, report }: DraftOptions): Sou
       (error: unknown) => report((error as Error).message)
     )
     return () => void (isOld = true)
-  }, [isOpen, edited === null, violin, version])
+  }, [isOpen, edited === null, violin, version, reloads])
+  // The user may have changed the file in another window.
+  useEffect(() => {
+    addEventListener('focus', reload)
+    return () => removeEventListener('focus', reload)
+  }, [])
   const latest = (): SourceText => current.current ?? { text: '' }
   const change = (next: SourceText | null): void => {
     current.current = next ?? read
     keepText(name, next)
     setEdited(next)
+    if (next === null) reload()
   }
   const saved = (onDisk: SourceText): void => {
     const { text } = latest()

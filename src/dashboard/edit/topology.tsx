@@ -26,6 +26,7 @@ export function TopologyEditor({ draft, selected, report, message = '', close }:
   const changes = plan?.steps.filter(({ kind }) => kind !== 'keep') ?? []
   const canApply = !isApplying && changes.length > 0 && plan?.refused === undefined
   const file = source?.file
+  const canDiscard = !isApplying && (isEdited || file !== undefined || close === undefined)
   return (
     <aside class="panel editor" aria-label="Topology">
       <h2>
@@ -69,7 +70,7 @@ export function TopologyEditor({ draft, selected, report, message = '', close }:
         <button class="small" disabled={!isEdited || isApplying} onClick={() => field?.undo()}>
           Undo
         </button>
-        <button disabled={(!isEdited && close !== undefined) || isApplying} onClick={draft.discard}>
+        <button disabled={!canDiscard} onClick={draft.discard}>
           Discard
         </button>
       </div>
@@ -85,7 +86,7 @@ function download(text: string): void {
 /** Creates the text field inside `place`, and keeps it equal to the draft; null: it is being loaded. */
 function useTextField(
   place: RefObject<HTMLDivElement | null>,
-  { source, planned, type }: Draft,
+  { source, isEdited, planned, type }: Draft,
   selected: string | null,
   report: (text: string) => void
 ): TextField | null {
@@ -109,7 +110,7 @@ function useTextField(
   }, [])
   // A later effect could put back a text to which the user has added since.
   useLayoutEffect(() => {
-    if (source !== null) field?.setText(source.text)
+    if (source !== null) field?.setText(source.text, !isEdited)
   }, [field, source?.text])
   useEffect(
     () => field?.setProblem(planned !== null && 'problem' in planned ? planned.problem : null),
