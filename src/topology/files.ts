@@ -47,14 +47,19 @@ export function isFileContent(value: string): boolean {
   return value.includes('\n')
 }
 
+/** Returns the mode of a file whose content a topology has. */
+export function modeOfContent(content: string): number {
+  return content.startsWith('#!') ? 0o755 : 0o644
+}
+
 /** Errors of a path that leads to no file (errno(3)). */
 const noSuchFile: ReadonlySet<unknown> = new Set(['ENOENT', 'ENOTDIR', 'ENAMETOOLONG'])
 
 /**
  * Returns the value of `run:` as the content of a script if it is a command, else unchanged. A command has several
- * words and names no file. A single word, or a local script with arguments, stays a path, so that it is reported.
+ * words and names no file. A single word stays a path, so that it is reported. Null: a local script with arguments.
  */
-export function commandAsScript(run: string, readFile: ReadFile): string {
+export function commandAsScript(run: string, readFile: ReadFile): string | null {
   const [first = '', ...others] = run.trim().split(/\s+/)
   if (isFileContent(run) || others.length === 0) return run
   const errorOf = (path: string): object | null => {
@@ -66,7 +71,7 @@ export function commandAsScript(run: string, readFile: ReadFile): string {
     }
   }
   if (!noSuchFile.has(Reflect.get(errorOf(run) ?? {}, 'code'))) return run
-  return first.startsWith('/') || errorOf(first) !== null ? `${run}\n` : run
+  return first.startsWith('/') || errorOf(first) !== null ? `${run}\n` : null
 }
 
 /** Returns the functions that read files from a table, by their paths. `missing` is the error for other paths. */
@@ -244,6 +249,12 @@ export class LocalFiles {
     if (written === undefined) return {}
     const local = this.#read.has(written) ? written : commandAsScript(written, this.#access.readFile)
     const at = entity.run === undefined ? ['defaults', 'run'] : [...path, 'run']
+    if (local === null)
+      throw this.#source.errorAt(
+        at,
+        'a script beside the topology file takes no arguments',
+        'copy it into the machine with `files:`, and run it by its path there'
+      )
     const file = this.#load(local, at, withUnixLines)
     this.#checkScriptSize(file, local, at)
     if (file.stored !== undefined)
@@ -309,8 +320,7 @@ export class LocalFiles {
   }
 
   #open(local: string, at: Path): LocalFile {
-    if (isFileContent(local))
-      return { data: new TextEncoder().encode(local), mode: local.startsWith('#!') ? 0o755 : 0o644 }
+    if (isFileContent(local)) return { data: new TextEncoder().encode(local), mode: modeOfContent(local) }
     return this.#attempt(local, at, () => this.#access.readFile(local))
   }
 

@@ -64,7 +64,7 @@ function rebase(file: unknown, folder: string, readFile: ReadFile): unknown {
     if (!isMap(written)) return written
     const { run } = written
     const entity: typeof written =
-      typeof run === 'string' ? { ...written, run: commandAsScript(run, readFile) } : written
+      typeof run === 'string' ? { ...written, run: commandAsScript(run, readFile) ?? run } : written
     const { files, shared, click } = entity
     const paths = pathKeys.flatMap((key) =>
       typeof entity[key] === 'string' ? [[key, rebasePath(entity[key], folder)] as const] : []

@@ -146,8 +146,8 @@ describe('a wrong file is accepted after the change that its message names', () 
 })
 
 it('a missing script, or one with arguments, is not taken for a command', () => {
-  for (const run of ['gone.sh', 'setup.sh --fast'])
-    assert.match(refusal(() => parse(host(`run: ${run}`))) ?? '', /cannot be read: no such file/)
+  assert.match(refusal(() => parse(host('run: gone.sh'))) ?? '', /cannot be read: no such file/)
+  assert.match(refusal(() => parse(host('run: setup.sh --fast'))) ?? '', /takes no arguments/)
 })
 
 describe('no text of zod or yaml reaches the user', () => {

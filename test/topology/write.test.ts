@@ -56,7 +56,7 @@ describe('a topology that is written from a record', () => {
       const path = resolve(examples, name)
       const readFile = (local: string): LocalFile => {
         const file = resolve(dirname(path), local)
-        return { data: readFileSync(file), mode: statSync(file).mode & 0o111 ? 0o755 : 0o644 }
+        return { data: new Uint8Array(readFileSync(file)), mode: statSync(file).mode & 0o111 ? 0o755 : 0o644 }
       }
       const spec = specOf(parseTopology(readFileSync(path, 'utf8'), { file: name, readFile }), null)
       const { yaml, topology: again } = rewrite(spec)
@@ -138,4 +138,16 @@ jetways: { in: { lan: lan1, mode: ports, ip: 10.0.0.9, ports: ['8080:web:80', '[
     )
     assert.deepEqual(specOf(again, spec), spec)
   })
+})
+
+it('the text has the content of small text files, so that it runs without others', () => {
+  const text =
+    'name: n\nlans: { l: { subnet: 10.0.0.0/24 } }\nhosts:\n  a: { lan: l, run: httpd -h /srv, files: { /srv/a: "  hi \\n" } }\n'
+  const readFile = (path: string): LocalFile => {
+    throw Object.assign(new Error(path), { code: 'ENOENT' })
+  }
+  const topology = parseTopology(text, { file: 'n', readFile })
+  const { yaml } = writeTopologyText(topology, 'n')
+  assert.deepEqual(parseTopology(yaml, { file: 'n', readFile }), topology)
+  assert.match(yaml, /run: \|\n +httpd/)
 })

@@ -7,7 +7,7 @@ import type { EntityKind, Topology, TopologyEntity, TopologyLan, TopologyNic } f
 import { limitsPrograms } from '#core/spec/memory.ts'
 import { writeWords } from '#core/spec/word-types.ts'
 import { containerWords, entityWords, lanWords, placementWords, violinWords } from '#core/spec/words.ts'
-import type { LocalFile } from '../files.ts'
+import { isFileContent, type LocalFile, modeOfContent } from '../files.ts'
 import { formatYaml } from './format.ts'
 import type { FileEntity, FileJetway, FileLan, FileNic, TopologyFile } from '../schema.ts'
 
@@ -23,6 +23,9 @@ function defined<T extends object>(fields: Optional<T>): T {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T
 }
 
+/** Largest file, and largest sum of files, whose content is written into the text. Others are named by a path. */
+const inlineBytes = { each: 16 * 1024, all: 256 * 1024 } as const
+
 /** Returns the text of a topology. `head` is its first line, a comment. */
 export function writeTopologyText(topology: Topology, head: string): TopologyText {
   const files = new Map<string, LocalFile>()
@@ -31,6 +34,7 @@ export function writeTopologyText(topology: Topology, head: string): TopologyTex
   // A shared folder keeps its path, which identifies it, and must not get the other files.
   let folder = 'files'
   while (sources.some((source) => source.split('/')[0] === folder)) folder += '_'
+  const output: Output = { folder, files, inlineRoom: inlineBytes.all }
   const drivers = new Set(entities.flatMap(({ driver }) => (driver === 'tap' ? [] : [driver])))
   const [only] = drivers
   const driver = drivers.size === 1 && only !== defaultDriver ? only : undefined
@@ -48,11 +52,14 @@ export function writeTopologyText(topology: Topology, head: string): TopologyTex
     driver,
     ...writeWords(violinWords, topology),
     lans: Object.fromEntries(lans.map((lan) => [lan.name, fileLan(lan)])),
-    hosts: section('host', (entity) => fileEntity(entity, driver ?? defaultDriver, { folder, files })),
-    routers: section('router', (entity) => fileEntity(entity, driver ?? defaultDriver, { folder, files })),
+    hosts: section('host', (entity) => fileEntity(entity, driver ?? defaultDriver, output)),
+    routers: section('router', (entity) => fileEntity(entity, driver ?? defaultDriver, output)),
     jetways: section('jetway', fileJetway)
   })
-  return { yaml: formatYaml(head, file), files }
+  return {
+    yaml: formatYaml(files.size === 0 ? head : `${head}; it names files that a download lacks`, file),
+    files
+  }
 }
 
 function fileLan(lan: TopologyLan): FileLan {
@@ -69,16 +76,28 @@ function fileLan(lan: TopologyLan): FileLan {
 interface Output {
   readonly folder: string
   readonly files: Map<string, LocalFile>
+  /** Bytes of content that the text can still take. */
+  inlineRoom: number
 }
 
-function fileEntity(entity: TopologyEntity, usualDriver: string, { folder, files }: Output): FileEntity {
+/** Returns the content of a file if reading it from the text gives the same file. Otherwise adds the file, and returns `local`. */
+function contentOrPath(output: Output, local: string, file: LocalFile): string {
+  const fits = file.stored === undefined && file.data.length <= Math.min(inlineBytes.each, output.inlineRoom)
+  const text = fits ? new TextDecoder('utf-8', { ignoreBOM: true }).decode(file.data) : ''
+  // Variables, line ends and invalid characters would be replaced.
+  if (isFileContent(text) && !/\$\{|[^\P{C}\t\n]|\uFFFD/u.test(text) && modeOfContent(text) === file.mode) {
+    output.inlineRoom -= file.data.length
+    return text
+  }
+  output.files.set(local, file)
+  return local
+}
+
+function fileEntity(entity: TopologyEntity, usualDriver: string, output: Output): FileEntity {
+  const { folder, files } = output
   const { name, driver, image, memoryMiB, nics, env, click, container = {} } = entity
   const paths = new Map(
-    entity.files.map(({ path, ...file }) => {
-      const local = `${folder}/${name}${path}`
-      files.set(local, file)
-      return [path, local]
-    })
+    entity.files.map(({ path, ...file }) => [path, contentOrPath(output, `${folder}/${name}${path}`, file)])
   )
   for (const { source, files: below } of entity.shared ?? [])
     for (const { path, ...file } of below) files.set(`${source}${path}`, file)
@@ -89,8 +108,13 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, { folder, files
     paths.delete(path)
     return local
   })
-  const run = entity.run === undefined ? undefined : `${folder}/${name}/run.sh`
-  if (run !== undefined) files.set(run, { data: new TextEncoder().encode(entity.run), mode: 0o755 })
+  const run =
+    entity.run === undefined
+      ? undefined
+      : contentOrPath(output, `${folder}/${name}/run.sh`, {
+          data: new TextEncoder().encode(entity.run),
+          mode: modeOfContent(entity.run)
+        })
   const [nic] = nics
   const shortForm: Partial<FileNic> = nics.length === 1 && nic?.name === 'eth0' ? addressed(nic) : {}
   return defined<FileEntity>({
