@@ -350,6 +350,46 @@ paths:
                     description: "`{ owner: string; text: string }`"
         4XX:
           $ref: "#/components/responses/Failed"
+  /previewSetting:
+    post:
+      operationId: previewSetting
+      summary: Returns the machines, as `NAME/ENTITY`, that this host would stop if a setting had this value; null
+      description: "Returns the machines, as `NAME/ENTITY`, that this host would stop if a setting had this value;
+        null: its default."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                value:
+                  anyOf:
+                    - type: string
+                      maxLength: 65536
+                    - type: "null"
+              required:
+                - name
+                - value
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    description: "`{ stops: string[] }`"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /reloadSettings:
     post:
       operationId: reloadSettings

@@ -112,6 +112,11 @@ export interface Service {
     readonly undo?: boolean
     readonly everywhere?: boolean
   }): Promise<{ readonly owner: string; readonly text: string }>
+  /** Returns the machines, as `NAME/ENTITY`, that this host would stop if a setting had this value; null: its default. */
+  previewSetting(request: {
+    readonly name: string
+    readonly value: string | null
+  }): Promise<{ readonly stops: readonly string[] }>
   /** Applies `settings.json` now, instead of at the next regular check. */
   reloadSettings(request: Record<string, never>): Promise<Record<string, never>>
   /** Returns the part of the store that belongs into a recovery file. It contains no keys. */

@@ -34,6 +34,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   admins: 'value',
   revoke: 'value',
   refuse: 'value',
+  previewSetting: 'value',
   reloadSettings: 'value',
   storedState: 'value',
   succeed: 'value',

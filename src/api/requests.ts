@@ -191,6 +191,9 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   cancelInvite: z.strictObject({ token: z.string().max(65_536) } satisfies Shape<Request<'cancelInvite'>>),
   invites: z.strictObject({ cancel: name.exactOptional() } satisfies Shape<Request<'invites'>>),
   admins: z.strictObject({ add: name.exactOptional() } satisfies Shape<Request<'admins'>>),
+  previewSetting: z.strictObject({ name, value: z.string().max(65_536).nullable() } satisfies Shape<
+    Request<'previewSetting'>
+  >),
   reloadSettings: noFields,
   storedState: noFields,
   succeed: z.strictObject({ file: z.string().max(4_096), content: recovery } satisfies Shape<

@@ -42,7 +42,7 @@ import type { Confirmation, ConfirmationParts } from './recovery/confirmation.ts
 import { readStoredState } from './recovery/stored-state.ts'
 import { succeed } from './recovery/succession.ts'
 import type { Pointers } from './status/pointers.ts'
-import { setJetwayPermission, blockOwner, reloadSettings } from './violins/owner-policy.ts'
+import { setJetwayPermission, blockOwner, machinesStoppedBy, reloadSettings } from './violins/owner-policy.ts'
 import type { Sessions } from './violins/sessions.ts'
 import type { Sharing } from './violins/sharing.ts'
 import type { ViolinEditor } from './violins/editor.ts'
@@ -164,8 +164,11 @@ export function createService(parts: ServiceParts): Service {
   }
 }
 
-function settingsMethods(parts: ServiceParts): Pick<Service, 'setJetwayPermission' | 'reloadSettings'> {
+function settingsMethods(
+  parts: ServiceParts
+): Pick<Service, 'setJetwayPermission' | 'previewSetting' | 'reloadSettings'> {
   return {
+    previewSetting: async (change) => ({ stops: machinesStoppedBy(parts, change) }),
     setJetwayPermission: ({ owner, undo = false, bridges = [], reach = [] }) =>
       setJetwayPermission(parts, { owner, undo, bridges, reach }),
     reloadSettings: async () => {
@@ -318,6 +321,12 @@ async function session(
       `it has ${entityNames}`
     )
   }
+  if (entity.stopped === true && entity.waitsFor === undefined)
+    throw new ViolinError(
+      'not-running-here',
+      `${entity.name} is stopped`,
+      `start it: violin start ${violin.name}/${entity.name}`
+    )
   const runningHost = await violins.findRunningHost(violin, entity)
   if (runningHost !== host.identity.id)
     violins.assertRole(

@@ -118,6 +118,7 @@ export function createMemoryService(): MemoryService {
       }),
     invite: ({ uses, role }) =>
       Promise.resolve({ token: `token-${uses}-${role}`, expiresAt: '2030-01-01T00:00:00.000Z' }),
+    previewSetting: () => Promise.resolve({ stops: [] }),
     reloadSettings: () => Promise.resolve({}),
     invites: () => Promise.resolve([]),
     storedState: () => Promise.resolve({ entries: [], violins: [] }),

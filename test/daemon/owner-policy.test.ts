@@ -5,7 +5,7 @@ import { join as joinPath } from 'node:path'
 import { test } from 'node:test'
 import { ViolinError } from '#core/base/errors.ts'
 import type { PublicKey, ViolinId } from '#core/base/ids.ts'
-import { blockOwner, reloadSettings } from '#daemon/violins/owner-policy.ts'
+import { blockOwner, machinesStoppedBy, reloadSettings } from '#daemon/violins/owner-policy.ts'
 import { Settings } from '#daemon/local/settings.ts'
 import { collect, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
 
@@ -247,4 +247,17 @@ test('blocking an owner keeps the other settings in the file, which only its use
   assert.equal((await stat(path)).mode & 0o777, 0o600)
   const { limits } = await Settings.load(host.dir, 4_096)
   assert.deepEqual([limits.memoryMiB, limits.ownerMemoryMiB], [512, 128])
+})
+
+test('the machines that a lower limit would stop are those that it stops', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [host] = (await meshOf(['princeton'], stack)) as [TestHost]
+  await collect(host.changes.apply(oneLan('net', ['princeton', 'princeton', 'princeton']), true, 20_000))
+  const { id } = await host.violins.show('net')
+  assert.deepEqual(machinesStoppedBy(host, { name: 'vms', value: '3' }), [])
+  assert.deepEqual(machinesStoppedBy(host, { name: 'vms', value: '1' }), ['net/vhost2', 'net/vhost3'])
+  await host.settings.set('vms', 1)
+  host.reconciler.reconcile()
+  await host.reconciled(() => entitiesOf(host, id).join() === 'vhost1')
+  assert.deepEqual(machinesStoppedBy(host, { name: 'vms', value: '0' }), ['net/vhost1'])
 })

@@ -1,13 +1,21 @@
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
 import type { HostSettings } from '#api/tasks.ts'
-import { errorFrom } from '#core/base/errors.ts'
-import { print, printJson, printLine } from '#terminal/print.ts'
+import { errorFrom, ViolinError } from '#core/base/errors.ts'
+import { print, printJson, printLine, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
-import type { Context } from '../base/context.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { confirm, type Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { findDaemon } from '../base/setup.ts'
 import { daemonRemedies } from '../base/systemd.ts'
-import { type JsonFlag, jsonFlag } from './common.ts'
+import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
+
+interface ChangeFlags extends JsonFlag {
+  readonly yes?: boolean
+}
+
+/** Machines that a question names. */
+const maxNamed = 5
 
 const nameArgument = { parse: String, placeholder: 'NAME', brief: 'A setting, such as vms' }
 
@@ -44,10 +52,23 @@ const check: Command<Context> = buildCommand<JsonFlag, [], Context>({
   }
 })
 
-const set: Command<Context> = buildCommand<JsonFlag, [name: string, value: string], Context>({
+const get: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
+  docs: { brief: 'Print one setting' },
+  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [nameArgument] } },
+  async func({ json }, name) {
+    const settings = await runDaemonTask('settings', this.dir, {})
+    assertValid(settings)
+    if (!Object.hasOwn(settings.values, name))
+      throw new ViolinError('usage', `there is no setting ${name}`, 'see `violin settings`')
+    if (json === true) printJson({ name, value: settings.values[name] })
+    else printLine(valueText(settings.values[name]))
+  }
+})
+
+const set: Command<Context> = buildCommand<ChangeFlags, [name: string, value: string], Context>({
   docs: { brief: 'Change a setting' },
   parameters: {
-    flags: jsonFlag,
+    flags: { ...yesFlag, ...jsonFlag },
     positional: {
       kind: 'tuple',
       parameters: [
@@ -56,29 +77,43 @@ const set: Command<Context> = buildCommand<JsonFlag, [name: string, value: strin
       ]
     }
   },
-  func({ json = false }, name, value) {
-    return change(this, name, value, json)
+  func(flags, name, value) {
+    return change(this, name, value, flags)
   }
 })
 
-const unset: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
+const unset: Command<Context> = buildCommand<ChangeFlags, [name: string], Context>({
   docs: { brief: 'Return a setting to its default' },
-  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [nameArgument] } },
-  func({ json = false }, name) {
-    return change(this, name, null, json)
+  parameters: {
+    flags: { ...yesFlag, ...jsonFlag },
+    positional: { kind: 'tuple', parameters: [nameArgument] }
+  },
+  func(flags, name) {
+    return change(this, name, null, flags)
   }
 })
 
 export const settings: RouteMap<Context> = buildRouteMap({
-  routes: { show, check, set, unset },
+  routes: { show, get, check, set, unset },
   defaultCommand: 'show',
   docs: { brief: 'Print, check and change the settings of this host' }
 })
 
-async function change(context: Context, name: string, value: string | null, json: boolean): Promise<void> {
+async function change(
+  context: Context,
+  name: string,
+  value: string | null,
+  { json = false, yes = false }: ChangeFlags
+): Promise<void> {
+  // Without a daemon nothing stops now. The task reports an invalid value.
+  const { stops } = await context.service.previewSetting({ name, value }).catch(() => ({ stops: [] }))
+  const losses = `stops ${listFirst(stops, maxNamed)} on this host`
+  if (stops.length > 0)
+    await confirm(`this ${losses}. Without \`keep:\` they lose their files. Continue?`, yes)
   const changed = await runDaemonTask('settings', context.dir, { change: { name, value } })
   const effect = await applyChange(context, name)
-  if (json) return printJson({ ...changed, effect })
+  if (json) return printJson({ ...changed, effect, stops })
+  if (stops.length > 0) reportLine(`warning: the daemon ${losses}`)
   printLine(`${name} is ${valueText(changed.values[name])}`)
   printLine(effect)
 }

@@ -12,16 +12,27 @@ export function readSettings(dir: string): Promise<Settings> {
   return Settings.load(dir, Math.floor(totalmem() / 2 ** 20), { isReadOnly: true })
 }
 
+/** Returns the value that a user typed; undefined: the default. Throws ViolinError `usage`. */
+export function validValue({
+  name,
+  value: text
+}: {
+  readonly name: string
+  readonly value: string | null
+}): unknown {
+  const value = text === null ? undefined : settingFromText(name, text)
+  const problem = settingsProblem(name, value)
+  if (problem !== null) throw new ViolinError('usage', problem, 'see `violin settings`')
+  return value
+}
+
 /** Makes a change if one is given, and returns the settings. Throws ViolinError; the file then stays as it was. */
 export async function settingsTask(dir: string, { change }: Tasks['settings'][0]): Promise<HostSettings> {
   const settings = await readSettings(dir)
   if (change !== undefined) {
-    const { name } = change
-    const value = change.value === null ? undefined : settingFromText(name, change.value)
-    const problem = settingsProblem(name, value)
-    if (problem !== null) throw new ViolinError('usage', problem, 'see `violin settings`')
+    const value = validValue(change)
     if (!existsSync(dir)) throw noHostError(dir)
-    await settings.set(name, value)
+    await settings.set(change.name, value)
   }
   const { path, values, file, error, notice } = settings
   return {

@@ -212,6 +212,11 @@ export class Settings {
     })
   }
 
+  /** Returns the limits that would apply if a setting had this valid value. */
+  limitsWith(name: string, value: unknown): Limits {
+    return this.#limitsOf({ ...this.#file, [name]: value })
+  }
+
   /** Changes one setting; undefined: its default applies. Throws ViolinError `usage`. */
   async set(name: string, value: unknown): Promise<void> {
     await this.#edit((file) => ({ ...file, [name]: value }))

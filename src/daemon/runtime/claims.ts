@@ -61,6 +61,8 @@ export class Claims {
   readonly #records: Records
   readonly #liveness: PeerLiveness
   readonly #limits: () => Limits
+  /** What the last decision wanted to run. */
+  #resourceClaims: readonly ResourceClaim[] = []
   readonly #doors: Pick<Doors, 'mayRun'>
   readonly #ledger: ClaimLedger
   readonly #trunks = new Map<HostId, PeerTrunks>()
@@ -152,6 +154,16 @@ export class Claims {
     this.#trunks.set(peer, trunks)
     if (isUp) trunks.up.add(violin)
     else if (trunks.up.delete(violin) && trunks.up.size === 0) trunks.lostAt = performance.now()
+  }
+
+  /** Returns the entities that run here, and that other limits would refuse. */
+  refusedBy(limits: Limits): { readonly violin: ViolinId; readonly entity: string }[] {
+    const already = refusals(this.#resourceClaims, this.#limits())
+    return [...refusals(this.#resourceClaims, limits)].flatMap(([violin, reasons]) =>
+      [...reasons.keys()].flatMap((entity) =>
+        already.get(violin)?.has(entity) === true ? [] : { violin, entity }
+      )
+    )
   }
 
   /** Returns whether this host's operator blocks the owner of a VIOLIN. */
@@ -249,6 +261,7 @@ export class Claims {
         running
       }))
     })
+    this.#resourceClaims = claims
     return refusals(claims, this.#limits())
   }
 

@@ -15,6 +15,7 @@ import {
 } from '#core/run/reconcile.ts'
 import type { EntityStatus, SliceStatus } from '#slice/status.ts'
 import { isFirstRun } from '#core/run/claims.ts'
+import type { Limits } from '#core/layout/limits.ts'
 import { Backoff } from '../local/backoff.ts'
 import type { Claims } from './claims.ts'
 import { SliceSpecs } from './slice-specs.ts'
@@ -124,6 +125,10 @@ export class Reconciler {
   failureOf(violin: ViolinId, entity: string): string | null {
     const entry = this.#parts.claims.entities(violin).get(entity)
     return entry?.state === 'failed' ? entry.reason : null
+  }
+
+  refusedBy(limits: Limits): ReturnType<Claims['refusedBy']> {
+    return this.#parts.claims.refusedBy(limits)
   }
 
   /** Starts an entity that has failed here again, at once. */

@@ -6,6 +6,7 @@ import { isHostId } from '#core/admission/host-id.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
+import { validValue } from '../local/settings-task.ts'
 import type { Revocations } from '../membership/revocations.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Host } from '../peers/host.ts'
@@ -133,6 +134,16 @@ function formatPermission({ limits }: Settings, wanted: OwnerRef): string {
     bridges.length === 0 ? '' : `; bridges: ${bridges.join(', ')}`,
     reach.length === 0 ? '' : `; reach: ${reach.join(', ')}`
   ].join('')
+}
+
+/** Returns the machines that this host would stop after the change of a setting. Throws ViolinError `usage`. */
+export function machinesStoppedBy(
+  { settings, reconciler, records }: Pick<Parts, 'settings' | 'reconciler' | 'records'>,
+  change: Parameters<typeof validValue>[0]
+): string[] {
+  return reconciler
+    .refusedBy(settings.limitsWith(change.name, validValue(change)))
+    .map(({ violin, entity }) => `${records.view.violins.get(violin)?.name ?? violin}/${entity}`)
 }
 
 /**
