@@ -90,6 +90,13 @@ function reported(evidence: Evidence, entity: string | null, error: ErrorPacket)
   return { reason: problem, entity, nic: null, lan: null, text, remedy: advice }
 }
 
+const causedByCuts: ReadonlySet<Finding['reason']> = new Set([
+  'no-route',
+  'unreachable',
+  'not-sent',
+  'not-forwarded'
+])
+
 /** Adds the cut links of a machine, because a machine sends nothing on an interface without a carrier. */
 function inMachine(
   { network }: Evidence,
@@ -100,7 +107,12 @@ function inMachine(
 ): Finding {
   const cut = portsOf(network, entity).filter(({ isCut }) => isCut)
   const note = cut.length === 0 ? '' : `, and the link of ${cut.map(label).join(' and ')} is cut`
-  const remedy = `${advice}: violin console ${network.name}/${entity}`
+  const check = `${advice}: violin console ${network.name}/${entity}`
+  const [suspect] = causedByCuts.has(reason) ? cut : []
+  const remedy =
+    suspect === undefined
+      ? check
+      : `restore it: violin link up ${network.name}/${label(suspect)}; or ${check}`
   return { reason, entity, nic: null, lan: null, text: `${text}${note}`, remedy }
 }
 

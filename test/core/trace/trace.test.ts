@@ -247,6 +247,11 @@ describe('the end of a probe', () => {
       assert.deepEqual([`${drop?.direction} ${drop?.reason} ${drop?.entity}`, drop?.text], [place, text])
     })
 
+  it('advises to restore a cut link of the machine in which the probe ended', () => {
+    const { drop } = traceOf(toR2, { network: networkWith({ 'r2:eth1': { isCut: true } }) })
+    assert.match(drop?.remedy ?? '', /^restore it: violin link up \w+\/r2:eth1; or check/)
+  })
+
   it('is certain before the time-out only after an error at the sender, or at a cut link on the way', () => {
     const told = new Seen(icmp('no-route'), 'r1:eth0', 'a:eth0')
     const sightings = [
