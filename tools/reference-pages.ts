@@ -57,7 +57,8 @@ const shortFormsSection = `## Short forms
 | \`ENTITY:NIC\` | \`ENTITY\` | it has one vNIC |
 | \`FILE\` | \`-f FILE\`, \`-t FILE\` | the command is \`apply\`, \`plan\`, \`up\`, \`down\`, \`delete\` or \`graph\` |
 
-\`stop\`, \`start\` and \`restart\` of a whole VIOLIN sign one version for each machine, and ignore \`after:\`. Jetways stay as they are.
+\`stop\`, \`start\` and \`restart\` of a whole VIOLIN ignore \`after:\`. Jetways stay as they are.
+\`exec\` also accepts Docker's \`-e NAME=VALUE\`, \`-w FOLDER\`, \`-u root\` and \`-T\` before the machine.
 For a command of Docker, Compose, containerlab, Kathará or kubectl, such as \`violin ps\`, the error names the line to use.
 `
 

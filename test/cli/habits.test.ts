@@ -18,6 +18,7 @@ lans: { lan2: { subnet: 10.0.2.0/24, link: { delay: 5 ms } }, lan3: { subnet: 10
 hosts: { web: { lan: lan2, ports: ["8080:80"] }, b: { lan: lan3 } }
 routers: { r1: { nics: [lan2, lan3] } }
 `,
+  'copy.yaml': 'vars: { who: x }\nname: l${who}\n',
   'broken.yaml': 'name: lab\nhosts: { web: { run: gone.sh, quux: 1 } }\n',
   'lab.clab.yml': 'name: lab\ntopology:\n  nodes:\n    web: { kind: linux }\n'
 }
@@ -47,6 +48,11 @@ describe('a habit that works', () => {
     ['version', /^\d+\.\d+\.\d+\n/],
     ['exec -it lab/web echo hi', /^hi\n$/],
     ['exec web echo -n -i', /^-i$/],
+    ['exec web echo -e -- a', /^-- a\n$/],
+    ['exec web echo -- -n a', /^a$/],
+    ['exec -T -u root web echo hi', /^hi\n$/],
+    ['down lab.yaml --name lab', /lab is gone/],
+    ['down copy.yaml --set who=ab', /lab is gone/],
     ['exec clab-lab-web -- echo hi', /^hi\n$/],
     ['apply -f lab.yaml', /lab runs/],
     ['delete -f lab.yaml', /lab is gone/],
@@ -72,6 +78,12 @@ describe('a wrong command names a line that works', () => {
     ['ps -a', 'list', /^NAME /],
     ['inspect --name lab --format json', 'show lab --json', /^{"name":"lab"/],
     ['get pods -n lab -o wide', 'show lab --wide', /\nowner key /],
+    ['network inspect lan2', 'show lan2', /^lab is running/],
+    [
+      'tools netem set -n web -i eth0 --loss 10 --rate 1000',
+      'link set web:eth0 --loss 10% --rate 1000kbit',
+      /loss 10%, rate 1mbit/
+    ],
     ['images', 'image list', /router/],
     ['ssh web echo -n hi', 'exec web -- echo -n hi', /^hi$/],
     ["exec -t lab.yaml --label clab-node-name=web --cmd 'echo a'", 'exec web -- echo a', /^a\n$/],
@@ -108,6 +120,7 @@ describe('a suggestion', async () => {
       'down -v --remove-orphans': 'down',
       'log -f web': 'logs web -f',
       'lstart -d my-lab': 'apply my-lab',
+      "exec -t lab.yaml --cmd 'ip a'": 'exec NAME/ENTITY -- ip a',
       'connect web': 'console web',
       'describe pod web -n lab': 'show lab/web',
       'delete pod web': 'restart web',
@@ -135,6 +148,13 @@ describe('a suggestion', async () => {
     ])
       assert.equal(suggest(line), null, line)
   })
+})
+
+it("Docker's flags of exec become words before the command", () => {
+  assert.deepEqual(standardArguments(splitWords('exec -it -e A=1 -w /srv web ls -w 9')), [
+    ...['exec', '-it', 'web', '--', 'env', 'A=1'],
+    ...['sh', '-c', 'cd "$0" && exec "$@"', '/srv', 'ls', '-w', '9']
+  ])
 })
 
 describe('a bare name', () => {

@@ -134,7 +134,7 @@ export const upAndDown: Step = {
     await machine.run('violin daemon --stop')
     assert.equal((await machine.attempt('systemctl is-active violin')).output, 'inactive\n')
     await machine.run(`violin down n ${patience}; systemctl is-active violin`)
-    assert.equal(await machine.run("systemctl list-units --no-legend --state active 'violin-*'"), '')
+    assert.equal(await machine.run("systemctl list-units --no-legend --state active 'violin-*.scope'"), '')
   }
 }
 

@@ -33,7 +33,7 @@ export const foreignVerbs: ReadonlyMap<string, readonly string[]> = new Map(
     build: ['image build'],
     'rmi|image rm': ['image remove'],
     'network ls': ['network list'],
-    'network inspect': ['network show'],
+    'network inspect': ['show'],
     'nic rm|nic delete': ['nic remove'],
     'netem set': ['link set'],
     'netem reset': ['link reset'],
@@ -61,6 +61,11 @@ export function longFlagOf(flag: string, verb: string): string {
   if (verb.startsWith('netem ')) return { '-n': '--node', '-i': '--interface' }[flag] ?? flag
   if (flag === '-d' && /^(?:lstart|lclean|lrestart|linfo|connect)$/.test(verb)) return '--directory'
   return flag === '-f' && verb === 'rm' ? '--force' : flag
+}
+
+/** Returns the unit that a foreign command assumes for a bare number; empty: none. */
+export function impliedUnit(flag: string, verb: string): string {
+  return verb === 'netem set' ? ({ '--loss': '%', '--rate': 'kbit' }[flag] ?? '') : ''
 }
 
 /** Our flag for a foreign one without a value. */

@@ -7,6 +7,7 @@ import {
   allFlags,
   type FlagRole,
   foreignVerbs,
+  impliedUnit,
   longFlagOf,
   needlessFlags,
   objectKinds,
@@ -100,7 +101,7 @@ function translate(
   const named = path === '' ? [] : [values.nic === undefined ? path : `${path}:${values.nic}`]
   const command = [...others, ...escaped, ...splitWords(values.command ?? '')]
   if (route[0] === 'exec' || (route[0] === 'console' && command.length > 0))
-    return command.length === 0 ? null : ['exec', ...flags, named[0] ?? 'NAME/ENTITY', '--', ...command]
+    return command.length === 0 ? null : ['exec', ...flags, machineOf(named[0]), '--', ...command]
   const expected = parameters.positional?.parameters ?? []
   const given = [...named, ...command]
   if (parameters.positional?.parameters !== undefined || parameters.positional === undefined)
@@ -109,6 +110,11 @@ function translate(
     .slice(given.length)
     .flatMap(({ optional, placeholder = 'NAME' }) => (optional === true ? [] : [placeholder]))
   return [...route, ...given, ...missing, ...flags]
+}
+
+/** containerlab runs a command in all machines of a file; we need one machine. */
+function machineOf(target: string | undefined): string {
+  return target === undefined || /\.ya?ml$/.test(target) ? 'NAME/ENTITY' : target
 }
 
 /** Separates flags from other words, and replaces foreign flags; null: one has no counterpart. */
@@ -158,8 +164,9 @@ function sortArguments(
       const number = takeValue()
       if (number === undefined) return null
       // The shell splits `--delay 20 ms`.
-      const hasUnit = /^[\d.]+$/.test(number) && /^(?:[mu]?s|%|[kmg]b(?:it|ps))$/i.test(rest[0] ?? '')
-      sorted.flags.push(hasUnit ? `${number}${rest.shift()}` : number)
+      const isBare = /^[\d.]+$/.test(number)
+      const hasUnit = isBare && /^(?:[mu]?s|%|[kmg]b(?:it|ps))$/i.test(rest[0] ?? '')
+      sorted.flags.push(`${number}${hasUnit ? rest.shift() : isBare ? impliedUnit(meant, foreign) : ''}`)
     }
   }
   return sorted

@@ -25,14 +25,18 @@ const partKinds: Readonly<Record<PartKind, (show: Show) => readonly { readonly n
  * Returns the name of the VIOLIN that a topology file, a lab or their folder describes, and any other text unchanged.
  * A text that can be a name is one, even if a folder has that name: `./lab` is the folder. Throws ViolinError.
  */
-export async function resolveViolin(service: Service, text: string): Promise<string> {
+export async function resolveViolin(
+  service: Service,
+  text: string,
+  variables: ReadonlyMap<string, string> = new Map()
+): Promise<string> {
   if (/^[^./]*$/.test(text) || (text.includes('@') && !existsSync(text))) return text
   const canBePart = text.split('/').length === 2 && text.split('/').every(isName)
   if (canBePart && !existsSync(text)) return text
   const { readViolinName } = await import('./topology-file.ts')
   let described
   try {
-    described = readViolinName(text)
+    described = readViolinName(text, variables)
   } catch (error: unknown) {
     // A Kathará lab has a folder for each machine, so NAME/ENTITY can exist.
     if (canBePart) return text

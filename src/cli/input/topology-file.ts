@@ -105,7 +105,10 @@ export async function readTopology(
 }
 
 /** Returns the name in a topology file or a lab, even if its other parts are invalid by now. Throws ViolinError. */
-export function readViolinName(path: string): Pick<Topology, 'name' | 'labFolder'> {
+export function readViolinName(
+  path: string,
+  variables: ReadonlyMap<string, string>
+): Pick<Topology, 'name' | 'labFolder'> {
   const opened = openTopology(path, undefined)
   if ('lab' in opened)
     return {
@@ -113,7 +116,7 @@ export function readViolinName(path: string): Pick<Topology, 'name' | 'labFolder
       ...(opened.folder === undefined ? {} : { labFolder: opened.folder })
     }
   const source = openSource(opened.text, opened.file, opened.readFile)
-  replaceVariables(source, opened.file, new Map())
+  replaceVariables(source, opened.file, variables)
   const { name } = Object(source.value()) as { readonly name?: unknown }
   if (typeof name === 'string' && isName(name)) return { name }
   throw source.errorAt(['name'], 'has no valid `name:`', 'use a name of `violin list`')

@@ -1,6 +1,7 @@
 /** Flags and arguments that several commands share. */
+import { existsSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { ViolinError } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import type { ParseOptions } from '#topology/parse.ts'
 import { parseDuration } from '../base/duration.ts'
@@ -70,7 +71,7 @@ export const pullFlag: {
 }
 
 /** Flag for the variables of a topology file. */
-const setFlag = {
+export const setFlag = {
   set: {
     kind: 'parsed',
     parse: (text: string): readonly [name: string, value: string] => {
@@ -199,8 +200,15 @@ function noProposals(): readonly never[] {
 
 /** Name of a VIOLIN, with proposals from the daemon. */
 export const violinArgument = {
-  parse(this: Context, text: string): Promise<string> {
-    return resolveViolin(this.service, text)
+  async parse(this: Context, text: string): Promise<string> {
+    try {
+      return await resolveViolin(this.service, text)
+    } catch (error: unknown) {
+      // A path without a topology is an unknown VIOLIN, which has the exit status 1.
+      const isFile = existsSync(text) && statSync(text).isFile()
+      if (isFile || errorData(error).code === 'refused') throw error
+      return text
+    }
   },
   placeholder: 'NAME',
   brief: 'Name or id of a VIOLIN, name@owner, or its file',

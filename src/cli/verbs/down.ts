@@ -7,9 +7,19 @@ import { ensureDaemon } from '../base/setup.ts'
 import { isMember } from '../base/systemd.ts'
 import { resolveViolin } from '../input/names.ts'
 import { topologyFilesIn } from '../input/topology-file.ts'
-import { durationFlag, type JsonFlag, jsonFlag, violinArgument, yesFlag } from './common.ts'
+import {
+  durationFlag,
+  type JsonFlag,
+  jsonFlag,
+  setFlag,
+  type TopologyFlags,
+  violinArgument,
+  type ViolinNameFlag,
+  violinNameFlag,
+  yesFlag
+} from './common.ts'
 
-interface Flags extends JsonFlag {
+interface Flags extends JsonFlag, ViolinNameFlag, Pick<TopologyFlags, 'set'> {
   readonly yes?: boolean
   readonly timeout: number
 }
@@ -21,10 +31,16 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
   docs: {
     brief: 'Remove a VIOLIN; ask first if it keeps files',
     fullDescription:
-      'Deletes a VIOLIN from all hosts. If machines have `keep:` or shared folders, it asks first, and without a terminal it needs --yes. The daemon keeps running: `violin daemon --stop` ends it.'
+      'Deletes a VIOLIN from all hosts. If machines have `keep:` or shared folders, it asks first, and without a terminal it needs --yes. With a file, repeat the --set or --name of `violin up`. The daemon keeps running: `violin daemon --stop` ends it.'
   },
   parameters: {
-    flags: { ...yesFlag, timeout: durationFlag('Longest time to wait', '60s'), ...jsonFlag },
+    flags: {
+      ...setFlag,
+      ...violinNameFlag,
+      ...yesFlag,
+      timeout: durationFlag('Longest time to wait', '60s'),
+      ...jsonFlag
+    },
     positional: {
       kind: 'tuple',
       parameters: [
@@ -39,11 +55,12 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
       ]
     }
   },
-  async func({ yes = false, timeout, json = false }, given) {
+  async func({ yes = false, timeout, json = false, set, name: chosen }, given) {
     // Machines run without a daemon, but only a daemon can delete them.
     if (isMember(this.dir)) await ensureDaemon(this)
-    const target = given ?? (topologyFilesIn('.').length > 0 ? '.' : null)
-    const name = target === null ? await onlyViolin(this) : await resolveViolin(this.service, target)
+    const target = chosen ?? given ?? (topologyFilesIn('.').length > 0 ? '.' : null)
+    const name =
+      target === null ? await onlyViolin(this) : await resolveViolin(this.service, target, new Map(set))
     const keepers = await machinesWithKeptFiles(this, name)
     if (keepers.length > 0) await confirmKeptFiles(name, keepers, yes)
     else if (target === null) await confirm(`remove ${name}?`, yes)

@@ -90,13 +90,13 @@ export const show: Command<Context> = buildCommand<Flags, [name: string], Contex
   }
 })
 
-/** Returns a VIOLIN, or else the one that has an entity of this name. */
+/** Returns a VIOLIN, or else the one that has an entity or a vLAN of this name. */
 async function showOf({ service }: Context, name: string): Promise<Show> {
   try {
     return await service.show({ name })
   } catch (error: unknown) {
     const isUnknown = error instanceof ViolinError && error.code === 'unknown-violin'
-    const target = isUnknown ? await resolvePart(service, name).catch(() => null) : null
+    const target = isUnknown ? await resolvePart(service, name, 'entity or vLAN').catch(() => null) : null
     if (target === null) throw error
     return service.show({ name: target.violin })
   }
