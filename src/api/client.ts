@@ -73,7 +73,7 @@ export function connectApi(
   const call = (method: Method) =>
     methods[method] === 'stream'
       ? (request: unknown) => stream(daemon, method, request)
-      : (request: unknown) => unary(daemon, method, request)
+      : (request: unknown, signal?: AbortSignal) => unary(daemon, method, request, signal)
   const entries = (Object.keys(methods) as Method[]).map((method) => [method, call(method)] as const)
   const plain = Object.fromEntries(entries) as unknown as Omit<Service, 'session'>
   const uploaded = async <R extends { readonly topology: Topology }>(request: R): Promise<R> => ({
@@ -91,8 +91,13 @@ export function connectApi(
   }
 }
 
-async function unary(daemon: Daemon, method: Method, request: unknown): Promise<unknown> {
-  const response = await post(daemon, method, request)
+async function unary(
+  daemon: Daemon,
+  method: Method,
+  request: unknown,
+  signal?: AbortSignal
+): Promise<unknown> {
+  const response = await post(daemon, method, request, signal)
   const answer = await text(response).catch((error: unknown) => {
     throw connectionLost(daemon, error)
   })
@@ -136,17 +141,22 @@ function connectionLost({ remedies }: Daemon, cause: unknown): ViolinError {
   )
 }
 
-function post(daemon: Daemon, method: Method, request: unknown): Promise<IncomingMessage> {
+function post(
+  daemon: Daemon,
+  method: Method,
+  request: unknown,
+  signal?: AbortSignal
+): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const { path } = daemon
     const body = encodeBody(request)
     if (Buffer.byteLength(body) > bodyLimitOf(method)) throw errorFrom(tooLarge())
     const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }
     const outgoing = httpRequest(
-      { ...ownConnection, socketPath: path, path: methodPath(method), method: 'POST', headers },
+      { ...ownConnection, socketPath: path, path: methodPath(method), method: 'POST', headers, signal },
       resolve
     )
-    outgoing.once('error', (error) => reject(unreachable(daemon, error)))
+    outgoing.once('error', (error) => reject(signal?.aborted === true ? error : unreachable(daemon, error)))
     watchResponse(path, outgoing, daemon.patience, daemon.onSilent, () => daemon.remedies().restart)
     outgoing.end(body)
   })

@@ -7,6 +7,7 @@ import type { Duplex } from 'node:stream'
 import type { Finding } from '#core/run/nat.ts'
 import type { LinkField } from '#core/spec/link.ts'
 import type { CaptureTarget, CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import type { Check, CheckReport } from '#core/spec/check.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { Trace } from '#core/trace/result.ts'
@@ -70,10 +71,20 @@ export interface TraceRequest {
   /** A machine, `MACHINE:NIC`, or an address. */
   readonly to: string
   readonly ipv6?: boolean
+  /** Opens a connection to this port, instead of a ping. */
+  readonly tcp?: number
   /** Payload of the probe. */
   readonly bytes?: number
   /** Time for the reply; it is rounded up to seconds. */
   readonly timeoutMs?: number
+}
+
+export interface CheckRequest {
+  readonly violin: string
+  /** Default: those of the topology that this host applied last. */
+  readonly checks?: readonly Check[]
+  /** Shortens longer deadlines. Each check gets at least one attempt. */
+  readonly maxDeadlineMs?: number
 }
 
 /** The methods of the local API. Methods throw ViolinError; streams may also throw later. */
@@ -309,6 +320,11 @@ export interface Service {
    * operator. The type of the answer is in `src/core/trace/result.ts`.
    */
   trace(request: TraceRequest): Promise<Trace>
+  /**
+   * Runs checks against a VIOLIN, and returns their results. Needs the role operator. The daemon limits the concurrent
+   * attempts of all calls together, and ends those of a caller that disconnects.
+   */
+  check(request: CheckRequest, signal?: AbortSignal): Promise<CheckReport>
   /** Opens a session. The daemon reads the `open` frame; the returned stream carries all later session frames. */
   session(request: SessionRequest | CaptureRequest): Promise<Duplex>
 }

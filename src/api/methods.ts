@@ -77,6 +77,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   events: 'stream',
   leave: 'stream',
   trace: 'value',
+  check: 'value',
   captureHosts: 'stream'
 }
 

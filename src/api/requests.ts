@@ -21,6 +21,7 @@ import { maxFileCount, maxFilesBytes, maxScriptBytes, maxSharedFolders } from '#
 import { containerWords, entityWords, lanWords, placementWords, violinWords } from '#core/spec/words.ts'
 import { minProbeBytes } from '#core/trace/packet.ts'
 import { maxProbeBytes, maxProbeTimeoutMs } from '#core/trace/probe.ts'
+import { checks } from './checks.ts'
 import type { NetworkOptions } from './contract.ts'
 import { maxBatchItems } from './file-upload.ts'
 import type { Method, Request } from './methods.ts'
@@ -167,6 +168,7 @@ export const topology: z.ZodType<Topology> = z.strictObject({
   name,
   ...topologyParts,
   labFolder: z.string().min(1).max(4_096).exactOptional(),
+  checks: checks.exactOptional(),
   fileIndex: contentHash.exactOptional(),
   former: z.strictObject(topologyParts).exactOptional(),
   ...wordSchemas(violinWords)
@@ -317,9 +319,15 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     from: name,
     to: name,
     ipv6: z.boolean().exactOptional(),
+    tcp: z.int().min(1).max(65_535).exactOptional(),
     bytes: z.int().min(minProbeBytes).max(maxProbeBytes).exactOptional(),
     timeoutMs: z.int().min(1_000).max(maxProbeTimeoutMs).exactOptional()
   } satisfies Shape<Request<'trace'>>),
+  check: z.strictObject({
+    violin: name,
+    checks: checks.exactOptional(),
+    maxDeadlineMs: timeoutMs.exactOptional()
+  } satisfies Shape<Request<'check'>>),
   captureHosts: z.strictObject({ violin: name, what: captured } satisfies Shape<Request<'captureHosts'>>)
 }
 

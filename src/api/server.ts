@@ -128,7 +128,8 @@ function route(app: FastifyInstance, method: Method, service: Service, streams: 
     }
     // The table ties each method to its own request type; TypeScript cannot follow that through a loop.
     const call = service[method].bind(service) as (
-      request: unknown
+      request: unknown,
+      signal?: AbortSignal
     ) => Promise<unknown> | AsyncIterable<unknown>
     if (stream) {
       const rows = Readable.from(encodeRows(call(parsed.data) as AsyncIterable<unknown>))
@@ -136,8 +137,11 @@ function route(app: FastifyInstance, method: Method, service: Service, streams: 
       rows.once('end', () => streams.delete(rows)).once('close', () => streams.delete(rows))
       return reply.type('application/x-ndjson').send(rows)
     }
+    const closed = new AbortController()
+    reply.raw.once('close', () => closed.abort())
     try {
-      return await reply.type('application/json').send(encodeBody({ ok: await call(parsed.data) }))
+      const ok = await call(parsed.data, closed.signal)
+      return await reply.type('application/json').send(encodeBody({ ok }))
     } catch (error: unknown) {
       const data = errorData(error)
       return reply.code(errorCodes[data.code] === 2 ? 400 : 409).send({ error: data })

@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
+import type { Topology } from '#core/spec/spec.ts'
 import type { Service } from '#api/contract.ts'
 import type { About, HostRow, Progress, Show } from '#api/results.ts'
 import type { Mesh } from '#mesh/contract.ts'
@@ -53,6 +54,7 @@ import type { Statuses } from './status/statuses.ts'
 import type { Violins } from './status/violins.ts'
 import { watchViolin } from './status/watch.ts'
 import { captureHosts } from './status/capture-hosts.ts'
+import { Checker } from './grading/checker.ts'
 import { trace } from './trace/trace.ts'
 
 export interface ServiceParts extends ConfirmationParts {
@@ -119,7 +121,7 @@ export function createService(parts: ServiceParts): Service {
     putFiles: (request) => parts.images.topologyFiles.put(request.parts).then(() => ({})),
     plan: ({ topology, update }) => changes.plan(topology, update),
     apply: ({ topology, wait, timeoutMs, update }) => changes.apply(topology, wait, timeoutMs, update),
-    topology: ({ name }) => Promise.resolve(violins.topology(name)),
+    topology: ({ name }) => Promise.resolve(topologyWithChecks(parts, name)),
     list: () => violins.list(),
     show: ({ name, here = false }) => (here ? violins.show(name) : show(parts, name)),
     watch: ({ name }) => watchViolin(parts, name),
@@ -158,10 +160,23 @@ export function createService(parts: ServiceParts): Service {
     events: ({ follow, violin }) =>
       violin === undefined ? eventLog.read(follow) : parts.violinEvents.read(violins.find(violin, true)),
     leave: ({ stop }) => unlessCloned(parts, leaveMesh(parts, stop)),
-    trace: (request) => trace(parts, request),
+    ...probeMethods(parts),
     captureHosts: ({ violin, what }) => captureHosts(parts, violin, what),
     session: (request) => ('capture' in request ? capture(parts, request) : session(parts, request))
   }
+}
+
+function probeMethods(parts: ServiceParts): Pick<Service, 'trace' | 'check'> {
+  const checker = new Checker(parts)
+  return {
+    trace: (request) => trace(parts, request),
+    check: (request, signal) => checker.check(request, signal)
+  }
+}
+
+function topologyWithChecks({ violins, changes }: ServiceParts, name: string): Topology {
+  const checks = changes.checksOf(violins.findOwned(name).id)
+  return { ...violins.topology(name), ...(checks.length === 0 ? {} : { checks }) }
 }
 
 function settingsMethods(

@@ -11,6 +11,7 @@ import type { Topology, TopologyLan } from '#core/spec/spec.ts'
 import { type LanWords, lanWords, violinWords } from '#core/spec/words.ts'
 import { checkAddresses, checkGateways } from './addresses.ts'
 import { checkCables, expandLinks } from './cables.ts'
+import { readChecks } from './checks/read.ts'
 import { type PlacedEntity, readEntities } from './entities.ts'
 import { type FileAccess, LocalFiles } from './files.ts'
 import { openSource } from './include.ts'
@@ -63,7 +64,8 @@ export function parseTopology(text: string, options: ParseOptions): Topology {
   }
   const paths = new Map(entities.map(({ entity, path }) => [entity.name, path]))
   checkNetworking(source, topology, ({ name }) => paths.get(name) as Path)
-  return topology
+  const checks = readChecks(source, file.checks ?? {}, [...paths.keys()])
+  return checks.length === 0 ? topology : { ...topology, checks }
 }
 
 function withDriver(file: TopologyFile, driver: MachineDriver | undefined): TopologyFile {

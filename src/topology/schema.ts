@@ -22,6 +22,7 @@ import {
   violinWords
 } from '#core/spec/words.ts'
 import { asBoolean, asNumber, booleanScalar, integerBetween } from './scalars.ts'
+import { checkKeys, type FileCheck, fileChecks } from './checks/schema.ts'
 import { isFileContent } from './files.ts'
 import { include } from './include.ts'
 import { variables } from './variables.ts'
@@ -249,7 +250,10 @@ const file = z.strictObject({
   jetways: z
     .record(z.string(), jetway)
     .exactOptional()
-    .meta({ description: 'Connections of vLANs to real networks, by name' })
+    .meta({ description: 'Connections of vLANs to real networks, by name' }),
+  checks: fileChecks.exactOptional().meta({
+    description: 'Conditions that `violin check` tests, by name. Changing them restarts nothing'
+  })
 } satisfies Shape<OwnFields<TopologyFile>>)
 
 export const schema: z.ZodType<TopologyFile> = file
@@ -325,6 +329,7 @@ export interface TopologyFile extends Written<ViolinWords> {
   readonly hosts?: Readonly<Record<string, FileEntity | null>>
   readonly routers?: Readonly<Record<string, FileEntity | null>>
   readonly jetways?: Readonly<Record<string, FileJetway>>
+  readonly checks?: Readonly<Record<string, FileCheck>>
 }
 
 const entityKeys = Object.keys(entity.shape)
@@ -339,6 +344,7 @@ export const keysBySection: ReadonlyMap<string, readonly string[]> = new Map([
   ['lans.*.link', linkNames],
   ['links.*.link', linkNames],
   ['jetways.*', Object.keys(jetway.shape)],
+  ['checks.*', checkKeys],
   ...['hosts', 'routers'].flatMap((section): [string, string[]][] => [
     [`${section}.*`, entityKeys],
     [`${section}.*.rules.*`, Object.keys(ruleWords)],

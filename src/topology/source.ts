@@ -37,7 +37,7 @@ const textTags = ['int', 'float', 'bool'].map((name): ScalarTag => ({
 export type Path = readonly (string | number)[]
 
 /** Top-level keys whose entries are merged with those of included files. */
-const mergedKeys = ['vars', 'defaults', 'lans', 'hosts', 'routers', 'jetways'] as const
+const mergedKeys = ['vars', 'defaults', 'lans', 'hosts', 'routers', 'jetways', 'checks'] as const
 
 type Content = Readonly<Record<string, unknown>>
 

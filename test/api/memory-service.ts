@@ -15,6 +15,7 @@ import {
   type SessionRequest
 } from '#core/base/session.ts'
 import { watchRow } from '#api/changes.ts'
+import { reportOf } from '#core/checks/report.ts'
 import { answeredTrace } from '../core/trace/traces.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { Service } from '#api/contract.ts'
@@ -301,6 +302,18 @@ export function createMemoryService(): MemoryService {
         )
       }
       yield { kind: 'done', text: 'princeton has left' } satisfies Progress
+    },
+    check: async ({ violin, checks = [] }) => {
+      const results = checks.map(({ name, from, points = 1, hint = null }) => ({
+        name,
+        maxPoints: points,
+        attempts: 1,
+        durationMs: 20,
+        ...(from === 'broken'
+          ? { status: 'failed' as const, points: 0, hint, detail: 'it entered r1 and did not leave' }
+          : { status: 'passed' as const, points, hint: null, detail: 'b answered' })
+      }))
+      return reportOf(violin, results)
     },
     trace: async ({ from, to }) => ({ ...answeredTrace, from, to }),
     async *captureHosts({ violin, what }) {

@@ -19,6 +19,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     liveness: ['base', 'admission'],
     records: ['base', 'ip', 'spec', 'admission', 'layout'],
     trace: ['base', 'ip'],
+    checks: ['base', 'ip', 'spec', 'trace'],
     routing: ['base', 'ip', 'spec', 'layout'],
     run: ['base', 'spec', 'layout', 'records', 'routing']
   },
@@ -62,6 +63,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'violins'
     ],
     trace: ['slices', 'local', 'records', 'peers', 'status', 'violins'],
+    grading: ['slices', 'violins', 'trace'],
     checks: ['slices', 'local', 'events', 'doors', 'peers'],
     recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks']
   }

@@ -14,6 +14,7 @@ import { entityArgument, type JsonFlag, jsonFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
   readonly ipv6?: boolean
+  readonly tcp?: number
   readonly size?: number
   readonly timeout?: number
 }
@@ -29,6 +30,13 @@ export const trace: Command<Context> = buildCommand<Flags, [from: string, to: st
     flags: {
       ...jsonFlag,
       ipv6: { kind: 'boolean', optional: true, withNegated: false, brief: 'Probe the IPv6 address' },
+      tcp: {
+        kind: 'parsed',
+        parse: readPort,
+        optional: true,
+        placeholder: 'PORT',
+        brief: 'Open a connection to this port, instead of a ping'
+      },
       size: {
         kind: 'parsed',
         parse: readSize,
@@ -52,13 +60,16 @@ export const trace: Command<Context> = buildCommand<Flags, [from: string, to: st
       ]
     }
   },
-  async func({ json, ipv6, size, timeout }, sender, target) {
+  async func({ json, ipv6, tcp, size, timeout }, sender, target) {
+    if (tcp !== undefined && size !== undefined)
+      throw new ViolinError('usage', '--tcp and --size exclude each other', 'use one of them')
     const { violin, entity: from } = await resolvePart(this.service, sender)
     const result = await this.service.trace({
       violin,
       from,
       to: target.startsWith(`${violin}/`) ? target.slice(violin.length + 1) : target,
       ...(ipv6 === undefined ? {} : { ipv6 }),
+      ...(tcp === undefined ? {} : { tcp }),
       ...(size === undefined ? {} : { bytes: size }),
       ...(timeout === undefined ? {} : { timeoutMs: timeout })
     })
@@ -67,6 +78,12 @@ export const trace: Command<Context> = buildCommand<Flags, [from: string, to: st
     if (result.drop !== null) throw new ViolinError('refused', describeResult(result), result.drop.remedy)
   }
 })
+
+function readPort(text: string): number {
+  const port = /^\d+$/.test(text) ? Number(text) : 0
+  if (port >= 1 && port <= 65_535) return port
+  throw new ViolinError('usage', `${JSON.stringify(text)} is not a port`, 'write a number from 1 to 65535')
+}
 
 function readSize(text: string): number {
   const bytes = /^\d+$/.test(text) ? Number(text) : 0

@@ -51,8 +51,8 @@ export interface CaptureRequest {
 /** A request of a daemon to watch one host for the frames of a probe (slice/forwarder-client/probe-watches.ts). */
 export interface ProbeWatchRequest {
   readonly violin: string
-  /** The byte that fills the payload of the probe. */
-  readonly probeMark: number
+  /** The byte that fills the payload of the probe, or `tcp` for SYNs. */
+  readonly probeMark: number | 'tcp'
 }
 
 /** The sessions that a slice serves. */

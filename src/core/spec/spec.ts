@@ -2,6 +2,7 @@
  * Defines the desired state of a VIOLIN in two forms. A {@link Topology} is written by a person, with host names and
  * optional addresses. A {@link Spec} is the resolved form, which the owner's host puts into the signed record.
  */
+import type { Check } from './check.ts'
 import type { UnknownFields } from '../base/cbor.ts'
 import type { DriverName } from './drivers.ts'
 import type { HostId } from '../base/ids.ts'
@@ -147,6 +148,8 @@ export interface Topology extends ViolinWords {
   readonly former?: Pick<Topology, 'lans' | 'entities'>
   /** For a lab of another tool: its folder on the host that applies it. */
   readonly labFolder?: string
+  /** Only the host that applies the topology stores them. */
+  readonly checks?: readonly Check[]
   /** In a request: the hash of the uploaded index, which has the files and scripts of the entities (stored-files.ts). */
   readonly fileIndex?: string
 }

@@ -62,6 +62,7 @@ function describeDetour({ from, to, path, via }: TraceTrunk, isOneOfTwo: boolean
 /** The verb for a reason, where it is not "was dropped": the text says so itself, or no drop was observed. */
 const verdicts: Partial<Record<TraceReason, string>> = {
   'not-watched': 'could not be followed',
+  reset: 'was refused',
   'link-down': 'was lost',
   'link-loss': 'was lost',
   'dropped-by-host': 'was lost',

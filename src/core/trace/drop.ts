@@ -19,8 +19,21 @@ export interface Evidence {
 type Finding = Omit<TraceDrop, 'direction'>
 type Dropped = Extract<Sighting, { point: 'dropped' }>
 
+/** Returns whether a reply is a TCP reset. */
+export function isReset(reply: readonly Step[]): boolean {
+  return reply[0]?.sightings[0].frame.tcp?.isReset === true
+}
+
 /** Returns the end of a probe without an answer. */
 export function findDrop(evidence: Evidence, request: readonly Step[], reply: readonly Step[]): TraceDrop {
+  const refuser = reply[0]?.from.entity
+  if (refuser !== undefined && isReset(reply)) {
+    const advice = 'check its firewall, and that a program listens on the port'
+    return {
+      direction: 'request',
+      ...inMachine(evidence, refuser, 'reset', `${refuser} sent a TCP reset`, advice)
+    }
+  }
   const direction = reply.length > 0 ? 'reply' : 'request'
   const last = reply.at(-1) ?? request.at(-1)
   if (last === undefined) return { direction, ...notSent(evidence) }

@@ -1,6 +1,7 @@
 /**
  * Recognizes the frames that concern a probe: its echo request and reply, ICMP errors that quote them, and neighbour
  * discovery. A probe is marked by the byte that fills its payload, because NAT changes addresses and the echo identifier.
+ * A probe of TCP is a SYN, which has no payload. Its sequence number identifies it.
  */
 import { formatIpv4 } from '../ip/ipv4.ts'
 import { formatIpv6 } from '../ip/ipv6.ts'
@@ -11,6 +12,9 @@ const stampBytes = 16
 export const minProbeBytes = 32
 /** Most headers of VLANs, labels and tunnels around a probe. */
 const maxDepth = 8
+
+/** The byte that fills the payload of a ping, 1 to 255; `tcp`: the probe is one of all SYNs. */
+export type Mark = number | 'tcp'
 
 export type Direction = 'request' | 'reply'
 
@@ -25,6 +29,8 @@ export interface EchoPacket {
   readonly isFragment: boolean
   /** The outermost tunnel around the packet, with its own TTL. */
   readonly tunnel: { readonly kind: string; readonly ttl: number } | null
+  /** For a SYN and its answer: the port of the server, and whether the answer is a reset. */
+  readonly tcp?: { readonly port: number; readonly isReset: boolean }
 }
 
 export const icmpProblems = ['no-route', 'unreachable', 'rejected', 'ttl-exceeded', 'too-big'] as const
@@ -59,14 +65,15 @@ interface IpHeader {
 
 const etherType = { ipv4: 0x0800, arp: 0x0806, bridged: 0x6558, ipv6: 0x86dd, mpls: 0x8847 } as const
 const vlanTypes: readonly number[] = [0x8100, 0x88a8]
-const protocol = { icmp: 1, ipv4: 4, udp: 17, ipv6: 41, fragment: 44, gre: 47, icmp6: 58 } as const
+const protocol = { icmp: 1, ipv4: 4, tcp: 6, udp: 17, ipv6: 41, fragment: 44, gre: 47, icmp6: 58 } as const
+const tcpFlag = { syn: 0x02, reset: 0x04, ack: 0x10 } as const
 /** Hop-by-hop options, routing header, destination options. */
 const ipv6Extensions: readonly number[] = [0, 43, 60]
 /** The port of IANA, and the default of Linux. */
 const vxlanPorts: readonly number[] = [4789, 8472]
 
 /** Decodes an Ethernet frame; null: it does not concern a probe with this mark. */
-export function decodeFrame(frame: Uint8Array, mark: number): Frame | null {
+export function decodeFrame(frame: Uint8Array, mark: Mark): Frame | null {
   const packet = new Reader(frame, mark).payload(etherType.bridged, 0, 0)
   if (packet === null) return null
   return {
@@ -83,9 +90,9 @@ function hex(bytes: Uint8Array, separator: string): string {
 /** Reads bytes beyond the end of the frame as 0, which is never a mark. */
 class Reader {
   readonly #bytes: Uint8Array
-  readonly #mark: number
+  readonly #mark: Mark
 
-  constructor(bytes: Uint8Array, mark: number) {
+  constructor(bytes: Uint8Array, mark: Mark) {
     this.#bytes = bytes
     this.#mark = mark
   }
@@ -102,6 +109,7 @@ class Reader {
     }
     const ip = type === etherType.ipv4 || type === etherType.ipv6 ? this.#ip(at) : null
     if (ip === null) return null
+    if (ip.protocol === protocol.tcp) return this.#handshake(ip)
     return isIcmp(ip) ? this.#icmp(ip) : this.#tunnel(ip, depth + 1)
   }
 
@@ -158,20 +166,39 @@ class Reader {
     const problem = (isIpv6 ? icmp6Problem : icmpProblem)(type, this.#u8(at + 1))
     if (problem === null) return this.#echo(ip)
     const quotedIp = this.#ip(at + 8)
-    const quoted = quotedIp !== null && isIcmp(quotedIp) ? this.#echo(quotedIp) : null
+    const quoted =
+      quotedIp === null ? null : isIcmp(quotedIp) ? this.#echo(quotedIp) : this.#handshake(quotedIp)
     if (quoted === null) return null
     const mtu = problem === 'too-big' ? this.#u16(at + 6) : 0
     return { kind: 'error', stamp: quoted.stamp, source: this.#source(ip), about: quoted.kind, problem, mtu }
   }
 
   #echo(ip: IpHeader): EchoPacket | null {
-    const { isIpv6, payloadAt, ttl, isFragment } = ip
+    const { isIpv6, payloadAt } = ip
     const type = this.#u8(payloadAt)
     const kind = type === (isIpv6 ? 128 : 8) ? 'request' : type === (isIpv6 ? 129 : 0) ? 'reply' : null
     if (kind === null) return null
     const at = payloadAt + 8
     for (let i = stampBytes; i < minProbeBytes; i++) if (this.#u8(at + i) !== this.#mark) return null
-    const stamp = hex(this.#bytes.subarray(at, at + stampBytes), '')
+    return this.#packet(ip, kind, hex(this.#bytes.subarray(at, at + stampBytes), ''))
+  }
+
+  /** Reads a SYN, or the SYN-ACK or reset that acknowledges one. */
+  #handshake(ip: IpHeader): EchoPacket | null {
+    if (this.#mark !== 'tcp' || ip.protocol !== protocol.tcp) return null
+    const at = ip.payloadAt
+    const flags = this.#u8(at + 13) & (tcpFlag.syn | tcpFlag.reset | tcpFlag.ack)
+    const isRequest = flags === tcpFlag.syn
+    const isReset = flags === (tcpFlag.reset | tcpFlag.ack)
+    if (!isRequest && !isReset && flags !== (tcpFlag.syn | tcpFlag.ack)) return null
+    const numberAt = at + (isRequest ? 4 : 8)
+    const sequence = (this.#u16(numberAt) * 0x1_0000 + this.#u16(numberAt + 2) - (isRequest ? 0 : 1)) >>> 0
+    const tcp = { port: this.#u16(isRequest ? at + 2 : at), isReset }
+    return { ...this.#packet(ip, isRequest ? 'request' : 'reply', sequence.toString(16)), tcp }
+  }
+
+  #packet(ip: IpHeader, kind: Direction, stamp: string): EchoPacket {
+    const { isIpv6, ttl, isFragment } = ip
     const destination = this.#address(ip.at + (isIpv6 ? 24 : 16), isIpv6)
     return { kind, stamp, source: this.#source(ip), destination, ttl, isFragment, tunnel: null }
   }

@@ -3,6 +3,7 @@ import { ViolinError } from '../base/errors.ts'
 import { formatIpv4, parseIpv4 } from '../ip/ipv4.ts'
 import { formatIpv6, parseIpv6 } from '../ip/ipv6.ts'
 import { type Network, portsOf } from './network.ts'
+import type { Mark } from './packet.ts'
 
 /** Payload of a probe in bytes: the default of `ping`, and the most that an IPv4 packet has room for. */
 export const defaultProbeBytes = 56
@@ -59,14 +60,28 @@ function isIpv6(address: string): boolean {
 
 export interface Probe {
   readonly address: string
-  /** The byte that fills the payload, 1 to 255. */
-  readonly mark: number
+  readonly mark: Mark
+  /** The port, with the mark `tcp`. */
+  readonly tcp?: number
   readonly bytes: number
   readonly timeoutMs: number
 }
 
-/** Returns the arguments of busybox's `ping` for one probe. */
-export function pingArguments({ address, mark, bytes, timeoutMs }: Probe): string[] {
+/** Returns the command that sends one probe. `tools` is the folder of busybox. */
+export function probeCommand({ address, mark, tcp, bytes, timeoutMs }: Probe, tools: string): string[] {
   const seconds = String(Math.ceil(timeoutMs / 1_000))
-  return ['-q', '-c', '1', '-W', seconds, '-s', String(bytes), '-p', mark.toString(16), address]
+  if (mark === 'tcp') return [`${tools}/nc`, '-w', seconds, address, String(tcp), '-e', `${tools}/true`]
+  return [
+    `${tools}/ping`,
+    '-q',
+    '-c',
+    '1',
+    '-W',
+    seconds,
+    '-s',
+    String(bytes),
+    '-p',
+    mark.toString(16),
+    address
+  ]
 }

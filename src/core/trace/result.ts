@@ -44,6 +44,7 @@ export interface TraceHop {
 /** docs/guides/trace.md explains the reasons. */
 export type TraceReason =
   | ErrorPacket['problem']
+  | 'reset'
   | 'link-down'
   | 'link-loss'
   | 'stopped'

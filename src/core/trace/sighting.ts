@@ -32,11 +32,21 @@ export function isReported({ kind }: Frame, place: Place<unknown>): boolean {
   return place.point === (kind === 'solicitation' ? 'sent' : 'received')
 }
 
-/** Removes the sightings of other probes with the same mark. `ports` are the MACs of the machine that sent this one. */
-export function ownSightings(all: readonly Sighting[], ports: ReadonlySet<string>): Sighting[] {
+/**
+ * Removes the sightings of other probes with the same mark, and of other connections. `ports` are the MACs of the machine
+ * that sent this one.
+ */
+export function ownSightings(
+  all: readonly Sighting[],
+  ports: ReadonlySet<string>,
+  { address, tcp }: { readonly address: string; readonly tcp?: number }
+): Sighting[] {
+  const isProbe = (frame: Frame): frame is Frame & EchoPacket =>
+    frame.kind === 'request' &&
+    (tcp === undefined || (frame.destination === address && frame.tcp?.port === tcp))
   const isFirstSent = new Map<string, boolean>()
   for (const one of all)
-    if (one.frame.kind === 'request' && isAt(one, ports) && !isFirstSent.has(one.frame.stamp))
+    if (isProbe(one.frame) && isAt(one, ports) && !isFirstSent.has(one.frame.stamp))
       isFirstSent.set(one.frame.stamp, one.point === 'sent')
   const [stamp] = [...isFirstSent].find(([, isSent]) => isSent) ?? []
   return all.filter(({ frame }) => !('stamp' in frame) || frame.stamp === stamp)

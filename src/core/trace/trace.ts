@@ -1,5 +1,5 @@
 /** Combines the sightings of all hosts and the result of `ping` to a trace. */
-import { type Evidence, findDrop } from './drop.ts'
+import { type Evidence, findDrop, isReset } from './drop.ts'
 import { hopOf } from './hops.ts'
 import { macsOf } from './network.ts'
 import type { Trace } from './result.ts'
@@ -8,14 +8,16 @@ import { orderSteps } from './steps.ts'
 
 export interface Observation extends Evidence {
   readonly to: string | null
-  /** Whether `ping` received the reply. */
+  /** The port of a probe with TCP. */
+  readonly tcp?: number
+  /** Whether `ping` received the reply, or the connection was opened. */
   readonly isAnswered: boolean
 }
 
 export function buildTrace(observation: Observation): Trace {
-  const { network, from, to, address, isAnswered } = observation
+  const { network, from, to, address } = observation
   const macs = macsOf(network, from)
-  const sightings = ownSightings(observation.sightings, macs)
+  const sightings = ownSightings(observation.sightings, macs, observation)
   const request = orderSteps(sightings, 'request', from, network)
   const last = request.at(-1)
   const reply = orderSteps(
@@ -27,6 +29,7 @@ export function buildTrace(observation: Observation): Trace {
   // The machine for which the request was has replied, so it has received it.
   if (last !== undefined && last.to?.entity === reply[0]?.from.entity && last.to !== null)
     request[request.length - 1] = { ...last, hasArrived: true }
+  const isAnswered = observation.isAnswered && !isReset(reply)
   return {
     from,
     to,

@@ -15,6 +15,7 @@ import { storeKey } from '../records/record-store.ts'
 const copiedSections = [
   'networks',
   'defined-machines',
+  'checks',
   'peers',
   'invites',
   'known-joins',

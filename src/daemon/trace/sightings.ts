@@ -18,7 +18,8 @@ const frame = z.union([
     destination: word,
     ttl: byte,
     isFragment: z.boolean(),
-    tunnel: z.object({ kind: word, ttl: byte }).nullable()
+    tunnel: z.object({ kind: word, ttl: byte }).nullable(),
+    tcp: z.object({ port: z.int().min(0).max(65_535), isReset: z.boolean() }).exactOptional()
   }),
   z.object({
     ...macs,

@@ -1,6 +1,7 @@
 /** `violin trace`: watches the hosts of a VIOLIN while one of its machines sends a probe. */
 import { randomInt } from 'node:crypto'
 import { addAbortSignal, type Duplex } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { TraceRequest } from '#api/contract.ts'
 import { macOf } from '#core/base/derive.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -18,8 +19,8 @@ import {
   chooseTarget,
   defaultProbeBytes,
   defaultProbeTimeoutMs,
-  pingArguments,
-  type Probe
+  type Probe,
+  probeCommand
 } from '#core/trace/probe.ts'
 import type { Trace } from '#core/trace/result.ts'
 import { isFinal, ownSightings } from '#core/trace/sighting.ts'
@@ -60,21 +61,44 @@ let lastMark = randomInt(255)
 
 /** Sends one probe and returns its hops. Only owners and operators may do this. Throws ViolinError. */
 export async function trace(parts: TraceParts, request: TraceRequest): Promise<Trace> {
-  const { violins, peers } = parts
+  const { violins } = parts
   const violin = violins.assertRole(violins.find(request.violin), 'operator')
-  const { from, bytes = defaultProbeBytes, timeoutMs = defaultProbeTimeoutMs } = request
+  const observation = await observeProbe(parts, violin, request)
+  const trunks = await violins.trunksOf(violin)
+  const pathOf: Network['pathOf'] = (one, other) => {
+    const trunk = trunks.get(one as HostId)?.find(({ peer }) => peer === other)
+    const { path = null, via = null } =
+      trunk === undefined ? {} : trunkPathOf(trunk, observation.network.nameOf)
+    return { path, via }
+  }
+  return buildTrace({ ...observation, network: { ...observation.network, pathOf } })
+}
+
+/**
+ * Sends one probe and returns its sightings, without the paths of trunks. With `isPatient`, the hosts watch until the
+ * time-out even if the sender gives up earlier. Throws ViolinError.
+ */
+export async function observeProbe(
+  parts: TraceParts,
+  violin: ViolinView,
+  request: Omit<TraceRequest, 'violin'>,
+  isPatient: boolean = false
+): Promise<Observation> {
+  const { violins, peers } = parts
+  const { from, tcp, bytes = defaultProbeBytes, timeoutMs = defaultProbeTimeoutMs } = request
   const statuses = await violins.statusesOf(violin)
   const known = { name: violin.name, ports: portsByMac(violin, statuses) }
-  const sender = findSender(violin, from, statuses)
+  const sender = findSender(violin, from, statuses, 'send a probe')
   const target = chooseTarget(known, from, request.to, request.ipv6 === true)
   lastMark = (lastMark % 255) + 1
-  const probe = { address: target.address, mark: lastMark, bytes, timeoutMs }
+  const kind = tcp === undefined ? { mark: lastMark } : { mark: 'tcp' as const, tcp }
+  const probe = { address: target.address, ...kind, bytes, timeoutMs }
   const macs = macsOf(known, from)
   const settled = new AbortController()
   let checks = 0
   using watches = new Watches((sighting) => {
     if (settled.signal.aborted || !isFinal(sighting, macs) || ++checks > maxFinalChecks) return
-    if (ownSightings(watches.sightings, macs).includes(sighting)) settled.abort()
+    if (ownSightings(watches.sightings, macs, probe).includes(sighting)) settled.abort()
   })
   await startWatches(parts, violin, { statuses, ports: known.ports, mark: probe.mark }, watches)
   const problem = watches.unwatched.get(sender.host)
@@ -84,20 +108,24 @@ export async function trace(parts: TraceParts, request: TraceRequest): Promise<T
       `cannot follow a probe of ${from}: its host ${peers.nameOf(sender.host)} ${problem}`,
       'try again, or from a machine on another host'
     )
+  const endsAt = performance.now() + timeoutMs
   const pinged = await ping(parts, violin, sender, probe, settled.signal)
+  if (isPatient && !pinged.isAnswered)
+    await sleep(Math.max(0, endsAt - performance.now()), undefined, { signal: settled.signal }).catch(
+      () => undefined
+    )
   await watches.finish()
-  const trunks = await violins.trunksOf(violin)
   const nameOf = (host: string): string => peers.nameOf(host as HostId)
-  const pathOf: Network['pathOf'] = (one, other) => {
-    const trunk = trunks.get(one as HostId)?.find(({ peer }) => peer === other)
-    const { path = null, via = null } = trunk === undefined ? {} : trunkPathOf(trunk, nameOf)
-    return { path, via }
+  const network = {
+    ...known,
+    unwatched: watches.unwatched,
+    nameOf,
+    pathOf: () => ({ path: null, via: null })
   }
-  const network = { ...known, unwatched: watches.unwatched, nameOf, pathOf }
-  return buildTrace({ network, sightings: watches.sightings, from, ...target, ...pinged })
+  return { network, sightings: watches.sightings, from, ...target, ...kind, ...pinged }
 }
 
-function portsByMac(violin: ViolinView, statuses: StatusMap): ReadonlyMap<string, Port> {
+export function portsByMac(violin: ViolinView, statuses: StatusMap): ReadonlyMap<string, Port> {
   const ports = (violin.spec?.entities ?? []).flatMap((entity) => {
     const { state, host, nics } = entityState(violin, entity, statuses)
     return entity.nics.map(({ name: nic, lan, ips, link }): Port => {
@@ -115,24 +143,25 @@ interface Sender {
   readonly host: HostId
 }
 
-function findSender(violin: ViolinView, name: string, statuses: StatusMap): Sender {
+/** Returns a running machine and its host. Throws ViolinError, which names the `action`. */
+export function findSender(violin: ViolinView, name: string, statuses: StatusMap, action: string): Sender {
   const entity = findByName(violin.spec?.entities ?? [], name)
   const see = `see violin show ${violin.name}`
   if (entity === undefined)
     throw new ViolinError('unknown-entity', `${violin.name} has no entity ${name}`, see)
   if (!isMachine(entity))
-    throw new ViolinError('refused', `${name} is not a machine, and cannot send a probe`, 'swap the two ends')
+    throw new ViolinError('refused', `${name} is not a machine, and cannot ${action}`, 'swap the two ends')
   const { state, host } = entityState(violin, entity, statuses)
   if (state === 'running' && host !== null) return { entity, host }
   const remedy = state === 'stopped' ? `start it: violin start ${violin.name}/${name}` : see
-  throw new ViolinError('not-running-here', `${name} is ${state}, and cannot send a probe`, remedy)
+  throw new ViolinError('not-running-here', `${name} is ${state}, and cannot ${action}`, remedy)
 }
 
 /** Watches the hosts of running machines and of active vSwitches. */
 async function startWatches(
   parts: TraceParts,
   violin: ViolinView,
-  { statuses, ports, mark }: { statuses: StatusMap; ports: Network['ports']; mark: number },
+  { statuses, ports, mark }: { statuses: StatusMap; ports: Network['ports']; mark: Probe['mark'] },
   watches: Watches
 ): Promise<void> {
   const running = [...ports.values()].filter(({ state }) =>
@@ -154,22 +183,23 @@ async function startWatches(
     if (statuses.get(host) == null) watches.unwatched.set(host, 'does not answer')
     else if (host !== parts.host.identity.id && !hasCapability(record, 'probes'))
       watches.unwatched.set(host, 'runs a release before 0.3.0')
-    else await watches.start(host, () => open(parts, violin, host, { probeMark: mark }))
+    else await watches.start(host, () => openSession(parts, violin, host, { probeMark: mark }))
   })
   await Promise.all(starts)
 }
 
-async function open(
+/** Opens a session on a host, after connecting to it if necessary. */
+export async function openSession(
   { host: own, peers, sessions }: TraceParts,
   { id }: ViolinView,
   host: HostId,
-  request: { probeMark: number } | { entity: string; argv: string[] }
+  request: { probeMark: Probe['mark'] } | { entity: string; argv: readonly string[] }
 ): Promise<Duplex> {
   if (host !== own.identity.id) await peers.connect(host)
   return sessions.open(id, host, { violin: id, ...request })
 }
 
-/** Runs the `ping` of busybox, which every machine has, until it ends or the result is `settled`. */
+/** Runs the `ping` or `nc` of busybox, which every machine has, until it ends or the result is `settled`. */
 async function ping(
   parts: TraceParts,
   violin: ViolinView,
@@ -177,8 +207,8 @@ async function ping(
   probe: Probe,
   settled: AbortSignal
 ): Promise<Pick<Observation, 'isAnswered' | 'complaint'>> {
-  const argv = [`${toolsOf(entity.image)}/ping`, ...pingArguments(probe)]
-  const stream = await open(parts, violin, host, { entity: entity.name, argv })
+  const argv = probeCommand(probe, toolsOf(entity.image))
+  const stream = await openSession(parts, violin, host, { entity: entity.name, argv })
   const late = answerTimeout(probe.timeoutMs + pingStartMs)
   stream.write(encodeSessionFrame(sessionFrameType.stdinEnd, new Uint8Array(0)))
   let errors = ''
@@ -192,11 +222,15 @@ async function ping(
     if (error instanceof ViolinError) throw error
     return null
   })
-  const complaint = printable(errors.trim().split('\n')[0] ?? '')
+  // `nc` also reports that no answer came, which the sightings explain better.
+  const complaint =
+    /timed out|No route to host/.test(errors) && probe.tcp !== undefined
+      ? ''
+      : printable(errors.trim().split('\n')[0] ?? '')
   if (status === 0 || status === 1 || settled.aborted) return { isAnswered: status === 0, complaint }
   throw new ViolinError(
     'refused',
-    `ping failed in ${entity.name}: ${complaint === '' ? 'it did not end normally' : complaint}`,
-    `check the machine: violin exec ${violin.name}/${entity.name} -- ${argv[0]} -c 1 ${probe.address}`
+    `${probe.tcp === undefined ? 'ping' : 'nc'} failed in ${entity.name}: ${complaint === '' ? 'it did not end normally' : complaint}`,
+    `check the machine: violin exec ${violin.name}/${entity.name} -- ${argv[0]} ${probe.tcp === undefined ? `-c 1 ${probe.address}` : `${probe.address} ${probe.tcp}`}`
   )
 }

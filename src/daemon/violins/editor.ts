@@ -27,7 +27,8 @@ import type { OpenedTopology } from '../images/topology-files.ts'
 import { untilFilesArrive } from './file-arrival.ts'
 import { conflictError, refusalError, type StateWaiter } from '../status/state-waiter.ts'
 import { DefinedMachines } from './defined-machines.ts'
-import { LabFolders } from './lab-folders.ts'
+import type { Check } from '#core/spec/check.ts'
+import { LocalTexts } from './local-texts.ts'
 import { type Planned, Planner, type PlannerParts } from './planner.ts'
 import { entityState } from '../status/show.ts'
 import { ownerRevocationError } from '../membership/own-revocation.ts'
@@ -52,7 +53,10 @@ export class ViolinEditor {
   readonly #parts: ViolinEditorParts
   readonly #defined: DefinedMachines
   readonly #planner: Planner
-  readonly #labFolders: LabFolders
+  /** The folder of each lab. Labs are often named after their folder, so names clash. */
+  readonly #labFolders: LocalTexts
+  /** The checks of each topology, as JSON. */
+  readonly #checks: LocalTexts
   readonly #draftParts: DraftParts
   /** The change that started last; never rejects. */
   #lastChange: Promise<unknown> = Promise.resolve()
@@ -61,7 +65,8 @@ export class ViolinEditor {
     this.#parts = parts
     this.#defined = new DefinedMachines(parts.store)
     this.#planner = new Planner(parts, this.#defined)
-    this.#labFolders = new LabFolders(parts.store)
+    this.#labFolders = new LocalTexts(parts.store, 'lab-folders')
+    this.#checks = new LocalTexts(parts.store, 'checks')
     this.#draftParts = parts
   }
 
@@ -93,6 +98,11 @@ export class ViolinEditor {
     return { ...plan, refused: { message, remedy } }
   }
 
+  /** Returns the checks of the topology that this host applied last. */
+  checksOf(violin: ViolinId): readonly Check[] {
+    return JSON.parse(this.#checks.get(violin) ?? '[]') as Check[]
+  }
+
   /** Creates or changes a VIOLIN to match the topology; reports the progress until it runs. */
   async *apply(
     requested: Topology,
@@ -106,6 +116,7 @@ export class ViolinEditor {
     const { topology } = opened
     const { planned, violin } = await this.#sign(opened, update)
     if (topology.labFolder !== undefined) await this.#labFolders.set(violin.id, topology.labFolder)
+    const hasNewChecks = await this.#checks.set(violin.id, topology.checks && JSON.stringify(topology.checks))
     yield { kind: 'plan', plan: this.#planner.format(topology, planned) }
     const unchanged =
       planned.existing?.spec != null && isDeepEqual(withoutWaiting(planned.existing.spec), planned.spec)
@@ -113,6 +124,8 @@ export class ViolinEditor {
     const outcome = violin === planned.existing ? 'is unchanged' : 'is signed and stored'
     const text = `version ${violin.version} ${outcome}${retries ? '; failed entities are retried' : ''}`
     yield { kind: 'step', text }
+    if (hasNewChecks && planned.existing !== null)
+      yield { kind: 'step', text: `its checks are ${topology.checks === undefined ? 'removed' : 'updated'}` }
     const unable = withoutMulticast6(planned.spec)
     if (unable.length > 0)
       yield {
@@ -332,6 +345,7 @@ export class ViolinEditor {
       const end = await this.#publish(violin, { spec: null, ended })
       await this.#defined.update(end, () => false)
       await this.#labFolders.set(end.id, undefined)
+      await this.#checks.set(end.id, undefined)
       return { violin, deletionHolders, end }
     })
     yield { kind: 'step', text: 'the deletion is signed and stored' }

@@ -27,7 +27,10 @@ const openTimeoutMs = 5_000
 
 const peerRequest: z.ZodType<SliceSessionRequest> = z.union([
   sessionRequest,
-  z.strictObject({ violin: z.string().max(256), probeMark: z.int().min(1).max(255) })
+  z.strictObject({
+    violin: z.string().max(256),
+    probeMark: z.union([z.int().min(1).max(255), z.literal('tcp')])
+  })
 ])
 
 export class Sessions {

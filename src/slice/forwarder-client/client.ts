@@ -5,6 +5,7 @@
  */
 import { unreachable } from '#core/base/ids.ts'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
+import type { Mark } from '#core/trace/packet.ts'
 import type { ThreadSockets } from '../contract.ts'
 import type { CaptureEvents } from '../captures.ts'
 import type {
@@ -228,7 +229,7 @@ export class ForwarderClient {
   }
 
   /** Reports the frames of probes with a mark until `end` is called. */
-  watchProbe(mark: number, events: ProbeEvents): { end(): void } {
+  watchProbe(mark: Mark, events: ProbeEvents): { end(): void } {
     const id = this.#nextCapture++
     this.#probes.set(id, events)
     this.#threads.postAll({ kind: 'probe', id, mark })

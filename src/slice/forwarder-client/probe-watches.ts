@@ -7,6 +7,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, HostKey, LanKey } from '#core/base/ids.ts'
 import { encodeSessionFrame, type ProbeWatchRequest, sessionFrameType } from '#core/base/session.ts'
 import type { HostSighting } from '#core/trace/sighting.ts'
+import type { Mark } from '#core/trace/packet.ts'
 import type { ForwarderClient } from './client.ts'
 import type { SightingReport } from '../forwarder/base/contract.ts'
 
@@ -38,7 +39,7 @@ export class ProbeWatches {
     return (stream) => void this.#serve(stream, probeMark)
   }
 
-  async #serve(stream: Duplex, mark: number): Promise<void> {
+  async #serve(stream: Duplex, mark: Mark): Promise<void> {
     const send = (text: string): void => {
       if (stream.writable) stream.write(encodeSessionFrame(sessionFrameType.stdout, Buffer.from(text)))
     }

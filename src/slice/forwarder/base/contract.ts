@@ -3,7 +3,7 @@
  * writes the worker's eventfd, because postMessage does not wake a thread that is blocked in epoll. The worker posts
  * {@link Report}s. Forwarding and elections never wait for the main thread.
  */
-import type { Frame } from '#core/trace/packet.ts'
+import type { Frame, Mark } from '#core/trace/packet.ts'
 import type { Place } from '#core/trace/sighting.ts'
 import type { MacOwner, SupersededPort } from '#core/election/ports.ts'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
@@ -120,7 +120,7 @@ export type Command =
     }
   | { readonly kind: 'capture-end'; readonly id: number }
   /** Reports the frames of probes with this mark; null: no longer. */
-  | { readonly kind: 'probe'; readonly id: number; readonly mark: number | null }
+  | { readonly kind: 'probe'; readonly id: number; readonly mark: Mark | null }
   | { readonly kind: 'trunk'; readonly session: TrunkSessionParams }
   /** Sets whether datagrams of one peer for another are forwarded; at first they are. */
   | { readonly kind: 'relaying'; readonly relays: boolean }

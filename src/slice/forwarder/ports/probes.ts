@@ -1,6 +1,6 @@
 /** Reports the frames of probes (`violin trace`). Callers check {@link WorkerProbes.isActive} first, once per frame. */
 import type { HostKey, LanKey } from '#core/base/ids.ts'
-import { decodeFrame } from '#core/trace/packet.ts'
+import { decodeFrame, type Mark } from '#core/trace/packet.ts'
 import { isReported, maxSightings, type Place } from '#core/trace/sighting.ts'
 import type { Report } from '../base/contract.ts'
 
@@ -8,7 +8,7 @@ export class WorkerProbes {
   isActive = false
   readonly #bytes: Uint8Array
   readonly #env: { now(): number; report(report: Report): void }
-  readonly #watches = new Map<number, { readonly mark: number; count: number }>()
+  readonly #watches = new Map<number, { readonly mark: Mark; count: number }>()
 
   constructor(bytes: Uint8Array, env: { now(): number; report(report: Report): void }) {
     this.#bytes = bytes
@@ -16,7 +16,7 @@ export class WorkerProbes {
   }
 
   /** Starts watching for a mark; null ends the watch. */
-  set(id: number, mark: number | null): void {
+  set(id: number, mark: Mark | null): void {
     if (mark === null) this.#watches.delete(id)
     else this.#watches.set(id, { mark, count: 0 })
     this.isActive = this.#watches.size > 0
