@@ -15,3 +15,6 @@ routers:
     nics:
       - { lan: lan1, ip: 192.168.1.1 }
       - { lan: lan2, ip: 192.168.2.1 }
+checks:
+  within lan1: { from: vhost1, reachable: vhost2, path: [] }
+  across the router: { from: vhost1, reachable: vhost3, path: [vrouter1] }

@@ -6,3 +6,5 @@ lans:
 hosts:
   vhost1: { lan: lan1 }
   vhost2: { lan: lan1 }
+checks:
+  ping: { from: vhost1, reachable: vhost2 }

@@ -9,3 +9,5 @@ hosts:
   vhost2: { lan: lan1 }
 jetways:
   out: { lan: lan1, on: purdue, mode: nat }
+checks:
+  ping: { from: vhost1, reachable: vhost2 }

@@ -14,3 +14,8 @@ hosts:
 routers:
   r: { nics: [{ lan: left }, { lan: top }, { lan: bottom }] }
   s: { nics: [{ lan: right }, { lan: top }, { lan: bottom }] }
+checks:
+  adjacency on top: { from: r, ospf: 's:eth1' }
+  adjacency on bottom: { from: r, ospf: 's:eth2' }
+  route to the right: { from: r, route: 10.2.0.0/24, via: s, protocol: ospf }
+  end to end: { from: a, reachable: b, path: [r, s] }

@@ -14,3 +14,6 @@ hosts:
 routers:
   r: { nics: [{ lan: a }, { lan: b }], on: p1 }
   s: { nics: [{ lan: b }, { lan: c }], on: p2 }
+checks:
+  near answers:
+    { from: client, run: 'timeout 2 wget -q -O - http://10.99.0.1/', contains: near, deadline: 2m }

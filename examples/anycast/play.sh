@@ -4,7 +4,7 @@ for name in near far; do
   violin exec anycast/$name -- sh -c 'mkdir /srv/www; echo "this is $(hostname)" >/srv/www/index.html; httpd -h /srv/www'
 done
 ask() { violin exec anycast/client -- timeout 2 wget -q -O - http://10.99.0.1/; }
-until ask | grep -q near; do sleep 0.2; done
+say violin check anycast
 say ask
 say violin exec anycast/r -- vtysh -c 'show ip route 10.99.0.1'
 

@@ -9,3 +9,5 @@ hosts:
   b: { lan: right, ip: 10.0.2.2 }
 routers:
   r: { nics: [{ lan: left, ip: 10.0.1.1 }, { lan: right, ip: 10.0.2.1 }] }
+checks:
+  end to end: { from: a, reachable: b, path: [r] }

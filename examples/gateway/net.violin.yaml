@@ -15,3 +15,9 @@ routers:
       firewall: rules.nft,
       nat: outside
     }
+checks:
+  name of the server: { from: laptop, dns: server, server: 'r:eth0', answer: server, deadline: 2m }
+  out through the router: { from: laptop, reachable: server, tcp: 7, path: [r], deadline: 2m }
+  seen as the router:
+    { from: laptop, run: 'sleep 1 | nc -w 2 server 7', contains: you are 10.0.0.254, deadline: 2m }
+  nothing comes in: { from: server, unreachable: laptop, deadline: 2m }

@@ -16,3 +16,5 @@ hosts:
 routers:
   r: { nics: [{ lan: studio }, { lan: between }], multicast: pim, driver: uml }
   s: { nics: [{ lan: between }, { lan: homes }], multicast: pim, driver: uml }
+checks:
+  unicast to the homes: { from: source, reachable: far1, path: [r, s], deadline: 2m }

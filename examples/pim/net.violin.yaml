@@ -17,3 +17,6 @@ hosts:
 routers:
   r: { nics: [{ lan: a }, { lan: b }], driver: uml, on: p1 }
   s: { nics: [{ lan: b }, { lan: c }, { lan: d }], driver: uml, on: p2 }
+checks:
+  PIM neighbour: { from: r, run: "vtysh -c 'show ip pim neighbor'", contains: 10.0.2., deadline: 2m }
+  route to the sender: { from: s, route: 10.0.1.0/24, via: r, protocol: ospf, deadline: 2m }

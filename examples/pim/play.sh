@@ -1,8 +1,7 @@
 # One sender, two listeners at either side of two routers, and one who does not listen.
 group=239.1.2.3
 say violin apply
-until violin exec pim/r -- vtysh -c 'show ip pim neighbor' | grep -q 10.0.2; do sleep 0.2; done
-until violin exec pim/s -- vtysh -c 'show ip route ospf' | grep -q '>\* 10.0.1'; do sleep 0.2; done
+say violin check pim
 for name in near far; do
   violin exec pim/$name -- iperf -s -u -B $group >$name.out &
 done

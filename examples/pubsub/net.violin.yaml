@@ -19,3 +19,9 @@ routers:
   r: { nics: [{ lan: a }, { lan: between }], driver: uml, on: p1 }
   s: { nics: [{ lan: between }, { lan: b }], driver: uml, on: p2 }
   t: { nics: [{ lan: between }, { lan: c }], driver: uml, on: p3 }
+checks:
+  PIM from r to s: { from: r, run: "vtysh -c 'show ip pim neighbor'", contains: 10.2.0.2, deadline: 2m }
+  PIM from t to s: { from: t, run: "vtysh -c 'show ip pim neighbor'", contains: 10.2.0.2, deadline: 2m }
+  route of r to the agency: { from: r, route: 10.3.0.0/24, via: s, deadline: 2m }
+  route of s to the station: { from: s, route: 10.1.0.0/24, via: r, deadline: 2m }
+  route of t to the station: { from: t, route: 10.1.0.0/24, via: r, deadline: 2m }

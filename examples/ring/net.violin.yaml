@@ -22,3 +22,6 @@ routers:
   r4: { nics: [{ lan: l3 }, { lan: l4 }] }
   r5: { nics: [{ lan: l4 }, { lan: l5 }] }
   r6: { nics: [{ lan: l5 }, { lan: l6 }] }
+checks:
+  IPv4: { from: a, reachable: b, path: [r1, r2, r3], deadline: 2m }
+  IPv6: { from: a, reachable: b, ipv6: true, deadline: 2m }

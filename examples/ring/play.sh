@@ -1,7 +1,6 @@
 # A ring converges, and heals when a router on the way dies.
 say violin apply
-until violin exec ring/a -- ping -c 1 -W 1 b >/dev/null; do sleep 0.2; done
-until violin exec ring/a -- ping -6 -c 1 -W 1 b >/dev/null; do sleep 0.2; done
+say violin check ring
 say violin exec ring/r1 -- vtysh -c 'show ip route ospf'
 say violin exec ring/a -- traceroute -n 10.2.0.1
 

@@ -18,3 +18,5 @@ routers:
   r: { nics: [{ lan: studio }, { lan: between }], driver: uml, on: p1 }
   s: { nics: [{ lan: between }, { lan: east }], driver: uml, on: p2 }
   t: { nics: [{ lan: between }, { lan: west }], driver: uml, on: p3 }
+checks:
+  PIM from r to t: { from: r, run: "vtysh -c 'show ip pim neighbor'", contains: 10.2.0.3, deadline: 2m }

@@ -3,7 +3,7 @@ group=239.1.1.1
 say violin apply
 # Repeats a command inside an entity until it says something.
 wait_for() { violin exec streaming/$1 -- sh -c "until $2 | grep -q '$3'; do sleep 0.2; done"; }
-wait_for r "vtysh -c 'show ip pim neighbor'" '10\.2\.0\.3'
+say violin check streaming
 for name in camera monitor tv1 tv2 tv3; do violin cp ../../examples streaming/$name:/srv/; done
 for name in monitor tv1 tv2 tv3; do
   show=; [ $name != tv3 ] || show=--show

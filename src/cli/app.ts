@@ -52,6 +52,7 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
   console: async () => (await import('./verbs/console.ts')).consoleVerb,
   cp: async () => (await import('./verbs/cp.ts')).cp,
   trace: async () => (await import('./verbs/trace.ts')).trace,
+  check: async () => (await import('./verbs/check.ts')).check,
   capture: async () => (await import('./verbs/capture.ts')).capture,
   migrate: async () => (await import('./verbs/migrate.ts')).migrate,
   jetway: async () => (await import('./verbs/jetway.ts')).jetway,

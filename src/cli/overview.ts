@@ -42,6 +42,7 @@ const groups: readonly { readonly title: string; readonly verbs: readonly string
       'top',
       'graph',
       'wait',
+      'check',
       'migrate',
       'nic',
       'stop',

@@ -24,13 +24,13 @@ export function withRedirectErrors(
     const wrapped: Call = isStream
       ? (request) =>
           streamWithRedirect(call as (request: unknown) => AsyncIterable<unknown>, request, findInMesh)
-      : (request) => callWithRedirect(call, request, findInMesh)
+      : (request, signal) => callWithRedirect((one) => call(one, signal), request, findInMesh)
     return [method, wrapped] as const
   })
   return Object.fromEntries(entries) as unknown as Service
 }
 
-type Call = (request: unknown) => unknown
+type Call = (request: unknown, signal?: AbortSignal) => unknown
 type Look = (name: string) => Promise<Show | null>
 
 async function callWithRedirect(call: Call, request: unknown, findInMesh: Look): Promise<unknown> {

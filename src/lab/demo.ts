@@ -104,10 +104,9 @@ async function runSteps(lab: Lab, steps: Steps, findings: Results): Promise<void
     if (status !== 0) throw new Error(stderr.trim())
   })
   await steps.step('five User-Mode Linux machines are running', () => describeMachines(user))
-  await steps.step('vhost1 pings vhost3 through vrouter1', async () => {
-    const output = await user.violin('exec', 'figure2/vhost1', '--', 'ping', '-c', '3', '-W', '2', 'vhost3')
-    return output.split('\n').find((line) => line.includes('received'))
-  })
+  await steps.step('vhost1 reaches vhost2, and vhost3 through vrouter1', () =>
+    user.violin('check', 'figure2')
+  )
   await steps.step('traceroute from vhost1 to vhost3 takes two hops', async () => {
     const output = await user.violin('exec', 'figure2/vhost1', '--', 'traceroute', '-n', 'vhost3')
     findings.hops = output.split('\n').flatMap((line) => /^ *\d+ +([\d.]+)/.exec(line)?.[1] ?? [])

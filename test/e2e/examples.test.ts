@@ -15,7 +15,7 @@ hostImage()
 /** Expected output of each example. */
 const shown: Readonly<Record<string, RegExp>> = {
   anycast: /this is near\n(.*\n)*near dies:\n(.*\n)*this is far\n/,
-  gateway: /you are 10\.0\.0\.254\n(.*\n)*nobody answers from inside\n/,
+  gateway: /nothing comes in +passed .* it entered r and did not leave\n4 of 4 checks passed/,
   pim: /near heard:\n.*KBytes.*\nfar heard:\n.*KBytes/,
   pubsub:
     /farmer: weather of station: \d\d received(.*\n)+reader: news of agency: \d\d received(.*\n)+editor: (weather|news) of .*\neditor: (news|weather) of /,

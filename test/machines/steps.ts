@@ -167,7 +167,7 @@ export const upgradeUnderMachines: Step = {
     await machine.run('violin exec hello/vhost1 -- touch /mark')
     await machine.run('dpkg --install violin_*.deb; violin daemon --detach')
     await machine.run(`violin exec hello/vhost1 -- ls /mark; violin restart hello/vhost2 ${patience}`)
-    await ping(machine, 'hello/vhost1', 'vhost2')
+    await machine.run('violin check hello')
     await machine.run(`violin delete hello --yes ${patience}`)
   }
 }

@@ -25,7 +25,7 @@ export const foreignVerbs: ReadonlyMap<string, readonly string[]> = new Map(
     'config|validate|diff|lint': ['plan'],
     'connect|ssh|shell|sh|enter': ['console'],
     stats: ['top'],
-    check: ['doctor'],
+    'verify|test|grade': ['check'],
     tcpdump: ['capture'],
     'dashboard|gui|web': ['ui'],
     'images|image ls': ['image list'],

@@ -9,31 +9,10 @@ import { openSource } from '../include.ts'
 import { issueError, mainIssue, unknownKeyError } from '../issues.ts'
 import type { Path, Source } from '../source.ts'
 import { replaceVariables } from '../variables.ts'
+import { kinds } from './kinds.ts'
 import { checkKeys, type FileCheck, fileChecks } from './schema.ts'
 
 const manual = 'docs/guides/checks.md'
-
-/** The kinds of checks, with the keys that each allows. */
-const kinds = {
-  reachable: ['ipv6', 'tcp', 'path'],
-  unreachable: ['ipv6', 'tcp', 'unsent'],
-  route: ['via', 'protocol'],
-  bgp: ['ipv6'],
-  ospf: ['ipv6'],
-  dns: ['server', 'answer', 'ipv6'],
-  run: ['status', 'contains', 'matches', 'json']
-} as const satisfies Record<Condition['kind'], readonly (keyof FileCheck)[]>
-
-/** The field of a check that gets the value of its kind's key. */
-const subjects = {
-  reachable: 'to',
-  unreachable: 'to',
-  route: 'prefix',
-  bgp: 'neighbour',
-  ospf: 'neighbour',
-  dns: 'query',
-  run: 'command'
-} as const satisfies Record<Condition['kind'], string>
 
 export interface ChecksOptions {
   /** File name for error messages. */
@@ -77,7 +56,7 @@ export function readChecks(
     const { field, problem, remedy } = mistake
     if (field === 'name') throw source.errorAt(['checks', name], problem, remedy, 'key')
     throw source.errorAt(
-      ['checks', name, field === subjects[check.kind] ? check.kind : field],
+      ['checks', name, field === kinds[check.kind].subject ? check.kind : field],
       problem,
       remedy
     )
@@ -92,7 +71,7 @@ function readCheck(source: Source, name: string, written: FileCheck): Check {
   if (kind === undefined)
     throw source.errorAt(path, 'the check has no condition', `add one of ${allKinds.join(', ')}`, 'key')
   const { [kind]: subject, ...options } = condition
-  const allowed: readonly string[] = kinds[kind]
+  const allowed: readonly string[] = kinds[kind].options
   const other = Object.keys(options).find((key) => !allowed.includes(key))
   if (other !== undefined)
     throw source.errorAt(
@@ -104,5 +83,5 @@ function readCheck(source: Source, name: string, written: FileCheck): Check {
   const deadlineMs = deadline === undefined ? undefined : (parseDurationMs(deadline) as number)
   const value = kind === 'route' && subject === 'default' ? '0.0.0.0/0' : subject
   const common = fromFields<Omit<Check, 'kind'>>({ name, from, points, hint, deadlineMs })
-  return { ...common, kind, [subjects[kind]]: value, ...options } as Check
+  return { ...common, kind, [kinds[kind].subject]: value, ...options } as Check
 }

@@ -7,6 +7,7 @@ import type { EntityKind, Topology, TopologyEntity, TopologyLan, TopologyNic } f
 import { limitsPrograms } from '#core/spec/memory.ts'
 import { writeWords } from '#core/spec/word-types.ts'
 import { containerWords, entityWords, lanWords, placementWords, violinWords } from '#core/spec/words.ts'
+import { writeChecks } from '../checks/write.ts'
 import { isFileContent, type LocalFile, modeOfContent } from '../files.ts'
 import { formatYaml } from './format.ts'
 import type { FileEntity, FileJetway, FileLan, FileNic, TopologyFile } from '../schema.ts'
@@ -54,7 +55,8 @@ export function writeTopologyText(topology: Topology, head: string): TopologyTex
     lans: Object.fromEntries(lans.map((lan) => [lan.name, fileLan(lan)])),
     hosts: section('host', (entity) => fileEntity(entity, driver ?? defaultDriver, output)),
     routers: section('router', (entity) => fileEntity(entity, driver ?? defaultDriver, output)),
-    jetways: section('jetway', fileJetway)
+    jetways: section('jetway', fileJetway),
+    checks: topology.checks && writeChecks(topology.checks)
   })
   return {
     yaml: formatYaml(files.size === 0 ? head : `${head}; it names files that a download lacks`, file),

@@ -82,3 +82,27 @@ export const frames: Readonly<Record<string, readonly [frame: string, fields: ob
     { kind: 'solicitation', address: 'fd00::9' }
   ]
 }
+
+const tcp = (flags: string): string => `c0000050ffffffff0000000050${flags}000000000000`
+
+/** The same for a probe with TCP. Its sequence number wraps around in the answer. */
+export const handshakes: typeof frames = {
+  'a SYN with ECN': [
+    ethernet('0800', ipv4('06', tcp('c2'))),
+    { kind: 'request', stamp: 'ffffffff', tcp: { port: 80, isReset: false } }
+  ],
+  'a SYN-ACK': [
+    ethernet('86dd', ipv6('06', tcp('12'))),
+    { kind: 'reply', stamp: 'ffffffff', tcp: { port: 49_152, isReset: false } }
+  ],
+  'a reset': [
+    ethernet('0800', ipv4('06', tcp('14'))),
+    { kind: 'reply', tcp: { port: 49_152, isReset: true } }
+  ],
+  'a rejected SYN': [
+    ethernet('0800', ipv4('01', `0303000000000000${ipv4('06', tcp('02'))}`)),
+    { problem: 'rejected', stamp: 'ffffffff' }
+  ],
+  'a segment with data': [ethernet('0800', ipv4('06', tcp('18'))), null],
+  'a ping beside a probe with TCP': [ethernet('0800', request4), null]
+}

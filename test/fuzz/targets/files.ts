@@ -25,6 +25,7 @@ import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { parseMac } from '#topology/import/mac.ts'
 import { formatAddress6, parseAddress, parseAddress6 } from '#topology/import/subnets.ts'
 import { parseTopology } from '#topology/parse.ts'
+import { parseChecks } from '#topology/checks/read.ts'
 import { parseScenario } from '#topology/scenario/scenario.ts'
 import { coreImn, coreXml, gns3, zipOf } from '../../topology/import/drawn-samples.ts'
 import { folderOf, graphml } from '../../topology/import/samples.ts'
@@ -133,6 +134,25 @@ steps:
         file: 's.yaml',
         readTopology: () => ({ topology: lab, variables: new Map() })
       })
+    )
+}
+
+const checks: Target = {
+  name: 'checks',
+  enters: ['topology/checks/read.ts parseChecks'],
+  form: 'text',
+  samples: [
+    bytesOf(`checks:
+  web: { from: a, reachable: 'b:eth0', tcp: 80, path: [r], points: 2, hint: Start it, deadline: 5s }
+  route: { from: r, route: 10.0.0.0/24, via: 10.0.1.1, protocol: ospf }
+  page: { from: a, run: cat page, matches: '^(a|b){2,9}$', json: { up: [true] } }
+`)
+  ],
+  maxBytes: 4096,
+  weight: 0.5,
+  decode: (bytes) =>
+    taken(() =>
+      parseChecks(text(bytes), { file: 'c.yaml', readFile: () => ({ data: new Uint8Array(0), mode: 0o644 }) })
     )
 }
 
@@ -281,6 +301,7 @@ const variables: Target = {
 export const files: readonly Target[] = [
   manifests,
   fileIndexes,
+  checks,
   scenarios,
   graphs,
   drawnLabs,

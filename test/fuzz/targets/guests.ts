@@ -24,7 +24,7 @@ import {
   ringPlace,
   writable
 } from '../../slice/vhost/guest.ts'
-import { frames, mark } from '../../core/trace/frames.ts'
+import { frames, handshakes, mark } from '../../core/trace/frames.ts'
 import { type Target } from '../target.ts'
 
 /** Number of descriptors of a ring in an input, which are followed by the available index (`u16`) and the heads. */
@@ -387,12 +387,12 @@ const probeFrames: Target = {
   name: 'frames of probes',
   enters: ['core/trace/packet.ts decodeFrame', 'daemon/trace/sightings.ts decodeSighting'],
   form: 'bytes',
-  samples: Object.values(frames).map(([frame]) => Buffer.from(frame, 'hex')),
+  samples: Object.values({ ...frames, ...handshakes }).map(([frame]) => Buffer.from(frame, 'hex')),
   maxBytes: 1_514,
   weight: 1,
   decode: (bytes) => {
     assert.equal(decodeSighting(bytes), null)
-    const frame = decodeFrame(bytes, mark)
+    const frame = decodeFrame(bytes, mark) ?? decodeFrame(bytes, 'tcp')
     if (frame === null) return false
     // Whatever a guest sends, the daemon accepts its host's report.
     const sighting = { point: 'sent', port: frame.sourceMac, lan: 'lan1', frame, atMs: 0 }

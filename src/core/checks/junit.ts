@@ -1,0 +1,37 @@
+/** Writes the results of checks as JUnit XML, which CI servers display. */
+import { printable } from '../base/printable.ts'
+import type { CheckReport, CheckResult } from '../spec/check.ts'
+
+export function formatJunit({ violin, results }: CheckReport): string {
+  const count = (wanted: CheckResult['status']): number =>
+    results.filter(({ status }) => status === wanted).length
+  const totals = `tests="${results.length}" failures="${count('failed')}" errors="0"`
+  return [
+    '<?xml version="1.0" encoding="UTF-8"?>',
+    `<testsuites ${totals}>`,
+    `  <testsuite name="${escape(violin)}" ${totals} skipped="${count('skipped')}">`,
+    ...results.flatMap((result) => testCase(violin, result)).map((line) => `    ${line}`),
+    '  </testsuite>',
+    '</testsuites>\n'
+  ].join('\n')
+}
+
+function testCase(violin: string, result: CheckResult): string[] {
+  const { name, status, points, maxPoints, hint, detail, durationMs } = result
+  const outcome = {
+    passed: `<system-out>${escape(detail)}</system-out>`,
+    failed: `<failure message="${escape(detail)}">${escape(hint ?? '')}</failure>`,
+    skipped: `<skipped message="${escape(detail)}"/>`
+  }
+  return [
+    `<testcase classname="${escape(violin)}" name="${escape(name)}" time="${durationMs / 1_000}">`,
+    `  <properties><property name="points" value="${points}"/><property name="maxPoints" value="${maxPoints}"/></properties>`,
+    `  ${outcome[status]}`,
+    '</testcase>'
+  ]
+}
+
+/** XML cannot represent most control characters, not even as references. */
+function escape(text: string): string {
+  return printable(text).replaceAll(/[&<>"]/g, (character) => `&#${character.codePointAt(0)};`)
+}
