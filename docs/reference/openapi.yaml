@@ -2258,6 +2258,10 @@ paths:
                   maxLength: 256
                 ipv6:
                   type: boolean
+                tcp:
+                  type: integer
+                  minimum: 1
+                  maximum: 65535
                 bytes:
                   type: integer
                   minimum: 32
@@ -2283,6 +2287,46 @@ paths:
                 properties:
                   ok:
                     description: "`Trace`"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /check:
+    post:
+      operationId: check
+      summary: Runs checks against a VIOLIN, and returns their results
+      description: Runs checks against a VIOLIN, and returns their results. Needs the role operator. The daemon
+        limits the concurrent attempts of all calls together, and ends those of a caller that disconnects.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                checks:
+                  $ref: "#/components/schemas/Checks"
+                maxDeadlineMs:
+                  type: integer
+                  minimum: 0
+                  maximum: 86400000
+              required:
+                - violin
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    description: "`CheckReport`"
         4XX:
           $ref: "#/components/responses/Failed"
   /whereabouts:
@@ -2896,6 +2940,8 @@ components:
           type: string
           minLength: 1
           maxLength: 4096
+        checks:
+          $ref: "#/components/schemas/Checks"
         fileIndex:
           type: string
           pattern: ^[0-9a-f]{64}$
@@ -3403,6 +3449,279 @@ components:
         - lans
         - entities
       additionalProperties: false
+    Checks:
+      maxItems: 200
+      type: array
+      items:
+        oneOf:
+          - type: object
+            properties:
+              name:
+                type: string
+                minLength: 1
+                maxLength: 80
+              from:
+                type: string
+                minLength: 1
+                maxLength: 256
+              points:
+                type: number
+                minimum: 0
+                maximum: 1000
+              hint:
+                type: string
+                maxLength: 1000
+              deadlineMs:
+                type: number
+                minimum: 0
+                maximum: 600000
+              to:
+                type: string
+                minLength: 1
+                maxLength: 256
+              ipv6:
+                type: boolean
+              tcp:
+                type: integer
+                minimum: 1
+                maximum: 65535
+              kind:
+                type: string
+                const: reachable
+              path:
+                maxItems: 255
+                type: array
+                items:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+            required:
+              - name
+              - from
+              - to
+              - kind
+            additionalProperties: false
+          - type: object
+            properties:
+              name:
+                type: string
+                minLength: 1
+                maxLength: 80
+              from:
+                type: string
+                minLength: 1
+                maxLength: 256
+              points:
+                type: number
+                minimum: 0
+                maximum: 1000
+              hint:
+                type: string
+                maxLength: 1000
+              deadlineMs:
+                type: number
+                minimum: 0
+                maximum: 600000
+              to:
+                type: string
+                minLength: 1
+                maxLength: 256
+              ipv6:
+                type: boolean
+              tcp:
+                type: integer
+                minimum: 1
+                maximum: 65535
+              kind:
+                type: string
+                const: unreachable
+              unsent:
+                type: boolean
+            required:
+              - name
+              - from
+              - to
+              - kind
+            additionalProperties: false
+          - type: object
+            properties:
+              name:
+                type: string
+                minLength: 1
+                maxLength: 80
+              from:
+                type: string
+                minLength: 1
+                maxLength: 256
+              points:
+                type: number
+                minimum: 0
+                maximum: 1000
+              hint:
+                type: string
+                maxLength: 1000
+              deadlineMs:
+                type: number
+                minimum: 0
+                maximum: 600000
+              kind:
+                type: string
+                const: route
+              prefix:
+                type: string
+                minLength: 1
+                maxLength: 256
+              via:
+                type: string
+                minLength: 1
+                maxLength: 256
+              protocol:
+                type: string
+                enum:
+                  - connected
+                  - static
+                  - ospf
+                  - bgp
+                  - rip
+                  - isis
+            required:
+              - name
+              - from
+              - kind
+              - prefix
+            additionalProperties: false
+          - type: object
+            properties:
+              name:
+                type: string
+                minLength: 1
+                maxLength: 80
+              from:
+                type: string
+                minLength: 1
+                maxLength: 256
+              points:
+                type: number
+                minimum: 0
+                maximum: 1000
+              hint:
+                type: string
+                maxLength: 1000
+              deadlineMs:
+                type: number
+                minimum: 0
+                maximum: 600000
+              kind:
+                type: string
+                enum:
+                  - bgp
+                  - ospf
+              neighbour:
+                type: string
+                minLength: 1
+                maxLength: 256
+              ipv6:
+                type: boolean
+            required:
+              - name
+              - from
+              - kind
+              - neighbour
+            additionalProperties: false
+          - type: object
+            properties:
+              name:
+                type: string
+                minLength: 1
+                maxLength: 80
+              from:
+                type: string
+                minLength: 1
+                maxLength: 256
+              points:
+                type: number
+                minimum: 0
+                maximum: 1000
+              hint:
+                type: string
+                maxLength: 1000
+              deadlineMs:
+                type: number
+                minimum: 0
+                maximum: 600000
+              kind:
+                type: string
+                const: dns
+              query:
+                type: string
+                minLength: 1
+                maxLength: 256
+              server:
+                type: string
+                minLength: 1
+                maxLength: 256
+              answer:
+                type: string
+                minLength: 1
+                maxLength: 256
+              ipv6:
+                type: boolean
+            required:
+              - name
+              - from
+              - kind
+              - query
+            additionalProperties: false
+          - type: object
+            properties:
+              name:
+                type: string
+                minLength: 1
+                maxLength: 80
+              from:
+                type: string
+                minLength: 1
+                maxLength: 256
+              points:
+                type: number
+                minimum: 0
+                maximum: 1000
+              hint:
+                type: string
+                maxLength: 1000
+              deadlineMs:
+                type: number
+                minimum: 0
+                maximum: 600000
+              kind:
+                type: string
+                const: run
+              command:
+                type: string
+                minLength: 1
+                maxLength: 8192
+              status:
+                anyOf:
+                  - type: integer
+                    minimum: 0
+                    maximum: 255
+                  - type: string
+                    const: any
+              contains:
+                type: string
+                minLength: 1
+                maxLength: 256
+              matches:
+                type: string
+                minLength: 1
+                maxLength: 256
+              json: {}
+            required:
+              - name
+              - from
+              - kind
+              - command
+            additionalProperties: false
   responses:
     Failed:
       description: The request is not valid (400), or the daemon refused it (409)
