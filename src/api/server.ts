@@ -48,7 +48,8 @@ export async function serveApi(path: string, service: Service): Promise<ApiServe
   app.setNotFoundHandler((_request, reply) => reply.code(404).send({ error: usage('no such method') }))
   app.setErrorHandler((error, _request, reply) => refuseRequest(error as FastifyError, reply))
   const streams = new Set<Readable>()
-  for (const method of Object.keys(methods) as Method[]) route(app, method, service, streams)
+  const calls = new Set<AbortController>()
+  for (const method of Object.keys(methods) as Method[]) route(app, method, service, { streams, calls })
   const sessions = new Set<Duplex>()
   app.server.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
     sessions.add(socket)
@@ -64,6 +65,8 @@ export async function serveApi(path: string, service: Service): Promise<ApiServe
   return {
     async close() {
       for (const socket of sessions) socket.destroy()
+      for (const call of calls)
+        call.abort(new ViolinError('not-running', 'the daemon is stopping', 'try again'))
       // Answers that finish in time are still delivered; streams that follow events are cut off.
       const streamTimeout = setTimeout(() => {
         for (const rows of streams) rows.destroy()
@@ -117,7 +120,13 @@ async function isServed(path: string): Promise<boolean> {
   }
 }
 
-function route(app: FastifyInstance, method: Method, service: Service, streams: Set<Readable>): void {
+/** The answers that are not complete yet. */
+interface Pending {
+  readonly streams: Set<Readable>
+  readonly calls: Set<AbortController>
+}
+
+function route(app: FastifyInstance, method: Method, service: Service, { streams, calls }: Pending): void {
   const stream = methods[method] === 'stream'
   app.post(methodPath(method), { bodyLimit: bodyLimitOf(method) }, async (request, reply) => {
     const parsed = requests[method].safeParse(request.body)
@@ -138,7 +147,11 @@ function route(app: FastifyInstance, method: Method, service: Service, streams: 
       return reply.type('application/x-ndjson').send(rows)
     }
     const closed = new AbortController()
-    reply.raw.once('close', () => closed.abort())
+    calls.add(closed)
+    reply.raw.once('close', () => {
+      calls.delete(closed)
+      closed.abort()
+    })
     try {
       const ok = await call(parsed.data, closed.signal)
       return await reply.type('application/json').send(encodeBody({ ok }))

@@ -35,8 +35,8 @@ routers:
 const converged = Object.entries({
   path: 'from: a, reachable: b, path: [r1, r2], points: 2.5',
   v6: 'from: vm, reachable: a, ipv6: true',
-  port: 'from: a, reachable: b, tcp: 81',
-  port6: 'from: a, reachable: b, tcp: 81, ipv6: true',
+  port: 'from: vm, reachable: b, tcp: 81',
+  port6: 'from: r1, reachable: b, tcp: 81, ipv6: true',
   route: 'from: r1, route: 10.0.3.0/24, via: r2, protocol: ospf',
   route6: "from: r1, route: 'fd03::/64', via: 'r2:eth0', protocol: ospf",
   gateway: 'from: vm, route: default, via: r2, protocol: static',
@@ -65,7 +65,11 @@ async function outcomes(...lines: string[]): Promise<string[]> {
 test('adding checks signs no version, and each kind passes in a network that works', async () => {
   await assert.rejects(service.check({ violin: 'net' }), /this host has no checks of net/)
   const { version } = await show(user, 'net')
-  await apply(user, `${topology}checks:\n${converged.join('')}`)
+  const input = `${topology}checks:\n${converged.join('')}`
+  const plan = async (): Promise<string> => succeeded(await user.runViolin(['plan', '-'], { input })).stdout
+  assert.match(await plan(), /^change +violin +net .* checks changed\n\d+ unchanged/m)
+  await apply(user, input)
+  assert.match(await plan(), /nothing to change/)
   assert.equal((await show(user, 'net')).version, version)
   const report = JSON.parse(succeeded(await user.runViolin(['check', 'net', '--json'])).stdout) as CheckReport
   assert.deepEqual([report.points, report.results[0]?.detail], [15.5, 'answered: a > r1 > r2 > b'])
@@ -140,6 +144,8 @@ test('a replaced ping passes no check', async () => {
   assert.match((await outcomes('from: vm, unreachable: b')).join(), /^failed: not proven/)
 })
 
+const processes = (): Promise<string> => inside(user, 'net/b', 'ps')
+
 test('a command ends when the caller of its check disconnects', async () => {
   const caller = new AbortController()
   const check = {
@@ -150,9 +156,18 @@ test('a command ends when the caller of its check disconnects', async () => {
     deadlineMs: 600_000
   } as const
   const running = assert.rejects(service.check({ violin: 'net', checks: [check] }, caller.signal))
-  const processes = (): Promise<string> => inside(user, 'net/b', 'ps')
   await until('the command', processes, (list) => list.includes('sleep 900'))
   caller.abort()
   await running
   await until('its end', processes, (list) => !list.includes('sleep 900'))
+})
+
+test('a daemon that stops ends its checks without a result, and keeps the stored ones', async () => {
+  const check = { name: 'hangs', from: 'b', kind: 'run', command: 'sleep 901', deadlineMs: 600_000 } as const
+  const running = assert.rejects(service.check({ violin: 'net', checks: [check] }), /the daemon is stopping/)
+  await until('the command', processes, (list) => list.includes('sleep 901'))
+  await user.stopDaemon()
+  await running
+  await user.startDaemon()
+  assert.equal((await service.topology({ name: 'net' })).checks?.length, converged.length)
 })

@@ -67,7 +67,7 @@ for (const [keys, message] of Object.entries({
   'from: a, dns: -x': /is not a DNS name/,
   'from: a, run: id, status: any': /cannot fail/,
   'from: a, run: id, matches: "(a"': /missing closing \)/,
-  'from: a, run: id, matches: "a{1000}"': /over 300 steps/,
+  'from: a, run: id, matches: "a{1000}"': /over 150 steps/,
   'from: a, run: id, deadline: 11m': /from 0s to 10m/,
   'from: a, run: id, points: -1': /below the minimum/
 }))

@@ -3,7 +3,7 @@ import { RE2JS } from 're2js'
 import { printable } from '../base/printable.ts'
 
 /** Most instructions of a compiled expression. The time of a match is at most this times the length of the output. */
-const maxPatternSize = 300
+const maxPatternSize = 150
 
 /** Returns why an expression cannot be used; null: it can. */
 export function patternProblem(pattern: string): string | null {

@@ -20,10 +20,10 @@ export function addressesOf({ ports }: Ports, place: string): string[] {
   return all.flatMap((one) => canonicalAddress(one) ?? [])
 }
 
-/** Returns whether an address that a guest has printed belongs to a place. */
-export function belongsTo(network: Ports, place: string, printed: unknown): boolean {
-  const address = typeof printed === 'string' ? canonicalAddress(printed) : null
-  return address !== null && addressesOf(network, place).includes(address)
+/** Returns a test whether an address that a guest has printed belongs to a place. */
+export function belongsTo(network: Ports, place: string): (printed: unknown) => boolean {
+  const addresses = new Set(addressesOf(network, place))
+  return (printed) => typeof printed === 'string' && addresses.has(canonicalAddress(printed) ?? '')
 }
 
 /** RFC 4291, appendix A. Routing protocols of IPv6 use these addresses as next hops. */

@@ -50,7 +50,7 @@ function dnsQuery(check: Resolves, tools: string, network: Ports): Query {
         const reason = `${stdout}\n${stderr}`.split('\n').filter((line) => !/^(?:Server|Address):/.test(line))
         return fail(`no answer: ${excerpt(reason.join(' '))}`)
       }
-      const isRight = answer === undefined || answers.some((one) => belongsTo(network, answer, one))
+      const isRight = answer === undefined || answers.some(belongsTo(network, answer))
       const list = excerpt(answers.join(', '))
       return isRight ? pass(`the answer is ${list}`) : fail(`another answer: ${list}`)
     }

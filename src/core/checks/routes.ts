@@ -34,7 +34,7 @@ export function judgeRoute(check: HasRoute, table: string, network: Ports): Verd
   if (deadEnds.test(words[0] ?? '') || (words.includes('linkdown') && !words.includes('nexthop')))
     return fail(`the route forwards nothing: ${route}`)
   const after = (...keys: string[]): string[] => words.filter((_, at) => keys.includes(words[at - 1] ?? ''))
-  if (via !== undefined && !after('via', 'inet6').some((hop) => belongsTo(network, via, hop)))
+  if (via !== undefined && !after('via', 'inet6').some(belongsTo(network, via)))
     return fail(`the route has another next hop: ${route}`)
   // busybox prints no protocol.
   const [origin = after('via').length === 0 && words.includes('src') ? 'kernel' : ''] = after('proto')

@@ -51,6 +51,8 @@ export class Checker {
       return reportOf(violin.name, await runChecks(checks, runner, request.maxDeadlineMs))
     } finally {
       ended.abort()
+      // Attempts that a stopping daemon has disturbed must not count as failures.
+      cancelled?.throwIfAborted()
     }
   }
 

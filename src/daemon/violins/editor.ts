@@ -84,7 +84,7 @@ export class ViolinEditor {
     const folder = existing === null ? undefined : this.#labFolders.get(existing.id)
     const isOtherLab = folder !== undefined && (topology.labFolder ?? folder) !== folder
     const plan = {
-      ...this.#planner.format(topology, { ...planned, notes: [...planned.notes, ...planned.warnings] }),
+      ...this.#formatPlan(topology, { ...planned, notes: [...planned.notes, ...planned.warnings] }),
       ...(isOtherLab ? { replacesLab: folder } : {})
     }
     if (refusal === null) return plan
@@ -96,6 +96,17 @@ export class ViolinEditor {
       existing ?? { owner: owner.publicKey, sharing: null }
     )
     return { ...plan, refused: { message, remedy } }
+  }
+
+  /** Returns the plan with a change of the checks, which is in no version. */
+  #formatPlan(topology: Topology, planned: Planned): Plan {
+    const plan = this.#planner.format(topology, planned)
+    const { name, checks = [] } = topology
+    if (planned.existing?.spec == null || isDeepEqual(checks, this.checksOf(planned.existing.id))) return plan
+    const own = plan.steps.find(({ what, kind }) => what === 'violin' && kind !== 'keep')
+    const why = `${own === undefined ? '' : `${own.why}; `}checks ${checks.length === 0 ? 'removed' : 'changed'}`
+    const step = { kind: 'change', what: 'violin', name, hosts: [], ...own, why } as const
+    return { ...plan, steps: [step, ...plan.steps.filter(({ what }) => what !== 'violin')] }
   }
 
   /** Returns the checks of the topology that this host applied last. */
@@ -116,16 +127,15 @@ export class ViolinEditor {
     const { topology } = opened
     const { planned, violin } = await this.#sign(opened, update)
     if (topology.labFolder !== undefined) await this.#labFolders.set(violin.id, topology.labFolder)
-    const hasNewChecks = await this.#checks.set(violin.id, topology.checks && JSON.stringify(topology.checks))
-    yield { kind: 'plan', plan: this.#planner.format(topology, planned) }
+    const plan = this.#formatPlan(topology, planned)
+    await this.#checks.set(violin.id, topology.checks && JSON.stringify(topology.checks))
+    yield { kind: 'plan', plan }
     const unchanged =
       planned.existing?.spec != null && isDeepEqual(withoutWaiting(planned.existing.spec), planned.spec)
     const retries = unchanged && !isDeepEqual(withoutWaiting(violin.spec as Spec), planned.spec)
     const outcome = violin === planned.existing ? 'is unchanged' : 'is signed and stored'
     const text = `version ${violin.version} ${outcome}${retries ? '; failed entities are retried' : ''}`
     yield { kind: 'step', text }
-    if (hasNewChecks && planned.existing !== null)
-      yield { kind: 'step', text: `its checks are ${topology.checks === undefined ? 'removed' : 'updated'}` }
     const unable = withoutMulticast6(planned.spec)
     if (unable.length > 0)
       yield {

@@ -16,11 +16,9 @@ export class LocalTexts {
     return text === '' ? undefined : text
   }
 
-  /** Returns whether the text has changed. */
-  async set(violin: ViolinId, text: string | undefined): Promise<boolean> {
-    if (text === this.get(violin)) return false
+  async set(violin: ViolinId, text: string | undefined): Promise<void> {
+    if (text === this.get(violin)) return
     const value = text === undefined ? null : Buffer.from(text)
     await this.#store.write([{ section: this.#section, key: violin, value }], { sync: true })
-    return true
   }
 }
