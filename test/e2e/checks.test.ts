@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { connectApi } from '#api/client.ts'
 import type { CheckReport } from '#core/spec/check.ts'
+import { toolsFolder } from '#images/layout.ts'
 import { parseChecks } from '#topology/checks/read.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { apply, inside, meshOf, show, succeeded, until } from './world.ts'
@@ -133,7 +134,7 @@ test('a replaced ping passes no check', async () => {
       'net/vm',
       'sh',
       '-ec',
-      `rm /bin/ping; printf '#!/bin/sh\\n${body}\\n' >/bin/ping; chmod +x /bin/ping`
+      `cd /${toolsFolder}; rm ping; printf '#!/bin/sh\\n${body}\\n' >ping; chmod +x ping`
     )
   await replace('exit 0')
   assert.match(
