@@ -69,6 +69,7 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
   image: async () => (await import('./verbs/image.ts')).image,
   kernel: async () => (await import('./verbs/kernel.ts')).kernel,
   run: async () => (await import('./verbs/run.ts')).run,
+  class: async () => (await import('./verbs/class.ts')).classVerb,
   save: async () => (await import('./verbs/save.ts')).save,
   nic: async () => (await import('./verbs/nic.ts')).nic,
   delete: async () => (await import('./verbs/delete.ts')).deleteVerb,

@@ -56,6 +56,7 @@ const groups: readonly { readonly title: string; readonly verbs: readonly string
     ]
   },
   { title: 'Experiments', verbs: ['run'] },
+  { title: 'Teaching', verbs: ['class'] },
   { title: 'Entities', verbs: ['exec', 'console', 'cp', 'capture', 'trace'] },
   { title: 'Real hosts and networks', verbs: ['attach', 'detach', 'offer', 'jetway'] },
   { title: 'To try', verbs: ['demo', 'lab'] }

@@ -20,6 +20,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     records: ['base', 'ip', 'spec', 'admission', 'layout'],
     trace: ['base', 'ip'],
     checks: ['base', 'ip', 'spec', 'trace'],
+    class: ['base', 'spec'],
     routing: ['base', 'ip', 'spec', 'layout'],
     run: ['base', 'spec', 'layout', 'records', 'routing']
   },

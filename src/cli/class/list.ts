@@ -1,0 +1,39 @@
+import { buildCommand, type Command } from '@stricli/core'
+import { print, printJson } from '#terminal/print.ts'
+import { table } from '#terminal/table.ts'
+import type { Context } from '../base/context.ts'
+import { type JsonFlag, jsonFlag } from '../verbs/common.ts'
+import { classArgument } from './arguments.ts'
+import { listClasses, readClass } from './store.ts'
+
+export const list: Command<Context> = buildCommand<JsonFlag, [name?: string], Context>({
+  docs: { brief: 'List the classes, or the copies of one' },
+  parameters: {
+    flags: jsonFlag,
+    positional: { kind: 'tuple', parameters: [{ ...classArgument, optional: true }] }
+  },
+  async func({ json }, name) {
+    if (name === undefined) return listAll(this, json === true)
+    const { students } = await readClass(this.dir, name)
+    const violins = new Map((await this.service.list({})).map((row) => [row.id, row]))
+    const rows = students.map(({ key: _, ...student }) => ({
+      ...student,
+      state: violins.get(student.violin ?? '')?.state ?? 'missing'
+    }))
+    if (json === true) return printJson(rows)
+    const cells = rows.map((row) => [row.id, row.name, row.copy, row.state, row.host])
+    print(table(['student', 'name', 'copy', 'state', 'own host'], cells))
+  }
+})
+
+async function listAll({ dir }: Context, json: boolean): Promise<void> {
+  const classes = await Promise.all((await listClasses(dir)).map((name) => readClass(dir, name)))
+  const rows = classes.map(({ name, students, exercise }) => ({
+    name,
+    students: students.length,
+    file: exercise.file
+  }))
+  if (json) return printJson(rows)
+  const cells = rows.map(({ name, students, file }) => [name, students, file])
+  print(table(['class', 'students', 'file'], cells))
+}

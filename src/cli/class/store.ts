@@ -1,0 +1,110 @@
+/** Stores each class in `classes/NAME/class.json` of the host's folder. The end of a class removes its whole folder. */
+import { existsSync } from 'node:fs'
+import { open, readdir, readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import * as z from 'zod'
+import { reasonOf, ViolinError } from '#core/base/errors.ts'
+import { parseJson } from '#core/base/json.ts'
+import { isName } from '#core/base/name.ts'
+import { someOf } from '#core/base/suggest.ts'
+import type { Class } from '#core/class/class.ts'
+import { machineDrivers } from '#core/spec/drivers.ts'
+import { makeFolder, removeFile, replaceFile } from '#process/durable.ts'
+import { tryLock } from '#syscalls/files/file-lock.ts'
+import { cannotWrite } from '../base/user-file.ts'
+
+const validName = z.string().refine(isName)
+const stored: z.ZodType<Class> = z.object({
+  format: z.literal(1),
+  name: validName,
+  exercise: z.object({
+    file: z.string(),
+    variables: z.record(z.string(), z.string()),
+    driver: z.enum(machineDrivers).exactOptional(),
+    labRoot: z.string().exactOptional(),
+    checks: z.string().exactOptional()
+  }),
+  delimiter: z.string().length(1),
+  students: z.array(
+    z.object({
+      id: validName,
+      name: z.string(),
+      key: z.string(),
+      host: z.string().nullable(),
+      copy: validName,
+      violin: z.string().nullable()
+    })
+  )
+})
+
+/** Returns the folder of a class, which only the host's user can read. `name` must be a valid name. */
+export function classFolder(dir: string, name: string): string {
+  return join(dir, 'classes', name)
+}
+
+function classFile(dir: string, name: string): string {
+  return join(classFolder(dir, name), 'class.json')
+}
+
+/** Returns the names of the classes of a host, sorted. */
+export async function listClasses(dir: string): Promise<string[]> {
+  const names = existsSync(join(dir, 'classes')) ? await readdir(join(dir, 'classes')) : []
+  return names.filter((name) => isName(name) && existsSync(classFile(dir, name))).toSorted()
+}
+
+/** Reads a class. Throws ViolinError `usage` if there is none of that name, or `store-damaged`. */
+export async function readClass(dir: string, name: string): Promise<Class> {
+  const names = await listClasses(dir)
+  if (!names.includes(name))
+    throw new ViolinError(
+      'usage',
+      `this host has no class ${name}`,
+      names.length === 0 ? 'start one: violin class start FILE ROSTER' : `choose ${someOf(names)}`
+    )
+  const file = classFile(dir, name)
+  const damaged = (why: string): ViolinError =>
+    new ViolinError(
+      'store-damaged',
+      `${file} cannot be read: ${why}`,
+      'restore the file, or remove it and delete the copies with `violin delete`'
+    )
+  const text = await readFile(file, 'utf8').catch((error: unknown) => {
+    throw damaged(reasonOf(error))
+  })
+  const { data } = stored.safeParse(parseJson(text))
+  if (data?.name !== name) throw damaged('it is damaged, or from a later release')
+  return data
+}
+
+/** Stores a class durably. The caller has its lock. Throws ViolinError. */
+export async function writeClass(dir: string, content: Class): Promise<void> {
+  const file = classFile(dir, content.name)
+  try {
+    await makeFolder(classFolder(dir, content.name), 0o700)
+    await replaceFile(file, `${JSON.stringify(content, null, 2)}\n`, 0o600)
+  } catch (error: unknown) {
+    throw cannotWrite(file, error)
+  }
+}
+
+/** Removes a class with all that its folder contains. The caller has its lock. */
+export async function removeClass(dir: string, name: string): Promise<void> {
+  await removeFile(classFile(dir, name))
+  await rm(classFolder(dir, name), { recursive: true, force: true })
+}
+
+/** Keeps other commands from adding or removing students. Throws ViolinError `refused` if one does so now. */
+export async function lockClasses(dir: string): Promise<AsyncDisposable> {
+  const path = join(dir, 'classes')
+  await makeFolder(path, 0o700).catch((error: unknown) => {
+    throw cannotWrite(path, error)
+  })
+  const folder = await open(path, 'r')
+  if (tryLock(folder.fd)) return folder
+  await folder.close()
+  throw new ViolinError(
+    'refused',
+    'another command starts or ends a class on this host',
+    'wait until it has finished'
+  )
+}

@@ -1,0 +1,43 @@
+/** The stored form of a class: one exercise, and a copy of it for each student. */
+import type { MachineDriver } from '../spec/drivers.ts'
+
+/** Most students of a class. */
+export const maxStudents = 1_000
+/** Longest name of a class, characters. The name of a copy adds the student's id. */
+export const maxClassNameLength = 28
+
+export interface Student {
+  /** A valid name that is unique in the class and never changes, such as `jose-garcia`. */
+  readonly id: string
+  /** As in the roster: any text. */
+  readonly name: string
+  /** Identifies the student's row in a later roster: its id, else its e-mail address, else its name. */
+  readonly key: string
+  /** The host that gets the role operator, as in the roster; null: none. */
+  readonly host: string | null
+  /** Name of the copy. Other owners can use the same name, so requests use {@link violin}. */
+  readonly copy: string
+  /** Id of the copy; null: it was not created yet. */
+  readonly violin: string | null
+}
+
+/** The arguments from which the copies are made. Paths are absolute. */
+export interface Exercise {
+  /** A topology file or a lab. */
+  readonly file: string
+  readonly variables: Readonly<Record<string, string>>
+  readonly driver?: MachineDriver
+  readonly labRoot?: string
+  /** A file with checks; absent: those of the topology. */
+  readonly checks?: string
+}
+
+export interface Class {
+  readonly format: 1
+  readonly name: string
+  readonly exercise: Exercise
+  /** Separates the cells of the roster, and so those of the grades. */
+  readonly delimiter: string
+  /** In the order in which they were added. */
+  readonly students: readonly Student[]
+}
