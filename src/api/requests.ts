@@ -169,6 +169,7 @@ export const topology: z.ZodType<Topology> = z.strictObject({
   ...topologyParts,
   labFolder: z.string().min(1).max(4_096).exactOptional(),
   checks: checks.exactOptional(),
+  among: z.array(name).min(1).max(10_000).exactOptional(),
   fileIndex: contentHash.exactOptional(),
   former: z.strictObject(topologyParts).exactOptional(),
   ...wordSchemas(violinWords)

@@ -72,6 +72,7 @@ async function readMetrics(parts: Parts): Promise<HostMetrics> {
     const state = id === host.identity.id ? 'alive' : peers.stateOf(id)
     members.set(state, (members.get(state) ?? 0) + 1)
   }
+  const names = parts.violins.distinctNames()
   const { user, system } = process.cpuUsage()
   return {
     self: host.identity.id,
@@ -84,22 +85,23 @@ async function readMetrics(parts: Parts): Promise<HostMetrics> {
     cpuSeconds: (user + system) / 1e6,
     memoryBytes: process.memoryUsage.rss(),
     violins: await Promise.all(
-      Array.from(parts.reconciler.violins.all().keys(), (id) => readViolin(parts, id))
+      Array.from(parts.reconciler.violins.all().keys(), (id) => readViolin(parts, id, names.get(id) ?? id))
     ),
     nameOf: (id) => peers.nameOf(id)
   }
 }
 
 async function readViolin(
-  { records, reconciler, slices }: Parts,
-  id: ViolinMetrics['id']
+  { reconciler, slices }: Parts,
+  id: ViolinMetrics['id'],
+  name: string
 ): Promise<ViolinMetrics> {
   const slice = slices.get(id)
   const counters =
     slice?.supports('counters') === true ? await slice.call('counters', {}).catch(() => null) : null
   return {
     id,
-    name: records.view.violins.get(id)?.name ?? id,
+    name,
     entities: reconciler.violins.entities(id),
     switches: [...(reconciler.violins.get(id)?.switches.values() ?? [])],
     counters

@@ -248,10 +248,10 @@ function linkOf(written: FileLink): LinkSettings | null {
 /** Rejects `restart: failover` for a machine that no other host can take over. */
 function checkFailover(source: Source, path: Path, entity: FileEntity, settings: FileSettings): void {
   if (settings.restart !== 'failover') return
-  if (entity.on !== undefined)
+  if (settings.on !== undefined)
     throw source.errorAt(
       [...path, entity.restart === undefined ? 'on' : 'restart'],
-      `an entity pinned to ${entity.on as string} cannot fail over`,
+      `an entity pinned to ${settings.on as string} cannot fail over`,
       'omit `on:`, or use `restart: on-failure`'
     )
   if (settings.keep === true)
@@ -266,10 +266,10 @@ function checkFailover(source: Source, path: Path, entity: FileEntity, settings:
 function snapshotOf(
   source: Source,
   path: Path,
-  { on, snapshot }: FileEntity,
+  { snapshot }: FileEntity,
   settings: FileSettings
 ): unknown {
-  if (on === undefined && settings.keep !== true && (settings.restart ?? 'failover') === 'failover')
+  if (settings.on === undefined && settings.keep !== true && (settings.restart ?? 'failover') === 'failover')
     return settings.snapshot
   if (snapshot === undefined) return undefined
   const remedy = `omit \`snapshot:\`, or ${settings.keep === true ? 'set `keep: false`' : '`on:` and `restart:`'}`

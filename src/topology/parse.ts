@@ -36,13 +36,15 @@ export interface ParseOptions extends FileAccess {
   readonly variables?: ReadonlyMap<string, string>
   /** Driver of all entities without a `driver:` of their own; absent: that of the file. */
   readonly driver?: MachineDriver
+  /** Machines keep their files, unless the file says otherwise. */
+  readonly keep?: true
 }
 
 /** Reads a topology file. Throws ViolinError `topology-invalid` with file:line:column. */
 export function parseTopology(text: string, options: ParseOptions): Topology {
   const source = openSource(text, options.file, options.readFile)
   replaceVariables(source, options.file, options.variables ?? new Map())
-  const file = withDriver(expandPorts(source, expandLinks(source, checkShape(source))), options.driver)
+  const file = withDefaults(expandPorts(source, expandLinks(source, checkShape(source))), options)
   checkName(source, ['name'], file.name, 'a VIOLIN')
   checkExpandedSize(source, file)
   const usedNames = new Map<string, Path>()
@@ -68,8 +70,9 @@ export function parseTopology(text: string, options: ParseOptions): Topology {
   return checks.length === 0 ? topology : { ...topology, checks }
 }
 
-function withDriver(file: TopologyFile, driver: MachineDriver | undefined): TopologyFile {
-  return driver === undefined ? file : { ...file, defaults: { ...file.defaults, driver } }
+function withDefaults(file: TopologyFile, { driver, keep }: ParseOptions): TopologyFile {
+  if (driver === undefined && keep === undefined) return file
+  return { ...file, defaults: { ...(keep && { keep }), ...file.defaults, ...(driver && { driver }) } }
 }
 
 function checkImages(source: Source, entities: readonly PlacedEntity[], images: ReadonlySet<string>): void {

@@ -69,7 +69,7 @@ async function eventsOf({ service }: Context): Promise<readonly EventRow[]> {
 
 async function violinParts({ service }: Context): Promise<readonly Part[]> {
   const rows = await service.list({}).catch(() => [])
-  return rows.map(({ id, name }) => [`violins/${id}.json`, () => service.show({ name })])
+  return rows.map(({ id }) => [`violins/${id}.json`, () => service.show({ name: id })])
 }
 
 async function sliceLogs(dir: string): Promise<readonly Part[]> {

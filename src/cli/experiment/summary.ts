@@ -1,4 +1,5 @@
 /** Summarizes the runs of an experiment: mean and spread of each measured value, as a table, CSV and plots. */
+import { formatCsv } from '#core/base/csv.ts'
 import type { Plot, Series } from '#plot/plot.ts'
 import type { Run } from '#topology/scenario/matrix.ts'
 import { axisOf } from './axis.ts'
@@ -59,7 +60,7 @@ export function missingValues(runs: readonly MeasuredRun[]): string[] {
 }
 
 export function summaryCsv(rows: readonly SummaryRow[], variables: readonly string[]): string {
-  return csv([
+  return formatCsv([
     [...variables, 'step', 'quantity', 'runs', 'mean', 'spread'],
     ...rows.map((row) => [
       ...variables.map((name) => row.variables[name] ?? ''),
@@ -84,7 +85,7 @@ export function valuesCsv(runs: readonly MeasuredRun[], variables: readonly stri
       value
     ])
   )
-  return csv([['run', ...variables, 'repetition', 'step', 'quantity', 'value'], ...rows])
+  return formatCsv([['run', ...variables, 'repetition', 'step', 'quantity', 'value'], ...rows])
 }
 
 /**
@@ -122,16 +123,4 @@ export function summaryPlots(rows: readonly SummaryRow[], variables: readonly st
       series
     }
   })
-}
-
-function csv(rows: readonly (readonly (string | number)[])[]): string {
-  return rows.map((row) => `${row.map(csvCell).join(',')}\n`).join('')
-}
-
-/** Puts an apostrophe before a text that a spreadsheet would run as a formula. */
-function csvCell(value: string | number): string {
-  if (typeof value === 'number') return String(value)
-  const isFormula = /^'*[=+\-@\t\r]/.test(value) && !/^[+-]?\d+(?:\.\d+)?$/.test(value)
-  const text = isFormula ? `'${value}` : value
-  return /[",;\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
 }

@@ -1,6 +1,7 @@
 /** Collects the state of this host, its mesh and its VIOLINs, and what needs attention. */
 import type { HostRow, ListRow, NetworkRow, Show } from '#api/results.ts'
 import type { Check } from '#api/tasks.ts'
+import { distinctName } from '#core/base/distinct-name.ts'
 import { errorData, errorFrom } from '#core/base/errors.ts'
 import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'
@@ -65,7 +66,10 @@ export async function readStatus(context: Context): Promise<Status> {
       ? []
       : [{ name: 'daemon', detail: `it runs release ${about.version}, not ${version}`, remedy: restart }]),
     ...hostProblems(hosts),
-    ...shows.flatMap((show) => (show === null ? [] : violinProblems(show)))
+    ...violins.flatMap((row, index) => {
+      const show = shows[index] ?? null
+      return show === null ? [] : violinProblems({ ...show, name: distinctName(row, violins) })
+    })
   ]
   const daemon = { pid: about.pid, version: about.version, isService: isStartedBySystemd(dir) }
   return { ...local, name: about.name, daemon, hosts, violins, networks, attention }

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
+import { distinctName } from '#core/base/distinct-name.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { isName } from '#core/base/name.ts'
 import { closestMatch, someOf } from '#core/base/suggest.ts'
@@ -146,8 +147,9 @@ function isNamed({ name, entity }: Part, text: string): boolean {
 
 async function listParts(service: Service, kind: PartKind): Promise<Part[]> {
   const rows = await service.list({})
-  const parts = rows.map(async ({ name, id, owner, mine }) => {
-    const violin = rows.filter((row) => row.name === name).length === 1 ? name : `${name}@${owner}`
+  const parts = rows.map(async (row) => {
+    const { name, id, mine } = row
+    const violin = distinctName(row, rows)
     const show = await service.show({ name: id, here: true }).catch((error: unknown) => {
       // It was deleted meanwhile.
       if (error instanceof ViolinError && error.code === 'unknown-violin') return null

@@ -25,7 +25,7 @@ import { violinNameOf, type WriteOptions, writeTopology } from '#topology/import
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { openSource } from '#topology/include.ts'
 import type { ReadTopology } from '#topology/scenario/scenario.ts'
-import { declaredVariables, replaceVariables } from '#topology/variables.ts'
+import { declaredVariables, replaceVariables, variablesOfName } from '#topology/variables.ts'
 import { type ExecPlaces, reportNotes } from './import-notes.ts'
 import { findImages, type GetImages } from './lab-images.ts'
 import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
@@ -52,7 +52,7 @@ interface OpenedLab {
 }
 
 /** Settings that replace those of the file. */
-interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver'> {
+interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' | 'keep'> {
   /** Pulls a container image that this host does not have; absent: the topology is refused. */
   readonly pullImage?: (image: string) => Promise<void>
   /** Gets `router` or `host` if this host does not have it; absent: the topology is refused. */
@@ -102,6 +102,12 @@ export async function readTopology(
   if (former === null) return topology
   const entities = withNeededMemory(former.entities, await images.images({}))
   return { ...topology, former: { lans: former.lans, entities } }
+}
+
+/** Returns the names of the variables that a topology file declares; a lab has none. Throws ViolinError. */
+export function readVariableNames(path: string, labRoot: string | undefined): string[] {
+  const opened = openTopology(path, labRoot)
+  return 'lab' in opened ? [] : [...declaredVariables(openSource(opened.text, opened.file, opened.readFile)).keys()]
 }
 
 /** Returns the name in a topology file or a lab, even if its other parts are invalid by now. Throws ViolinError. */
@@ -250,19 +256,28 @@ export function readTopologyAndFiles(
   }
 }
 
+/** Returns the variable that gives the VIOLIN of a topology file this name, if there is one. Throws ViolinError. */
+export function readVariablesOfName(file: string, name: string): ReadonlyMap<string, string> {
+  return variablesOfName(openSource(readText(file), file, readBeside(dirname(file)).readFile), name)
+}
+
 /** A file inside an entity, and its local path relative to the topology file. */
 export interface TopologyPath extends DeclaredFile {
   readonly entity: string
 }
 
 /** Reads a topology file, and lists the files of its entities. Throws ViolinError. */
-export function readTopologyPaths(file: string): {
+export function readTopologyPaths(
+  file: string,
+  variables: ReadonlyMap<string, string>
+): {
   readonly topology: Topology
   readonly paths: readonly TopologyPath[]
 } {
   const paths: TopologyPath[] = []
   const topology = parseTopology(readText(file), {
     file,
+    variables,
     ...readBeside(dirname(file)),
     onFiles: (entities, declared) => paths.push(...entities.map((entity) => ({ entity, ...declared })))
   })

@@ -7,6 +7,7 @@ import {
 import type { Service } from '#api/contract.ts'
 import type { Progress, ShowEntity } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { onHost } from '#core/layout/placement/whole.ts'
 import { driverTraits, isMachine } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { report } from '#terminal/print.ts'
@@ -24,6 +25,8 @@ import {
   jsonFlag,
   type LabRootFlag,
   labRootFlag,
+  type LocalFlag,
+  localFlag,
   type ViolinNameFlag,
   violinNameFlag,
   pullFlag,
@@ -35,7 +38,7 @@ import {
   yesFlag
 } from './common.ts'
 
-export interface ApplyFlags extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag {
+export interface ApplyFlags extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag, LocalFlag {
   readonly wait: boolean
   readonly timeout: number
   readonly pull: PullPolicy
@@ -61,6 +64,7 @@ export const applyParameters: TypedCommandParameters<Readonly<ApplyFlags>, [file
     ...updateFlag,
     ...pullFlag,
     ...topologyFlags,
+    ...localFlag,
     ...violinNameFlag,
     ...labRootFlag,
     ...yesFlag,
@@ -87,7 +91,7 @@ export const apply: Command<Context> = buildCommand<ApplyFlags, [file?: string],
  */
 export async function applyFile(
   context: Context,
-  { wait, timeout, pull, update, yes = false, json = false, name, labRoot, ...settings }: ApplyFlags,
+  { wait, timeout, pull, update, yes = false, json = false, name, labRoot, local, ...settings }: ApplyFlags,
   file: string | undefined,
   setUp?: () => Promise<void>
 ): Promise<string> {
@@ -112,7 +116,8 @@ export async function applyFile(
       ...(setUp === undefined ? {} : { buildImage: (image) => getBuiltImage(context, image) })
     }
   )
-  const request = { topology, ...(update === true ? { update } : {}) }
+  const placed = local === true ? onHost(topology, (await withHost(() => service.about({}))).id) : topology
+  const request = { topology: placed, ...(update === true ? { update } : {}) }
   await withHost(async () => {
     if (!yes) await confirmOtherLab(context, request)
     await confirmLosses(context, request, yes)

@@ -2,6 +2,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
+import { distinctName } from '#core/base/distinct-name.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import type { ParseOptions } from '#topology/parse.ts'
 import { parseDuration } from '../base/duration.ts'
@@ -97,6 +98,13 @@ export function topologySettings({
 }: TopologyFlags): Pick<ParseOptions, 'variables' | 'driver'> {
   return { variables: new Map(set), ...(driver === undefined ? {} : { driver }) }
 }
+
+export interface LocalFlag {
+  readonly local?: boolean
+}
+export const localFlag = {
+  local: { kind: 'boolean', optional: true, withNegated: false, brief: 'Run all machines on this host' }
+} as const
 
 export interface UpdateFlag {
   readonly update?: boolean
@@ -214,7 +222,7 @@ export const violinArgument = {
   brief: 'Name or id of a VIOLIN, name@owner, or its file',
   async proposeCompletions(this: Context): Promise<readonly string[]> {
     const violins = await this.service.list({}).catch(noProposals)
-    return violins.map(({ name }) => name)
+    return violins.map((row) => distinctName(row, violins))
   }
 } as const
 
@@ -251,9 +259,10 @@ function partArgument(
       const shows = await Promise.all(
         violins.map(({ id }) => this.service.show({ name: id }).catch(() => null))
       )
-      return shows
-        .filter((show) => show !== null)
-        .flatMap((show) => partsOf(show).map(({ name }) => `${show.name}/${name}`))
+      return violins.flatMap((row, index) => {
+        const show = shows[index] ?? null
+        return show === null ? [] : partsOf(show).map(({ name }) => `${distinctName(row, violins)}/${name}`)
+      })
     }
   }
 }

@@ -1,6 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
+import { onHost } from '#core/layout/placement/whole.ts'
 import { print, printJson, reportLine, styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { formatPlan, formatWiring, isNew } from '../base/plan-text.ts'
@@ -11,6 +12,8 @@ import {
   jsonFlag,
   type LabRootFlag,
   labRootFlag,
+  type LocalFlag,
+  localFlag,
   type ViolinNameFlag,
   violinNameFlag,
   type TopologyFlags,
@@ -21,18 +24,19 @@ import {
 } from './common.ts'
 
 export const plan: Command<Context> = buildCommand<
-  JsonFlag & LabRootFlag & ViolinNameFlag & TopologyFlags & UpdateFlag,
+  JsonFlag & LabRootFlag & ViolinNameFlag & TopologyFlags & UpdateFlag & LocalFlag,
   [file?: string],
   Context
 >({
   docs: { brief: 'Show what `apply` would change, and why' },
   parameters: {
-    flags: { ...updateFlag, ...topologyFlags, ...violinNameFlag, ...labRootFlag, ...jsonFlag },
+    flags: { ...updateFlag, ...topologyFlags, ...localFlag, ...violinNameFlag, ...labRootFlag, ...jsonFlag },
     positional: fileArgument
   },
-  async func({ json, update, name, labRoot, ...settings }, file) {
+  async func({ json, update, name, labRoot, local, ...settings }, file) {
     const topology = await readTopology(file, this.service, { ...topologySettings(settings), name, labRoot })
-    const planned = await this.service.plan({ topology, ...(update === true ? { update } : {}) })
+    const placed = local === true ? onHost(topology, (await this.service.about({})).id) : topology
+    const planned = await this.service.plan({ topology: placed, ...(update === true ? { update } : {}) })
     if (json === true) printJson(planned)
     else print(styled(formatPlan(planned), isNew(planned) ? formatWiring(topology) : ''))
     if (json !== true && planned.replacesLab !== undefined)

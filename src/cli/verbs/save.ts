@@ -13,8 +13,8 @@ import { isSameFrrConfig, withoutAddedLines } from '#topology/output/frr-config.
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { readOutput } from '../streams/entity-output.ts'
-import { findTopologyFile, readTopologyPaths, type TopologyPath } from '../input/topology-file.ts'
-import { type JsonFlag, jsonFlag, violinArgument } from './common.ts'
+import { findTopologyFile, readTopologyPaths, readVariablesOfName, type TopologyPath } from '../input/topology-file.ts'
+import { type JsonFlag, jsonFlag, setFlag, type TopologyFlags, violinArgument } from './common.ts'
 import { readFileAt, writeUserFile } from '../base/user-file.ts'
 
 interface Saved {
@@ -25,7 +25,7 @@ interface Saved {
 }
 
 export const save: Command<Context> = buildCommand<
-  JsonFlag & { readonly force?: boolean },
+  JsonFlag & Pick<TopologyFlags, 'set'> & { readonly force?: boolean },
   [name: string, folder?: string],
   Context
 >({
@@ -36,6 +36,7 @@ export const save: Command<Context> = buildCommand<
   },
   parameters: {
     flags: {
+      ...setFlag,
       ...jsonFlag,
       force: {
         kind: 'boolean',
@@ -57,24 +58,25 @@ export const save: Command<Context> = buildCommand<
       ]
     }
   },
-  async func({ json, force }, name, place = '.') {
+  async func({ json, force, set }, name, place = '.') {
     const file =
       statSync(place, { throwIfNoEntry: false })?.isFile() === true
         ? place
         : findTopologyFile(place, `violin save ${name}`)
-    const { topology, paths } = readTopologyPaths(file)
     const { entities, name: running } = await this.service.show({ name })
+    const variables = new Map([...readVariablesOfName(file, running), ...(set ?? [])])
+    const { topology, paths } = readTopologyPaths(file, variables)
     if (topology.name !== running && force !== true)
       throw new ViolinError(
         'refused',
         `${file} describes ${topology.name}, not ${running}`,
-        'choose its folder, or add --force if you applied this file with --name'
+        'choose its folder, repeat the --set of `apply`, or add --force if you applied this file with --name'
       )
     const isRunning = (entity: string): boolean =>
       entities.some((one) => one.name === entity && one.state === 'running')
     const stopped = topology.entities.filter(({ name: one, kind }) => kind !== 'jetway' && !isRunning(one))
-    const own = await saveFiles(this.service, running, paths, file, isRunning)
-    const generated = await saveGeneratedFrr(this.service, running, file, isRunning)
+    const own = await saveFiles(this.service, name, paths, file, isRunning)
+    const generated = await saveGeneratedFrr(this.service, name, paths, file, isRunning)
     const saved: Saved = {
       files: [...own.files, ...generated.files],
       skipped: [
@@ -86,7 +88,7 @@ export const save: Command<Context> = buildCommand<
         ...own.skipped,
         ...(await describeNewFiles(
           this.service,
-          running,
+          name,
           paths.filter(({ entity }) => isRunning(entity))
         )),
         ...generated.skipped
@@ -208,13 +210,14 @@ async function readChange(
 async function saveGeneratedFrr(
   service: Service,
   violin: string,
+  paths: readonly TopologyPath[],
   file: string,
   isRunning: (entity: string) => boolean
 ): Promise<Saved> {
   const saved: { file: string; entities: string[] }[] = []
   const skipped: string[] = []
   const own = new Set(
-    readTopologyPaths(file).paths.flatMap(({ path, entity }) => (path === frrPath ? [entity] : []))
+    paths.flatMap(({ path, entity }) => (path === frrPath ? [entity] : []))
   )
   for (const { entity, files } of await service.config({ name: violin })) {
     const generated = files.find(({ path }) => path === frrPath)

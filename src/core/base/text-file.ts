@@ -30,6 +30,20 @@ export function decodeText(bytes: Uint8Array, name = 'the file'): string {
   return text
 }
 
+/** Bytes 0x80 to 0x9f of Windows-1252. Some releases of Node decode that encoding as Latin-1. */
+const windowsCharacters = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ'
+
+/** As {@link decodeText}, but reads text that is not Unicode as Windows-1252, in which Excel saves CSV. */
+export function decodeSpreadsheetText(bytes: Uint8Array, name: string): string {
+  try {
+    return decodeText(bytes, name)
+  } catch (error: unknown) {
+    const hasUtf8Mark = bytes[0] === 0xef && bytes[1] === 0xbb
+    if (hasUtf8Mark || markedEncoding(bytes) !== 'utf-8' || bytes.includes(0)) throw error
+    return Array.from(bytes, (byte) => windowsCharacters[byte - 0x80] ?? String.fromCodePoint(byte)).join('')
+  }
+}
+
 function markedEncoding(bytes: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
   return bytes[0] === 0xfe && bytes[1] === 0xff ? 'utf-16be' : 'utf-8'

@@ -150,6 +150,8 @@ export interface Topology extends ViolinWords {
   readonly labFolder?: string
   /** Only the host that applies the topology stores them. */
   readonly checks?: readonly Check[]
+  /** Hosts, by name or id: machines without `on:` run whole on one of them, or else on several (placement/whole.ts). */
+  readonly among?: readonly string[]
   /** In a request: the hash of the uploaded index, which has the files and scripts of the entities (stored-files.ts). */
   readonly fileIndex?: string
 }

@@ -4,7 +4,8 @@ import { expectedEntities, isGuestHost } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
-import type { HostId, PublicKey } from '#core/base/ids.ts'
+import { distinctName } from '#core/base/distinct-name.ts'
+import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
 import { describeLostParts, grantedHosts, grantedRole, lostParts } from '#core/records/sharing/access.ts'
 import { includesRole } from '#core/records/sharing/grants.ts'
@@ -73,7 +74,9 @@ export class Violins {
         (violin.name === name && isOwned(violin))
     )
     const existing = named.filter(({ spec }) => spec !== null)
-    const candidates = existing.length > 0 ? existing : named
+    // After the deletion of its own VIOLIN, a host does not wait for that of another owner.
+    const isOwnEnded = this.preferred(existing).length === 0 && named.some((one) => this.isCreator(one))
+    const candidates = existing.length > 0 && !isOwnEnded ? existing : named
     const ownCandidates = this.preferred(candidates)
     const match =
       candidates.length === 1 ? candidates[0] : ownCandidates.length === 1 ? ownCandidates[0] : undefined
@@ -118,14 +121,13 @@ export class Violins {
     return this.assertRole(this.find(nameOrId), 'owner')
   }
 
-  /** Returns the VIOLIN if this host has the rights of a role. Throws `not-owner`, with `otherwise` as a further remedy. */
-  assertRole(violin: ViolinView, needed: ShareRole, otherwise?: string): ViolinView {
+  /** Returns the VIOLIN if this host has the rights of a role. Throws `not-owner`. */
+  assertRole(violin: ViolinView, needed: ShareRole): ViolinView {
     const role = this.roleIn(violin)
     if (includesRole(role, needed)) return violin
     const { host, peers } = this.#parts
     const owners = violin.ownerHosts.map((one) => ({ name: peers.nameOf(one), state: this.#stateOf(one) }))
-    const missing = { violin: violin.name, host: host.identity.name, role, needed, owners }
-    throw missingRoleError(otherwise === undefined ? missing : { ...missing, otherwise })
+    throw missingRoleError({ violin: violin.name, host: host.identity.name, role, needed, owners })
   }
 
   /** Returns the role of this host; null: it has none. */
@@ -164,6 +166,18 @@ export class Violins {
     return [...records.view.violins.values()]
       .filter((violin) => violin.spec !== null && this.isMine(violin) && violin.founding.owners.length === 1)
       .map(({ name, ownerHosts }) => ({ name, others: ownerHosts.filter(isOther) }))
+  }
+
+  /** Returns for each VIOLIN a name that no other has on this host. */
+  distinctNames(): ReadonlyMap<ViolinId, string> {
+    const all = Array.from(this.#parts.records.view.violins.values(), (violin) => ({
+      name: violin.name,
+      id: violin.id,
+      owner: this.#parts.peers.nameOf(violin.ownerHost),
+      mine: this.isCreator(violin),
+      exists: violin.spec !== null
+    })).filter(({ exists }) => exists)
+    return new Map(all.map((one) => [one.id, distinctName(one, all)]))
   }
 
   async list(): Promise<ListRow[]> {

@@ -5,6 +5,7 @@ import { withGuests } from '#core/layout/doors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { findInherited, withInherited } from '#core/layout/inherited.ts'
 import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
+import { placeWhole } from '#core/layout/placement/whole.ts'
 import { type Change, planChanges, startedBy } from '#core/run/plan.ts'
 import { nameWarnings, planNotes } from '#core/run/plan-notes.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -18,6 +19,7 @@ import type { Plan } from '#api/results.ts'
 import { checkFile } from '#slice/machines/uml/archive.ts'
 import { hostAboveLoadedBytes, maxHostLoadedBytes } from '#core/run/file-index.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { someOf } from '#core/base/suggest.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { Host } from '../peers/host.ts'
@@ -118,7 +120,10 @@ export class Planner {
     const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
     const place = (candidates: readonly PlacementHost[]): Placed => {
       const wanted = withInherited(completeTopology, inherited, formerSpec)
-      const placement = placeEntities(wanted, candidates, formerSpec, rank, needs)
+      const placeOn = (some: readonly PlacementHost[]): Placement =>
+        placeEntities(wanted, some, formerSpec, rank, needs)
+      const { among } = topology
+      const placement = among ? placeWhole(among, candidates, formerSpec, placeOn) : placeOn(candidates)
       const spec = resolveTopology(wanted, placement, formerSpec, images)
       const changes = planChanges(formerSpec, spec, placement, (entity) => expectedRunner(runs, entity))
       // A machine that restarts anyway gets the current values.
@@ -144,6 +149,7 @@ export class Planner {
     const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
     const warnings = [
       ...nameWarnings(topology),
+      ...(existing === null ? this.#namesakeWarnings(topology.name) : []),
       ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf))
     ]
     return { existing, spec, loaded, changes, quality, skipped: readers.skipped, notes, warnings, away }
@@ -177,19 +183,27 @@ export class Planner {
     return { ...topology, entities }
   }
 
-  /** Returns the existing VIOLIN that `apply` would change; null: `apply` creates a new one. Throws `not-owner`. */
+  /** Returns the existing VIOLIN that `apply` would change; null: `apply` creates a new one. Throws `ambiguous-name`. */
   findExisting(name: string): ViolinView | null {
-    const named = [...this.#parts.records.view.violins.values()].filter(
-      (violin) => violin.spec !== null && violin.name === name
-    )
     const { violins, records } = this.#parts
-    const preferred = violins.preferred(named)
+    const preferred = violins.preferred(this.#named(name))
     // Any member can share a VIOLIN of the same name with this host, and must not get the file in this way.
     if (preferred.length > 1 && !preferred.some((one) => violins.isCreator(one))) violins.find(name)
-    const existing = preferred[0] ?? named[0]
-    if (existing !== undefined) return violins.assertRole(existing, 'owner', 'choose another name')
+    if (preferred[0] !== undefined && violins.isMine(preferred[0])) return preferred[0]
     records.unread.assertReadable(name)
     return null
+  }
+
+  #named(name: string): ViolinView[] {
+    const all = [...this.#parts.records.view.violins.values()]
+    return all.filter((violin) => violin.spec !== null && violin.name === name)
+  }
+
+  /** Warns that a new VIOLIN takes over a name that meant another owner's VIOLIN on this host. */
+  #namesakeWarnings(name: string): string[] {
+    const others = this.#named(name).map(({ ownerHost }) => `${name}@${this.#parts.peers.nameOf(ownerHost)}`)
+    if (others.length === 0) return []
+    return [`this is a new VIOLIN beside that of another owner; for that one, write ${someOf(others)}`]
   }
 
   format(topology: Topology, planned: Planned): Plan {

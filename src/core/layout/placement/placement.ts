@@ -26,6 +26,8 @@ export interface PlacementHost extends Located {
   readonly available: boolean
   /** Why the host is not available: the end of a sentence that begins with the host's name. */
   readonly unavailableWhy: string
+  /** Only entities with `on:` may run there. */
+  readonly isExcluded?: true
   /** It left the mesh and will not run anything again. */
   readonly left: boolean
   readonly drivers: readonly DriverName[]
@@ -266,6 +268,7 @@ function runsOn(entity: Needing<EntitySize>, host: PlacementHost | undefined): b
   return (
     host !== undefined &&
     host.available &&
+    host.isExcluded !== true &&
     host.drivers.includes(entity.driver) &&
     imageObjection(entity.needs, host.images) === null
   )
@@ -314,10 +317,11 @@ export function hostUnsuitableReason(entity: Needing<EntitySize>, host: Placemen
 
 /** Returns why `room` cannot run `entity`, as the end of a sentence that begins with the host's name; null: it can. */
 function unsuitableReason(
-  entity: Needing<EntitySize> & Pick<TopologyEntity, 'apart'>,
+  entity: Needing<EntitySize> & Pick<TopologyEntity, 'apart' | 'on'>,
   room: Room
 ): string | null {
   if (!room.host.available) return room.host.unavailableWhy
+  if (room.host.isExcluded === true && entity.on === undefined) return 'is not among the chosen hosts'
   const other = entity.apart?.find((name) => room.entities.has(name))
   if (other !== undefined) return `runs ${other}, and the two must be apart`
   const objection = imageObjection(entity.needs, room.host.images)

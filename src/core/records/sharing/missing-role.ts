@@ -14,8 +14,6 @@ export interface MissingRole {
   readonly role: ShareRole | null
   readonly needed: ShareRole
   readonly owners: readonly OwnerState[]
-  /** Another remedy, such as `choose another name`. */
-  readonly otherwise?: string
 }
 
 const remarks: Readonly<Record<OwnerState['state'], string>> = {
@@ -31,8 +29,7 @@ export function missingRoleError({
   host,
   role,
   needed,
-  owners,
-  otherwise
+  owners
 }: MissingRole): ViolinError {
   const namesIn = (wanted: OwnerState['state']): string =>
     owners.flatMap(({ name, state }) => (state === wanted ? [name] : [])).join(' or ')
@@ -49,8 +46,6 @@ export function missingRoleError({
   return new ViolinError(
     'not-owner',
     `${host} needs the role ${needed} and ${role === null ? 'has none' : `is ${role}`}: ${violin} belongs to ${list}`,
-    [...remedies.slice(0, 1), ...(otherwise === undefined ? [] : [otherwise]), ...remedies.slice(1)].join(
-      ', or '
-    )
+    remedies.join(', or ')
   )
 }
