@@ -4,6 +4,7 @@ import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag } from '../verbs/common.ts'
 import { classArgument } from './arguments.ts'
+import { findCopy, inParallel, stateOf } from './copies.ts'
 import { listClasses, readClass } from './store.ts'
 
 export const list: Command<Context> = buildCommand<JsonFlag, [name?: string], Context>({
@@ -15,14 +16,13 @@ export const list: Command<Context> = buildCommand<JsonFlag, [name?: string], Co
   async func({ json }, name) {
     if (name === undefined) return listAll(this, json === true)
     const { students } = await readClass(this.dir, name)
-    const violins = new Map((await this.service.list({})).map((row) => [row.id, row]))
-    const rows = students.map(({ key: _, ...student }) => ({
-      ...student,
-      state: violins.get(student.violin ?? '')?.state ?? 'missing'
-    }))
+    const rows = await inParallel(students, async (student) => {
+      const { id, name: fullName, host, copy, violin } = student
+      return { id, name: fullName, host, copy, violin, ...stateOf(await findCopy(this.service, student)) }
+    })
     if (json === true) return printJson(rows)
-    const cells = rows.map((row) => [row.id, row.name, row.copy, row.state, row.host])
-    print(table(['student', 'name', 'copy', 'state', 'own host'], cells))
+    const cells = rows.map((row) => [row.name, row.id, row.copy, row.state, row.runsOn.join(', ') || null])
+    print(table(['name', 'id', 'copy', 'state', 'runs on'], cells))
   }
 })
 

@@ -22,7 +22,8 @@ const stored: z.ZodType<Class> = z.object({
     variables: z.record(z.string(), z.string()),
     driver: z.enum(machineDrivers).exactOptional(),
     labRoot: z.string().exactOptional(),
-    checks: z.string().exactOptional()
+    checks: z.string().exactOptional(),
+    hosts: z.array(z.string()).exactOptional()
   }),
   delimiter: z.string().length(1),
   students: z.array(
@@ -32,7 +33,8 @@ const stored: z.ZodType<Class> = z.object({
       key: z.string(),
       host: z.string().nullable(),
       copy: validName,
-      violin: z.string().nullable()
+      violin: z.string().nullable(),
+      variables: z.record(z.string(), z.string()).exactOptional()
     })
   )
 })

@@ -1,7 +1,7 @@
 /** Collects the state of this host, its mesh and its VIOLINs, and what needs attention. */
 import type { HostRow, ListRow, NetworkRow, Show } from '#api/results.ts'
 import type { Check } from '#api/tasks.ts'
-import { distinctName } from '#core/base/distinct-name.ts'
+import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { errorData, errorFrom } from '#core/base/errors.ts'
 import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'

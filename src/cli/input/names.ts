@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
-import { distinctName } from '#core/base/distinct-name.ts'
+import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { isName } from '#core/base/name.ts'
 import { closestMatch, someOf } from '#core/base/suggest.ts'

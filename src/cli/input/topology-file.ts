@@ -52,7 +52,7 @@ interface OpenedLab {
 }
 
 /** Settings that replace those of the file. */
-interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' | 'keep'> {
+export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' | 'keep'> {
   /** Pulls a container image that this host does not have; absent: the topology is refused. */
   readonly pullImage?: (image: string) => Promise<void>
   /** Gets `router` or `host` if this host does not have it; absent: the topology is refused. */

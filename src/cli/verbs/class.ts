@@ -1,10 +1,19 @@
 import { buildRouteMap, type RouteMap } from '@stricli/core'
 import type { Context } from '../base/context.ts'
+import { collect } from '../class/collect.ts'
+import { end, pause, reset, resume } from '../class/lifecycle.ts'
 import { list } from '../class/list.ts'
+import { start } from '../class/start.ts'
 
 export const classVerb: RouteMap<Context> = buildRouteMap({
   routes: {
-    list
+    start,
+    list,
+    pause,
+    resume,
+    reset,
+    collect,
+    end
   },
   docs: { brief: 'Run a copy of an exercise for each student, and grade them' }
 })

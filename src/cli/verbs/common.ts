@@ -2,7 +2,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
-import { distinctName } from '#core/base/distinct-name.ts'
+import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import type { ParseOptions } from '#topology/parse.ts'
 import { parseDuration } from '../base/duration.ts'

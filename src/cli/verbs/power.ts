@@ -1,4 +1,5 @@
 import { buildCommand, type Command } from '@stricli/core'
+import type { Show, ShowEntity } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine } from '#terminal/print.ts'
@@ -75,9 +76,7 @@ async function switchViolin(
   { timeout, json, yes = false }: Flags
 ): Promise<void> {
   const show = await context.service.show({ name: violin, here: true })
-  const entities = show.entities
-    .filter(({ driver, by }) => driver !== 'tap' && by === null)
-    .map(({ name }) => name)
+  const entities = ownMachines(show).map(({ name }) => name)
   if (entities.length === 0)
     throw new ViolinError(
       'refused',
@@ -94,6 +93,11 @@ async function switchViolin(
   printLine(
     `${show.name}: ${entities.length === 1 ? '1 machine is' : `${entities.length} machines are`} ${state} (version ${version})`
   )
+}
+
+/** Returns the entities that the owner of a VIOLIN can stop and start. */
+export function ownMachines({ entities }: Show): ShowEntity[] {
+  return entities.filter(({ driver, by }) => driver !== 'tap' && by === null)
 }
 
 /** Stops or starts entities, or both in order. */

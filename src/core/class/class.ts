@@ -19,6 +19,8 @@ export interface Student {
   readonly copy: string
   /** Id of the copy; null: it was not created yet. */
   readonly violin: string | null
+  /** Cells of the roster for the variables of the exercise. */
+  readonly variables?: Readonly<Record<string, string>>
 }
 
 /** The arguments from which the copies are made. Paths are absolute. */
@@ -30,6 +32,8 @@ export interface Exercise {
   readonly labRoot?: string
   /** A file with checks; absent: those of the topology. */
   readonly checks?: string
+  /** Ids of the hosts that run the copies; absent: all but those of the students. */
+  readonly hosts?: readonly string[]
 }
 
 export interface Class {

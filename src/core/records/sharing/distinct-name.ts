@@ -1,5 +1,5 @@
 /** Names a VIOLIN among those of other owners, which can have the same name. */
-import { isName } from './name.ts'
+import { isName } from '../../base/name.ts'
 
 export interface OwnedName {
   readonly name: string

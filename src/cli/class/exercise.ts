@@ -1,0 +1,63 @@
+/** Turns the exercise of a class into the copy of one student. */
+import type { Service } from '#api/contract.ts'
+import type { Progress } from '#api/results.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import type { Class, Student } from '#core/class/class.ts'
+import type { Topology } from '#core/spec/spec.ts'
+import { readTopology, type ReadOptions } from '../input/topology-file.ts'
+import type { Warn } from './copies.ts'
+
+/** Returns the values of the variables in a student's copy. */
+export function variablesOf({ exercise }: Class, student: Student): Map<string, string> {
+  return new Map(Object.entries({ ...exercise.variables, ...student.variables }))
+}
+
+export type ReadCopy = (student: Student) => Promise<Topology>
+
+/**
+ * Returns a function that reads the topology of a copy, once for all students with the same variables. Both throw
+ * ViolinError.
+ */
+export async function copyReader(service: Service, stored: Class, images: ReadOptions = {}): Promise<ReadCopy> {
+  const { file, driver, labRoot } = stored.exercise
+  const among = await hostsOf(service, stored)
+  const topologies = new Map<string, Promise<Topology>>()
+  return async (student) => {
+    const variables = variablesOf(stored, student)
+    const key = JSON.stringify([...variables])
+    const options = { ...images, variables, labRoot, keep: true, ...(driver && { driver }) } as const
+    const topology = topologies.get(key) ?? readTopology(file, service, options)
+    topologies.set(key, topology)
+    return { ...(await topology), name: student.copy, among }
+  }
+}
+
+/** The operator of a host can enter all its machines, so students' hosts run no copies. */
+async function hostsOf(service: Service, { exercise, students }: Class): Promise<readonly string[]> {
+  if (exercise.hosts !== undefined) return exercise.hosts
+  const ofStudents = new Set(students.map(({ host }) => host))
+  const hosts = await service.hosts({})
+  return hosts.flatMap(({ id, name, self }) => (self || !(ofStudents.has(id) || ofStudents.has(name)) ? id : []))
+}
+
+/** Applies a copy and waits until it runs. Calls `onSigned` when the VIOLIN exists. Throws ViolinError. */
+export async function applyCopy(
+  service: Service,
+  topology: Topology,
+  timeoutMs: number,
+  warn: Warn,
+  onSigned?: () => Promise<void>
+): Promise<void> {
+  const rows: AsyncIterable<Progress> = service.apply({ topology, wait: true, timeoutMs })
+  try {
+    for await (const row of rows) {
+      if (row.kind === 'plan') await onSigned?.()
+      if (row.kind === 'warning') warn(row.text)
+    }
+  } catch (error: unknown) {
+    if (!(error instanceof ViolinError) || error.code !== 'no-placement') throw error
+    if (!/MiB free|is full/.test(error.message)) throw error
+    const remedy = 'add a host, or raise `ownerMemoryMiB` and `vms` with `violin settings` on the hosts'
+    throw new ViolinError(error.code, error.message, remedy)
+  }
+}

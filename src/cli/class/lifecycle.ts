@@ -1,0 +1,127 @@
+/** The commands that pause, resume, reset and end the copies of a class. */
+import { buildCommand, type Command } from '@stricli/core'
+import type { Service } from '#api/contract.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import type { Class, Student } from '#core/class/class.ts'
+import { confirm, type Context } from '../base/context.ts'
+import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from '../verbs/common.ts'
+import { ownMachines } from '../verbs/power.ts'
+import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
+import { findCopy, forEachCopy, getCopy, type Outcome, reportOutcomes } from './copies.ts'
+import { applyCopy, copyReader } from './exercise.ts'
+import { lockClasses, readClass, removeClass, writeClass } from './store.ts'
+
+interface Flags extends JsonFlag, StudentFlag {
+  readonly timeout: number
+  readonly yes?: boolean
+}
+
+interface Chosen {
+  readonly stored: Class
+  readonly students: readonly Student[]
+}
+
+type Work = (context: Context, chosen: Chosen, flags: Flags) => Promise<readonly Outcome[]>
+
+export const pause: Command<Context> = classCommand(
+  'Stop the copies; files stay, and running programs end',
+  'paused',
+  async ({ service }, { stored, students }, { timeout, yes = false }) => {
+    await confirm(`stop ${copiesText(stored, students)}? Settings that are not in files are lost.`, yes)
+    return forEachCopy(students, `pausing ${stored.name}`, (one) => power(service, one, { on: false }, timeout))
+  }
+)
+
+export const resume: Command<Context> = classCommand(
+  'Start paused copies with their files',
+  'running',
+  ({ service }, { stored, students }, { timeout }) =>
+    forEachCopy(students, `resuming ${stored.name}`, (one) => power(service, one, { on: true }, timeout))
+)
+
+export const reset: Command<Context> = classCommand(
+  'Delete the work in the copies, and start the exercise again',
+  'reset',
+  async ({ service }, { stored, students }, { timeout, yes = false }) => {
+    const readCopy = await copyReader(service, stored)
+    // A mistake in the file must not cost the students their work.
+    for (const student of students) await readCopy(student)
+    await confirmLoss(stored, students, yes)
+    return forEachCopy(students, `resetting ${stored.name}`, async (student, warn) => {
+      await power(service, student, { on: false, reset: true }, timeout)
+      await applyCopy(service, await readCopy(student), timeout, warn)
+    })
+  }
+)
+
+export const end: Command<Context> = classCommand(
+  'Delete the copies with their files, and the class',
+  'deleted',
+  async ({ service, dir }, { stored: { name }, students: chosen }, { timeout, yes = false, student: ids }) => {
+    await using _lock = await lockClasses(dir)
+    const stored = await readClass(dir, name)
+    const students = ids === undefined ? stored.students : chooseStudents(stored, chosen.map(({ id }) => id))
+    await confirmLoss(stored, students, yes)
+    const outcomes = await forEachCopy(students, `ending ${name}`, async (student, warn) => {
+      const violin = (await findCopy(service, student))?.id ?? (await findUnstored(service, student))
+      if (violin === undefined) return
+      for await (const row of service.delete({ name: violin, timeoutMs: timeout }))
+        if (row.kind === 'warning') warn(row.text)
+    })
+    const deleted = new Set(outcomes.flatMap(({ id, problem }) => (problem === null ? id : [])))
+    const left = stored.students.filter(({ id }) => !deleted.has(id))
+    await (left.length === 0 ? removeClass(dir, name) : writeClass(dir, { ...stored, students: left }))
+    return outcomes
+  }
+)
+
+function classCommand(brief: string, result: string, work: Work): Command<Context> {
+  return buildCommand<Flags, [name: string], Context>({
+    docs: { brief },
+    parameters: {
+      flags: {
+        ...studentFlag,
+        ...yesFlag,
+        timeout: durationFlag('Longest time to wait for one copy', '120s'),
+        ...jsonFlag
+      },
+      positional: { kind: 'tuple', parameters: [classArgument] }
+    },
+    async func(flags, name) {
+      const stored = await readClass(this.dir, name)
+      const students = chooseStudents(stored, flags.student)
+      // Without a daemon, this fails once instead of once for each copy.
+      await this.service.about({})
+      reportOutcomes(name, await work(this, { stored, students }, flags), result, flags.json)
+    }
+  })
+}
+
+async function power(
+  service: Service,
+  student: Student,
+  step: { readonly on: boolean; readonly reset?: true },
+  timeoutMs: number
+): Promise<void> {
+  const copy = await getCopy(service, student)
+  const entity = ownMachines(copy).map(({ name }) => name)
+  if (entity.length > 0) await service.power({ violin: copy.id, entity, ...step, timeoutMs })
+}
+
+/** Returns the id of a copy whose start was interrupted before its id was stored. */
+async function findUnstored(service: Service, { violin, copy }: Student): Promise<string | undefined> {
+  if (violin !== null) return undefined
+  return (await service.list({})).find(({ name, mine }) => mine && name === copy)?.id
+}
+
+function copiesText({ name }: Class, students: readonly Student[]): string {
+  return students.length === 1 ? `the copy ${students[0]?.copy}` : `${students.length} copies of ${name}`
+}
+
+/** Without a terminal, only `--yes` confirms the loss of the students' work. */
+async function confirmLoss(stored: Class, students: readonly Student[], yes: boolean): Promise<void> {
+  const fact = `this deletes all work in ${copiesText(stored, students)}`
+  if (!yes && !process.stdin.isTTY)
+    throw new ViolinError('refused', fact, `save it with \`violin class collect ${stored.name}\`, then add --yes`)
+  await confirm(`${fact}. Continue?`, yes)
+}

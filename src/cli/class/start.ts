@@ -1,0 +1,216 @@
+import { resolve } from 'node:path'
+import { buildCommand, type Command } from '@stricli/core'
+import type { Service } from '#api/contract.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import type { HostId } from '#core/base/ids.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { type Class, type Exercise, maxClassNameLength, type Student } from '#core/class/class.ts'
+import { enrol } from '#core/class/enrol.ts'
+import { asWord, parseRoster, type Roster, type RosterRow } from '#core/class/roster.ts'
+import { findHost } from '#core/layout/placement/placement.ts'
+import { reportLine } from '#terminal/print.ts'
+import type { Context } from '../base/context.ts'
+import { noticeOnInterrupt } from '../base/interruption.ts'
+import { readFileAt } from '../base/user-file.ts'
+import { findImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
+import { pullImage } from '../input/pull-container.ts'
+import { type ReadOptions, readVariableNames, readViolinName } from '../input/topology-file.ts'
+import {
+  durationFlag,
+  type JsonFlag,
+  jsonFlag,
+  type LabRootFlag,
+  labRootFlag,
+  type LocalFlag,
+  localFlag,
+  pullFlag,
+  type TopologyFlags,
+  topologyFlags,
+  type ViolinNameFlag,
+  violinNameFlag
+} from '../verbs/common.ts'
+import { findCopy, forEachCopy, reportOutcomes, stateOf, type Warn } from './copies.ts'
+import { applyCopy, copyReader } from './exercise.ts'
+import { listClasses, lockClasses, readClass, writeClass } from './store.ts'
+
+interface Flags extends JsonFlag, LabRootFlag, LocalFlag, TopologyFlags, ViolinNameFlag {
+  readonly on?: readonly string[]
+  readonly pull: PullPolicy
+  readonly timeout: number
+}
+
+/** Students that a notice names. */
+const maxNamed = 5
+
+export const start: Command<Context> = buildCommand<Flags, [file: string, roster: string], Context>({
+  docs: {
+    brief: 'Start a copy for each student who has none',
+    fullDescription:
+      'Starts a copy of a topology or lab for each row of a roster. Machines keep their files. Existing copies stay as they are, so repeat the command when the roster grows. A host in the column `host` gets the role operator in its copy, and runs no copies.'
+  },
+  parameters: {
+    flags: {
+      name: { ...violinNameFlag.name, brief: 'Name of the class (default: that of the file or lab)' },
+      on: {
+        kind: 'parsed',
+        parse: String,
+        optional: true,
+        variadic: true,
+        placeholder: 'HOST',
+        brief: "A host for the copies (default: all but the students' own)"
+      },
+      ...localFlag,
+      ...topologyFlags,
+      ...labRootFlag,
+      ...pullFlag,
+      timeout: durationFlag('Longest time to wait for one copy', '120s'),
+      ...jsonFlag
+    },
+    positional: {
+      kind: 'tuple',
+      parameters: [
+        { parse: String, placeholder: 'FILE', brief: 'The exercise: a topology file or a lab' },
+        { parse: String, placeholder: 'ROSTER', brief: 'CSV with the column name, and optionally id and host' }
+      ]
+    }
+  },
+  async func(flags, file, rosterFile) {
+    const { service, dir } = this
+    const roster = parseRoster(readFileAt(rosterFile, 'choose a CSV file with the students'), rosterFile)
+    const name = classNameOf(flags.name ?? readViolinName(file).name)
+    // Fails without a daemon, before a folder is created.
+    const own = (await service.list({})).flatMap((row) => (row.mine ? row.name : []))
+    await using _lock = await lockClasses(dir)
+    const classes = await Promise.all((await listClasses(dir)).map((one) => readClass(dir, one)))
+    const former = classes.find((one) => one.name === name)
+    const exercise = await exerciseOf(service, file, flags, former)
+    const taken = new Set([...own, ...classes.flatMap(({ students }) => students.map(({ copy }) => copy))])
+    const stored = withRoster({ name, exercise, students: former?.students ?? [] }, roster, taken)
+    const readCopy = await copyReader(service, stored, imageOptions(this, flags))
+    // Reports a mistake in the file or the roster before anything starts.
+    for (const student of stored.students) await readCopy(student)
+    await withdrawFormerHosts(service, former?.students ?? [], stored.students)
+    await writeClass(dir, stored)
+    const setViolin = violinWriter(dir, stored)
+    using _notice = noticeOnInterrupt(`stopped starting ${name}`, 'repeat the command to start the other copies')
+    const outcomes = await forEachCopy(stored.students, `starting ${name}`, async (student, warn) => {
+      const copy = await findCopy(service, student)
+      let violin = copy?.id ?? ''
+      if (copy === null)
+        await applyCopy(service, await readCopy(student), flags.timeout, warn, async () => {
+          violin = (await service.show({ name: student.copy, here: true })).id
+          await setViolin(student, violin)
+        })
+      else if (copy.state === 'starting')
+        await service.wait({ name: violin, for: 'running', timeoutMs: flags.timeout })
+      else if (copy.state !== 'running') warn(`${copy.name} is ${stateOf(copy).state}, and stays as it is`)
+      await giveRole(service, violin, student, warn)
+    })
+    reportOutcomes(name, outcomes, 'started', flags.json)
+  }
+})
+
+function classNameOf(name: string): string {
+  if (name.length <= maxClassNameLength) return name
+  throw new ViolinError(
+    'usage',
+    `the name of the class, ${name}, has more than ${maxClassNameLength} characters`,
+    'choose a shorter one with --name'
+  )
+}
+
+/** Flags that a repeated command omits keep their values, so that late students get the same exercise. */
+async function exerciseOf(service: Service, path: string, flags: Flags, former?: Class): Promise<Exercise> {
+  const { set = [], driver, labRoot, on = [], local = false } = flags
+  const file = resolve(path)
+  const members = (await service.hosts({})).map((host) => ({ ...host, id: host.id as HostId, left: host.state === 'left' }))
+  const hosts = [...on.map((one) => findHost(one, members)), ...members.filter(({ self }) => self && local)]
+  if (former !== undefined && former.exercise.file !== file && flags.name === undefined)
+    throw new ViolinError(
+      'name-taken',
+      `the class ${former.name} has the exercise ${former.exercise.file}`,
+      `start another class with --name NAME, or confirm the new file with --name ${former.name}`
+    )
+  return {
+    ...former?.exercise,
+    file,
+    variables: { ...former?.exercise.variables, ...Object.fromEntries(set) },
+    ...(driver === undefined ? {} : { driver }),
+    ...(labRoot === undefined ? {} : { labRoot: resolve(labRoot) }),
+    ...(hosts.length === 0 ? {} : { hosts: [...new Set(hosts.map(({ id }) => id))] })
+  }
+}
+
+/** Returns the class with the students of a roster. The variable `student` is the id, and others are columns. */
+function withRoster(
+  former: Pick<Class, 'name' | 'exercise' | 'students'>,
+  roster: Roster,
+  taken: ReadonlySet<string>
+): Class {
+  const { students, rows } = enrol(former, roster, taken)
+  const names = readVariableNames(former.exercise.file, former.exercise.labRoot)
+  const variablesOf = (id: string, { cells }: RosterRow): Record<string, string> =>
+    Object.fromEntries(
+      names
+        .map((name) => [name, name === 'student' ? id : (cells.get(asWord(name)) ?? '')] as const)
+        .filter(([, value]) => value !== '')
+    )
+  const absent = students.flatMap(({ id }) => (rows.has(id) ? [] : id))
+  if (absent.length > 0)
+    reportLine(
+      `not on the roster: ${listFirst(absent, maxNamed)}; their copies stay until \`violin class end ${former.name} --student ID\``
+    )
+  return {
+    format: 1,
+    ...former,
+    delimiter: roster.delimiter,
+    students: students.map((student) => {
+      const row = rows.get(student.id)
+      return row === undefined ? student : { ...student, variables: variablesOf(student.id, row) }
+    })
+  }
+}
+
+function imageOptions(context: Context, { pull, json = false }: Flags): ReadOptions {
+  if (pull === 'never') return { getImages: findImages(context.service) }
+  return { getImages: pullImages(context), pullImage: (image) => pullImage(context, image, { json }) }
+}
+
+/** Returns a function that stores the id of a new copy. Writes happen one after the other. */
+function violinWriter(dir: string, stored: Class): (student: Student, violin: string) => Promise<void> {
+  let { students } = stored
+  let writing: Promise<unknown> = Promise.resolve()
+  return ({ id }, violin) => {
+    students = students.map((one) => (one.id === id ? { ...one, violin } : one))
+    const turn = writing.then(() => writeClass(dir, { ...stored, students }))
+    writing = turn.catch(() => undefined)
+    return turn
+  }
+}
+
+/** Ends the role of each host that the roster no longer names for its student. */
+async function withdrawFormerHosts(
+  service: Service,
+  before: readonly Student[],
+  now: readonly Student[]
+): Promise<void> {
+  for (const student of before) {
+    if (student.host === null || now.find(({ id }) => id === student.id)?.host === student.host) continue
+    const copy = await findCopy(service, student)
+    for (const { id, host, role } of copy?.roles ?? [])
+      if (role === 'operator' && [id, host].includes(student.host))
+        for await (const _ of service.share({ name: student.violin ?? '', host: id, role: null })) continue
+  }
+}
+
+/** A student's host may join the mesh later, so a missing host is no failure. */
+async function giveRole(service: Service, violin: string, { host }: Student, warn: Warn): Promise<void> {
+  if (host === null) return
+  try {
+    for await (const row of service.share({ name: violin, host, role: 'operator' }))
+      if (row.kind === 'warning') warn(row.text)
+  } catch (error: unknown) {
+    if (errorData(error).code !== 'unknown-host') throw error
+    warn(`${host} is not a member of the mesh, and has no role; repeat this command when it has joined`)
+  }
+}

@@ -1,0 +1,60 @@
+/** Unpacks the files of a student's machine. The student controls all of the archive, and the teacher opens the result. */
+import { mkdir, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { Readable } from 'node:stream'
+import { readTar, type TarEntry } from '#archive/tar.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { printable } from '#core/base/printable.ts'
+
+/** Most files of one machine. */
+const maxCollectedFiles = 1_000
+const maxPathLength = 200
+/** Skipped entries that a warning names. */
+const maxNamed = 3
+
+/** Errors that the names in an archive cause, unlike those of the disk. */
+const nameErrors: ReadonlySet<unknown> = new Set(['EEXIST', 'ENOTDIR', 'EISDIR', 'ENAMETOOLONG', 'EINVAL'])
+
+/**
+ * Creates `folder` with the regular files of a tar archive, none of them executable. Returns why the folder is
+ * incomplete; null: it is complete but for the entries that `warn` names. Throws errors of the disk.
+ */
+export async function unpackWork(
+  archive: Uint8Array,
+  folder: string,
+  warn: (text: string) => void
+): Promise<string | null> {
+  await mkdir(folder)
+  const skipped: string[] = []
+  let count = 0
+  try {
+    for await (const entry of readTar(Readable.from([archive]))) {
+      if (entry.kind === 'folder') continue
+      if (++count > maxCollectedFiles) return `it has more than ${maxCollectedFiles} files`
+      if (!(await write(entry, folder))) skipped.push(printable(entry.name, maxPathLength))
+    }
+  } catch (error: unknown) {
+    // Only the errors of the reader have no code.
+    if (error instanceof Error && !('code' in error)) return `its archive is invalid: ${error.message}`
+    throw error
+  }
+  if (skipped.length > 0) warn(`skipped links, devices and unsafe names: ${listFirst(skipped, maxNamed)}`)
+  return null
+}
+
+/** Returns false for an entry that is not written. */
+async function write({ kind, name, body }: TarEntry, folder: string): Promise<boolean> {
+  const steps = name.split('/').filter((step) => step !== '' && step !== '.')
+  // Git runs commands from the configuration of a repository, and Windows takes a backslash for a separator.
+  const isUnsafe = steps.some((step) => /^(?:\.\.|\.git)$|[\\\p{C}]/iu.test(step))
+  if (kind !== 'file' || isUnsafe || steps.length === 0 || name.length > maxPathLength) return false
+  const path = join(folder, ...steps)
+  try {
+    await mkdir(dirname(path), { recursive: true })
+    await writeFile(path, body, { flag: 'wx' })
+    return true
+  } catch (error: unknown) {
+    if (nameErrors.has((error as NodeJS.ErrnoException).code)) return false
+    throw error
+  }
+}

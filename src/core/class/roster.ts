@@ -1,0 +1,142 @@
+/** Reads the students of a class from a table that a spreadsheet or a learning platform saved as CSV. */
+import { type CsvRow, splitCsv } from '../base/csv.ts'
+import { ViolinError } from '../base/errors.ts'
+import { decodeSpreadsheetText } from '../base/text-file.ts'
+import { maxStudents } from './class.ts'
+
+/** Longest name, id, e-mail address or host in a roster, characters. */
+const maxCellLength = 256
+
+export interface RosterRow {
+  readonly line: number
+  readonly name: string
+  /** Its id, else its e-mail address, else its name. */
+  readonly key: string
+  /** The text from which the id of the student is made. */
+  readonly label: string
+  /** Null: none; undefined: the roster has no such column. */
+  readonly host: string | null | undefined
+  /** All cells, by the heading of their column as {@link asWord} returns it. */
+  readonly cells: ReadonlyMap<string, string>
+}
+
+export interface Roster {
+  readonly file: string
+  readonly delimiter: string
+  readonly rows: readonly RosterRow[]
+}
+
+/** The headings of each column as {@link asWord} returns them, the preferred one first. */
+const headings = {
+  name: ['name', 'fullname', 'studentname', 'student'],
+  first: ['firstname', 'givenname', 'vorname', 'prenom', 'nombre'],
+  last: ['lastname', 'surname', 'familyname', 'nachname', 'nom', 'apellidos'],
+  id: ['id', 'username', 'login', 'studentid', 'idnumber', 'studentnumber', 'matrikelnummer'],
+  email: ['email', 'emailaddress', 'mail', 'emailadresse'],
+  host: ['host']
+} as const
+
+/** Letters that Unicode does not decompose into a Latin letter and an accent. */
+const latinLetters: Readonly<Record<string, string>> = {
+  ...{ ß: 'ss', æ: 'ae', œ: 'oe', ø: 'o', ł: 'l' },
+  ...{ đ: 'd', ð: 'd', þ: 'th', ı: 'i' }
+}
+
+/** Returns a text in lower-case ASCII letters and digits, with hyphens between its words; it can be empty. */
+export function asSlug(text: string): string {
+  const plain = text
+    .normalize('NFKD')
+    .toLowerCase()
+    .replaceAll(/[\p{M}'’]/gu, '')
+    .replaceAll(/[^a-z]/g, (letter) => latinLetters[letter] ?? letter)
+  return (plain.match(/[a-z0-9]+/g) ?? []).join('-')
+}
+
+/** Returns a heading or the name of a variable without case, accents, spaces and punctuation. */
+export function asWord(text: string): string {
+  return asSlug(text).replaceAll('-', '')
+}
+
+/** Reads a roster. Rows above its headings and empty rows are ignored. Throws ViolinError `usage` or `too-large`. */
+export function parseRoster(bytes: Uint8Array, file: string): Roster {
+  if (bytes[0] === 0x50 && bytes[1] === 0x4b && bytes[2] === 3)
+    throw new ViolinError('usage', `${file} is a workbook, not CSV`, 'save its sheet as CSV')
+  const { delimiter, header, body } = findTable(decodeSpreadsheetText(bytes, file), file)
+  if (body.length === 0)
+    throw new ViolinError('usage', `${file} lists no students`, 'add a row for each below the headings')
+  if (body.length > maxStudents) throw tooManyStudents(file)
+  const words = header.cells.map(asWord)
+  const rows = body.map((row) => readRow(row, words, file))
+  for (const [first, second] of Map.groupBy(rows, ({ key }) => key.toLowerCase()).values())
+    if (first !== undefined && second !== undefined)
+      throw new ViolinError(
+        'usage',
+        `${file}:${second.line}: ${second.key} is already in line ${first.line}`,
+        'remove one row, or give each student another value in a column `id`'
+      )
+  return { file, delimiter, rows }
+}
+
+export function tooManyStudents(file: string): ViolinError {
+  return new ViolinError(
+    'too-large',
+    `${file} gives the class more than ${maxStudents} students`,
+    'divide them into several classes with --name'
+  )
+}
+
+interface Table {
+  readonly delimiter: string
+  readonly header: CsvRow
+  readonly body: readonly CsvRow[]
+}
+
+/** Takes the first row that has the most known headings, with the delimiter that divides it into the most cells. */
+function findTable(text: string, file: string): Table {
+  const known = new Set<string>(Object.values(headings).flat())
+  const tables = [',', ';', '\t'].flatMap((delimiter) => {
+    const rows = splitCsv(text, delimiter).filter(({ cells }) => cells.some((cell) => cell.trim() !== ''))
+    const counts = rows.map(({ cells }) => cells.filter((cell) => known.has(asWord(cell))).length)
+    const most = counts.reduce((a, b) => Math.max(a, b), 0)
+    const at = counts.indexOf(most)
+    return most === 0 ? [] : [{ delimiter, most, header: rows[at] as CsvRow, body: rows.slice(at + 1) }]
+  })
+  // With one column, no delimiter shows in the headings. A name such as `Doe, Jane` must then stay one cell.
+  const isWhole = ({ header, body }: Table): number =>
+    Number(body.every(({ cells }) => cells.length <= header.cells.length))
+  const [best] = tables.toSorted(
+    (a, b) => b.most - a.most || b.header.cells.length - a.header.cells.length || isWhole(b) - isWhole(a)
+  )
+  if (best !== undefined) return best
+  throw new ViolinError(
+    'usage',
+    `${file} has no column \`name\`, \`id\` or \`email\``,
+    'add a first row with the headings, such as: name,id,host'
+  )
+}
+
+function readRow({ line, cells: written, isUnclosed }: CsvRow, words: readonly string[], file: string): RosterRow {
+  const refuse = (what: string, remedy: string): ViolinError =>
+    new ViolinError('usage', `${file}:${line}: ${what}`, remedy)
+  if (isUnclosed) throw refuse('a quote is not closed', 'close it, or save the file again from a spreadsheet')
+  const texts = written.map((cell) => cell.normalize('NFC').replaceAll(/\s+/g, ' ').trim())
+  if (texts.slice(words.length).some((text) => text !== ''))
+    throw refuse('the row has more cells than there are headings', 'put quotes around a name with a comma')
+  const cells = new Map(words.map((word, column) => [word, texts[column] ?? ''] as const).toReversed())
+  const valueOf = (column: keyof typeof headings): string => {
+    const value = headings[column].map((word) => cells.get(word) ?? '').find((text) => text !== '') ?? ''
+    if (value.length <= maxCellLength) return value
+    throw refuse(`a cell has more than ${maxCellLength} characters`, 'shorten it')
+  }
+  const [id, email] = [valueOf('id'), valueOf('email')]
+  const name = fullName(valueOf('name'), valueOf('first'), valueOf('last')) || id || email
+  if (name === '') throw refuse('the row has no name', 'add one, or remove the row')
+  const host = cells.has('host') ? valueOf('host') || null : undefined
+  return { line, name, key: id || email || name, label: id || name, host, cells }
+}
+
+/** In German and other rosters, the column `Name` has only the last name. */
+function fullName(name: string, first: string, last: string): string {
+  if (name !== '' && name.split(/[ ,]+/).includes(first.split(' ')[0] as string) && name !== first) return name
+  return first === '' ? name || last : `${first} ${last || name}`.trim()
+}
