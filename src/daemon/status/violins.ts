@@ -121,13 +121,14 @@ export class Violins {
     return this.assertRole(this.find(nameOrId), 'owner')
   }
 
-  /** Returns the VIOLIN if this host has the rights of a role. Throws `not-owner`. */
-  assertRole(violin: ViolinView, needed: ShareRole): ViolinView {
+  /** Returns the VIOLIN if this host has the rights of a role. Throws `not-owner`, with `otherwise` as a further remedy. */
+  assertRole(violin: ViolinView, needed: ShareRole, otherwise?: string): ViolinView {
     const role = this.roleIn(violin)
     if (includesRole(role, needed)) return violin
     const { host, peers } = this.#parts
     const owners = violin.ownerHosts.map((one) => ({ name: peers.nameOf(one), state: this.#stateOf(one) }))
-    throw missingRoleError({ violin: violin.name, host: host.identity.name, role, needed, owners })
+    const missing = { violin: violin.name, host: host.identity.name, role, needed, owners }
+    throw missingRoleError(otherwise === undefined ? missing : { ...missing, otherwise })
   }
 
   /** Returns the role of this host; null: it has none. */

@@ -14,6 +14,8 @@ export interface MissingRole {
   readonly role: ShareRole | null
   readonly needed: ShareRole
   readonly owners: readonly OwnerState[]
+  /** Another remedy, such as another host for the command. */
+  readonly otherwise?: string
 }
 
 const remarks: Readonly<Record<OwnerState['state'], string>> = {
@@ -29,7 +31,8 @@ export function missingRoleError({
   host,
   role,
   needed,
-  owners
+  owners,
+  otherwise
 }: MissingRole): ViolinError {
   const namesIn = (wanted: OwnerState['state']): string =>
     owners.flatMap(({ name, state }) => (state === wanted ? [name] : [])).join(' or ')
@@ -46,6 +49,8 @@ export function missingRoleError({
   return new ViolinError(
     'not-owner',
     `${host} needs the role ${needed} and ${role === null ? 'has none' : `is ${role}`}: ${violin} belongs to ${list}`,
-    remedies.join(', or ')
+    [...remedies.slice(0, 1), ...(otherwise === undefined ? [] : [otherwise]), ...remedies.slice(1)].join(
+      ', or '
+    )
   )
 }
