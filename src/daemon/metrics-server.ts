@@ -7,7 +7,10 @@ import { softwareVersion } from './peers/host.ts'
 import { adminWarning } from './status/mesh-warnings.ts'
 import { formatMetrics, type HostMetrics, type ViolinMetrics } from './metrics.ts'
 
-type Parts = Pick<DaemonParts, 'host' | 'violins' | 'records' | 'mesh' | 'peers' | 'reconciler' | 'slices' | 'settings'>
+type Parts = Pick<
+  DaemonParts,
+  'host' | 'violins' | 'records' | 'mesh' | 'peers' | 'reconciler' | 'slices' | 'settings'
+>
 
 export class MetricsServer {
   readonly #parts: Parts

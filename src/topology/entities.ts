@@ -263,12 +263,7 @@ function checkFailover(source: Source, path: Path, entity: FileEntity, settings:
 }
 
 /** Returns `snapshot:`; undefined for a machine that stays on its host, to which no default applies. */
-function snapshotOf(
-  source: Source,
-  path: Path,
-  { snapshot }: FileEntity,
-  settings: FileSettings
-): unknown {
+function snapshotOf(source: Source, path: Path, { snapshot }: FileEntity, settings: FileSettings): unknown {
   if (settings.on === undefined && settings.keep !== true && (settings.restart ?? 'failover') === 'failover')
     return settings.snapshot
   if (snapshot === undefined) return undefined

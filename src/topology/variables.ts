@@ -51,7 +51,8 @@ export function replaceVariables(source: Source, file: string, values: ReadonlyM
 /** Returns the value that turns a `name:` with one variable, such as `ex-${student}`, into `name`; empty: there is none. */
 export function variablesOfName(source: Source, name: string): ReadonlyMap<string, string> {
   const { name: written } = Object(source.value()) as { readonly name?: unknown }
-  const [, before = '', variable = '', after = ''] = /^([^$]*)\$\{([^{}]+)\}([^$]*)$/.exec(String(written)) ?? []
+  const [, before = '', variable = '', after = ''] =
+    /^([^$]*)\$\{([^{}]+)\}([^$]*)$/.exec(String(written)) ?? []
   const value = name.slice(before.length, name.length - after.length)
   const matches = declaredVariables(source).has(variable) && `${before}${value}${after}` === name
   return new Map(matches ? [[variable, value]] : [])

@@ -183,7 +183,29 @@ test("a VIOLIN that another member founds in the names of both owners does not c
   const mine = (await owner.violins.list()).flatMap((row) => (row.mine ? [row.id] : []))
   assert.deepEqual(mine, [id])
   // Otherwise this topology would be written into a VIOLIN that the other member can change.
-  await assert.rejects(owner.changes.plan(oneLan('next', ['princeton'])), refusal('not-owner'))
+  await collect(owner.changes.apply(oneLan('next', ['princeton']), false, 20_000))
+  assert.equal(owner.violins.find('next').ownerHost, owner.host.identity.id)
+  assert.equal(owner.records.view.violins.size, 4)
+})
+
+test('two members each run a VIOLIN of one name, and the name means their own', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [ada, bob, server] = (await meshOf(['ada', 'bob', 'server'], stack)) as [TestHost, TestHost, TestHost]
+  const topology = oneLan('ex1', ['server', 'ada', 'bob'])
+  await collect(ada.changes.apply(topology, true, 20_000))
+  const first = bob.violins.find('ex1').id
+  const rows = await collect(bob.changes.apply(topology, true, 20_000))
+  assert.ok(rows.some((row) => row.kind === 'warning' && row.text.endsWith('write ex1@ada')))
+  assert.equal(server.slices.specs.size, 2)
+  assert.deepEqual([ada.violins.find('ex1').id, bob.violins.find('ex1@ada').id], [first, first])
+  assert.notEqual(bob.violins.find('ex1').id, first)
+  assert.throws(() => server.violins.find('ex1'), refusal('ambiguous-name'))
+  const namesOn = ({ violins }: TestHost): string[] => [...violins.distinctNames().values()].toSorted()
+  assert.deepEqual(namesOn(server), ['ex1@ada', 'ex1@bob'])
+  assert.deepEqual(namesOn(bob), ['ex1', 'ex1@ada'])
+  await collect(bob.changes.delete('ex1', 20_000))
+  assert.deepEqual([...server.slices.specs.keys()], [first])
+  assert.deepEqual(await bob.waiting.wait('ex1', 'gone', 20_000), { state: 'gone' })
 })
 
 test('an unknown name is reported with each known VIOLIN once, without deleted ones', async () => {
@@ -222,10 +244,6 @@ test("all hosts reject another member's changes, deletions and requests", async 
   await collect(owner.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
   const { id } = await owner.violins.show('net')
   await assert.rejects(collect(other.changes.delete('net', 1_000)), refusal('not-owner'))
-  await assert.rejects(
-    collect(other.changes.apply(oneLan('net', ['purdue']), true, 1_000)),
-    refusal('not-owner')
-  )
   await assert.rejects(other.moves.moveVswitch('net', 'lan1', undefined), refusal('not-owner'))
   // A modified program would send this request: signed with its own owner key, without local checks.
   const { identity } = other.host

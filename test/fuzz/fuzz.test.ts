@@ -65,6 +65,8 @@ const own = new Set([
   'cli/verbs/invite.ts parseUses',
   'topology/import/commands.ts parseCommand',
   'daemon/membership/founding.ts parseEndpoints',
+  'core/class/roster.ts parseRoster',
+  'core/base/text-file.ts decodeSpreadsheetText',
   'core/spec/memory.ts parseMemoryMiB',
   'core/base/duration.ts parseDurationMs'
 ])

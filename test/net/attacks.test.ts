@@ -189,7 +189,8 @@ test("a host that lies about a VIOLIN's other hosts starts, stops and changes no
     )
   }
   const [, shared] = foundedNames
-  refused(await honest.runViolin(['apply', '-'], { input: topology(shared) }), /belongs to member/)
+  const { stdout } = await honest.runViolin(['plan', '-'], { input: topology(shared) })
+  assert.match(stdout, /this is a new VIOLIN beside that of another owner/)
 })
 
 for (const [attack, what] of Object.entries({

@@ -29,6 +29,16 @@ export const studentFlag = {
   }
 } as const
 
+export const checksFlag = {
+  checks: {
+    kind: 'parsed',
+    parse: (text: string): string => text,
+    optional: true,
+    placeholder: 'FILE',
+    brief: 'A file with `checks:`, instead of those of the exercise'
+  }
+} as const
+
 /** Returns the students with these ids; without ids, all. Throws ViolinError `usage`. */
 export function chooseStudents({ name, students }: Class, ids: readonly string[] = []): readonly Student[] {
   const known = students.map(({ id }) => id)

@@ -82,11 +82,15 @@ export const collect: Command<Context> = buildCommand<Flags, [name: string], Con
     })
     const existing = students.find(({ id }) => lstatSync(join(folder, id), { throwIfNoEntry: false }))
     if (existing !== undefined)
-      throw new ViolinError('refused', `${join(folder, existing.id)} already exists`, 'choose another --output')
+      throw new ViolinError(
+        'refused',
+        `${join(folder, existing.id)} already exists`,
+        'choose another --output'
+      )
     const outcomes = await forEachCopy(students, `collecting ${name}`, (student, warn) =>
       collectCopy(this.service, student, { folder, paths: path, timeoutMs: timeout, warn })
     )
-    reportOutcomes(name, outcomes, `collected in ${folder}`, json)
+    reportOutcomes(folder, outcomes, 'collected', json)
   }
 })
 
@@ -124,13 +128,19 @@ async function collectCopy(service: Service, student: Student, collecting: Colle
       const archive = await pack(service, copy.id, entity, wanted, timeoutMs).catch(errorData)
       const problem =
         archive instanceof Uint8Array
-          ? await unpackWork(archive, join(staging, entity), (text) => warn(`${entity}: ${text}`)).catch(failed)
+          ? await unpackWork(archive, join(staging, entity), (text) => warn(`${entity}: ${text}`)).catch(
+              failed
+            )
           : archive.message
       if (problem !== null) problems.push(`${entity}: ${problem}`)
     }
     if (problems.length < machines.length) await placeFolder(staging, target).catch(failed)
     if (problems.length > 0)
-      throw new ViolinError('refused', problems.join('; '), `see \`violin show ${copy.name}\`, or use \`violin cp\``)
+      throw new ViolinError(
+        'refused',
+        problems.join('; '),
+        `see \`violin show ${copy.name}\`, or use \`violin cp\``
+      )
   } finally {
     await rm(staging, { recursive: true, force: true })
   }
@@ -147,13 +157,17 @@ async function pack(
   const argv = ['sh', '-c', packScript, 'sh', ...outermost]
   const signal = AbortSignal.timeout(timeoutMs)
   const refuse = (why: string): ViolinError => new ViolinError('refused', why, '')
-  const archive = await readOutput(service, { violin, entity, argv, maxBytes: maxCollectedBytes, signal }).catch(
-    (error: unknown) => {
-      if (signal.aborted) throw refuse(`it did not send its files within ${timeoutMs / 1_000} s`)
-      if (errorData(error).code !== 'too-large') throw error
-      throw refuse(`its files exceed ${maxCollectedBytes / 2 ** 20} MiB`)
-    }
-  )
+  const archive = await readOutput(service, {
+    violin,
+    entity,
+    argv,
+    maxBytes: maxCollectedBytes,
+    signal
+  }).catch((error: unknown) => {
+    if (signal.aborted) throw refuse(`it did not send its files within ${timeoutMs / 1_000} s`)
+    if (errorData(error).code !== 'too-large') throw error
+    throw refuse(`its files exceed ${maxCollectedBytes / 2 ** 20} MiB`)
+  })
   if (archive === null) throw refuse('tar failed in it')
   return archive
 }

@@ -96,9 +96,13 @@ function describe(error: unknown): string {
 }
 
 /** Prints how many copies are `result`, such as `paused`. Throws ViolinError `refused` if the work on one has failed. */
-export function reportOutcomes(name: string, outcomes: readonly Outcome[], result: string, json = false): void {
-  const failed = outcomes.flatMap(({ id, problem }) => (problem === null ? [] : id))
-  const good = outcomes.length - failed.length
+export function reportOutcomes(
+  name: string,
+  outcomes: readonly Outcome[],
+  result: string,
+  json = false
+): void {
+  const good = outcomes.filter(({ problem }) => problem === null).length
   if (json) printJson(outcomes)
   else printLine(`${name}: ${good === 1 ? '1 copy is' : `${good} copies are`} ${result}`)
   throwIfFailed(outcomes, result)

@@ -1,15 +1,30 @@
 /** Turns the exercise of a class into the copy of one student. */
+import { existsSync } from 'node:fs'
 import type { Service } from '#api/contract.ts'
-import type { Progress } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Class, Student } from '#core/class/class.ts'
+import type { Check } from '#core/spec/check.ts'
 import type { Topology } from '#core/spec/spec.ts'
-import { readTopology, type ReadOptions } from '../input/topology-file.ts'
+import { readChecksFile } from '../input/checks-file.ts'
+import { readTopology, type ReadOptions, readVariableNames } from '../input/topology-file.ts'
 import type { Warn } from './copies.ts'
 
 /** Returns the values of the variables in a student's copy. */
-export function variablesOf({ exercise }: Class, student: Student): Map<string, string> {
+function variablesOf({ exercise }: Class, student: Student): Map<string, string> {
   return new Map(Object.entries({ ...exercise.variables, ...student.variables }))
+}
+
+/** Reads the checks for a student's copy from `file`, or else from the exercise. Throws ViolinError. */
+export function readCopyChecks(stored: Class, student: Student, file?: string): Check[] {
+  const { exercise } = stored
+  const path = file ?? exercise.checks ?? exercise.file
+  if (!existsSync(path))
+    throw new ViolinError('usage', `${path} does not exist`, 'name the file with the checks: --checks FILE')
+  const declared = readVariableNames(path, exercise.labRoot)
+  if (declared === null)
+    throw new ViolinError('usage', `the lab ${path} has no checks`, 'name a file with checks: --checks FILE')
+  const variables = new Map([...variablesOf(stored, student)].filter(([name]) => declared.includes(name)))
+  return readChecksFile(path, { variables })
 }
 
 export type ReadCopy = (student: Student) => Promise<Topology>
@@ -18,8 +33,12 @@ export type ReadCopy = (student: Student) => Promise<Topology>
  * Returns a function that reads the topology of a copy, once for all students with the same variables. Both throw
  * ViolinError.
  */
-export async function copyReader(service: Service, stored: Class, images: ReadOptions = {}): Promise<ReadCopy> {
-  const { file, driver, labRoot } = stored.exercise
+export async function copyReader(
+  service: Service,
+  stored: Class,
+  images: ReadOptions = {}
+): Promise<ReadCopy> {
+  const { file, driver, labRoot, checks } = stored.exercise
   const among = await hostsOf(service, stored)
   const topologies = new Map<string, Promise<Topology>>()
   return async (student) => {
@@ -28,7 +47,8 @@ export async function copyReader(service: Service, stored: Class, images: ReadOp
     const options = { ...images, variables, labRoot, keep: true, ...(driver && { driver }) } as const
     const topology = topologies.get(key) ?? readTopology(file, service, options)
     topologies.set(key, topology)
-    return { ...(await topology), name: student.copy, among }
+    const copy = { ...(await topology), name: student.copy, among }
+    return checks === undefined ? copy : { ...copy, checks: readCopyChecks(stored, student) }
   }
 }
 
@@ -37,7 +57,9 @@ async function hostsOf(service: Service, { exercise, students }: Class): Promise
   if (exercise.hosts !== undefined) return exercise.hosts
   const ofStudents = new Set(students.map(({ host }) => host))
   const hosts = await service.hosts({})
-  return hosts.flatMap(({ id, name, self }) => (self || !(ofStudents.has(id) || ofStudents.has(name)) ? id : []))
+  return hosts.flatMap(({ id, name, self }) =>
+    self || !(ofStudents.has(id) || ofStudents.has(name)) ? id : []
+  )
 }
 
 /** Applies a copy and waits until it runs. Calls `onSigned` when the VIOLIN exists. Throws ViolinError. */
@@ -48,9 +70,8 @@ export async function applyCopy(
   warn: Warn,
   onSigned?: () => Promise<void>
 ): Promise<void> {
-  const rows: AsyncIterable<Progress> = service.apply({ topology, wait: true, timeoutMs })
   try {
-    for await (const row of rows) {
+    for await (const row of service.apply({ topology, wait: true, timeoutMs })) {
       if (row.kind === 'plan') await onSigned?.()
       if (row.kind === 'warning') warn(row.text)
     }

@@ -28,7 +28,9 @@ export const pause: Command<Context> = classCommand(
   'paused',
   async ({ service }, { stored, students }, { timeout, yes = false }) => {
     await confirm(`stop ${copiesText(stored, students)}? Settings that are not in files are lost.`, yes)
-    return forEachCopy(students, `pausing ${stored.name}`, (one) => power(service, one, { on: false }, timeout))
+    return forEachCopy(students, `pausing ${stored.name}`, (one) =>
+      power(service, one, { on: false }, timeout)
+    )
   }
 )
 
@@ -57,10 +59,20 @@ export const reset: Command<Context> = classCommand(
 export const end: Command<Context> = classCommand(
   'Delete the copies with their files, and the class',
   'deleted',
-  async ({ service, dir }, { stored: { name }, students: chosen }, { timeout, yes = false, student: ids }) => {
+  async (
+    { service, dir },
+    { stored: { name }, students: chosen },
+    { timeout, yes = false, student: ids }
+  ) => {
     await using _lock = await lockClasses(dir)
     const stored = await readClass(dir, name)
-    const students = ids === undefined ? stored.students : chooseStudents(stored, chosen.map(({ id }) => id))
+    const students =
+      ids === undefined
+        ? stored.students
+        : chooseStudents(
+            stored,
+            chosen.map(({ id }) => id)
+          )
     await confirmLoss(stored, students, yes)
     const outcomes = await forEachCopy(students, `ending ${name}`, async (student, warn) => {
       const violin = (await findCopy(service, student))?.id ?? (await findUnstored(service, student))
@@ -122,6 +134,10 @@ function copiesText({ name }: Class, students: readonly Student[]): string {
 async function confirmLoss(stored: Class, students: readonly Student[], yes: boolean): Promise<void> {
   const fact = `this deletes all work in ${copiesText(stored, students)}`
   if (!yes && !process.stdin.isTTY)
-    throw new ViolinError('refused', fact, `save it with \`violin class collect ${stored.name}\`, then add --yes`)
+    throw new ViolinError(
+      'refused',
+      fact,
+      `save it with \`violin class collect ${stored.name}\`, then add --yes`
+    )
   await confirm(`${fact}. Continue?`, yes)
 }

@@ -29,12 +29,14 @@ import {
   type ViolinNameFlag,
   violinNameFlag
 } from '../verbs/common.ts'
+import { checksFlag } from './arguments.ts'
 import { findCopy, forEachCopy, reportOutcomes, stateOf, type Warn } from './copies.ts'
 import { applyCopy, copyReader } from './exercise.ts'
 import { listClasses, lockClasses, readClass, writeClass } from './store.ts'
 
 interface Flags extends JsonFlag, LabRootFlag, LocalFlag, TopologyFlags, ViolinNameFlag {
   readonly on?: readonly string[]
+  readonly checks?: string
   readonly pull: PullPolicy
   readonly timeout: number
 }
@@ -60,6 +62,7 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
         brief: "A host for the copies (default: all but the students' own)"
       },
       ...localFlag,
+      ...checksFlag,
       ...topologyFlags,
       ...labRootFlag,
       ...pullFlag,
@@ -70,7 +73,11 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
       kind: 'tuple',
       parameters: [
         { parse: String, placeholder: 'FILE', brief: 'The exercise: a topology file or a lab' },
-        { parse: String, placeholder: 'ROSTER', brief: 'CSV with the column name, and optionally id and host' }
+        {
+          parse: String,
+          placeholder: 'ROSTER',
+          brief: 'CSV with the column name, and optionally id and host'
+        }
       ]
     }
   },
@@ -92,7 +99,10 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
     await withdrawFormerHosts(service, former?.students ?? [], stored.students)
     await writeClass(dir, stored)
     const setViolin = violinWriter(dir, stored)
-    using _notice = noticeOnInterrupt(`stopped starting ${name}`, 'repeat the command to start the other copies')
+    using _notice = noticeOnInterrupt(
+      `stopped starting ${name}`,
+      'repeat the command to start the other copies'
+    )
     const outcomes = await forEachCopy(stored.students, `starting ${name}`, async (student, warn) => {
       const copy = await findCopy(service, student)
       let violin = copy?.id ?? ''
@@ -121,9 +131,13 @@ function classNameOf(name: string): string {
 
 /** Flags that a repeated command omits keep their values, so that late students get the same exercise. */
 async function exerciseOf(service: Service, path: string, flags: Flags, former?: Class): Promise<Exercise> {
-  const { set = [], driver, labRoot, on = [], local = false } = flags
+  const { set = [], driver, labRoot, checks, on = [], local = false } = flags
   const file = resolve(path)
-  const members = (await service.hosts({})).map((host) => ({ ...host, id: host.id as HostId, left: host.state === 'left' }))
+  const members = (await service.hosts({})).map((host) => ({
+    ...host,
+    id: host.id as HostId,
+    left: host.state === 'left'
+  }))
   const hosts = [...on.map((one) => findHost(one, members)), ...members.filter(({ self }) => self && local)]
   if (former !== undefined && former.exercise.file !== file && flags.name === undefined)
     throw new ViolinError(
@@ -137,6 +151,7 @@ async function exerciseOf(service: Service, path: string, flags: Flags, former?:
     variables: { ...former?.exercise.variables, ...Object.fromEntries(set) },
     ...(driver === undefined ? {} : { driver }),
     ...(labRoot === undefined ? {} : { labRoot: resolve(labRoot) }),
+    ...(checks === undefined ? {} : { checks: resolve(checks) }),
     ...(hosts.length === 0 ? {} : { hosts: [...new Set(hosts.map(({ id }) => id))] })
   }
 }
@@ -148,7 +163,7 @@ function withRoster(
   taken: ReadonlySet<string>
 ): Class {
   const { students, rows } = enrol(former, roster, taken)
-  const names = readVariableNames(former.exercise.file, former.exercise.labRoot)
+  const names = readVariableNames(former.exercise.file, former.exercise.labRoot) ?? []
   const variablesOf = (id: string, { cells }: RosterRow): Record<string, string> =>
     Object.fromEntries(
       names

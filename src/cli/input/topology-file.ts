@@ -104,10 +104,12 @@ export async function readTopology(
   return { ...topology, former: { lans: former.lans, entities } }
 }
 
-/** Returns the names of the variables that a topology file declares; a lab has none. Throws ViolinError. */
-export function readVariableNames(path: string, labRoot: string | undefined): string[] {
+/** Returns the names of the variables that a topology file declares; null: it is a lab. Throws ViolinError. */
+export function readVariableNames(path: string, labRoot: string | undefined): string[] | null {
   const opened = openTopology(path, labRoot)
-  return 'lab' in opened ? [] : [...declaredVariables(openSource(opened.text, opened.file, opened.readFile)).keys()]
+  return 'lab' in opened
+    ? null
+    : [...declaredVariables(openSource(opened.text, opened.file, opened.readFile)).keys()]
 }
 
 /** Returns the name in a topology file or a lab, even if its other parts are invalid by now. Throws ViolinError. */

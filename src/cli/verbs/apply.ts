@@ -38,7 +38,8 @@ import {
   yesFlag
 } from './common.ts'
 
-export interface ApplyFlags extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag, LocalFlag {
+export interface ApplyFlags
+  extends JsonFlag, LabRootFlag, ViolinNameFlag, TopologyFlags, UpdateFlag, LocalFlag {
   readonly wait: boolean
   readonly timeout: number
   readonly pull: PullPolicy

@@ -1,6 +1,7 @@
 import { buildRouteMap, type RouteMap } from '@stricli/core'
 import type { Context } from '../base/context.ts'
 import { collect } from '../class/collect.ts'
+import { grade } from '../class/grade.ts'
 import { end, pause, reset, resume } from '../class/lifecycle.ts'
 import { list } from '../class/list.ts'
 import { start } from '../class/start.ts'
@@ -12,6 +13,7 @@ export const classVerb: RouteMap<Context> = buildRouteMap({
     pause,
     resume,
     reset,
+    grade,
     collect,
     end
   },

@@ -13,7 +13,12 @@ import { isSameFrrConfig, withoutAddedLines } from '#topology/output/frr-config.
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { readOutput } from '../streams/entity-output.ts'
-import { findTopologyFile, readTopologyPaths, readVariablesOfName, type TopologyPath } from '../input/topology-file.ts'
+import {
+  findTopologyFile,
+  readTopologyPaths,
+  readVariablesOfName,
+  type TopologyPath
+} from '../input/topology-file.ts'
 import { type JsonFlag, jsonFlag, setFlag, type TopologyFlags, violinArgument } from './common.ts'
 import { readFileAt, writeUserFile } from '../base/user-file.ts'
 
@@ -216,9 +221,7 @@ async function saveGeneratedFrr(
 ): Promise<Saved> {
   const saved: { file: string; entities: string[] }[] = []
   const skipped: string[] = []
-  const own = new Set(
-    paths.flatMap(({ path, entity }) => (path === frrPath ? [entity] : []))
-  )
+  const own = new Set(paths.flatMap(({ path, entity }) => (path === frrPath ? [entity] : [])))
   for (const { entity, files } of await service.config({ name: violin })) {
     const generated = files.find(({ path }) => path === frrPath)
     if (generated === undefined || own.has(entity) || !isRunning(entity)) continue

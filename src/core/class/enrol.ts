@@ -20,7 +20,12 @@ export function enrol(
   const students = former.map((student) => {
     const row = known.get(student)
     if (row === undefined) return student
-    return { ...student, name: row.name, key: row.key, host: row.host === undefined ? student.host : row.host }
+    return {
+      ...student,
+      name: row.name,
+      key: row.key,
+      host: row.host === undefined ? student.host : row.host
+    }
   })
   const rows = new Map(Array.from(known, ([{ id }, row]) => [id, row]))
   const used = new Set([...taken, ...former.map(({ copy }) => copy)])
@@ -52,7 +57,9 @@ function findRows(students: readonly Student[], { file, rows }: Roster): Map<Stu
   for (const [name, namesakes] of Map.groupBy(left, (student) => student.name)) {
     const [student] = namesakes as [Student]
     const hasNoId = namesakes.some(({ key }) => key === name)
-    const [row, ...more] = [...free.values()].filter((one) => one.name === name && (hasNoId || one.key === name))
+    const [row, ...more] = [...free.values()].filter(
+      (one) => one.name === name && (hasNoId || one.key === name)
+    )
     if (row === undefined) continue
     if (namesakes.length > 1 || more.length > 0)
       throw new ViolinError(

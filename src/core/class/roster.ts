@@ -115,7 +115,11 @@ function findTable(text: string, file: string): Table {
   )
 }
 
-function readRow({ line, cells: written, isUnclosed }: CsvRow, words: readonly string[], file: string): RosterRow {
+function readRow(
+  { line, cells: written, isUnclosed }: CsvRow,
+  words: readonly string[],
+  file: string
+): RosterRow {
   const refuse = (what: string, remedy: string): ViolinError =>
     new ViolinError('usage', `${file}:${line}: ${what}`, remedy)
   if (isUnclosed) throw refuse('a quote is not closed', 'close it, or save the file again from a spreadsheet')
@@ -137,6 +141,7 @@ function readRow({ line, cells: written, isUnclosed }: CsvRow, words: readonly s
 
 /** In German and other rosters, the column `Name` has only the last name. */
 function fullName(name: string, first: string, last: string): string {
-  if (name !== '' && name.split(/[ ,]+/).includes(first.split(' ')[0] as string) && name !== first) return name
+  if (name !== '' && name.split(/[ ,]+/).includes(first.split(' ')[0] as string) && name !== first)
+    return name
   return first === '' ? name || last : `${first} ${last || name}`.trim()
 }

@@ -262,7 +262,12 @@ export interface PlacementWords {
 }
 
 export const placementWords: Words<PlacementWords> = {
-  on: { type: text(() => true), brief: 'The host that runs it, by name or id', hasDefault: true, format: null },
+  on: {
+    type: text(() => true),
+    brief: 'The host that runs it, by name or id',
+    hasDefault: true,
+    format: null
+  },
   after: { type: names, brief: 'Entities that must run before `apply` starts this one', format: null },
   near: {
     type: names,

@@ -71,7 +71,11 @@ export class Networks {
       )
     // The names of the members of both networks would be the same.
     if (knownNetworks(this.#parts).some((one) => one.name === name))
-      throw new ViolinError('name-taken', `this host is in another owner's network ${name}`, 'choose another name')
+      throw new ViolinError(
+        'name-taken',
+        `this host is in another owner's network ${name}`,
+        'choose another name'
+      )
     const subnet = request.subnet === undefined ? await freeSubnet() : checkSubnet(request.subnet)
     await assertNoOverlap({ name, subnet }, true)
     const topology = networkTopology(name, subnet, approve ? 'approved' : 'members')

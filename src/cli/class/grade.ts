@@ -1,0 +1,125 @@
+import { buildCommand, type Command } from '@stricli/core'
+import type { Service } from '#api/contract.ts'
+import type { Show } from '#api/results.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import type { Student } from '#core/class/class.ts'
+import { formatGrades, type Grade } from '#core/class/grades.ts'
+import type { Check } from '#core/spec/check.ts'
+import { print, printJson, reportLine } from '#terminal/print.ts'
+import { table } from '#terminal/table.ts'
+import type { Context } from '../base/context.ts'
+import { parseDuration } from '../base/duration.ts'
+import { writeUserFile } from '../base/user-file.ts'
+import { type JsonFlag, jsonFlag } from '../verbs/common.ts'
+import { ownMachines } from '../verbs/power.ts'
+import { checksFlag, chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
+import { forEachCopy, getCopy, stateOf, throwIfFailed } from './copies.ts'
+import { readCopyChecks } from './exercise.ts'
+import { readClass } from './store.ts'
+
+interface Flags extends JsonFlag, StudentFlag {
+  readonly output?: string
+  readonly checks?: string
+  readonly deadline?: number
+}
+
+/** Copies that are graded at once. A failing check mostly waits for its deadline, and the daemon limits the attempts. */
+const width = 64
+
+export const grade: Command<Context> = buildCommand<Flags, [name: string], Context>({
+  docs: {
+    brief: 'Run the checks on all copies, and list the points',
+    fullDescription:
+      'Reads the checks from the file of the exercise, and runs them on all copies. A copy that is paused, starting or unreachable is not graded: its points are empty, and the exit status is 1.'
+  },
+  parameters: {
+    flags: {
+      output: {
+        kind: 'parsed',
+        parse: String,
+        optional: true,
+        placeholder: 'FILE',
+        brief: 'Write the points of each check to this CSV file'
+      },
+      ...checksFlag,
+      deadline: {
+        kind: 'parsed',
+        parse: parseDuration,
+        optional: true,
+        placeholder: 'TIME',
+        brief: 'Retry no check for longer than this'
+      },
+      ...studentFlag,
+      ...jsonFlag
+    },
+    aliases: { o: 'output' },
+    positional: { kind: 'tuple', parameters: [classArgument] }
+  },
+  async func({ output, checks: file, deadline, student: ids, json }, name) {
+    const stored = await readClass(this.dir, name)
+    const students = chooseStudents(stored, ids)
+    const checks = new Map(students.map((one) => [one, readCopyChecks(stored, one, file)]))
+    await this.service.about({})
+    const graded = new Map<Student, Grade>()
+    const gradeOne = async (student: Student): Promise<void> =>
+      void graded.set(student, await gradeCopy(this.service, student, checks.get(student) ?? [], deadline))
+    const outcomes = await forEachCopy(students, `grading ${name}`, gradeOne, width)
+    const grades = students.map(
+      (student, at) =>
+        graded.get(student) ?? { student, report: null, note: `not graded: ${outcomes[at]?.problem}` }
+    )
+    printGrades(grades, json === true)
+    // Earlier grades must survive a command for a paused class.
+    if (output !== undefined && graded.size > 0) {
+      await writeUserFile(output, formatGrades(grades, stored.delimiter))
+      reportLine(`wrote ${output}`)
+    }
+    throwIfFailed(outcomes, 'graded')
+  }
+})
+
+async function gradeCopy(
+  service: Service,
+  student: Student,
+  checks: readonly Check[],
+  maxDeadlineMs: number | undefined
+): Promise<Grade> {
+  const copy = gradable(await getCopy(service, student))
+  const report = await service.check({
+    violin: copy.id,
+    checks,
+    ...(maxDeadlineMs === undefined ? {} : { maxDeadlineMs })
+  })
+  // The checks also fail if a host is lost meanwhile.
+  const after = report.passed ? copy : gradable(await getCopy(service, student))
+  const faults = ownMachines(after).flatMap(({ name, state }) =>
+    state === 'running' ? [] : `${name} is ${state}`
+  )
+  return { student, report, note: faults.join(', ') }
+}
+
+/** Throws ViolinError `refused` if checks would fail for a reason that is not the student's work. */
+function gradable(copy: Show): Show {
+  if (stateOf(copy).state === 'paused')
+    throw new ViolinError('refused', 'the copy is paused', 'start it with `violin class resume`')
+  const absent = ownMachines(copy).find(({ state }) => !['running', 'stopped', 'failed'].includes(state))
+  if (absent === undefined) return copy
+  throw new ViolinError('refused', `${absent.name} is ${absent.state}`, `see \`violin show ${copy.name}\``)
+}
+
+function printGrades(grades: readonly Grade[], json: boolean): void {
+  if (json)
+    return printJson(
+      grades.map(({ student: { id, name, copy }, report, note }) => ({ id, name, copy, report, note }))
+    )
+  const rows = grades.map(({ student, report }) => {
+    const failed = report?.results.flatMap(({ name, status }) => (status === 'passed' ? [] : name))
+    return [
+      student.name,
+      student.id,
+      report && `${report.points}/${report.maxPoints}`,
+      failed?.join(', ') || null
+    ]
+  })
+  print(table(['name', 'id', 'points', 'not passed'], rows))
+}

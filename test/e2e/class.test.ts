@@ -1,0 +1,72 @@
+/** A class on a mesh in which one student has a host. docs/tutorials/class.md covers the usual course. */
+import assert from 'node:assert/strict'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import type { Outcome } from '#lab/host.ts'
+import { exec, inside, meshOf, refused, show, succeeded, until } from './world.ts'
+
+const lab = await meshOf('teacher', 'laptop')
+after(() => lab[Symbol.asyncDispose]())
+const [teacher, laptop] = [lab.host('teacher'), lab.host('laptop')]
+const cwd = join(teacher.folder, '../work')
+mkdirSync(cwd)
+const write = (name: string, text: string): void => writeFileSync(join(cwd, name), text)
+const read = (name: string): string => readFileSync(join(cwd, name), 'utf8')
+const run = (...args: string[]): Promise<Outcome> => teacher.runViolin(args, { cwd })
+const start = (): Promise<Outcome> => run('class', 'start', 'ex.violin.yaml', 'roster.csv', '--name', 'ex')
+
+write('answer', 'none\n')
+write(
+  'ex.violin.yaml',
+  `name: ex-\${student}
+vars: { student: demo, group: x }
+driver: netns
+lans: { l: { subnet: 10.0.0.0/24 } }
+hosts:
+  a: { lan: l, env: { WHO: '\${student} \${group}' }, files: { /etc/answer: answer } }
+checks:
+  answer: { from: a, run: cat /etc/answer, contains: '\${student}', deadline: 0s }
+`
+)
+
+test("a student's host gets the role operator in one copy, and runs none", async () => {
+  write('roster.csv', 'name;Group;host\nAda;g1;laptop\n')
+  succeeded(await start())
+  assert.equal(await inside(laptop, 'ex-ada/a', 'sh', '-c', 'echo ada >/etc/answer; echo $WHO'), 'ada g1')
+  assert.deepEqual((await show(teacher, 'ex-ada')).entities[0]?.host, 'teacher')
+})
+
+test('after a restart of the daemon, a longer roster adds only the new copy, and can withdraw a role', async () => {
+  await teacher.stopDaemon()
+  await teacher.startDaemon()
+  write('roster.csv', 'name;Group;host\nBob;g2;later\nAda;g1;\n')
+  assert.match(succeeded(await start()).stderr, /bob: later is not a member of the mesh/)
+  assert.equal(await inside(teacher, 'ex-ada/a', 'cat', '/etc/answer'), 'ada')
+  assert.deepEqual((await show(teacher, 'ex-ada')).roles?.length, 1)
+  const enter = (): Promise<Outcome> => exec(laptop, 'ex-ada/a', 'true')
+  await until('the withdrawal', enter, ({ status }) => status !== 0)
+})
+
+test('a paused copy is neither graded nor collected, and the others are', async () => {
+  succeeded(await run('class', 'pause', 'ex', '--student', 'bob'))
+  refused(await run('class', 'grade', 'ex', '-o', 'grades.csv'), /not graded: bob/)
+  assert.match(read('grades.csv'), /\nada;Ada;ex-ada;1;1;1;\nbob;Bob;ex-bob;;;;"not graded: the copy is paused/)
+  refused(await run('class', 'collect', 'ex'), /not collected: bob/)
+  assert.equal(read('ex.work/ada/a/files/etc/answer'), 'ada\n')
+  refused(await run('class', 'collect', 'ex'), /ex.work\/ada already exists/)
+})
+
+test('`save` finds the variable in the name of a copy', async () => {
+  succeeded(await run('save', 'ex-ada'))
+  assert.equal(read('answer'), 'ada\n')
+  write('answer', 'none\n')
+})
+
+test('`reset` and `end` delete work only with --yes', async () => {
+  refused(await run('class', 'reset', 'ex'), /deletes all work in 2 copies/)
+  succeeded(await run('class', 'reset', 'ex', '--yes'))
+  for (const copy of ['ex-ada', 'ex-bob']) assert.equal(await inside(teacher, `${copy}/a`, 'cat', '/etc/answer'), 'none')
+  succeeded(await run('class', 'end', 'ex', '--yes'))
+  assert.deepEqual([await teacher.json('list'), await teacher.json('class', 'list')], [[], []])
+})
