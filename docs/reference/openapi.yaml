@@ -2942,6 +2942,14 @@ components:
           maxLength: 4096
         checks:
           $ref: "#/components/schemas/Checks"
+        among:
+          minItems: 1
+          maxItems: 10000
+          type: array
+          items:
+            type: string
+            minLength: 1
+            maxLength: 256
         fileIndex:
           type: string
           pattern: ^[0-9a-f]{64}$

@@ -16,4 +16,4 @@ routers:
   r: { nics: [{ lan: left, ip: 10.1.0.1 }, { lan: right, ip: 10.2.0.1 }], routing: none }
 checks:
   route of a: { from: a, route: 10.2.0.0/24, via: r, deadline: 1s, hint: Use ip route add }
-  a reaches b: { from: a, reachable: b, points: 3, deadline: 1s, hint: The reply needs a route as well }
+  a reaches b: { from: a, reachable: b, points: 3, deadline: 3s, hint: The reply needs a route as well }

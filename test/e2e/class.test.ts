@@ -51,7 +51,10 @@ test('after a restart of the daemon, a longer roster adds only the new copy, and
 test('a paused copy is neither graded nor collected, and the others are', async () => {
   succeeded(await run('class', 'pause', 'ex', '--student', 'bob'))
   refused(await run('class', 'grade', 'ex', '-o', 'grades.csv'), /not graded: bob/)
-  assert.match(read('grades.csv'), /\nada;Ada;ex-ada;1;1;1;\nbob;Bob;ex-bob;;;;"not graded: the copy is paused/)
+  assert.match(
+    read('grades.csv'),
+    /\nada;Ada;ex-ada;1;1;1;\nbob;Bob;ex-bob;;;;"not graded: the copy is paused/
+  )
   refused(await run('class', 'collect', 'ex'), /not collected: bob/)
   assert.equal(read('ex.work/ada/a/files/etc/answer'), 'ada\n')
   refused(await run('class', 'collect', 'ex'), /ex.work\/ada already exists/)
@@ -66,7 +69,8 @@ test('`save` finds the variable in the name of a copy', async () => {
 test('`reset` and `end` delete work only with --yes', async () => {
   refused(await run('class', 'reset', 'ex'), /deletes all work in 2 copies/)
   succeeded(await run('class', 'reset', 'ex', '--yes'))
-  for (const copy of ['ex-ada', 'ex-bob']) assert.equal(await inside(teacher, `${copy}/a`, 'cat', '/etc/answer'), 'none')
+  for (const copy of ['ex-ada', 'ex-bob'])
+    assert.equal(await inside(teacher, `${copy}/a`, 'cat', '/etc/answer'), 'none')
   succeeded(await run('class', 'end', 'ex', '--yes'))
   assert.deepEqual([await teacher.json('list'), await teacher.json('class', 'list')], [[], []])
 })

@@ -34,3 +34,10 @@ test('the older host gets neither a role nor a machine of a shared VIOLIN', asyn
   await apply(bob, topology('net', 'a: { lan: lan1, count: 3 }'))
   assert.deepEqual((await show(bob, 'net')).hosts.toSorted(), ['ada', 'bob'])
 })
+
+test('the older host runs the VIOLINs of two owners with one name, and tells them apart', async () => {
+  await apply(bob, topology('mixed', 'a: { lan: lan1, on: old, env: { OWNER: bob } }'))
+  assert.equal(await inside(old, 'mixed@bob/a', 'sh', '-c', 'echo $OWNER'), 'bob')
+  assert.equal(await inside(ada, 'mixed/a', 'sh', '-c', 'echo $OWNER'), '')
+  refused(await old.runViolin(['show', 'mixed']), /2 VIOLINs are named mixed/)
+})

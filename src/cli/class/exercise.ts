@@ -78,7 +78,7 @@ export async function applyCopy(
   } catch (error: unknown) {
     if (!(error instanceof ViolinError) || error.code !== 'no-placement') throw error
     if (!/MiB free|is full/.test(error.message)) throw error
-    const remedy = 'add a host, or raise `ownerMemoryMiB` and `vms` with `violin settings` on the hosts'
+    const remedy = 'add a host, or raise `ownerMemoryMiB` and `vms` with `violin settings set` on the hosts'
     throw new ViolinError(error.code, error.message, remedy)
   }
 }

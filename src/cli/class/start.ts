@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
+import type { Show } from '#api/results.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
@@ -113,12 +114,24 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
         })
       else if (copy.state === 'starting')
         await service.wait({ name: violin, for: 'running', timeoutMs: flags.timeout })
-      else if (copy.state !== 'running') warn(`${copy.name} is ${stateOf(copy).state}, and stays as it is`)
       await giveRole(service, violin, student, warn)
+      if (copy !== null) reportUnchanged(copy, `violin class reset ${name} --student ${student.id}`, warn)
     })
     reportOutcomes(name, outcomes, 'started', flags.json)
   }
 })
+
+/** Reports an existing copy that does not run. Throws ViolinError `boot-failed` unless it is paused. */
+function reportUnchanged(copy: Show, reset: string, warn: Warn): void {
+  const { state } = stateOf(copy)
+  if (state === 'paused') warn('the copy is paused, and stays so')
+  if (state === 'degraded')
+    throw new ViolinError(
+      'boot-failed',
+      'some machines of the copy do not run',
+      `see \`violin show ${copy.name}\`; \`${reset}\` starts it without its files`
+    )
+}
 
 function classNameOf(name: string): string {
   if (name.length <= maxClassNameLength) return name

@@ -57,7 +57,7 @@ export function asWord(text: string): string {
   return asSlug(text).replaceAll('-', '')
 }
 
-/** Reads a roster. Rows above its headings and empty rows are ignored. Throws ViolinError `usage` or `too-large`. */
+/** Reads a roster. Rows above its headings and rows without letters or digits are ignored. Throws ViolinError `usage` or `too-large`. */
 export function parseRoster(bytes: Uint8Array, file: string): Roster {
   if (bytes[0] === 0x50 && bytes[1] === 0x4b && bytes[2] === 3)
     throw new ViolinError('usage', `${file} is a workbook, not CSV`, 'save its sheet as CSV')
@@ -95,7 +95,9 @@ interface Table {
 function findTable(text: string, file: string): Table {
   const known = new Set<string>(Object.values(headings).flat())
   const tables = [',', ';', '\t'].flatMap((delimiter) => {
-    const rows = splitCsv(text, delimiter).filter(({ cells }) => cells.some((cell) => cell.trim() !== ''))
+    const rows = splitCsv(text, delimiter).filter(({ cells }) =>
+      cells.some((cell) => /[\p{L}\p{N}]/u.test(cell))
+    )
     const counts = rows.map(({ cells }) => cells.filter((cell) => known.has(asWord(cell))).length)
     const most = counts.reduce((a, b) => Math.max(a, b), 0)
     const at = counts.indexOf(most)

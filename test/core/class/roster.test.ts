@@ -8,8 +8,11 @@ import { parseRoster, type Roster } from '#core/class/roster.ts'
 import type { CheckReport } from '#core/spec/check.ts'
 
 const read = (text: string | Uint8Array): Roster => parseRoster(Buffer.from(text), 'roster.csv')
-const enrolled = (text: string, students: readonly Student[] = [], taken: string[] = []): readonly Student[] =>
-  enrol({ name: 'ex', students }, read(text), new Set(taken)).students
+const enrolled = (
+  text: string,
+  students: readonly Student[] = [],
+  taken: string[] = []
+): readonly Student[] => enrol({ name: 'ex', students }, read(text), new Set(taken)).students
 const idsOf = (students: readonly Student[]): string[] => students.map(({ id }) => id)
 
 test('a roster gives the same students in each form that spreadsheets save', () => {
@@ -55,15 +58,22 @@ test('a roster that could be misread is refused with its line', () => {
     ['Ada\nBob', /has no column `name`/],
     ['name\n', /lists no students/],
     ['PK\x03\x04', /is a workbook/],
-    [`name\n${Array.from({ length: maxStudents + 1 }, (_, i) => `s${i}`).join('\n')}`, /more than 1000 students/]
+    [
+      `name\n${Array.from({ length: maxStudents + 1 }, (_, i) => `s${i}`).join('\n')}`,
+      /more than 1000 students/
+    ]
   ]
   for (const [text, message] of cases) assert.throws(() => read(text), { message })
 })
 
 test('each student gets a valid name for a copy that no other VIOLIN has', () => {
   const long = 'a'.repeat(60)
-  const students = enrolled(`name\nJosé O’Neß\nJose ONess\n李明\n王芳\n../..\nBob\n${long}\n${long}b`, [], ['ex-bob'])
-  const ids = ['jose-oness', 'jose-oness-2', 'student', 'student-2', 'student-3', 'bob-2']
+  const students = enrolled(
+    `name\nJosé O’Neß\nJose ONess\n李明\n王芳\n../é\n---\nBob\n${long}\n${long}b`,
+    [],
+    ['ex-bob']
+  )
+  const ids = ['jose-oness', 'jose-oness-2', 'student', 'student-2', 'e', 'bob-2']
   assert.deepEqual(idsOf(students), [...ids, 'a'.repeat(37), `${'a'.repeat(35)}-2`])
   assert.ok(students.every(({ copy }) => isName(copy)))
 })

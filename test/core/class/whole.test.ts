@@ -14,8 +14,15 @@ const parse = (text: string) =>
 const copy = parse('hosts: { m: { lan: l, count: 3, memory: 100M } }')
 
 /** Returns all hosts that get a part of the VIOLIN, also for failover. */
-function used(among: string[], hosts: PlacementHost[], previous: Spec | null = null, wanted = copy): string[] {
-  const { entities, lans } = placeWhole(among, hosts, previous, (some) => placeEntities(wanted, some, previous, rank))
+function used(
+  among: string[],
+  hosts: PlacementHost[],
+  previous: Spec | null = null,
+  wanted = copy
+): string[] {
+  const { entities, lans } = placeWhole(among, hosts, previous, (some) =>
+    placeEntities(wanted, some, previous, rank)
+  )
   const ids = [...entities.values(), ...lans.values()].flatMap((one) => one.hosts)
   return hosts.flatMap(({ name }) => (ids.includes(id(name)) ? name : []))
 }
@@ -31,7 +38,10 @@ test('a copy runs whole on the chosen host with the fewest entities on which it 
 test('a copy that fits on no host is divided among the chosen ones only', () => {
   const hosts = [host('a', { freeMemoryMiB: 250 }), host('b', { freeMemoryMiB: 250 }), host('c')]
   assert.deepEqual(used(['a', 'b'], hosts), ['a', 'b'])
-  assert.throws(() => used(['a'], hosts), { code: 'no-placement', message: /c is not among the chosen hosts/ })
+  assert.throws(() => used(['a'], hosts), {
+    code: 'no-placement',
+    message: /c is not among the chosen hosts/
+  })
 })
 
 test('`defaults: { on: … }` pins the machines without a host of their own, and --local pins all', () => {
