@@ -85,7 +85,7 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
   async func(flags, file, rosterFile) {
     const { service, dir } = this
     const roster = parseRoster(readFileAt(rosterFile, 'choose a CSV file with the students'), rosterFile)
-    const name = classNameOf(flags.name ?? readViolinName(file).name)
+    const name = classNameOf(flags.name ?? readViolinName(file, new Map(flags.set)).name)
     // Fails without a daemon, before a folder is created.
     const own = (await service.list({})).flatMap((row) => (row.mine ? row.name : []))
     await using _lock = await lockClasses(dir)
