@@ -35,7 +35,10 @@ test('other members cannot delete a VIOLIN', async () => {
 test('other members cannot change a VIOLIN by applying its name', async () => {
   const { version } = await show(owner, 'net')
   const changed = topology.replace('  b: { lan: lan1, on: other }\n', '')
-  refused(await other.runViolin(['apply', '-'], { input: changed }), /owner|belongs|name/)
+  const { stdout } = succeeded(await other.runViolin(['plan', '-'], { input: changed }))
+  assert.match(stdout, /this is a new VIOLIN beside that of another owner/)
+  await apply(other, changed)
+  await remove(other, 'net')
   const after = await show(owner, 'net')
   assert.equal(after.version, version)
   assert.equal(after.entities.length, 2)
