@@ -90,7 +90,7 @@ async function bundle(): Promise<void> {
   )
 }
 
-/** Makes the page that `violin ui` serves; returns the files that are in it. */
+/** Makes the pages of `violin ui` and `violin class serve`; returns the files that are in them. */
 async function bundleDashboard(): Promise<string[]> {
   const source = join(root, 'src/dashboard')
   const folder = join(out, 'dashboard')
@@ -105,11 +105,13 @@ async function bundleDashboard(): Promise<string[]> {
     metafile: true,
     logLevel: 'warning'
   } as const
-  const entryPoints = ['app.tsx', 'app.css', 'terminal.ts', 'terminal.css'].map((name) => join(source, name))
+  const entryPoints = ['app.tsx', 'app.css', 'class.tsx', 'class.css', 'terminal.ts', 'terminal.css'].map(
+    (name) => join(source, name)
+  )
   const { metafile } = await build({ ...page, format: 'iife', entryPoints })
   // The page imports the editor when it is first needed.
   const editor = await build({ ...page, format: 'esm', entryPoints: [join(source, 'editor.ts')] })
-  for (const name of ['index.html', 'terminal.html', 'icon.svg'])
+  for (const name of ['index.html', 'class.html', 'terminal.html', 'icon.svg'])
     await cp(join(source, name), join(folder, name))
   return [...Object.keys(metafile.inputs), ...Object.keys(editor.metafile.inputs)]
 }

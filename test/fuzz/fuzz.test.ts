@@ -59,6 +59,8 @@ test('no decoder does more for an input than its length allows', async (t) => {
 const own = new Set([
   'cli/experiment/measured.ts parseMeasurements',
   'cli/streams/capture.ts parseCaptureTarget',
+  'cli/classroom/address.ts parseAddress',
+  'cli/classroom/address.ts parseHostAndPort',
   'cli/base/context.ts parseGlobalOptions',
   'cli/input/topology-file.ts parseWithImages',
   'cli/streams/session.ts parseTarget',

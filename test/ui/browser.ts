@@ -54,7 +54,11 @@ export async function openPage(
   { width, height, theme = 'light' }: Window,
   stack: AsyncDisposableStack
 ): Promise<{ readonly page: Page; readonly errors: readonly string[] }> {
-  const context = await browser.newContext({ viewport: { width, height }, colorScheme: theme })
+  const context = await browser.newContext({
+    viewport: { width, height },
+    colorScheme: theme,
+    ignoreHTTPSErrors: true
+  })
   stack.defer(() => context.close())
   const page = await context.newPage()
   const errors: string[] = []

@@ -1,7 +1,8 @@
-/** Makes the pictures of docs/guides/dashboard.md. Run by `npm run pictures`. */
+/** Makes the pictures of the guides. Run by `npm run pictures`. */
 import { join } from 'node:path'
 import { blockOf, samples } from '../packet/frames.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
+import { drawClass } from './class-pictures.ts'
 import { scriptMesh } from './members.ts'
 import { campus, campusFailover, campusShortcuts, scriptedDaemon } from './network.ts'
 import { ring, withLinks } from './shapes.ts'
@@ -73,3 +74,5 @@ await tabs.click('text=Create invite')
 await tabs.click('.networks summary')
 await tabs.waitForSelector('.networks tbody tr')
 await tabs.screenshot({ path: join(folder, 'dashboard-mesh.png') })
+
+await drawClass(browser, folder, size)

@@ -4,7 +4,7 @@ import type { Show } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Student } from '#core/class/class.ts'
 import { formatGrades, type Grade } from '#core/class/grades.ts'
-import type { Check } from '#core/spec/check.ts'
+import type { Check, CheckReport } from '#core/spec/check.ts'
 import { print, printJson, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
@@ -78,18 +78,23 @@ export const grade: Command<Context> = buildCommand<Flags, [name: string], Conte
   }
 })
 
-async function gradeCopy(
+/** Throws ViolinError if the copy cannot be graded. */
+export async function gradeCopy(
   service: Service,
   student: Student,
   checks: readonly Check[],
-  maxDeadlineMs: number | undefined
-): Promise<Grade> {
+  maxDeadlineMs: number | undefined,
+  signal?: AbortSignal
+): Promise<Grade & { readonly report: CheckReport }> {
   const copy = gradable(await getCopy(service, student))
-  const report = await service.check({
-    violin: copy.id,
-    checks,
-    ...(maxDeadlineMs === undefined ? {} : { maxDeadlineMs })
-  })
+  const report = await service.check(
+    {
+      violin: copy.id,
+      checks,
+      ...(maxDeadlineMs === undefined ? {} : { maxDeadlineMs })
+    },
+    signal
+  )
   // The checks also fail if a host is lost meanwhile.
   const after = report.passed ? copy : gradable(await getCopy(service, student))
   const faults = ownMachines(after).flatMap(({ name, state }) =>

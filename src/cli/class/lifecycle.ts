@@ -4,12 +4,13 @@ import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import { confirm, type Context } from '../base/context.ts'
+import { LinkFiles } from '../classroom/link-files.ts'
 import { durationFlag, type JsonFlag, jsonFlag, yesFlag } from '../verbs/common.ts'
 import { ownMachines } from '../verbs/power.ts'
 import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
 import { findCopy, forEachCopy, getCopy, type Outcome, reportOutcomes } from './copies.ts'
 import { applyCopy, copyReader } from './exercise.ts'
-import { lockClasses, readClass, removeClass, writeClass } from './store.ts'
+import { classFolder, lockClasses, readClass, removeClass, writeClass } from './store.ts'
 
 interface Flags extends JsonFlag, StudentFlag {
   readonly timeout: number
@@ -74,6 +75,8 @@ export const end: Command<Context> = classCommand(
             chosen.map(({ id }) => id)
           )
     await confirmLoss(stored, students, yes)
+    // A later student can get the same id.
+    await new LinkFiles(classFolder(dir, name)).withdraw((holder) => students.some(({ id }) => id === holder))
     const outcomes = await forEachCopy(students, `ending ${name}`, async (student, warn) => {
       const violin = (await findCopy(service, student))?.id ?? (await findUnstored(service, student))
       if (violin === undefined) return

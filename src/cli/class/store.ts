@@ -31,6 +31,7 @@ const stored: z.ZodType<Class> = z.object({
       id: validName,
       name: z.string(),
       key: z.string(),
+      email: z.string().exactOptional(),
       host: z.string().nullable(),
       copy: validName,
       violin: z.string().nullable(),

@@ -42,11 +42,16 @@ export function isLocalHost({ host = '' }: IncomingHttpHeaders): boolean {
 }
 
 /** Returns whether a page of this server sent the request. */
-export function isOwnOrigin({ host = '', origin }: IncomingHttpHeaders): boolean {
-  return origin === `http://${host}`
+export function isOwnOrigin({ host = '', origin }: IncomingHttpHeaders, scheme: 'http' | 'https'): boolean {
+  return origin === `${scheme}://${host}`
 }
 
-function randomToken(): string {
+/** Returns the key that a page sent with a request; empty: it sent none. */
+export function keyOf({ authorization = '' }: IncomingHttpHeaders): string {
+  return /^Bearer (.+)$/.exec(authorization)?.[1] ?? ''
+}
+
+export function randomToken(): string {
   return randomBytes(24).toString('base64url')
 }
 

@@ -3,7 +3,6 @@
  * consoles and captures.
  */
 import { once } from 'node:events'
-import { readFile } from 'node:fs/promises'
 import {
   createServer,
   type IncomingMessage,
@@ -15,16 +14,16 @@ import type { AddressInfo } from 'node:net'
 import { dirname } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
-import { fileURLToPath } from 'node:url'
 import { WebSocketServer } from 'ws'
 import type { Method } from '#api/methods.ts'
 import type { Service } from '#api/contract.ts'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { daemonRemedies } from '../base/systemd.ts'
-import { Access, isLocalHost, isOwnOrigin } from './access.ts'
+import { Access, isLocalHost, isOwnOrigin, keyOf } from './access.ts'
+import { refuse, refuseUpgrade, sendFile, sharedFiles } from './answers.ts'
 import { serveMembers } from './members.ts'
 import type { EditedFile } from './edited-file.ts'
-import { maxMessageBytes, serveSocket } from './socket.ts'
+import { denySocket, maxMessageBytes, sendCapture, serveConsole, serveSocket } from './socket.ts'
 import { serveTopology } from './topology.ts'
 
 /** Default port of `violin ui`. */
@@ -53,41 +52,7 @@ const allowed: ReadonlySet<string> = new Set<Method>([
   'migrate'
 ])
 
-const pagePolicy = [
-  "default-src 'none'",
-  "script-src 'self'",
-  "style-src 'self'",
-  "connect-src 'self'",
-  "img-src 'self'",
-  "frame-src 'self'",
-  "base-uri 'none'",
-  "form-action 'none'",
-  "frame-ancestors 'none'"
-].join('; ')
-/**
- * The terminal creates styles at run time, so its policy must allow inline styles. In return, its page cannot access
- * the network or the dashboard.
- */
-const terminalPolicy = [
-  "default-src 'none'",
-  "script-src 'self'",
-  "style-src 'self' 'unsafe-inline'",
-  "base-uri 'none'",
-  "form-action 'none'",
-  "frame-ancestors 'self'",
-  'sandbox allow-scripts'
-].join('; ')
-
-const files: Readonly<Record<string, { readonly type: string; readonly policy: string }>> = {
-  'index.html': { type: 'text/html; charset=utf-8', policy: pagePolicy },
-  'app.js': { type: 'text/javascript', policy: pagePolicy },
-  'editor.js': { type: 'text/javascript', policy: pagePolicy },
-  'app.css': { type: 'text/css', policy: pagePolicy },
-  'icon.svg': { type: 'image/svg+xml', policy: pagePolicy },
-  'terminal.html': { type: 'text/html; charset=utf-8', policy: terminalPolicy },
-  'terminal.js': { type: 'text/javascript', policy: terminalPolicy },
-  'terminal.css': { type: 'text/css', policy: terminalPolicy }
-}
+const files = ['index.html', 'app.js', 'editor.js', 'app.css', ...sharedFiles]
 
 export interface DashboardOptions {
   readonly service: Service
@@ -117,8 +82,9 @@ export async function serveDashboard(options: DashboardOptions): Promise<Dashboa
   const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const path = request.url ?? '/'
     if (!isLocalHost(request.headers)) return refuse(response, 403, 'open the page as localhost or 127.0.0.1')
-    if (request.method === 'GET') return sendFile(response, path === '/' ? 'index.html' : path.slice(1))
-    if (request.method !== 'POST' || !isOwnOrigin(request.headers))
+    if (request.method === 'GET')
+      return sendFile(response, files, path === '/' ? 'index.html' : path.slice(1))
+    if (request.method !== 'POST' || !isOwnOrigin(request.headers, 'http'))
       return refuse(response, 403, 'only the page of the dashboard may send requests')
     if (path === '/key') {
       const key = access.exchange(await readCode(request))
@@ -127,8 +93,8 @@ export async function serveDashboard(options: DashboardOptions): Promise<Dashboa
       response.setHeader('content-type', 'application/json').end(JSON.stringify({ key }))
       return options.opened(addressNow())
     }
-    const [, key = ''] = /^Bearer (.+)$/.exec(request.headers.authorization ?? '') ?? []
-    if (!access.isKey(key)) return refuse(response, 401, 'open the page with an address from the terminal')
+    if (!access.isKey(keyOf(request.headers)))
+      return refuse(response, 401, 'open the page with an address from the terminal')
     const [, edit] = /^\/topology\/(start|read|plan|draw|save|apply)$/.exec(path) ?? []
     if (edit !== undefined)
       return serveTopology(options, edit, request, response).catch((error: unknown) => {
@@ -159,11 +125,17 @@ export async function serveDashboard(options: DashboardOptions): Promise<Dashboa
 function serveSockets(server: Server, access: Access, service: Service): WebSocketServer {
   const sockets = new WebSocketServer({ noServer: true, maxPayload: maxMessageBytes })
   server.on('upgrade', (request, socket, head) => {
-    if (!isLocalHost(request.headers) || !isOwnOrigin(request.headers)) {
-      socket.end('HTTP/1.1 403 Forbidden\r\nconnection: close\r\n\r\n')
-      return
-    }
-    sockets.handleUpgrade(request, socket, head, (client) => serveSocket(client, access, service))
+    if (!isLocalHost(request.headers) || !isOwnOrigin(request.headers, 'http')) return refuseUpgrade(socket)
+    sockets.handleUpgrade(request, socket, head, (client) =>
+      serveSocket(client, async (opening) => {
+        if (!access.isKey(opening.key)) return denySocket(client)
+        if (opening.kind === 'capture') return sendCapture(client, service, opening)
+        const { violin, entity, rows, columns } = opening
+        return serveConsole(client, () =>
+          service.session({ violin, entity, argv: [], terminal: { rows, columns } })
+        )
+      })
+    )
   })
   return sockets
 }
@@ -180,29 +152,6 @@ async function listen(server: Server, port: number): Promise<void> {
       { cause: error }
     )
   }
-}
-
-async function sendFile(response: ServerResponse, name: string): Promise<void> {
-  const file = Object.hasOwn(files, name) ? files[name] : undefined
-  if (file === undefined) return refuse(response, 404, 'no such page')
-  response.setHeader('content-type', file.type).setHeader('content-security-policy', file.policy)
-  response.setHeader('x-content-type-options', 'nosniff').setHeader('referrer-policy', 'no-referrer')
-  // A later release serves other files under the same names.
-  response.setHeader('cache-control', 'no-cache')
-  response.end(await readFile(fileURLToPath(new URL(name, folder()))))
-}
-
-/** Returns the folder of the bundled page. */
-function folder(): URL {
-  return new URL(
-    import.meta.url.endsWith('.ts') ? '../../../dist/dashboard/' : './dashboard/',
-    import.meta.url
-  )
-}
-
-function refuse(response: ServerResponse, status: number, message: string, remedy?: string): void {
-  response.writeHead(status, { 'content-type': 'application/json', connection: 'close' })
-  response.end(JSON.stringify({ error: { message, remedy } }))
 }
 
 async function readCode(request: IncomingMessage): Promise<string> {

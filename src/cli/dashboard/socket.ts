@@ -1,4 +1,5 @@
 /** Serves the WebSockets of the dashboard: consoles and captures (src/api/dashboard.ts). */
+import type { Duplex } from 'node:stream'
 import * as z from 'zod'
 import { createWebSocketStream, type WebSocket } from 'ws'
 import type { Service } from '#api/contract.ts'
@@ -7,7 +8,6 @@ import { splice } from '#api/splice.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { parseJson } from '#core/base/json.ts'
 import { parseCaptureTarget, runCapture } from '../streams/capture.ts'
-import type { Access } from './access.ts'
 
 /** Longest message of a page, bytes: a session frame with its header. */
 export const maxMessageBytes: number = 65_540
@@ -30,35 +30,34 @@ const opening: z.ZodType<SocketRequest> = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('capture'), key: name, violin: name, part: name })
 ])
 
-export function serveSocket(socket: WebSocket, access: Access, service: Service): void {
+/** Reads the first message of a socket. `serve` must check its key. The page displays the errors of `serve`. */
+export function serveSocket(socket: WebSocket, serve: (request: SocketRequest) => Promise<void>): void {
   const timer = setTimeout(() => socket.terminate(), openTimeoutMs)
   socket.on('error', () => socket.terminate())
   socket.once('message', (data: Buffer) => {
     clearTimeout(timer)
     const parsed = opening.safeParse(parseJson(data.toString('utf8')))
-    if (!parsed.success || !access.isKey(parsed.data.key)) return socket.close(4_401, 'open the page again')
-    const request = parsed.data
-    const served =
-      request.kind === 'console'
-        ? openConsole(socket, service, request)
-        : sendCapture(socket, service, request)
-    served.catch((error: unknown) => {
+    if (!parsed.success) return denySocket(socket)
+    serve(parsed.data).catch((error: unknown) => {
       const { message, remedy } = errorData(error)
       fail(socket, `${message}; ${remedy}`)
     })
   })
 }
 
-async function openConsole(
-  socket: WebSocket,
-  service: Service,
-  { violin, entity, rows, columns }: Extract<SocketRequest, { kind: 'console' }>
-): Promise<void> {
-  const stream = createWebSocketStream(socket)
-  splice(stream, await service.session({ violin, entity, argv: [], terminal: { rows, columns } }))
+/** Closes a socket whose key or request is not valid. */
+export function denySocket(socket: WebSocket): void {
+  socket.close(4_401, 'open the page again')
 }
 
-async function sendCapture(
+/** Connects a socket with a session. Input waits while the session opens. */
+export async function serveConsole(socket: WebSocket, open: () => Promise<Duplex>): Promise<void> {
+  // The stream repeats the errors of the socket, and one without a listener would end the process.
+  const stream = createWebSocketStream(socket).on('error', () => undefined)
+  splice(stream, await open())
+}
+
+export async function sendCapture(
   socket: WebSocket,
   service: Service,
   { violin, part }: Extract<SocketRequest, { kind: 'capture' }>

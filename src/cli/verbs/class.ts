@@ -5,11 +5,17 @@ import { grade } from '../class/grade.ts'
 import { end, pause, reset, resume } from '../class/lifecycle.ts'
 import { list } from '../class/list.ts'
 import { start } from '../class/start.ts'
+import { links } from '../classroom/links.ts'
+import { serve } from '../classroom/serve.ts'
+import { withdraw } from '../classroom/withdraw.ts'
 
 export const classVerb: RouteMap<Context> = buildRouteMap({
   routes: {
     start,
     list,
+    links,
+    serve,
+    withdraw,
     pause,
     resume,
     reset,

@@ -29,6 +29,7 @@ export type HostProgram =
   | 'nft'
   | 'nice'
   | 'nsenter'
+  | 'openssl'
   | 'setarch'
   | 'setpriv'
   | 'sh'
@@ -54,6 +55,7 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   nft: { name: 'nftables' },
   nice: { name: 'coreutils' },
   nsenter: utilLinux,
+  openssl: { name: 'openssl' },
   setarch: utilLinux,
   setpriv: { name: 'util-linux', apk: 'setpriv' },
   sh: { name: 'bash', 'apt-get': 'dash', apk: 'busybox-binsh' },

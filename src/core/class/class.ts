@@ -13,6 +13,8 @@ export interface Student {
   readonly name: string
   /** Identifies the student's row in a later roster: its id, else its e-mail address, else its name. */
   readonly key: string
+  /** For the mail with the student's link; absent: the roster has none. */
+  readonly email?: string
   /** The host that gets the role operator, as in the roster; null: none. */
   readonly host: string | null
   /** Name of the copy. Other owners can use the same name, so requests use {@link violin}. */

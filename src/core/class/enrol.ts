@@ -24,6 +24,7 @@ export function enrol(
       ...student,
       name: row.name,
       key: row.key,
+      ...emailOf(row),
       host: row.host === undefined ? student.host : row.host
     }
   })
@@ -35,10 +36,22 @@ export function enrol(
     const copy = `${className}-${id}`
     used.add(copy)
     rows.set(id, row)
-    students.push({ id, name: row.name, key: row.key, host: row.host ?? null, copy, violin: null })
+    students.push({
+      id,
+      name: row.name,
+      key: row.key,
+      ...emailOf(row),
+      host: row.host ?? null,
+      copy,
+      violin: null
+    })
   }
   if (students.length > maxStudents) throw tooManyStudents(roster.file)
   return { students, rows }
+}
+
+function emailOf({ email }: RosterRow): Pick<Student, 'email'> {
+  return email === '' ? {} : { email }
 }
 
 /** Finds students by their key. A roster can gain or lose its column of ids, so a name without an id matches, too. */

@@ -12,6 +12,8 @@ export interface RosterRow {
   readonly name: string
   /** Its id, else its e-mail address, else its name. */
   readonly key: string
+  /** Empty: none. */
+  readonly email: string
   /** The text from which the id of the student is made. */
   readonly label: string
   /** Null: none; undefined: the roster has no such column. */
@@ -138,7 +140,7 @@ function readRow(
   const name = fullName(valueOf('name'), valueOf('first'), valueOf('last')) || id || email
   if (name === '') throw refuse('the row has no name', 'add one, or remove the row')
   const host = cells.has('host') ? valueOf('host') || null : undefined
-  return { line, name, key: id || email || name, label: id || name, host, cells }
+  return { line, name, key: id || email || name, email, label: id || name, host, cells }
 }
 
 /** In German and other rosters, the column `Name` has only the last name. */

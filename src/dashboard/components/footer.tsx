@@ -25,7 +25,7 @@ export function Footer(props: FooterProps): VNode {
   return (
     <footer>
       <div class="tabs">
-        <Tabs dock={dock} />
+        <Tabs dock={dock} first="What happened" label="Events, consoles and captures" />
         <span class="message" role="status">
           {message}
         </span>

@@ -92,7 +92,7 @@ function PageChoice(): VNode {
   )
 }
 
-function ThemeButton(): VNode {
+export function ThemeButton(): VNode {
   return (
     <button class="plain" onClick={changeTheme} aria-label="Light or dark">
       <Icon name="theme" />

@@ -4,7 +4,14 @@ import { useLayoutEffect, useRef } from 'preact/hooks'
 import { Icon } from '../components/icons.tsx'
 import { type Dock, keyOf, type Tab } from './dock.ts'
 
-export function Tabs({ dock }: { readonly dock: Dock }): VNode {
+interface TabsProps {
+  readonly dock: Dock
+  /** Title of the first tab, which cannot be closed. */
+  readonly first: string
+  readonly label: string
+}
+
+export function Tabs({ dock, first, label }: TabsProps): VNode {
   const { tabs, shown } = dock
   const list = useRef<HTMLDivElement>(null)
   const keepsFocus = useRef(false)
@@ -32,15 +39,9 @@ export function Tabs({ dock }: { readonly dock: Dock }): VNode {
     onClick: () => (tab?.kind === 'console' ? dock.openConsole(tab.name) : dock.show(tab))
   })
   return (
-    <div
-      ref={list}
-      class="tab-list"
-      role="tablist"
-      aria-label="Events, consoles and captures"
-      onKeyDown={pressed}
-    >
+    <div ref={list} class="tab-list" role="tablist" aria-label={label} onKeyDown={pressed}>
       <span class="tab">
-        <button {...attributes(null)}>What happened</button>
+        <button {...attributes(null)}>{first}</button>
       </span>
       {tabs.map((tab) => (
         <span key={keyOf(tab)} class="tab">

@@ -1,4 +1,4 @@
-/** Requests of the page to `violin ui`, with the key of this window. */
+/** Requests of a page to its server, with the key of this window. */
 import type { EditAnswers, EditRequest, SocketRequest } from '#api/dashboard.ts'
 import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
@@ -19,15 +19,30 @@ const storedKey = 'violin-key'
 
 /** The window has no valid key. */
 export class NoAccessError extends Error {
-  override readonly message = 'this window has no access; open an address that violin ui printed'
+  override message = 'this window has no access; open an address that violin ui printed'
+}
+
+export class NoAnswerError extends Error {
+  override readonly message = 'violin ui does not answer: start it again'
+}
+
+/** Removes the secret from the address, so that it is neither displayed nor copied. Empty: the address has none. */
+function takeSecret(): string {
+  const secret = location.hash.slice(1)
+  if (secret !== '') history.replaceState(null, '', '/')
+  return secret
+}
+
+/** Uses the token of a class's link as the key of this window. */
+export function openLink(): void {
+  const token = takeSecret()
+  if (token !== '') sessionStorage.setItem(storedKey, token)
 }
 
 /** Exchanges the code in the address for a key, which lasts as long as the window. */
 export async function openWindow(): Promise<void> {
-  const code = location.hash.slice(1)
+  const code = takeSecret()
   if (code === '') return
-  // The code must not stay in the history.
-  history.replaceState(null, '', '/')
   const response = await fetch('/key', { method: 'POST', body: code })
   const { key } = (await response.json()) as { readonly key?: string }
   if (key !== undefined) sessionStorage.setItem(storedKey, key)
@@ -59,7 +74,7 @@ export function applyTopology(request: EditRequest): AsyncIterable<Progress> {
   return rowsOf('topology/apply', request)
 }
 
-async function answerOf(path: string, request: unknown): Promise<unknown> {
+export async function answerOf(path: string, request: unknown): Promise<unknown> {
   const response = await post(path, request)
   return unwrap((await response.json()) as Envelope).ok
 }
@@ -96,7 +111,7 @@ export async function finish(rows: AsyncIterable<Progress>): Promise<string> {
 type WithoutKey<T> = T extends unknown ? Omit<T, 'key'> : never
 
 export function openSocket(request: WithoutKey<SocketRequest>): WebSocket {
-  const socket = new WebSocket(`ws://${location.host}/`)
+  const socket = new WebSocket(`${location.origin.replace('http', 'ws')}/`)
   socket.binaryType = 'arraybuffer'
   const key = sessionStorage.getItem(storedKey) ?? ''
   socket.addEventListener('open', () => socket.send(JSON.stringify({ ...request, key })), { once: true })
@@ -111,7 +126,7 @@ async function post(path: string, request: unknown, signal?: AbortSignal): Promi
     ...(signal === undefined ? {} : { signal })
   }).catch((error: unknown) => {
     if (signal?.aborted === true) throw error
-    throw new Error('violin ui does not answer: start it again')
+    throw new NoAnswerError()
   })
   if (response.status === 401) throw new NoAccessError()
   return response

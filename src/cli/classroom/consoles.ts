@@ -1,0 +1,141 @@
+/** Serves the consoles of a class, limits their number, and closes those whose link has ended. */
+import { Duplex, finished } from 'node:stream'
+import type { WebSocket } from 'ws'
+import type { Service } from '#api/contract.ts'
+import type { SocketRequest } from '#api/dashboard.ts'
+import { readError } from '#core/base/errors.ts'
+import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
+import type { Student } from '#core/class/class.ts'
+import { denySocket, serveConsole } from '../dashboard/socket.ts'
+import type { Copies } from './copies.ts'
+import { disclose, type Guard, Refusal, studentOf, type Visitor } from './guard.ts'
+
+/** Most open consoles of one link. */
+export const maxConsoles = 16
+/** Most of these in one machine. Its other sessions stay free for the teacher and the checks. */
+export const maxMachineConsoles = 3
+/** Time after which a console closes if its browser does not answer, as when a laptop sleeps. */
+const consoleSilenceMs = 60_000
+
+type ConsoleRequest = Extract<SocketRequest, { kind: 'console' }>
+
+interface OpenConsole {
+  readonly token: string
+  readonly isTeacher: boolean
+  readonly student: Student
+  readonly entity: string
+}
+
+export interface ConsoleParts {
+  readonly service: Pick<Service, 'session'>
+  readonly guard: Guard
+  readonly copies: Copies
+}
+
+export class Consoles {
+  readonly #parts: ConsoleParts
+  readonly #open = new Map<WebSocket, OpenConsole>()
+
+  constructor(parts: ConsoleParts) {
+    this.#parts = parts
+  }
+
+  /** Returns the number of consoles that a student has open. */
+  countOf({ id }: Student): number {
+    return [...this.#open.values()].filter(({ isTeacher, student }) => !isTeacher && student.id === id).length
+  }
+
+  /** Serves a socket. Every kind but `console` is denied. Throws {@link Refusal}. */
+  async serve(socket: WebSocket, request: SocketRequest): Promise<void> {
+    if (request.kind !== 'console') return denySocket(socket)
+    // The socket is read from now on, because keys can arrive while the link is checked.
+    await serveConsole(socket, async () => {
+      const visitor = await this.#parts.guard.admit(request.key).catch(() => null)
+      if (visitor === null) throw new Refusal('this link is not valid', 'ask your teacher for a new one')
+      return this.#enter(socket, visitor, request).catch((error: unknown) => {
+        throw disclose(visitor, error)
+      })
+    })
+  }
+
+  /** Closes the consoles that their links no longer open, and all of them if the links cannot be read. */
+  async closeEnded(): Promise<void> {
+    const open = [...this.#open]
+    const tokens = new Set(open.map(([, { token }]) => token))
+    const visitors = await this.#parts.guard.admitAll(tokens).catch(() => null)
+    for (const [socket, { token, student }] of open)
+      // A closing handshake would let the browser delay the end.
+      if (visitors?.get(token)?.students.some(({ id }) => id === student.id) !== true) socket.terminate()
+  }
+
+  async #enter(socket: WebSocket, visitor: Visitor, request: ConsoleRequest): Promise<Duplex> {
+    const { service, copies } = this.#parts
+    const { key, entity, rows, columns } = request
+    const student = studentOf(visitor, request.violin)
+    const closed = this.#reserve(socket, { token: key, isTeacher: visitor.isTeacher, student, entity })
+    const { show } = await copies.stateOf(student)
+    if (student.violin === null || show?.entities.some(({ name }) => name === entity) !== true)
+      throw new Refusal('this copy has no such machine', 'choose one on the map')
+    const session = await service.session({
+      violin: student.violin,
+      entity,
+      argv: [],
+      terminal: { rows, columns }
+    })
+    // Otherwise input that the machine has not read yet would keep the session open.
+    void closed.then(() => session.destroy())
+    return replaceFailure(session, (error) => disclose(visitor, error))
+  }
+
+  /** Counts a console until its socket closes, and resolves then. Throws {@link Refusal} above a limit. */
+  #reserve(socket: WebSocket, wanted: OpenConsole): Promise<void> {
+    if (socket.readyState !== socket.OPEN) throw new Refusal('the page was closed', 'open it again')
+    const own = [...this.#open.values()].filter(({ token }) => token === wanted.token)
+    const same = own.filter(
+      ({ student, entity }) => student.id === wanted.student.id && entity === wanted.entity
+    )
+    const remedy = 'close one, perhaps in another window'
+    if (own.length >= maxConsoles) throw new Refusal(`this link has ${maxConsoles} open consoles`, remedy)
+    if (same.length >= maxMachineConsoles)
+      throw new Refusal(`this link has ${maxMachineConsoles} open consoles of ${wanted.entity}`, remedy)
+    this.#open.set(socket, wanted)
+    const silence = setTimeout(() => socket.terminate(), consoleSilenceMs)
+    const pings = setInterval(() => socket.ping(), consoleSilenceMs / 3)
+    socket.on('pong', () => silence.refresh())
+    return new Promise((resolve) =>
+      socket.once('close', () => {
+        clearTimeout(silence)
+        clearInterval(pings)
+        this.#open.delete(socket)
+        resolve()
+      })
+    )
+  }
+}
+
+/** Returns a session whose `failed` frame has another text, because the daemon's text can name hosts. */
+function replaceFailure(session: Duplex, replace: (error: unknown) => Refusal): Duplex {
+  const decoder = new SessionDecoder()
+  const replaced = (payload: Uint8Array): Uint8Array =>
+    Buffer.from(JSON.stringify(replace(readError(Buffer.from(payload).toString('utf8'))).toData()))
+  const outer = new Duplex({
+    read: () => void session.resume(),
+    write: (chunk: Buffer, _encoding, done) => void session.write(chunk, () => done())
+  })
+  session.on('data', (chunk: Buffer) => {
+    try {
+      for (const { type, payload } of decoder.push(chunk))
+        if (
+          !outer.push(
+            encodeSessionFrame(type, type === sessionFrameType.failed ? replaced(payload) : payload)
+          )
+        )
+          session.pause()
+    } catch {
+      // The host of the machine sent an invalid frame.
+      outer.destroy()
+    }
+  })
+  finished(session, { writable: false }, () => outer.push(null))
+  return outer
+}

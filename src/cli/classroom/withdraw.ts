@@ -1,0 +1,43 @@
+import { buildCommand, type Command } from '@stricli/core'
+import { ViolinError } from '#core/base/errors.ts'
+import { printJson, reportLine } from '#terminal/print.ts'
+import type { Context } from '../base/context.ts'
+import { chooseStudents, classArgument, type StudentFlag, studentFlag } from '../class/arguments.ts'
+import { classFolder, readClass } from '../class/store.ts'
+import { type JsonFlag, jsonFlag } from '../verbs/common.ts'
+import { LinkFiles } from './link-files.ts'
+
+interface Flags extends StudentFlag, JsonFlag {
+  readonly all?: boolean
+  readonly teacher?: boolean
+}
+
+const option = { kind: 'boolean', optional: true, withNegated: false } as const
+
+export const withdraw: Command<Context> = buildCommand<Flags, [name: string], Context>({
+  docs: { brief: 'Withdraw links, and close their consoles' },
+  parameters: {
+    flags: {
+      student: { ...studentFlag.student, brief: 'The link of this student' },
+      all: { ...option, brief: 'The links of all students' },
+      teacher: { ...option, brief: 'The teacher’s link' },
+      ...jsonFlag
+    },
+    positional: { kind: 'tuple', parameters: [classArgument] }
+  },
+  async func({ student = [], all = false, teacher = false, json }, name) {
+    if (student.length === 0 && !all && !teacher)
+      throw new ViolinError('usage', 'no link was chosen', 'add --student ID, --all or --teacher')
+    const content = await readClass(this.dir, name)
+    const named = student.length === 0 ? [] : chooseStudents(content, student)
+    const withdrawn = await new LinkFiles(classFolder(this.dir, name)).withdraw((holder) =>
+      holder === null ? teacher : all || named.some(({ id }) => id === holder)
+    )
+    if (json === true)
+      return printJson({
+        students: withdrawn.flatMap(({ holder }) => holder ?? []),
+        teacher: withdrawn.some(({ holder }) => holder === null)
+      })
+    reportLine(withdrawn.length === 1 ? '1 link is withdrawn' : `${withdrawn.length} links are withdrawn`)
+  }
+})

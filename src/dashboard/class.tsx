@@ -1,0 +1,51 @@
+/** Starts the page of a class: a student's copy, or for the teacher the progress of all copies. */
+import { render, type VNode } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
+import { askClass, useClassAnswer } from './class/requests.ts'
+import { CopyPage } from './class/copy.tsx'
+import { Notice } from './class/parts.tsx'
+import { ProgressPage } from './class/progress.tsx'
+import { openLink } from './state/api.ts'
+import { applyTheme } from './state/theme.ts'
+
+const visitEveryMs = 5_000
+
+function App(): VNode {
+  const { value: visit, problem, hasAccess } = useClassAnswer(() => askClass('visit'), visitEveryMs)
+  const [entered, enter] = useEntered()
+  if (!hasAccess)
+    return (
+      <Notice
+        title="This window has no access"
+        text="Open the whole link from your teacher. If it has expired or was withdrawn, ask for a new one."
+      />
+    )
+  if (visit === null) return <Notice title="Loading" text={problem} />
+  const student = visit.student ?? entered
+  if (student === null) return <ProgressPage visit={visit} enter={enter} />
+  return (
+    <CopyPage
+      key={student}
+      {...{ visit, student }}
+      leave={visit.student === null ? () => enter(null) : null}
+    />
+  )
+}
+
+/** Keeps the copy that the teacher has entered in the history, so that the browser's Back button leaves it. */
+function useEntered(): readonly [student: string | null, enter: (student: string | null) => void] {
+  const read = (): string | null => (typeof history.state === 'string' ? history.state : null)
+  const [entered, setEntered] = useState(read)
+  useEffect(() => addEventListener('popstate', () => setEntered(read())), [])
+  const enter = (student: string | null): void => {
+    history.pushState(student, '')
+    setEntered(student)
+  }
+  return [entered, enter]
+}
+
+openLink()
+applyTheme()
+// Another link differs only after the `#`, so the browser would not load the page again.
+addEventListener('hashchange', () => location.reload())
+render(<App />, document.querySelector('#app') as HTMLElement)

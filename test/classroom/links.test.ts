@@ -1,0 +1,145 @@
+/** How long links work, and how much their holders can open and start. */
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { describe, it } from 'node:test'
+import type { ProgressRow } from '#api/class-page.ts'
+import { removeClass, writeClass } from '#cli/class/store.ts'
+import { checkPauseMs, maxCheckRuns } from '#cli/classroom/check-runs.ts'
+import { maxConsoles, maxMachineConsoles } from '#cli/classroom/consoles.ts'
+import { defaultLinkMs } from '#core/class/links.ts'
+import { consoleOf, openRoom, resultsOf, type Room, type TestSocket } from './classroom.ts'
+
+async function openConsole(room: Room, token: string, student: string, entity = 'pc1'): Promise<TestSocket> {
+  const opened = await room.open(consoleOf(token, student, entity))
+  assert.match(await opened.until(/:~#|failed|remedy/), /:~#|remedy/)
+  return opened
+}
+
+async function statusOf(room: Room, token: string): Promise<number> {
+  return (await room.send('/class/visit', token)).status
+}
+
+async function progressOf(room: Room): Promise<ProgressRow[]> {
+  return (
+    JSON.parse((await room.send('/class/progress', await room.tokenOf(null))).text) as { ok: ProgressRow[] }
+  ).ok
+}
+
+describe('a link', { concurrency: true }, () => {
+  const endings: Record<string, (room: Room) => unknown> = {
+    'is withdrawn': (room) => room.links.withdraw((holder) => holder === 'alice'),
+    expires: async (room) => {
+      await room.links.issue(['bob'], room.nowMs, 2 * defaultLinkMs)
+      room.nowMs += defaultLinkMs
+    },
+    'is of a student who has left': ({ dir, content }) =>
+      writeClass(dir, { ...content, students: content.students.slice(1) })
+  }
+  for (const [ending, end] of Object.entries(endings))
+    it(`that ${ending} opens nothing, and only its consoles close`, async () => {
+      await using stack = new AsyncDisposableStack()
+      const room = await openRoom(stack, ['Alice', 'Bob'])
+      const [alice, bob] = [await room.tokenOf('alice'), await room.tokenOf('bob')]
+      const [ended, other] = [await openConsole(room, alice, 'alice'), await openConsole(room, bob, 'bob')]
+      const sessionEnded = once(room.sessions[0] ?? assert.fail(), 'close')
+      await end(room)
+      assert.equal(await statusOf(room, alice), 401)
+      assert.match(await (await room.open(consoleOf(alice, 'alice'))).closed, /this link is not valid/)
+      await Promise.all([ended.closed, sessionEnded])
+      other.type('still here')
+      assert.match(await other.until(/still here/), /still here/)
+    })
+
+  it('works after a restart of the server, and not in a later class of the same name', async () => {
+    await using stack = new AsyncDisposableStack()
+    const room = await openRoom(stack, ['Alice'])
+    const alice = await room.tokenOf('alice')
+    await room.restart()
+    const { closed } = await openConsole(room, alice, 'alice')
+    await removeClass(room.dir, 'ospf')
+    await writeClass(room.dir, room.content)
+    assert.equal(await statusOf(room, alice), 401)
+    await closed
+  })
+
+  it('keeps its token when it is extended, and is replaced after its end', async () => {
+    await using stack = new AsyncDisposableStack()
+    const room = await openRoom(stack, ['Alice'])
+    const first = await room.tokenOf('alice')
+    await room.links.issue(['alice'], room.nowMs, 2 * defaultLinkMs)
+    room.nowMs += 2 * defaultLinkMs - 1
+    assert.equal(await room.tokenOf('alice'), first)
+    assert.equal(await statusOf(room, first), 200)
+    room.nowMs++
+    const second = await room.tokenOf('alice')
+    assert.deepEqual([await statusOf(room, first), await statusOf(room, second)], [401, 200])
+  })
+})
+
+describe('the limits of a link', () => {
+  it('refuse further consoles until one closes, and leave the machine open to the teacher', async () => {
+    await using stack = new AsyncDisposableStack()
+    const room = await openRoom(stack, ['Alice', 'Bob'])
+    const [alice, teacher] = [await room.tokenOf('alice'), await room.tokenOf(null)]
+    const open: TestSocket[] = []
+    while (open.length < maxMachineConsoles) open.push(await openConsole(room, alice, 'alice'))
+    assert.match(
+      await (
+        await room.open(consoleOf(alice, 'alice'))
+      ).closed,
+      /3 open consoles of pc1; close one/
+    )
+    assert.deepEqual(
+      (await progressOf(room)).map(({ consoles }) => consoles),
+      [maxMachineConsoles, 0]
+    )
+    open[0]?.socket.close()
+    await once(room.sessions[0] ?? assert.fail(), 'close')
+    while ((await progressOf(room))[0]?.consoles === maxMachineConsoles);
+    await openConsole(room, alice, 'alice')
+    const machines = ['pc1', 'r1', 'r2', 'web']
+    for (let count = 0; count < maxConsoles; count++)
+      await openConsole(room, teacher, count % 8 < 4 ? 'alice' : 'bob', machines[count % 4])
+    assert.match(await (await room.open(consoleOf(teacher, 'bob'))).closed, /16 open consoles; close one/)
+  })
+
+  it('allow one run of checks for a copy, with a pause between runs', async () => {
+    await using stack = new AsyncDisposableStack()
+    const room = await openRoom(stack, ['Alice'])
+    const alice = await room.tokenOf('alice')
+    const results = Promise.withResolvers<ReturnType<typeof resultsOf>>()
+    room.check = () => results.promise
+    const check = async (): Promise<string> =>
+      (await room.send('/class/check', alice, { student: 'alice' })).text
+    for (let count = 0; count < 3; count++) assert.match(await check(), /"running"/)
+    results.resolve(resultsOf(4))
+    assert.match(await check(), /the checks have just run.*wait 3 s/)
+    assert.equal(room.calls.filter((call) => call.startsWith('check')).length, 1)
+    room.nowMs += checkPauseMs
+    assert.match(await check(), /"running".*"points":10/)
+  })
+
+  it('queue the runs of a whole class', async () => {
+    await using stack = new AsyncDisposableStack()
+    const room = await openRoom(
+      stack,
+      Array.from({ length: maxCheckRuns + 2 }, (_, place) => `s${place}`)
+    )
+    const results = Promise.withResolvers<ReturnType<typeof resultsOf>>()
+    room.check = () => results.promise
+    await room.send('/class/checkAll', await room.tokenOf(null))
+    const states = (await progressOf(room)).map(({ run }) => run.state)
+    assert.deepEqual(states, [...Array.from({ length: maxCheckRuns }, () => 'running'), 'waiting', 'waiting'])
+    results.resolve(resultsOf(1))
+    assert.ok((await progressOf(room)).every(({ run }) => run.last?.points === 1))
+  })
+
+  it('refuse a long request', async () => {
+    await using stack = new AsyncDisposableStack()
+    const room = await openRoom(stack, ['Alice'])
+    const { status } = await room.send('/class/copy', await room.tokenOf('alice'), {
+      student: 'a'.repeat(1_024)
+    })
+    assert.equal(status, 413)
+  })
+})
