@@ -5,7 +5,7 @@
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
 import type { Duplex } from 'node:stream'
 import type { Finding } from '#core/run/nat.ts'
-import type { LinkField } from '#core/spec/link.ts'
+import type { LinkChange } from '#core/spec/link.ts'
 import type { CaptureTarget, CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import type { Check, CheckReport } from '#core/spec/check.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
@@ -271,7 +271,7 @@ export interface Service {
     readonly entity: string
     readonly nic: string
     readonly reset?: boolean
-    readonly set?: Readonly<Partial<Record<LinkField, number>>>
+    readonly set?: LinkChange
     readonly down?: boolean
     readonly carrier?: false
     readonly timeoutMs: number

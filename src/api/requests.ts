@@ -6,7 +6,6 @@ import { specLimits } from '#core/spec/limits.ts'
 import { maxPublishedPorts } from '#core/spec/published-port.ts'
 import type { Shape } from '#core/base/fields.ts'
 import { hex256 } from '#core/base/ids.ts'
-import { type LinkParameter, linkParameters, type LinkSettings } from '#core/spec/link.ts'
 import type { CaptureRequest, SessionRequest } from '#core/base/session.ts'
 import {
   jetwayModes,
@@ -18,6 +17,7 @@ import {
   type TopologyNic
 } from '#core/spec/spec.ts'
 import { maxFileCount, maxFilesBytes, maxScriptBytes, maxSharedFolders } from '#core/spec/stored-files.ts'
+import { linkChange, linkSettings } from './link-schemas.ts'
 import { containerWords, entityWords, lanWords, placementWords, violinWords } from '#core/spec/words.ts'
 import { minProbeBytes } from '#core/trace/packet.ts'
 import { maxProbeBytes, maxProbeTimeoutMs } from '#core/trace/probe.ts'
@@ -65,26 +65,6 @@ export const recovery: z.ZodType<Recovery> = z.object({
   ...storedStateFields
 } satisfies Shape<Recovery>)
 
-const linkNumber = (parameter: LinkParameter): z.ZodExactOptional<z.ZodInt> =>
-  z.int().min(0).max(linkParameters[parameter].max).exactOptional()
-
-/** Numbers of a link; zero removes a setting. */
-const linkNumbers = {
-  delayUs: linkNumber('delay'),
-  jitterUs: linkNumber('jitter'),
-  lossPpm: linkNumber('loss'),
-  duplicatePpm: linkNumber('duplicate'),
-  reorderPpm: linkNumber('reorder'),
-  rateBps: linkNumber('rate'),
-  queueFrames: linkNumber('queue'),
-  seed: linkNumber('seed')
-} satisfies Shape<Omit<LinkSettings, 'down' | 'carrier'>>
-const link = z.strictObject({
-  ...linkNumbers,
-  down: z.literal(true).exactOptional(),
-  carrier: z.literal(false).exactOptional()
-})
-
 const contentHash = z.string().regex(hex256)
 const storedFields = { hash: contentHash, bytes: z.int().min(0).max(maxFilesBytes) }
 const path = z.string().max(4_096)
@@ -131,7 +111,7 @@ const topologyParts = {
               lan: name,
               ip: name.exactOptional(),
               ipv6: name.exactOptional(),
-              link: link.exactOptional()
+              link: linkSettings.exactOptional()
             } satisfies Shape<TopologyNic>)
           )
           .max(maxNicsPerEntity),
@@ -305,7 +285,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     entity: name,
     nic: name,
     reset: z.boolean().exactOptional(),
-    set: z.strictObject(linkNumbers).exactOptional(),
+    set: linkChange.exactOptional(),
     down: z.boolean().exactOptional(),
     carrier: z.literal(false).exactOptional(),
     timeoutMs

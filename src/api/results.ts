@@ -398,6 +398,21 @@ export interface DroppedFrames {
   readonly frames: number
 }
 
+/** The present length of the queue of a link, and its counters since the machine started. */
+export interface QueueCounters {
+  /** `send`: frames from the machine. */
+  readonly direction: 'send' | 'receive'
+  readonly frames: number
+  readonly bytes: number
+  /** Frames that left the queue for transmission, and the sum of their times in it. */
+  readonly sentFrames: number
+  readonly sentBytes: number
+  readonly sojournUs: number
+  readonly drops: number
+  /** Frames that were marked with ECN. */
+  readonly marks: number
+}
+
 /** Counters of a VIOLIN. Hosts that do not answer, or whose slice is of an older release, are missing. */
 export interface Stats {
   /** ISO 8601. */
@@ -409,6 +424,8 @@ export interface Stats {
     readonly lan: string
     readonly host: string
     readonly drops: readonly DroppedFrames[]
+    /** Absent: no direction of its link has a rate. */
+    readonly queues?: readonly QueueCounters[]
   })[]
   /** Frames that the entities sent into each vLAN, and those that its vSwitches dropped. */
   readonly lans: readonly {

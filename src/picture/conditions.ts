@@ -8,12 +8,15 @@ export function isCut(link: Link): boolean {
 }
 
 /** Returns a text for each condition that changes frames. The unit shows that a value is a delay or a rate. */
-export function conditionsOf({ delay, jitter, rate, loss, duplicate, reorder }: Link): string[] {
-  const time = [delay, jitter && `±${jitter}`].filter(Boolean).join(' ')
-  const shares = Object.entries({ loss, duplicate, reorder }).map(
-    ([word, share]) => share && `${share} ${word}`
-  )
-  return [time, rate, ...shares].flatMap((text) => (text === undefined || text === '' ? [] : [text]))
+export function conditionsOf(link: Link): string[] {
+  return ['', 'send ', 'receive '].flatMap((direction) => {
+    const of = (word: string): string | undefined => link[direction + word]
+    const time = [of('delay'), of('jitter') && `±${of('jitter')}`].filter(Boolean).join(' ')
+    const shares = ['loss', 'bursts', 'corrupt', 'duplicate', 'reorder'].map((word) => of(word) && `${of(word)} ${word}`)
+    return [time, of('rate'), of('trace'), of('discipline'), ...shares].flatMap((text) =>
+      text === undefined || text === '' ? [] : [direction + text]
+    )
+  })
 }
 
 /** Returns the state of a link in a few words; empty: it is plain. */

@@ -8,6 +8,7 @@ import { hex256, type HostId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { maxHistoryRuns, runIdPattern } from '#core/run/file-history.ts'
 import { sliceCapabilities, type SliceFlags } from '#core/spec/capabilities.ts'
+import { linkDirections } from '#core/spec/link.ts'
 import { maxThreads } from '#core/spec/words.ts'
 import { maxHostNics } from '#core/spec/limits.ts'
 import { maxWarnings } from './machines/contract.ts'
@@ -135,11 +136,23 @@ export type TrunkPathKind = NonNullable<TrunkStatus['path']>
 export type DropStatus = Infer<typeof dropStatuses>[number]
 export const dropStatuses = z.array(z.object({ reason: word, frames: count })).max(64)
 
+/** The queue of one direction of a link (frame/links/direction.ts). */
+const queueCounters = z.object({
+  direction: z.enum(linkDirections),
+  frames: count,
+  bytes: count,
+  sentFrames: count,
+  sentBytes: count,
+  sojournUs: count,
+  drops: count,
+  marks: count
+})
+
 /** Counters since the start of the forwarder. A vNIC's counters restart at 0 when its machine restarts. */
 export type SliceCounters = Infer<typeof sliceCounters>
 export const sliceCounters = z.object({
   nics: z
-    .array(z.object({ entity: word, nic: word, lan: word, ...traffic, drops: dropStatuses }))
+    .array(z.object({ entity: word, nic: word, lan: word, ...traffic, drops: dropStatuses, queues: z.array(queueCounters).max(2).exactOptional() }))
     .max(maxRows),
   lans: z.array(z.object({ lan: word, drops: dropStatuses })).max(maxRows),
   trunks: trunkStatuses,

@@ -9,9 +9,6 @@ import {
   cutOf,
   mergeLinkSettings,
   type LinkSettings,
-  linkParameters,
-  type LinkParameter,
-  parseLinkParameter,
   linkSettingsOrNull
 } from '#core/spec/link.ts'
 import { filesMemory, limitsProgramsField, parseMemoryMiB, standardMemory } from '#core/spec/memory.ts'
@@ -24,9 +21,10 @@ import {
 } from '#core/spec/spec.ts'
 import { type ContainerSettings, containerWords, placementWords } from '#core/spec/words.ts'
 import type { LocalFiles } from './files.ts'
+import type { LinkReader } from './links/reader.ts'
 import { checkLan, checkName, reserveName } from './names.ts'
 import { imageOf, readEntityWords } from './networking.ts'
-import type { FileEntity, FileLink, FileNic, FileSettings, TopologyFile } from './schema.ts'
+import type { FileEntity, FileNic, FileSettings, TopologyFile } from './schema.ts'
 import type { Path, Source } from './source.ts'
 import { readWords } from './words.ts'
 
@@ -70,7 +68,7 @@ function readEntity(
 ): PlacedEntity[] {
   const base = path[1] as string
   checkName(source, path, base, kind === 'host' ? 'a vHost' : 'a vRouter', 'key')
-  const { nics, nicPaths } = readNics(source, file, path, entity)
+  const { nics, nicPaths } = readNics(source, file, path, entity, files.links)
   const settings: FileSettings = {
     ...file.defaults,
     ...entity,
@@ -169,7 +167,8 @@ function readNics(
   source: Source,
   file: TopologyFile,
   path: Path,
-  entity: FileEntity
+  entity: FileEntity,
+  links: LinkReader
 ): { nics: TopologyNic[]; nicPaths: Path[] } {
   const shortKey = (['ip', 'ipv6', 'link'] as const).find((word) => entity[word] !== undefined)
   if (entity.nics !== undefined && (entity.lan !== undefined || shortKey !== undefined)) {
@@ -222,7 +221,7 @@ function readNics(
       throw source.errorAt([...at, 'name'], `duplicate vNIC ${nicName}`, 'rename one of them')
     seen.add(nicName)
     checkLan(source, file, at, nic.lan)
-    const link = linkOf({ ...file.lans[nic.lan]?.link, ...nic.link })
+    const link = linkOf(links, file, nic, at)
     return { name: nicName, lan: nic.lan, ...addressesOf(nic), ...(link === null ? {} : { link }) }
   })
   return { nics: read, nicPaths }
@@ -232,16 +231,14 @@ function addressesOf({ ip, ipv6 }: Pick<FileNic, 'ip' | 'ipv6'>): Pick<TopologyN
   return { ...(ip === undefined ? {} : { ip }), ...(ipv6 === undefined ? {} : { ipv6 }) }
 }
 
-/** Returns the settings of a link; the schema has checked its values. */
-function linkOf(written: FileLink): LinkSettings | null {
-  if (Object.keys(written).length === 0) return null
-  const words = Object.entries(linkParameters).flatMap(([word, { field }]) => {
-    const value = parseLinkParameter(word as LinkParameter, String(written[word as LinkParameter] ?? 0))
-    return value === null ? [] : [[field, value] as const]
-  })
+/** Returns the settings of a vNIC's link, with the defaults of its vLAN. */
+function linkOf(links: LinkReader, file: TopologyFile, { lan, link }: FileNic, at: Path): LinkSettings | null {
+  const defaults = file.lans[lan]?.link
+  if (defaults === undefined && link === undefined) return null
+  const ofLan = mergeLinkSettings({}, links.read(defaults ?? {}, ['lans', lan, 'link']))
   return linkSettingsOrNull({
-    ...mergeLinkSettings({}, Object.fromEntries(words)),
-    ...cutOf(written)
+    ...mergeLinkSettings(ofLan, links.read(link ?? {}, [...at, 'link'])),
+    ...cutOf({ ...defaults, ...link })
   })
 }
 

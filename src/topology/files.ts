@@ -15,6 +15,7 @@ import {
   sizeOfFile
 } from '#core/spec/stored-files.ts'
 import { decodeText } from '#core/base/text-file.ts'
+import { LinkReader } from './links/reader.ts'
 import type { FileEntity, FileSettings } from './schema.ts'
 import type { Path, Source } from './source.ts'
 
@@ -108,6 +109,8 @@ const lessRemedy = 'put programs and data that rarely change into an image'
 
 /** Reads each file of a topology once and enforces the limits of all files. */
 export class LocalFiles {
+  /** Reads links, which can name the files of traces. */
+  readonly links: LinkReader
   readonly #source: Source
   readonly #access: FileAccess
   readonly #read = new Map<string, LocalFile>()
@@ -121,6 +124,7 @@ export class LocalFiles {
   constructor(source: Source, access: FileAccess) {
     this.#source = source
     this.#access = access
+    this.links = new LinkReader(source, access.readFile)
   }
 
   /** Returns the files of the equal entities `names`, including the defaults. Throws ViolinError `topology-invalid`. */

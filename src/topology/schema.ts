@@ -5,7 +5,8 @@ import * as z from 'zod'
 import type { Shape } from '#core/base/fields.ts'
 import { memoryPattern, parseMemoryMiB } from '#core/spec/memory.ts'
 import { maxPublishedPorts } from '#core/spec/published-port.ts'
-import { linkParameters, type LinkParameter, parseLinkParameter, linkParameterHint } from '#core/spec/link.ts'
+import { type LinkDirectionName, linkDirections, linkParameters, parseLinkParameter, linkParameterHint } from '#core/spec/link.ts'
+import { type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
 import { type Jetway, jetwayModes, type LanService, maxCableEnds, maxNicsPerEntity } from '#core/spec/spec.ts'
 import type { Word, Written } from '#core/spec/word-types.ts'
 import {
@@ -37,27 +38,39 @@ const localFile = z
   .refine((value) => isFileContent(value) || value.length <= 256, 'is longer than 256 characters')
 const scalar = z.union([z.string(), z.number(), z.boolean()])
 
-const linkWord = (word: LinkParameter): z.ZodExactOptional<z.ZodType<string | number>> =>
-  z
-    .preprocess(
-      asNumber,
-      z
-        .union([z.string().max(32), z.number()])
-        .refine((text) => parseLinkParameter(word, String(text)) !== null, linkParameterHint(word))
-    )
+function linkWord(isValid: (text: string) => boolean, hint: string, description: string): LinkWord {
+  return z
+    .preprocess(asNumber, z.union([z.string().max(256), z.number(), z.boolean()]).refine((value) => isValid(String(value)), hint))
     .exactOptional()
-    .meta({ description: linkParameters[word].brief })
+    .meta({ description })
+}
+type LinkWord = z.ZodExactOptional<z.ZodType<string | number | boolean>>
+
+const conditions = Object.fromEntries(
+  Object.entries(conditionWords).map(([word, { read, hint, brief }]) => [
+    word,
+    linkWord((text) => read(text) !== null, hint, brief)
+  ])
+) as Record<ConditionName, LinkWord>
+
+const direction = (description: string): z.ZodExactOptional<z.ZodType<FileConditions>> =>
+  z.strictObject(conditions).exactOptional().meta({ description })
+
+/** The settings of a link that a step of an experiment can set, too. */
+export const linkWords: Record<ConditionName | 'seed', LinkWord> & Record<LinkDirectionName, ReturnType<typeof direction>> = {
+  ...conditions,
+  send: direction('Conditions only for the frames that the machine sends'),
+  receive: direction('Conditions only for the frames that the machine receives'),
+  seed: linkWord(
+    (text) => parseLinkParameter('seed', text) !== null,
+    linkParameterHint('seed'),
+    linkParameters.seed.brief
+  )
+}
 
 const link = z
   .strictObject({
-    delay: linkWord('delay'),
-    jitter: linkWord('jitter'),
-    loss: linkWord('loss'),
-    duplicate: linkWord('duplicate'),
-    reorder: linkWord('reorder'),
-    rate: linkWord('rate'),
-    queue: linkWord('queue'),
-    seed: linkWord('seed'),
+    ...linkWords,
     down: booleanScalar.exactOptional().meta({ description: 'The link is down' }),
     carrier: booleanScalar
       .exactOptional()
@@ -277,8 +290,13 @@ export interface FileNic {
   readonly link?: FileLink
 }
 
+export type FileConditions = Readonly<Partial<Record<ConditionName, string | number | boolean>>>
+
 /** A link in the file. */
-export type FileLink = Readonly<Partial<Record<LinkParameter, string | number>>> & {
+export interface FileLink extends FileConditions {
+  readonly send?: FileConditions
+  readonly receive?: FileConditions
+  readonly seed?: string | number | boolean
   readonly down?: boolean
   readonly carrier?: boolean
 }
@@ -333,7 +351,10 @@ export interface TopologyFile extends Written<ViolinWords> {
 }
 
 const entityKeys = Object.keys(entity.shape)
-const linkNames = [...Object.keys(linkParameters), 'down', 'carrier']
+const linkKeys = (place: string): [string, string[]][] => [
+  [place, [...Object.keys(linkWords), 'down', 'carrier']],
+  ...linkDirections.map((name): [string, string[]] => [`${place}.${name}`, Object.keys(conditionWords)])
+]
 
 /** The allowed keys at each place of a file (`*`: any name), for suggestions. */
 export const keysBySection: ReadonlyMap<string, readonly string[]> = new Map([
@@ -341,17 +362,17 @@ export const keysBySection: ReadonlyMap<string, readonly string[]> = new Map([
   ['defaults', Object.keys(settings)],
   ['lans.*', Object.keys(lan.shape)],
   ['links.*', Object.keys(cable.shape)],
-  ['lans.*.link', linkNames],
-  ['links.*.link', linkNames],
+  ...linkKeys('lans.*.link'),
+  ...linkKeys('links.*.link'),
   ['jetways.*', Object.keys(jetway.shape)],
   ['checks.*', checkKeys],
   ...['hosts', 'routers'].flatMap((section): [string, string[]][] => [
     [`${section}.*`, entityKeys],
     [`${section}.*.rules.*`, Object.keys(ruleWords)],
     [`${section}.*.click`, ['program', 'config']],
-    [`${section}.*.link`, linkNames],
+    ...linkKeys(`${section}.*.link`),
     [`${section}.*.nics.*`, Object.keys(nic.shape)],
-    [`${section}.*.nics.*.link`, linkNames]
+    ...linkKeys(`${section}.*.nics.*.link`)
   ])
 ])
 

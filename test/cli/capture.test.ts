@@ -273,6 +273,7 @@ for (const [what, sources] of [
       onOutput: (stream) => {
         if (stream === 'stderr') over.abort()
       },
+      onSample: () => assert.fail('not used'),
       writeFile: () => Promise.resolve(),
       openFile: () => Promise.resolve({ append: () => Promise.resolve(), close: () => Promise.resolve() }),
       onBackground: () => undefined,

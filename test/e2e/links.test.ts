@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import type { Stats } from '#api/results.ts'
 import { inside, meshOf, refused, succeeded } from './world.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-links-'))
@@ -141,6 +142,25 @@ test('the link of a running virtual machine can be changed and cut', async () =>
   const plain = await ping(3, '10.0.0.3')
   assert.ok(plain.answered === 3 && plain.minMs < 60, `${plain.answered} of 3, ${plain.minMs} ms`)
   await inside(home, 'net/m', 'ls', '/tmp/before')
+})
+
+test('a trace above 64 KiB reaches another host, and limits one direction', async () => {
+  const trace = join(work, 'slow.trace')
+  writeFileSync(trace, Array.from({ length: 50_000 }, (_, line) => 50 * (line + 1)).join('\n'))
+  const shown = await link('set', 'net/m:eth0', '--direction', 'receive', '--trace', trace, '--queue', '64kB')
+  assert.match(shown, /: receive trace slow\.trace, receive queue 64kB /)
+  // Five fragments need five lines of the trace.
+  const { answered, minMs } = await ping(1, '-W', '20', '-s', '7000', '10.0.0.3')
+  assert.ok(answered === 1 && minMs >= 200, `${answered} of 1, ${minMs} ms`)
+  const { nics } = (await home.json('show', 'net', '--stats')) as Stats
+  const queues = nics.find(({ entity }) => entity === 'm')?.queues ?? []
+  assert.deepEqual(queues.map(({ direction, sentBytes }) => [direction, sentBytes > 7_000]), [['receive', true]])
+})
+
+test('the receiver notices corrupted frames', async () => {
+  await link('set', 'net/m:eth0', '--trace', '0', '--corrupt', '100%')
+  assert.equal((await ping(1, '10.0.0.3')).answered, 0)
+  await link('reset', 'net/m:eth0')
 })
 
 test('apply changes links without a restart', async () => {

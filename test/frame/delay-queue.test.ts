@@ -4,6 +4,13 @@ import * as fc from 'fast-check'
 import { DelayQueue } from '#frame/queues/delay-queue.ts'
 import { frameSlotBytes, frameStoreBytes } from '#frame/queues/frame-store.ts'
 
+/** Stores and queues a frame; returns false if there is no room. */
+function push(queue: DelayQueue, dueMs: number, target: number, at: number, length: number): boolean {
+  const slot = queue.frames.add(target, at, length)
+  if (slot >= 0) queue.push(dueMs, slot)
+  return slot >= 0
+}
+
 test('returns frames by due time, then by arrival, and none early', () => {
   const frame = fc.record({
     due: fc.integer({ min: 0, max: 20 }),
@@ -16,7 +23,7 @@ test('returns frames by due time, then by arrival, and none early', () => {
       const queue = new DelayQueue(memory, base, 192)
       for (const [index, { due, length }] of frames.entries()) {
         for (let at = 0; at < length; at++) memory[at] = index + (at >> 8)
-        assert.ok(queue.push(due, index, 0, length))
+        assert.ok(push(queue, due, index, 0, length))
       }
       const expected = frames
         .map(({ due, length }, index) => ({ due, length, index }))
@@ -39,14 +46,14 @@ test('returns frames by due time, then by arrival, and none early', () => {
 test('a full queue rejects frames until one is released', () => {
   const memory = new Uint8Array(frameSlotBytes + frameStoreBytes(2))
   const queue = new DelayQueue(memory, frameSlotBytes, 2)
-  assert.ok(queue.push(1, 0, 0, 100))
-  assert.ok(queue.push(2, 0, 0, 100))
-  assert.equal(queue.push(3, 0, 0, 100), false)
+  assert.ok(push(queue, 1, 0, 0, 100))
+  assert.ok(push(queue, 2, 0, 0, 100))
+  assert.equal(push(queue, 3, 0, 0, 100), false)
   queue.frames.release(queue.pop(1))
-  assert.ok(queue.push(3, 0, 0, 100))
-  assert.equal(queue.push(4, 0, 0, frameSlotBytes + 1), false)
+  assert.ok(push(queue, 3, 0, 0, 100))
+  assert.equal(push(queue, 4, 0, 0, frameSlotBytes + 1), false)
   queue.frames.release(queue.pop(2))
   queue.frames.release(queue.pop(3))
-  assert.ok(queue.push(4, 0, 0, frameSlotBytes + 1))
-  assert.equal(queue.push(5, 0, 0, 1), false)
+  assert.ok(push(queue, 4, 0, 0, frameSlotBytes + 1))
+  assert.equal(push(queue, 5, 0, 0, 1), false)
 })

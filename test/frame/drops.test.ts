@@ -3,7 +3,8 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { DropCounters, dropReason } from '#frame/drops.ts'
 import { Fabric } from '#frame/fabric.ts'
-import { LinkDirection, type LinkImpairment, noImpairment } from '#frame/link-impairment.ts'
+import type { LinkImpairment } from '#frame/links/settings.ts'
+import { TestLink } from './links/link.ts'
 
 const high = 0x0200
 
@@ -47,14 +48,12 @@ test('a vSwitch counts the frames for an unknown machine', () => {
 
 test('a link counts its dropped frames by setting', () => {
   const lose = (impairment: Partial<LinkImpairment>, frames: number): unknown => {
-    const drops = new DropCounters()
-    const link = new LinkDirection(() => 0, drops)
-    link.set({ ...noImpairment, ...impairment })
-    for (let i = 0; i < frames; i++) link.schedule(0, 1_000)
-    return drops.report()
+    const link = new TestLink(impairment)
+    link.stream(frames, 0)
+    return link.drops.report()
   }
   assert.deepEqual(lose({ down: true }, 3), [{ reason: 'link-down', frames: 3 }])
-  assert.deepEqual(lose({ loss: 0.5 }, 2), [{ reason: 'link-loss', frames: 2 }])
+  assert.deepEqual(lose({ loss: 1 }, 2), [{ reason: 'link-loss', frames: 2 }])
   // One frame is under transmission, two wait.
   assert.deepEqual(lose({ rateBps: 1_000, queueFrames: 2 }, 5), [{ reason: 'link-queue', frames: 2 }])
 })

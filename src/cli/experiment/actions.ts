@@ -3,12 +3,14 @@ import { once } from 'node:events'
 import { Writable } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Service } from '#api/contract.ts'
+import type { QueueCounters } from '#api/results.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { StepAction, ExperimentStep } from '#core/spec/experiment.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import { parseCaptureTarget, runCapture, formatCounts } from '../streams/capture.ts'
 import { readOutput } from '../streams/entity-output.ts'
 import { runSession } from '../streams/session.ts'
+import { queueCsvHead, queueCsvRow, type QueueSample, sampleBetween, type TimedSample } from './queues.ts'
 
 /** Maximum size of a gathered file, bytes. */
 const maxGatheredBytes: number = 64 * 1024 * 1024
@@ -27,6 +29,8 @@ export interface StepContext {
   /** Environment variables of every command. */
   readonly env: Readonly<Record<string, string>>
   readonly onOutput: (stream: 'stdout' | 'stderr', text: string) => void
+  /** Logs a sample, and returns it with its time. */
+  readonly onSample: (sample: QueueSample) => TimedSample
   readonly writeFile: (path: string, data: Uint8Array) => Promise<void>
   /** Creates a file for appending. */
   readonly openFile: (path: string) => Promise<AppendableFile>
@@ -98,6 +102,8 @@ async function runAction(
       return gatherFiles(action, context, signal)
     case 'capture':
       return captureFrames(action, context, signal)
+    case 'queue':
+      return sampleQueues(action, context)
   }
 }
 
@@ -202,6 +208,43 @@ async function captureFrames(
   }
 }
 
+/** Samples the queues of a vNIC for `forMs` or until all other steps are finished. Fails if it gets no sample. */
+async function sampleQueues(
+  { entity, nic, everyMs, forMs }: Extract<StepAction, { kind: 'queue' }>,
+  context: StepContext
+): Promise<StepResult> {
+  const latest = new Map<string, QueueCounters>()
+  const read = async (): Promise<QueueSample[]> => {
+    const { nics } = await context.service.stats({ name: context.violin })
+    const { queues = [] } = nics.find((one) => one.entity === entity && one.nic === nic) ?? {}
+    const samples = queues.map((queue) => sampleBetween(latest.get(queue.direction), queue))
+    for (const queue of queues) latest.set(queue.direction, queue)
+    return samples
+  }
+  // Earlier frames do not count.
+  await read()
+  const file = await context.openFile(`${entity}-${nic}.csv`)
+  const timeUp = forMs === null ? [] : [AbortSignal.timeout(forMs)]
+  const end = AbortSignal.any([context.finished, context.signal, ...timeUp])
+  const startMs = performance.now()
+  let count = 0
+  try {
+    await file.append(Buffer.from(queueCsvHead))
+    context.onBackground()
+    do {
+      const waitMs = everyMs - ((performance.now() - startMs) % everyMs)
+      await pause(waitMs, undefined, { signal: end }).catch(() => undefined)
+      const rows = (await read()).map((sample) => queueCsvRow(context.onSample(sample)))
+      await file.append(Buffer.from(rows.join('')))
+      count += rows.length
+    } while (!end.aborted)
+  } finally {
+    await file.close()
+  }
+  const reason = `${entity}:${nic} had no queue; set \`rate:\` or \`trace:\` of its link`
+  return { good: count > 0, status: null, reason: count > 0 ? '' : reason }
+}
+
 /** Formats the action of a step for people. */
 export function describeAction(action: StepAction): string {
   switch (action.kind) {
@@ -225,6 +268,8 @@ export function describeAction(action: StepAction): string {
       return `gather ${action.files.map((file) => `${action.entity}:${file}`).join(' ')}`
     case 'capture':
       return `capture ${action.target}`
+    case 'queue':
+      return `queue ${action.entity}:${action.nic}`
   }
 }
 

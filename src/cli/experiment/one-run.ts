@@ -79,6 +79,8 @@ function missingValueWarning(
   values: readonly Value[],
   cutSteps: ReadonlySet<string>
 ): string | null {
+  if (cutSteps.has(name) && action.kind === 'queue')
+    return `${name} has no value: the steps took over ${maxMeasuredLines} samples; raise \`every:\``
   if (cutSteps.has(name))
     return `${name} has no value: the steps printed over ${maxMeasuredLines} lines; write long output to a file`
   if (action.kind !== 'exec' || !isMeasuring(action.run) || values.some(({ step }) => step === name))
@@ -133,6 +135,11 @@ async function runSteps(
       env,
       signal,
       onOutput: (stream, text) => results.add({ kind: 'output', atMs: now(), step: step.name, stream, text }),
+      onSample: (sample) => {
+        const entry = { kind: 'queue', atMs: now(), step: step.name, ...sample } as const
+        results.add(entry)
+        return entry
+      },
       writeFile: (path, data) => results.writeFile(join(resultNames.files, step.name, path), data),
       openFile: (path) => results.openFile(join(resultNames.files, step.name, path)),
       onBackground: () => {

@@ -10,12 +10,14 @@ import type { ExperimentStep } from '#core/spec/experiment.ts'
 import { makeFolder, syncPath } from '#process/durable.ts'
 import type { AppendableFile } from './actions.ts'
 import type { Plot } from '#plot/plot.ts'
+import { plotSvgFile } from '#plot/file.ts'
 import { figureOf, pageOf } from '#plot/page.ts'
 import { escape } from '#plot/svg.ts'
 import { type OutputLine, meansOf, parseMeasurements, type Value } from './measured.ts'
+import { queuePlots, queueValues, type TimedSample } from './queues.ts'
 import { writeUserFile } from '../base/user-file.ts'
 
-/** Maximum number of output lines in memory for plots and values; the file contains all lines. */
+/** Maximum number of output lines, and of samples of queues, in memory for plots and values; the file contains all lines. */
 export const maxMeasuredLines = 200_000
 
 export const resultNames = {
@@ -38,7 +40,8 @@ export const resultNames = {
 const readOnlyActions: ReadonlySet<string> = new Set<ExperimentStep['action']['kind']>([
   'exec',
   'gather',
-  'capture'
+  'capture',
+  'queue'
 ])
 
 /** One line of `results.jsonl`. Times are ms since the first step could start. */
@@ -60,12 +63,14 @@ export type ResultEntry =
       readonly status: number | null
       readonly reason: string
     }
+  | ({ readonly kind: 'queue' } & TimedSample)
   | { readonly kind: 'never'; readonly atMs: number; readonly step: string; readonly reason: string }
 
 export class Results {
   readonly folder: string
   readonly #stream: WriteStream
-  readonly #entries: Exclude<ResultEntry, { kind: 'output' }>[] = []
+  readonly #entries: Exclude<ResultEntry, { kind: 'output' | 'queue' }>[] = []
+  readonly #samples: TimedSample[] = []
   readonly #lines: OutputLine[] = []
   readonly #cutSteps = new Set<string>()
   #writeError: Error | null = null
@@ -81,9 +86,13 @@ export class Results {
 
   add(entry: ResultEntry): void {
     this.#stream.write(`${JSON.stringify(entry)}\n`)
-    if (entry.kind !== 'output') this.#entries.push(entry)
-    else if (entry.stream !== 'stdout') return
-    else if (this.#lines.length < maxMeasuredLines) this.#lines.push(entry)
+    if (entry.kind === 'queue') this.#keep(this.#samples, entry)
+    else if (entry.kind !== 'output') this.#entries.push(entry)
+    else if (entry.stream === 'stdout') this.#keep(this.#lines, entry)
+  }
+
+  #keep<T extends { readonly step: string }>(list: T[], entry: T): void {
+    if (list.length < maxMeasuredLines) list.push(entry)
     else this.#cutSteps.add(entry.step)
   }
 
@@ -94,7 +103,7 @@ export class Results {
 
   /** Returns the means of what each step measured until now. */
   get values(): Value[] {
-    return meansOf(this.#lines).filter(({ step }) => !this.#cutSteps.has(step))
+    return [...meansOf(this.#lines), ...queueValues(this.#samples)].filter(({ step }) => !this.#cutSteps.has(step))
   }
 
   /** Writes a file in the folder. */
@@ -114,28 +123,35 @@ export class Results {
     return { append: (data) => file.appendFile(data), close }
   }
 
-  /** Writes the page and closes the log. Throws if lines of the log could not be written. */
+  /** Writes the plots and the page, and closes the log. Throws if lines of the log could not be written. */
   async close(title: string, summary: string, steps: readonly ExperimentStep[]): Promise<void> {
-    await this.writeFile(resultNames.page, this.#page(title, summary, steps))
+    const startedAtMs = new Map(
+      this.#entries.flatMap((one) => (one.kind === 'began' ? [[one.step, one.atMs] as const] : []))
+    )
+    const plots = this.#plots(steps, startedAtMs)
+    for (const plot of plots)
+      await this.writeFile(`${plot.title.toLowerCase().replace(' ', '-')}.svg`, plotSvgFile(plot))
+    await this.writeFile(resultNames.page, this.#page(title, summary, steps, startedAtMs, plots))
     this.#stream.end()
     if (!this.#stream.closed) await once(this.#stream, 'close')
     if (this.#writeError !== null) throw this.#writeError
   }
 
-  #page(title: string, summary: string, steps: readonly ExperimentStep[]): string {
-    const startedAtMs = new Map(
-      this.#entries.flatMap((one) => (one.kind === 'began' ? [[one.step, one.atMs] as const] : []))
-    )
+  #plots(steps: readonly ExperimentStep[], startedAtMs: ReadonlyMap<string, number>): Plot[] {
     const { roundTrips, rates } = parseMeasurements(this.#lines, startedAtMs)
     const marks = steps
       .filter(({ action, name }) => !readOnlyActions.has(action.kind) && startedAtMs.has(name))
       .map(({ name }) => ({ axis: 'x' as const, at: (startedAtMs.get(name) as number) / 1_000, label: name }))
-    const x = { label: 'seconds' }
-    const plots: Plot[] = [
-      { kind: 'lines', title: 'Round trips', x, y: { label: 'ms' }, series: roundTrips, goals: marks },
-      { kind: 'lines', title: 'Rates', x, y: { label: 'Mbit/s' }, series: rates, goals: marks }
+    return [
+      { title: 'Round trips', y: { label: 'ms' }, series: roundTrips },
+      { title: 'Rates', y: { label: 'Mbit/s' }, series: rates },
+      ...queuePlots(this.#samples)
     ]
-    const drawn = plots.filter(({ series }) => series.length > 0)
+      .filter(({ series }) => series.length > 0)
+      .map((plot) => ({ kind: 'lines', x: { label: 'seconds' }, goals: marks, ...plot }))
+  }
+
+  #page(title: string, summary: string, steps: readonly ExperimentStep[], startedAtMs: ReadonlyMap<string, number>, plots: readonly Plot[]): string {
     const rows = steps.map(({ name }) => {
       const ended = this.#entries.find((one) => one.kind !== 'began' && one.step === name)
       const from = startedAtMs.get(name)
@@ -155,7 +171,7 @@ export class Results {
     return pageOf(
       title,
       `<p>${escape(summary)}</p>
-<div class="plots">${drawn.map(figureOf).join('\n')}</div>
+<div class="plots">${plots.map(figureOf).join('\n')}</div>
 <div class="scroll"><table><thead><tr><th></th><th>step</th><th>does</th><th class="number">began, s</th><th class="number">ended, s</th><th></th></tr></thead>
 <tbody>${rows.join('\n')}</tbody></table></div>`
     )

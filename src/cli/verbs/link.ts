@@ -2,15 +2,20 @@ import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stric
 import { ViolinError } from '#core/base/errors.ts'
 import {
   joinLinkSettings,
-  type LinkField,
+  type LinkChange,
+  type LinkDirectionName,
+  linkDirections,
   linkParameters,
   type LinkParameter,
   parseLinkParameter,
   linkParameterHint
 } from '#core/spec/link.ts'
+import { type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
+import { maxTraceFileBytes, parseTraceFile } from '#core/spec/link/trace-file.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
+import { readFileAt } from '../base/user-file.ts'
 import { table } from '#terminal/table.ts'
 import { resolveNic, resolveViolinOrEntity } from '../input/names.ts'
 import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from './common.ts'
@@ -18,7 +23,8 @@ import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from './common.
 interface ChangeFlags extends JsonFlag {
   readonly timeout: number
 }
-export type LinkFlags = Readonly<Partial<Record<LinkParameter, number>>>
+export type LinkFlags<Word extends string = LinkParameter> = Readonly<Partial<Record<Word, LinkChange>>>
+type SetFlags = ChangeFlags & LinkFlags<ConditionName | 'seed'> & { readonly direction?: LinkDirectionName }
 
 const nicArgument = {
   ...entityArgument,
@@ -29,45 +35,74 @@ const changeFlags = { timeout: durationFlag('Longest time to wait', '20s'), ...j
 
 interface ParameterFlag {
   readonly kind: 'parsed'
-  readonly parse: (text: string) => number
+  readonly parse: (text: string) => LinkChange
   readonly optional: true
   readonly placeholder: string
   readonly brief: string
 }
 
-/** Flags for the settings of a link. */
+const conditionFlags = Object.fromEntries(
+  Object.entries(conditionWords).map(([word, { read, hint, example, brief }]) => [
+    word,
+    parameterFlag(word, { example, brief, hint }, (text) =>
+      read(text, (path) => parseTraceFile(readFileAt(path, hint, maxTraceFileBytes), path))
+    )
+  ])
+) as Record<ConditionName, ParameterFlag>
+
+const seedFlag = parameterFlag('seed', { ...linkParameters.seed, hint: linkParameterHint('seed') }, (text) => {
+  const seed = parseLinkParameter('seed', text)
+  return seed === null ? null : { seed }
+})
+
+/** Flags for the links of a lab. */
 export const linkFlags: Readonly<Record<LinkParameter, ParameterFlag>> = {
-  delay: parameterFlag('delay'),
-  jitter: parameterFlag('jitter'),
-  loss: parameterFlag('loss'),
-  duplicate: parameterFlag('duplicate'),
-  reorder: parameterFlag('reorder'),
-  rate: parameterFlag('rate'),
-  queue: parameterFlag('queue'),
-  seed: parameterFlag('seed')
+  delay: conditionFlags.delay,
+  jitter: conditionFlags.jitter,
+  loss: conditionFlags.loss,
+  duplicate: conditionFlags.duplicate,
+  reorder: conditionFlags.reorder,
+  rate: conditionFlags.rate,
+  queue: parameterFlag('queue', { ...linkParameters.queue, hint: linkParameterHint('queue') }, (text) => {
+    const queueFrames = parseLinkParameter('queue', text)
+    return queueFrames === null ? null : { queueFrames }
+  }),
+  seed: seedFlag
 }
 
-const set: Command<Context> = buildCommand<ChangeFlags & LinkFlags, [target: string], Context>({
+const set: Command<Context> = buildCommand<SetFlags, [target: string], Context>({
   docs: {
     brief: 'Set delay, loss, rate and more of a link',
     fullDescription:
-      'Changes the link of a vNIC in both directions. Omitted flags keep their values; 0 removes a setting.'
+      'Changes the link of a vNIC in both directions, or in one. Omitted flags keep their values; 0 removes a setting.'
   },
   parameters: {
-    flags: { ...linkFlags, ...changeFlags },
+    flags: {
+      ...conditionFlags,
+      seed: seedFlag,
+      direction: {
+        kind: 'enum',
+        values: linkDirections,
+        optional: true,
+        brief: 'Change only the frames that the machine sends, or receives'
+      },
+      ...changeFlags
+    },
     positional: { kind: 'tuple', parameters: [nicArgument] }
   },
-  async func({ timeout, json, ...parameters }, target) {
+  async func({ timeout, json, direction, ...parameters }, target) {
     const settings = settingsFrom(parameters)
     if (Object.keys(settings).length === 0)
       throw new ViolinError(
         'usage',
         'no setting given',
-        `use one of ${Object.keys(linkParameters)
+        `use one of ${[...Object.keys(conditionWords), 'seed']
           .map((word) => `--${word}`)
           .join(', ')}`
       )
-    await changeLink(this, target, { set: settings }, timeout, json)
+    const { seed: _, ...conditions } = settings
+    const change = direction === undefined ? settings : { ...parameters.seed, [direction]: conditions }
+    await changeLink(this, target, { set: change }, timeout, json)
   }
 })
 
@@ -146,12 +181,8 @@ export const link: RouteMap<Context> = buildRouteMap({
 })
 
 /** Returns the settings that the flags of a command change. */
-export function settingsFrom(flags: LinkFlags): Partial<Record<LinkField, number>> {
-  return Object.fromEntries(
-    Object.entries(flags).flatMap(([word, value]) =>
-      value === undefined ? [] : [[linkParameters[word as LinkParameter].field, value] as const]
-    )
-  )
+export function settingsFrom(flags: LinkFlags<ConditionName | 'seed'>): LinkChange {
+  return Object.assign({}, ...Object.values(flags)) as LinkChange
 }
 
 /** Returns a command that applies a fixed change. */
@@ -175,7 +206,7 @@ async function changeLink(
     readonly reset?: boolean
     readonly down?: boolean
     readonly carrier?: false
-    readonly set?: Partial<Record<LinkField, number>>
+    readonly set?: LinkChange
   },
   timeoutMs: number,
   json: boolean | undefined
@@ -200,17 +231,15 @@ function formatLink(settings: Readonly<Record<string, string>>): string {
   return parts.filter((part) => part !== '').join(', ') || 'plain'
 }
 
-function parameterFlag(word: LinkParameter): ParameterFlag {
-  const parse = (text: string): number => {
-    const value = parseLinkParameter(word, text)
-    if (value === null)
-      throw new ViolinError(
-        'usage',
-        `${JSON.stringify(text)} is not a valid ${word}`,
-        linkParameterHint(word)
-      )
-    return value
+function parameterFlag(
+  word: string,
+  { example, brief, hint }: Readonly<Record<'example' | 'brief' | 'hint', string>>,
+  read: (text: string) => LinkChange | null
+): ParameterFlag {
+  const parse = (text: string): LinkChange => {
+    const change = read(text)
+    if (change === null) throw new ViolinError('usage', `${JSON.stringify(text)} is not a valid ${word}`, hint)
+    return change
   }
-  const { brief, example } = linkParameters[word]
   return { kind: 'parsed', parse, optional: true, placeholder: example, brief }
 }

@@ -16,7 +16,7 @@ import { untilInterrupted } from '../base/interruption.ts'
 import { runExperiment, type RunOptions } from '../experiment/one-run.ts'
 import { resultNames, Results } from '../experiment/results.ts'
 import { runSeries, type SeriesOutcome } from '../experiment/series.ts'
-import { readTopologyAndFiles } from '../input/topology-file.ts'
+import { readBeside, readTopologyAndFiles } from '../input/topology-file.ts'
 import { readFileAt } from '../base/user-file.ts'
 import {
   durationFlag,
@@ -151,6 +151,11 @@ function readScenario(path: string, data: Uint8Array, run: Run, settings: Settin
   const scenario = parseScenario(decodeText(data, path), {
     file: path,
     ...(variables === undefined ? {} : { variables }),
+    readFile: (local) => {
+      const file = readBeside(base).readFile(local)
+      addFile(local, file.data)
+      return file
+    },
     readTopology: (local, given) =>
       readTopologyAndFiles(
         join(base, local),

@@ -6,7 +6,7 @@ import {
   cutOf,
   mergeLinkSettings,
   type LinkSettings,
-  type LinkField,
+  type LinkChange,
   linkSettingsOrNull
 } from '../spec/link.ts'
 import { hostsPerEntity, nextVersion, type Spec, type SpecEntity, type SpecNic } from '../spec/spec.ts'
@@ -16,7 +16,7 @@ export interface LinkEdit {
   readonly entity: string
   readonly nic: string
   readonly reset?: boolean
-  readonly set?: Readonly<Partial<Record<LinkField, number>>>
+  readonly set?: LinkChange
   readonly down?: boolean
   /** Cuts the link, and removes the carrier of the machine's interface. */
   readonly carrier?: false

@@ -1,8 +1,8 @@
 /** Lists the old and new values of the settings that an `apply` changes, with the terms of the topology file. */
-import { formatLinkSettings } from '../spec/link.ts'
+import { formatLinkSettings, linkDirections } from '../spec/link.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import { sizeOfFile } from '../spec/stored-files.ts'
-import type { EntityFile, Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
+import type { EntityFile, Spec, SpecEntity, SpecLan, SpecNic } from '../spec/spec.ts'
 import { type Words, writeWords } from '../spec/word-types.ts'
 import { containerWords, entityWords, lanWords, violinWords } from '../spec/words.ts'
 
@@ -87,6 +87,7 @@ function entityValues(entity: SpecEntity): Values {
       ...Object.assign({}, ...rules),
       ...prefixed('env', entity.env)
     }),
+    ...Object.fromEntries(entity.nics.flatMap(traceValues)),
     image: { text: image.name, whole: image.hash },
     ...(entity.run === '' ? {} : { run: shortened(entity.run) }),
     ...Object.fromEntries(
@@ -97,6 +98,14 @@ function entityValues(entity: SpecEntity): Values {
     ),
     ...Object.fromEntries(entity.files.map((file) => [file.path, fileValue(file)]))
   }
+}
+
+/** A trace can change and keep its name. */
+function traceValues({ name, link = {} }: SpecNic): [string, Value][] {
+  const places = [['trace', link] as const, ...linkDirections.map((one) => [`${one} trace`, link[one]] as const)]
+  return places.flatMap(([word, { trace } = {}]) =>
+    trace === undefined ? [] : [[`${name} link ${word}`, { text: trace.name, whole: trace.data }]]
+  )
 }
 
 function fileValue(file: EntityFile): Value {

@@ -26,6 +26,8 @@ export const hostCapabilities = {
   fileSets: { release: '0.3.0', name: 'record', version: 10 },
   /** Older hosts reject a record of over 64 KiB, or above `formerLimits`, and blame its sender. */
   largeRecords: { release: '0.3.0', name: 'record', version: 11 },
+  /** Older hosts would ignore the directions, queue disciplines, traces and later conditions of a link. */
+  linkModels: { release: '0.3.0', name: 'record', version: 12 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Images have hard links, times and capabilities of files. */
@@ -65,6 +67,7 @@ export const sliceCapabilities = {
   shortcuts: { release: '0.3.0', flag: 'hasShortcuts' },
   /** It runs the settings that need the host capability of this name. */
   labWiring: { release: '0.3.0', flag: 'hasLabWiring' },
+  linkModels: { release: '0.3.0', flag: 'hasLinkModels' },
   probes: { release: '0.3.0', flag: 'watchesProbes' },
   /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */
   storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' }

@@ -2,7 +2,7 @@
  * Schedules the steps of an experiment, which begin at given times or after other steps. Pure: cli/experiment runs the
  * steps and reports their results.
  */
-import type { LinkField } from './link.ts'
+import type { LinkChange } from './link.ts'
 
 /** When a step begins: some time after the VIOLIN runs, or after the success of another step. */
 export type StartCondition =
@@ -25,7 +25,7 @@ export type StepAction =
       readonly entity: string
       readonly nic: string
       readonly reset: boolean
-      readonly set: Readonly<Partial<Record<LinkField, number>>>
+      readonly set: LinkChange
       readonly down: boolean | null
     }
   | { readonly kind: 'power'; readonly entity: string; readonly turns: readonly boolean[] }
@@ -35,6 +35,14 @@ export type StepAction =
       readonly kind: 'capture'
       /** `ENTITY:NIC`, or a vLAN. */
       readonly target: string
+      /** Duration; null: until all other steps are done. */
+      readonly forMs: number | null
+    }
+  | {
+      readonly kind: 'queue'
+      readonly entity: string
+      readonly nic: string
+      readonly everyMs: number
       /** Duration; null: until all other steps are done. */
       readonly forMs: number | null
     }

@@ -1,21 +1,27 @@
 /**
- * Settings of a vNIC's link: as text in topology files (`delay: 20ms`), and as whole numbers with units in records.
- * They apply to frames in both directions.
+ * Settings of a vNIC's link, and their changes. A condition is either at the top, for both directions, or in `send` and
+ * `receive`. So equal links have equal settings.
  */
+import { isDeepEqual } from './equality.ts'
+import { type ConditionChange, conditionWords, type LinkConditions } from './link/conditions.ts'
+
+export {
+  formatLinkParameter,
+  type LinkField,
+  type LinkParameter,
+  linkParameterHint,
+  linkParameters,
+  parseLinkParameter
+} from './link/parameters.ts'
+
+/** `send`: frames from the machine; `receive`: frames to it. */
+export const linkDirections = ['send', 'receive'] as const
+export type LinkDirectionName = (typeof linkDirections)[number]
 
 /** Missing settings are off. */
-export interface LinkSettings {
-  readonly delayUs?: number
-  /** Maximum deviation from the delay; frames keep their order. */
-  readonly jitterUs?: number
-  /** Share of all frames, in millionths. */
-  readonly lossPpm?: number
-  readonly duplicatePpm?: number
-  /** Share of frames that overtake delayed ones. */
-  readonly reorderPpm?: number
-  readonly rateBps?: number
-  /** Maximum number of frames that wait for the rate limit; further frames are dropped. */
-  readonly queueFrames?: number
+export interface LinkSettings extends LinkConditions {
+  readonly send?: LinkConditions
+  readonly receive?: LinkConditions
   /** Makes the random decisions of the link repeatable. */
   readonly seed?: number
   /** All frames are dropped. */
@@ -24,111 +30,33 @@ export interface LinkSettings {
   readonly carrier?: false
 }
 
-/** Settings with a value. */
-export type LinkParameter = 'delay' | 'jitter' | 'loss' | 'duplicate' | 'reorder' | 'rate' | 'queue' | 'seed'
-export type LinkField = Exclude<keyof LinkSettings, 'down' | 'carrier'>
-
-interface Unit {
-  readonly field: LinkField
-  /** Largest value; the smallest is 0, which means off, or {@link least}. */
-  readonly max: number
-  readonly least: number
-  readonly scales: Readonly<Record<string, number>>
-  readonly example: string
-  readonly brief: string
+/** Changes both directions, and then each one. */
+export interface LinkChange extends ConditionChange {
+  readonly send?: ConditionChange
+  readonly receive?: ConditionChange
+  readonly seed?: number
 }
 
-const time = { max: 10_000_000, least: 0, scales: { us: 1, ms: 1_000, s: 1_000_000 } }
-const share = { max: 1_000_000, least: 0, scales: { '%': 10_000 } }
-
-/** All settings with a value, in the order in which they are displayed. */
-export const linkParameters: Readonly<Record<LinkParameter, Unit>> = {
-  delay: { ...time, field: 'delayUs', example: '20ms', brief: 'One-way delay, at most 10s' },
-  jitter: {
-    ...time,
-    field: 'jitterUs',
-    example: '2ms',
-    brief: 'Random variation of the delay, without reordering'
-  },
-  loss: { ...share, field: 'lossPpm', example: '1%', brief: 'Share of frames that are lost' },
-  duplicate: {
-    ...share,
-    field: 'duplicatePpm',
-    example: '0.1%',
-    brief: 'Share of frames that are duplicated'
-  },
-  reorder: {
-    ...share,
-    field: 'reorderPpm',
-    example: '5%',
-    brief: 'Share of frames that skip the delay'
-  },
-  rate: {
-    field: 'rateBps',
-    max: 100_000_000_000,
-    least: 8_000,
-    scales: { bit: 1, kbit: 1_000, mbit: 1_000_000, gbit: 1_000_000_000 },
-    example: '10mbit',
-    brief: 'Bits per second, 8kbit to 100gbit'
-  },
-  queue: {
-    field: 'queueFrames',
-    max: 4_096,
-    least: 1,
-    scales: { '': 1 },
-    example: '100',
-    brief: 'Queue length in frames (default 100)'
-  },
-  seed: {
-    field: 'seed',
-    max: 2 ** 32 - 1,
-    least: 1,
-    scales: { '': 1 },
-    example: '7',
-    brief: 'Number that makes loss, jitter, duplicates and reordering repeatable'
+/** Formats all settings of a link for people, with keys such as `delay` and `send rate`; empty: none are set. */
+export function formatLinkSettings(link: LinkChange & Pick<LinkSettings, 'down' | 'carrier'>): Readonly<Record<string, string>> {
+  const ofDirections = linkDirections.flatMap((direction) =>
+    Object.entries(formatConditions(link[direction] ?? {})).map(([word, text]) => [`${direction} ${word}`, text] as const)
+  )
+  const others = Object.entries({ ...(link.seed === undefined ? {} : { seed: link.seed }), ...cutOf(link) })
+  return {
+    ...formatConditions(link),
+    ...Object.fromEntries([...ofDirections, ...others.map(([word, value]) => [word, String(value)] as const)])
   }
 }
 
-/** Returns the number for the text of a setting; null: the text is invalid. Zero means off. */
-export function parseLinkParameter(word: LinkParameter, text: string): number | null {
-  if (text === '0') return 0
-  const { scales, max, least } = linkParameters[word]
-  const [, number, written] = /^(\d{1,12}(?:\.\d{1,6})?)(?: ?([A-Za-zµμ%/]+))?$/.exec(text) ?? []
-  const unit = standardUnit(written ?? '')
-  if (number === undefined || !Object.hasOwn(scales, unit)) return null
-  const value = Math.round(Number(number) * (scales[unit] as number))
-  return value === 0 || (value >= least && value <= max) ? value : null
-}
-
-/** Returns a unit as `scales` has it. `Mbps` and `mbps` count bits, unlike in tc; `MBps` and `MB/s` stay unknown. */
-function standardUnit(unit: string): string {
-  return unit
-    .replace(/(?:bps|b\/s|[Bb]its?\/s(?:ec)?)$/, 'bit')
-    .toLowerCase()
-    .replace(/^[µμ]/, 'u')
-    .replace(/sec$/, 's')
-}
-
-/** Returns how to write a setting whose text is invalid. */
-export function linkParameterHint(word: LinkParameter): string {
-  return `write it as ${linkParameters[word].example}, or 0`
-}
-
-/** Formats the number of a setting in the largest unit that keeps it short. */
-export function formatLinkParameter(word: LinkParameter, value: number): string {
-  const scales = Object.entries(linkParameters[word].scales).toSorted(([, a], [, b]) => b - a)
-  const [unit, scale] = scales.find(([, factor]) => value >= factor) ?? (scales.at(-1) as [string, number])
-  return `${Number((value / scale).toFixed(6))}${unit}`
-}
-
-/** Formats all settings of a link for people; empty: none are set. */
-export function formatLinkSettings(link: LinkSettings): Readonly<Record<string, string>> {
-  const words = Object.entries(linkParameters).flatMap(([word, { field }]) => {
-    const value = link[field]
-    return value === undefined ? [] : [[word, formatLinkParameter(word as LinkParameter, value)] as const]
-  })
-  const cut = Object.entries(cutOf(link)).map(([word, value]) => [word, String(value)] as const)
-  return Object.fromEntries([...words, ...cut])
+/** Formats the conditions at the top of `conditions`, as a topology file has them. */
+export function formatConditions(conditions: ConditionChange): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    Object.entries(conditionWords).flatMap(([word, { format }]) => {
+      const text = format(conditions)
+      return text === undefined ? [] : [[word, text] as const]
+    })
+  )
 }
 
 /** Joins formatted settings to one text; empty: none are set. */
@@ -138,16 +66,36 @@ export function joinLinkSettings(settings: Readonly<Record<string, string>>): st
     .join(', ')
 }
 
+/** Returns all conditions of one direction. */
+export function conditionsIn(link: LinkSettings, direction: LinkDirectionName): LinkConditions {
+  return withChanges(link, link[direction] ?? {})
+}
+
 /** Merges changes into the settings of a link: zero removes a setting, missing ones stay. */
-export function mergeLinkSettings(
-  link: LinkSettings,
-  change: Partial<Record<LinkField, number>>
-): LinkSettings {
-  const fields = Object.values(linkParameters).flatMap(({ field }) => {
-    const value = change[field] ?? link[field] ?? 0
-    return value === 0 ? [] : [[field, value] as const]
+export function mergeLinkSettings(link: LinkSettings, change: LinkChange): LinkSettings {
+  const [send, receive] = linkDirections.map((direction) =>
+    withChanges(link, link[direction] ?? {}, change, change[direction] ?? {})
+  ) as [LinkConditions, LinkConditions]
+  const both = Object.entries(send).filter(([field, value]) => isDeepEqual(value, Reflect.get(receive, field)))
+  const own = Object.entries({ send, receive }).flatMap(([direction, all]) => {
+    const rest = Object.entries(all).filter(([field]) => both.every(([shared]) => shared !== field))
+    return rest.length === 0 ? [] : [[direction, Object.fromEntries(rest)] as const]
   })
-  return { ...Object.fromEntries(fields), ...cutOf(link) }
+  const seed = change.seed ?? link.seed ?? 0
+  return { ...Object.fromEntries([...both, ...own]), ...(seed === 0 ? {} : { seed }), ...cutOf(link) }
+}
+
+/** The values of a change that remove a condition. */
+const off: ReadonlySet<unknown> = new Set([undefined, 0, false, null, 'uniform', 'droptail'])
+
+/** Returns each condition as the last change that names it has it. Of the fields of one word, only one is kept. */
+function withChanges(...changes: readonly ConditionChange[]): LinkConditions {
+  const entries = Object.values(conditionWords).flatMap(({ fields }) => {
+    const last = changes.findLast((change) => fields.some((field) => change[field] !== undefined)) ?? {}
+    const field = fields.find((one) => !off.has(last[one]))
+    return field === undefined ? [] : [[field, last[field]] as const]
+  })
+  return Object.fromEntries(entries)
 }
 
 /** Returns the settings that cut a link. A link without a carrier is also down. */

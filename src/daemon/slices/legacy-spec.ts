@@ -12,7 +12,7 @@ import {
   natPath,
   rulesPath
 } from '#core/routing/config-paths.ts'
-import { labWiringWords } from '#core/records/format/versions.ts'
+import { wordsNeeding } from '#core/records/format/versions.ts'
 import { frrDaemons } from '#core/routing/frr.ts'
 import { natCommands } from '#core/routing/nat.ts'
 import { clickStart, latin1Text } from '#core/routing/services.ts'
@@ -25,11 +25,13 @@ export function legacySpec(spec: SliceSpec): SliceSpec {
 
 /** Describes a setting of the desired state that the release of a slice cannot run; empty: there is none. */
 export function describeSliceGap(
-  slice: { supports(capability: 'labWiring'): boolean | null },
+  slice: { supports(capability: 'labWiring' | 'linkModels'): boolean | null },
   spec: SliceSpec
 ): string {
-  const [word] = labWiringWords(spec)
-  return word !== undefined && slice.supports('labWiring') === false ? olderSliceProblem(spec.name, word) : ''
+  const [word] = (['labWiring', 'linkModels'] as const).flatMap((capability) =>
+    slice.supports(capability) === false ? wordsNeeding(capability, spec) : []
+  )
+  return word === undefined ? '' : olderSliceProblem(spec.name, word)
 }
 
 export function olderSliceProblem(violin: string, word: string): string {

@@ -2,7 +2,8 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Show, ShowEntity } from '#api/results.ts'
-import { type LinkParameter, linkParameterHint, linkParameters, parseLinkParameter } from '#core/spec/link.ts'
+import { type LinkChange, type LinkParameter, linkParameterHint, linkParameters, parseLinkParameter } from '#core/spec/link.ts'
+import { conditionWords } from '#core/spec/link/conditions.ts'
 import { describeLink, isCut } from '#picture/conditions.ts'
 import { CaptureButton, Command, Curve, Go, type PanelProps } from './parts.tsx'
 
@@ -88,18 +89,25 @@ function CutButtons({ ends, actions, isReadOnly }: PanelProps & { readonly ends:
   )
 }
 
+/** Returns null for an invalid text. */
+function changeOf(word: LinkParameter, text: string): LinkChange | null {
+  if (word === 'queue') return conditionWords.queue.read(text)
+  const value = parseLinkParameter(word, text)
+  return value === null ? null : { [linkParameters[word].field]: value }
+}
+
 function Conditions({ end: { entity, nic }, actions, isReadOnly }: EndProps): VNode {
   const [typed, setTyped] = useState<Partial<Record<LinkParameter, string>>>({})
   const [invalid, setInvalid] = useState<LinkParameter | null>(null)
   const send = async (texts: typeof typed): Promise<void> => {
     const values = words.flatMap((word) => {
       const text = texts[word]?.trim()
-      return text === undefined ? [] : [{ word, value: parseLinkParameter(word, text || '0') }]
+      return text === undefined ? [] : [{ word, value: changeOf(word, text || '0') }]
     })
     const wrong = values.find(({ value }) => value === null)?.word ?? null
     setInvalid(wrong)
     if (wrong !== null || values.length === 0) return
-    const set = Object.fromEntries(values.map(({ word, value }) => [linkParameters[word].field, value]))
+    const set = Object.assign({}, ...values.map(({ value }) => value)) as LinkChange
     await actions.setLink(entity, nic.name, { set })
     setTyped((latest) => (latest === typed ? {} : latest))
   }
@@ -142,9 +150,11 @@ function Conditions({ end: { entity, nic }, actions, isReadOnly }: EndProps): VN
   )
 }
 
-/** Shows the command that sets the present conditions. */
+/** Shows the command that sets the present conditions, or that lists them if the form lacks some. */
 function SameCommand({ show, end }: EndProps): VNode | null {
   const flags = words.flatMap((word) => (word in end.nic.link ? [`--${word} ${end.nic.link[word]}`] : []))
+  const hasOthers = Object.keys(end.nic.link).some((word) => ![...words, 'down', 'carrier'].includes(word))
+  if (hasOthers) return <Command text={`violin link show ${show.name}/${idOf(end)}`} />
   if (flags.length === 0) return null
   return <Command text={`violin link set ${show.name}/${idOf(end)} ${flags.join(' ')}`} />
 }

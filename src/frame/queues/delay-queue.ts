@@ -27,14 +27,11 @@ export class DelayQueue {
     return this.#size === 0 ? Infinity : (this.#due[this.#heap[0] as number] as number)
   }
 
-  /** Queues a copy of a frame, see {@link FrameStore.add}. Returns false if there is no room. */
-  push(dueMs: number, target: number, at: number, length: number): boolean {
-    const slot = this.frames.add(target, at, length)
-    if (slot < 0) return false
+  /** Queues a frame that is stored in {@link frames}. */
+  push(dueMs: number, slot: number): void {
     this.#due[slot] = dueMs
     this.#order[slot] = this.#arrivals++
     this.#up(this.#size++, slot)
-    return true
   }
 
   /** Removes the first frame if it is due by `nowMs`; returns its slot or -1. The caller releases the slot. */

@@ -74,6 +74,19 @@ export class FrameStore {
     return this.#whole
   }
 
+  /** Returns the offset of the first {@link frameSlotBytes} of a frame, which can be changed in place. */
+  head(slot: number): number {
+    return this.#base + slot * frameSlotBytes
+  }
+
+  /** Inverts one bit of a frame. */
+  flip(slot: number, bit: number): void {
+    let [part, byte] = [slot, bit >>> 3]
+    for (; byte >= frameSlotBytes; byte -= frameSlotBytes) part = this.#next[part] as number
+    const at = this.head(part) + byte
+    this.#memory[at] = (this.#memory[at] as number) ^ (1 << (bit & 7))
+  }
+
   length(slot: number): number {
     return this.#length[slot] as number
   }

@@ -239,7 +239,7 @@ export class ForwarderLoop implements DescriptorWatcher {
         this.#openPort(command.port, command.claim)
         return
       case 'port-link':
-        this.#ports.setLink(command.port, command.link)
+        this.#ports.setLink(command.port, command.link, this.#now)
         return
       case 'port-interface':
         return this.#ports.setReportedState(command.port, command.up)
@@ -291,7 +291,7 @@ export class ForwarderLoop implements DescriptorWatcher {
   #addPort(command: Extract<Command, { kind: 'port' }>): void {
     this.#removePort(command.port)
     try {
-      const entry = this.#ports.add(command)
+      const entry = this.#ports.add(command, this.#now)
       this.#captures.addPort(entry)
       if (entry.claim !== null) this.#lans.addPort(entry.lan, entry.index, entry.mac, entry.claim)
     } catch (error: unknown) {
@@ -345,7 +345,7 @@ export class ForwarderLoop implements DescriptorWatcher {
       trunks: this.#trunks.reports(),
       shortcuts: this.#lans.shortcutReports(),
       drops: this.#buffers.drops.report(),
-      ports: this.#ports.reports(),
+      ports: this.#ports.reports(this.#now),
       lanDrops: this.#lans.dropReports(),
       cpuMs: threadCpuMs()
     })

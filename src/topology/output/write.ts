@@ -2,7 +2,9 @@
 import { clickPath, firewallPath, frrPath } from '#core/routing/config-paths.ts'
 import { defaultDriver } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
-import { formatLinkSettings, type LinkSettings } from '#core/spec/link.ts'
+import { cutOf, formatConditions, type LinkSettings } from '#core/spec/link.ts'
+import type { LinkConditions } from '#core/spec/link/conditions.ts'
+import { formatTraceFile } from '#core/spec/link/trace-file.ts'
 import type { EntityKind, Topology, TopologyEntity, TopologyLan, TopologyNic } from '#core/spec/spec.ts'
 import { limitsPrograms } from '#core/spec/memory.ts'
 import { writeWords } from '#core/spec/word-types.ts'
@@ -10,7 +12,7 @@ import { containerWords, entityWords, lanWords, placementWords, violinWords } fr
 import { writeChecks } from '../checks/write.ts'
 import { isFileContent, type LocalFile, modeOfContent } from '../files.ts'
 import { formatYaml } from './format.ts'
-import type { FileEntity, FileJetway, FileLan, FileNic, TopologyFile } from '../schema.ts'
+import type { FileConditions, FileEntity, FileJetway, FileLan, FileLink, FileNic, TopologyFile } from '../schema.ts'
 
 export interface TopologyText {
   readonly yaml: string
@@ -118,10 +120,12 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, output: Output)
           mode: modeOfContent(entity.run)
         })
   const [nic] = nics
-  const shortForm: Partial<FileNic> = nics.length === 1 && nic?.name === 'eth0' ? addressed(nic) : {}
+  // No entity has a dot in its name.
+  const traces = { folder: `${folder}/${name}.traces`, files }
+  const shortForm: Partial<FileNic> = nics.length === 1 && nic?.name === 'eth0' ? addressed(nic, traces) : {}
   return defined<FileEntity>({
     ...shortForm,
-    nics: shortForm.lan !== undefined || nics.length === 0 ? undefined : nics.map(fileNic),
+    nics: shortForm.lan !== undefined || nics.length === 0 ? undefined : nics.map((one, place) => fileNic(one, place, traces)),
     ...writeWords(placementWords, entity),
     driver: driver === usualDriver || driver === 'tap' ? undefined : driver,
     // With a program that forwards, the default is another image.
@@ -141,18 +145,30 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, output: Output)
   })
 }
 
-function fileNic(nic: TopologyNic, place: number): FileNic {
-  return { ...(nic.name === `eth${place}` ? {} : { name: nic.name }), ...addressed(nic) }
+function fileNic(nic: TopologyNic, place: number, traces: Output): FileNic {
+  return { ...(nic.name === `eth${place}` ? {} : { name: nic.name }), ...addressed(nic, traces) }
 }
 
 /** Returns the keys of a vNIC that are shared with the short form. */
-function addressed({ lan, ip, ipv6, link }: TopologyNic): FileNic {
-  return defined<FileNic>({ lan, ip, ipv6, link: link === undefined ? undefined : fileLink(link) })
+function addressed({ name, lan, ip, ipv6, link }: TopologyNic, { folder, files }: Output): FileNic {
+  return defined<FileNic>({ lan, ip, ipv6, link: link && fileLink(link, { folder: `${folder}/${name}`, files }) })
 }
 
-function fileLink(link: LinkSettings): NonNullable<FileNic['link']> {
-  const { down, ...words } = formatLinkSettings(link)
-  return down === undefined ? words : { ...words, down: true }
+function fileLink(link: LinkSettings, { folder, files }: Output): FileLink {
+  const written = (conditions: LinkConditions, below: string): FileConditions => {
+    const { trace } = conditions
+    if (trace === undefined) return formatConditions(conditions)
+    const local = `${folder}/${below}/${trace.name}`
+    files.set(local, { data: new TextEncoder().encode(formatTraceFile(trace)), mode: 0o644 })
+    return { ...formatConditions(conditions), trace: local }
+  }
+  return defined<FileLink>({
+    ...written(link, 'both'),
+    send: link.send && written(link.send, 'send'),
+    receive: link.receive && written(link.receive, 'receive'),
+    seed: link.seed?.toString(),
+    ...cutOf(link)
+  })
 }
 
 function fileJetway({ on, nics, jetway }: TopologyEntity): FileJetway {

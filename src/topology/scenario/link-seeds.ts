@@ -1,12 +1,13 @@
 /** Gives the seed of an experiment to its links that make random decisions. */
-import type { LinkSettings } from '#core/spec/link.ts'
+import type { LinkChange } from '#core/spec/link.ts'
+import { isRandom } from '#core/spec/link/conditions.ts'
 import type { Scenario } from './scenario.ts'
 
 /** Returns the experiment with a seed in each such link of its topology and of its steps. A link keeps its own seed. */
 export function withLinkSeeds(scenario: Scenario, seed: number): Scenario {
   const { topology } = scenario
-  const seeded = <Link extends LinkSettings>(link: Link, own = seed): Link =>
-    isRandom(link) ? { seed: own, ...link } : link
+  const seeded = <Link extends LinkChange>(link: Link, own = seed): Link =>
+    [link, link.send ?? {}, link.receive ?? {}].some(isRandom) ? { seed: own, ...link } : link
   const entities = topology.entities.map((entity) => ({
     ...entity,
     nics: entity.nics.map((nic) => (nic.link === undefined ? nic : { ...nic, link: seeded(nic.link) }))
@@ -19,8 +20,4 @@ export function withLinkSeeds(scenario: Scenario, seed: number): Scenario {
     return { ...step, action: { ...action, set: seeded(action.set, own) } }
   })
   return { ...scenario, topology: { ...topology, entities }, steps }
-}
-
-function isRandom({ jitterUs, lossPpm, duplicatePpm, reorderPpm }: LinkSettings): boolean {
-  return [jitterUs, lossPpm, duplicatePpm, reorderPpm].some((value) => value !== undefined && value > 0)
 }

@@ -6,13 +6,7 @@ import {
   type ExperimentStep,
   type StartCondition
 } from '#core/spec/experiment.ts'
-import {
-  type LinkField,
-  linkParameters,
-  type LinkParameter,
-  parseLinkParameter,
-  linkParameterHint
-} from '#core/spec/link.ts'
+import { conditionWords } from '#core/spec/link/conditions.ts'
 import { parseDurationMs } from '#core/base/duration.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { closestMatch } from '#core/base/suggest.ts'
@@ -21,7 +15,10 @@ import type { Topology } from '#core/spec/spec.ts'
 import { matrixWords } from './matrix.ts'
 import { withLinkSeeds } from './link-seeds.ts'
 import { issueError, mainIssue, unknownKeyError } from '../issues.ts'
-import { asNumber, booleanScalar, integerBetween } from '../scalars.ts'
+import { type ReadFile, readerOf } from '../files.ts'
+import { LinkReader } from '../links/reader.ts'
+import { booleanScalar, integerBetween } from '../scalars.ts'
+import { linkWords } from '../schema.ts'
 import { type Path, Source } from '../source.ts'
 import { replaceReferences } from '../variables.ts'
 
@@ -29,6 +26,9 @@ const manual = 'docs/guides/experiments.md'
 /** Maximum number of steps. */
 const maxSteps = 1_000
 const defaultTimeoutMs = 300_000
+/** Intervals of the samples of a queue. Each sample asks all hosts of the VIOLIN. */
+const defaultEveryMs = 100
+const minEveryMs = 10
 /** Longest duration: a day. */
 const maxTimeMs: number = 24 * 3600 * 1_000
 
@@ -49,7 +49,7 @@ const step = z.strictObject({
   expect: z.union([integerBetween(0, 255), z.literal('any')]).optional(),
   retry: time,
   link: text.optional(),
-  set: z.partialRecord(z.string(), z.preprocess(asNumber, z.union([z.string(), z.number()]))).optional(),
+  set: z.strictObject(linkWords).optional(),
   reset: booleanScalar.optional(),
   down: booleanScalar.optional(),
   stop: text.optional(),
@@ -60,6 +60,8 @@ const step = z.strictObject({
   gather: text.optional(),
   files: z.array(text).min(1).max(256).optional(),
   capture: text.optional(),
+  queue: text.optional(),
+  every: time,
   for: time
 })
 
@@ -83,7 +85,8 @@ const actions = {
   restart: [],
   migrate: ['to'],
   gather: ['files'],
-  capture: ['for']
+  capture: ['for'],
+  queue: ['for', 'every']
 } as const
 type ActionKey = keyof typeof actions
 const common = ['name', 'at', 'after', 'wait', 'timeout'] as const
@@ -105,6 +108,8 @@ export interface ScenarioOptions {
    * ignored. Throws ViolinError.
    */
   readonly readTopology: (path: string, variables: ReadonlyMap<string, string>) => ReadTopology
+  /** Reads a trace of a step, whose path is relative to the scenario; absent: steps can name no files. */
+  readonly readFile?: ReadFile
   /** Values of variables; absent: their defaults. */
   readonly variables?: ReadonlyMap<string, string>
 }
@@ -126,7 +131,8 @@ export function parseScenario(yaml: string, options: ScenarioOptions): Scenario 
   if (!parsed.success) {
     const issue = mainIssue(parsed.error.issues)
     if (issue.code !== 'unrecognized_keys') throw issueError(source, source.value(), issue, manual)
-    const keys = Object.keys((issue.path.length === 0 ? schema : step).shape)
+    // The file, a step, its `set:`, or a direction in that.
+    const keys = Object.keys([schema.shape, {}, step.shape, linkWords][issue.path.length] ?? conditionWords)
     throw unknownKeyError(source, [...(issue.path as Path), issue.keys[0] as string], keys, manual)
   }
   const file = parsed.data
@@ -137,7 +143,8 @@ export function parseScenario(yaml: string, options: ScenarioOptions): Scenario 
       'use letters a-z, digits and hyphens'
     )
   if (topology === null) throw source.errorAt(['topology'], 'names no topology file', 'add its path')
-  const steps = file.steps.map((fileStep, index) => readStep(source, topology, fileStep, index))
+  const links = new LinkReader(source, options.readFile ?? readerOf(new Map(), 'no such file').readFile)
+  const steps = file.steps.map((fileStep, index) => readStep({ source, topology, links }, fileStep, index))
   checkOrder(source, steps)
   const env = Object.fromEntries(Object.entries(file.env ?? {}).map(([key, value]) => [key, String(value)]))
   const scenario = { name: file.name, topology, seed: file.seed ?? 1, env, steps }
@@ -169,7 +176,15 @@ function parseTime(word: string): number | null {
   return ms === null || ms > maxTimeMs ? null : ms
 }
 
-function readStep(source: Source, topology: Topology, fileStep: FileStep, index: number): ExperimentStep {
+/** What the steps of a scenario refer to. */
+interface StepScope {
+  readonly source: Source
+  readonly topology: Topology
+  readonly links: LinkReader
+}
+
+function readStep(scope: StepScope, fileStep: FileStep, index: number): ExperimentStep {
+  const { source } = scope
   const path = ['steps', index]
   const words = (Object.keys(actions) as ActionKey[]).filter((word) => fileStep[word] !== undefined)
   const [word] = words
@@ -194,7 +209,7 @@ function readStep(source: Source, topology: Topology, fileStep: FileStep, index:
   return {
     name,
     when: readWhen(source, fileStep, path),
-    action: readAction(source, topology, fileStep, word, path),
+    action: readAction(scope, fileStep, word, path),
     timeoutMs: parseTime(fileStep.timeout ?? '') ?? defaultTimeoutMs
   }
 }
@@ -214,8 +229,7 @@ function readWhen(source: Source, fileStep: FileStep, path: Path): StartConditio
 }
 
 function readAction(
-  source: Source,
-  topology: Topology,
+  { source, topology, links }: StepScope,
   fileStep: FileStep,
   word: ActionKey,
   path: Path
@@ -223,7 +237,7 @@ function readAction(
   if (word === 'capture') return readCapture(source, topology, fileStep, path)
   const [entity = '', nic] = (fileStep[word] as string).split(':')
   const target = topology.entities.find(({ name }) => name === entity)
-  if (target === undefined || (nic !== undefined && word !== 'link')) {
+  if (target === undefined || (nic !== undefined && word !== 'link' && word !== 'queue')) {
     const suggestion = closestMatch(
       entity,
       topology.entities.map(({ name }) => name)
@@ -248,13 +262,16 @@ function readAction(
         retryMs: parseTime(fileStep.retry ?? '')
       }
     }
+    case 'queue':
     case 'link': {
       if (nic === undefined || !target.nics.some(({ name }) => name === nic))
         throw source.errorAt(
-          [...path, 'link'],
+          [...path, word],
           `${entity} has no vNIC ${nic ?? ''}`,
           `write it as ${entity}:${target.nics[0]?.name ?? 'eth0'}`
         )
+      if (word === 'queue')
+        return { kind: word, entity, nic, everyMs: readEvery(source, fileStep, path), forMs: parseTime(fileStep.for ?? '') }
       if (fileStep.set === undefined && fileStep.reset === undefined && fileStep.down === undefined)
         need('set')
       return {
@@ -262,7 +279,7 @@ function readAction(
         entity,
         nic,
         reset: fileStep.reset === true,
-        set: readSet(source, fileStep, path),
+        set: links.read(fileStep.set ?? {}, [...path, 'set']),
         down: fileStep.down ?? null
       }
     }
@@ -304,21 +321,10 @@ function readCapture(source: Source, topology: Topology, fileStep: FileStep, pat
   return { kind: 'capture', target, forMs: parseTime(fileStep.for ?? '') }
 }
 
-function readSet(source: Source, fileStep: FileStep, path: Path): Partial<Record<LinkField, number>> {
-  return Object.fromEntries(
-    Object.entries(fileStep.set ?? {}).map(([word, value]) => {
-      if (!Object.hasOwn(linkParameters, word))
-        throw unknownKeyError(source, [...path, 'set', word], Object.keys(linkParameters), manual)
-      const number = parseLinkParameter(word as LinkParameter, String(value))
-      if (number === null)
-        throw source.errorAt(
-          [...path, 'set', word],
-          `${value} is not a valid ${word}`,
-          linkParameterHint(word as LinkParameter)
-        )
-      return [linkParameters[word as LinkParameter].field, number]
-    })
-  )
+function readEvery(source: Source, { every }: FileStep, path: Path): number {
+  const ms = parseTime(every ?? '') ?? defaultEveryMs
+  if (ms >= minEveryMs) return ms
+  throw source.errorAt([...path, 'every'], `${every} is below the limit of ${minEveryMs}ms`, 'use a longer time')
 }
 
 function checkOrder(source: Source, steps: readonly ExperimentStep[]): void {

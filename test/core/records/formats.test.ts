@@ -3,10 +3,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId, Mac } from '#core/base/ids.ts'
 import { withLink } from '#core/layout/edits.ts'
-import { labWiringWords, losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
+import { losesUnknownFields, recordVersionOf, wordsNeeding } from '#core/records/format/versions.ts'
 import { isInvalidRecord, verifyRecord } from '#core/records/record.ts'
 import { localPart, namedHosts } from '#core/run/reconcile.ts'
-import { announcements, readsFormat } from '#core/spec/capabilities.ts'
+import { announcements, hostCapabilities, readsFormat } from '#core/spec/capabilities.ts'
+import type { LinkChange } from '#core/spec/link.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto, founder, root, start } from '../admission/keys.ts'
 import { foundingOf, hostBody, hostRecord, setOf, specOn, violinRecord } from './records.ts'
@@ -117,9 +118,25 @@ test('a hub needs version 9 of the format and a slice of this release, but centr
     lans: spec.lans.map((lan) => ({ ...lan, switching }))
   })
   assert.deepEqual(recordVersionOf(having('hub')), { version: 9, words: ['`switching: hub` of lan1'] })
-  assert.deepEqual(labWiringWords(having('hub')), ['`switching: hub` of lan1'])
+  assert.deepEqual(wordsNeeding('labWiring', having('hub')), ['`switching: hub` of lan1'])
   assert.equal(recordVersionOf(having('central')).version, 2)
-  assert.deepEqual(labWiringWords(having('central')), [])
+  assert.deepEqual(wordsNeeding('labWiring', having('central')), [])
+})
+
+test('the directions and later conditions of a link need a host and a slice that know them', () => {
+  const spec = specOn([self])
+  const [{ name: entity = '', nics = [] } = {}] = spec.entities
+  const having = (set: LinkChange): Spec => withLink(spec, { entity, nic: nics[0]?.name ?? '', set })
+  assert.equal(recordVersionOf(having({ delayUs: 1, rateBps: 8_000, queueFrames: 5, ecn: false })).version, 1)
+  for (const [set, word] of [
+    [{ send: { delayUs: 1_000 } }, 'send: delay: 1ms'],
+    [{ queueUs: 1_000 }, 'queue: 1ms'],
+    [{ discipline: 'pie' }, 'discipline: pie']
+  ] as const) {
+    const words = [`\`${word}\` of ${entity}`]
+    assert.deepEqual(recordVersionOf(having(set)), { version: hostCapabilities.linkModels.version, words })
+    assert.deepEqual(wordsNeeding('linkModels', having(set)), words)
+  }
 })
 
 test('over 16 vNICs and an MTU over 9000 need version 9 of the format', () => {

@@ -14,6 +14,8 @@ import {
   formatLinkParameter,
   parseLinkParameter
 } from '#core/spec/link.ts'
+import { isTraceData } from '#core/spec/link/trace.ts'
+import { formatTraceFile, parseTraceFile } from '#core/spec/link/trace-file.ts'
 import { MalformedDataError } from '#core/base/cbor.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { expandVariables, parseEnvFile } from '#topology/import/formats/containerlab-variables.ts'
@@ -209,7 +211,7 @@ const zipArchives: Target = {
 const words: Target = {
   name: 'words of a link, and addresses of other labs',
   enters: [
-    'core/spec/link.ts parseLinkParameter',
+    'core/spec/link/parameters.ts parseLinkParameter',
     'topology/import/mac.ts parseMac',
     'topology/import/subnets.ts parseAddress',
     'topology/import/subnets.ts parseAddress6'
@@ -233,6 +235,26 @@ const words: Target = {
       if (value > 0) assert.ok(parseLinkParameter(word, formatLinkParameter(word, value)) !== null)
     }
     return isTaken
+  }
+}
+
+const traces: Target = {
+  name: 'trace of a link, as a file or packed',
+  enters: ['core/spec/link/trace-file.ts parseTraceFile', 'core/spec/link/trace.ts decodeTrace'],
+  form: 'text',
+  samples: ['1\n1\n40\n', 'time,rate,delay,loss\n0,1.5,20,0\n2,0,30ms,1\n', 'ADCuC'].map(bytesOf),
+  maxBytes: 256,
+  weight: 2,
+  decode(bytes) {
+    if (isTraceData(text(bytes))) return true
+    try {
+      const trace = parseTraceFile(bytes, 'trace')
+      assert.deepEqual(parseTraceFile(bytesOf(formatTraceFile(trace)), 'trace'), trace)
+      return true
+    } catch (error: unknown) {
+      if (error instanceof ViolinError) return false
+      throw error
+    }
   }
 }
 
@@ -300,6 +322,7 @@ const variables: Target = {
 
 export const files: readonly Target[] = [
   manifests,
+  traces,
   fileIndexes,
   checks,
   scenarios,

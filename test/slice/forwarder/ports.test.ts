@@ -99,7 +99,7 @@ test('delays each frame by exactly the sum of both links', () => {
       mac,
       source: { kind: 'tap', fd: -1 },
       link: { delayMs }
-    })
+    }, 0)
   }
   const [first, second] = machines as [Machine, Machine]
   const sent = Array.from({ length: 50 }, (_, number) => [number, number * 4] as const)
@@ -141,7 +141,7 @@ test('receives from polled ports twice per millisecond', () => {
     received.push(buffers.memory.bytes[at + length - 1] as number)
   )
   const mac = '02:00:00:00:00:01' as Mac
-  ports.add({ kind: 'port', port: 1, lan: 7 as LanKey, mac, source: { kind: 'tap', fd: -1 }, link: null })
+  ports.add({ kind: 'port', port: 1, lan: 7 as LanKey, mac, source: { kind: 'tap', fd: -1 }, link: null }, 0)
   const [machine] = machines as [Machine]
   machine.give(1)
   machine.isPolled = true
@@ -165,22 +165,22 @@ test('counts the frames, bytes and drops of each port', () => {
   const before = buffers.drops.of('link-down')
   for (const [port, link] of [null, { down: true }].entries()) {
     const mac = `02:00:00:00:00:0${port}` as Mac
-    ports.add({ kind: 'port', port, lan: 7 as LanKey, mac, source: { kind: 'tap', fd: -1 }, link: null })
-    ports.setLink(port, link)
+    ports.add({ kind: 'port', port, lan: 7 as LanKey, mac, source: { kind: 'tap', fd: -1 }, link: null }, 0)
+    ports.setLink(port, link, 0)
   }
   machines[0]?.give(1)
   machines[0]?.give(2)
   ports.receive(0)
-  ports.setLink(1, null)
+  ports.setLink(1, null, 0)
   machines[0]?.give(3)
   ports.receive(0)
   assert.deepEqual(
-    ports.reports().map(({ txFrames, txBytes, rxFrames, rxBytes }) => [txFrames, txBytes, rxFrames, rxBytes]),
+    ports.reports(0).map(({ txFrames, txBytes, rxFrames, rxBytes }) => [txFrames, txBytes, rxFrames, rxBytes]),
     [
       [3, 180, 0, 0],
       [0, 0, 1, 60]
     ]
   )
-  assert.deepEqual(ports.reports()[1]?.drops, [{ reason: 'link-down', frames: 2 }])
+  assert.deepEqual(ports.reports(0)[1]?.drops, [{ reason: 'link-down', frames: 2 }])
   assert.equal(buffers.drops.of('link-down') - before, 2)
 })

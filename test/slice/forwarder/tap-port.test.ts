@@ -52,7 +52,7 @@ test(
     })
     for (const [port, fd] of [from.tap, to.tap].entries()) {
       const { mac } = sites[port] as Site
-      ports.add({ kind: 'port', port, lan: 7 as LanKey, mac, source: { kind: 'tap', fd }, link: null })
+      ports.add({ kind: 'port', port, lan: 7 as LanKey, mac, source: { kind: 'tap', fd }, link: null }, 0)
     }
     const lengths = Array.from({ length: 60 }, (_, number) => (number < 40 ? 18 : 1_400 - number))
     const sent = new SendBatch(buffers.memory, buffers.dataAt, 64, 2_048)
@@ -74,8 +74,8 @@ test(
     assert.deepEqual(packets, [...lengths.entries()])
     const frames = inNamespace(receiver.machine, 'cat', '/sys/class/net/eth0/statistics/rx_packets')
     if (supportsLongUdp(to.tap)) assert.ok(Number(frames) < 35, `${frames.trim()} frames`)
-    assert.equal(ports.reports()[1]?.rxFrames, ports.reports()[0]?.txFrames)
-    assert.equal(ports.reports()[1]?.rxBytes, ports.reports()[0]?.txBytes)
+    assert.equal(ports.reports(0)[1]?.rxFrames, ports.reports(0)[0]?.txFrames)
+    assert.equal(ports.reports(0)[1]?.rxBytes, ports.reports(0)[0]?.txBytes)
     ports.closeAll()
     for (const { socket } of [from, to]) close(socket)
   }

@@ -9,13 +9,6 @@ import { hex, unhex } from '../../base/derive.ts'
 import type { HostId } from '../../base/ids.ts'
 import { type ImageHash, type ImageRef, tinyImage } from '../../spec/image.ts'
 import {
-  cutOf,
-  type LinkSettings,
-  linkParameters,
-  mergeLinkSettings,
-  linkSettingsOrNull
-} from '../../spec/link.ts'
-import {
   type EntityFile,
   type EntityKind,
   type Jetway,
@@ -46,6 +39,7 @@ import {
 } from '../../base/cbor.ts'
 import { isInterface, maxNameLength } from '../../base/name.ts'
 import { readHostIndexes } from './host-list.ts'
+import { linkFromWire, linkToWire } from './link-body.ts'
 import { readMapWithWords, readWithoutNul, wordsToWire } from './words.ts'
 
 const entityKinds: readonly EntityKind[] = ['host', 'router', 'jetway']
@@ -102,9 +96,7 @@ export function entityToWire(
         name,
         lan,
         ips,
-        link: linkToWire(link),
-        ...(link?.seed === undefined ? {} : { linkSeed: link.seed }),
-        ...(link?.carrier === undefined ? {} : { linkCarrier: link.carrier })
+        ...linkToWire(link)
       })),
       routes: entity.routes.map(({ to, via }) => ({ to, via })),
       env:
@@ -256,7 +248,7 @@ function nicFromWire(value: unknown, lans: ReadonlySet<string>): SpecNic {
     'ips',
     'link'
   ])
-  const { linkSeed, linkCarrier, ...unknown } = others
+  const { linkSeed, linkCarrier, linkModel, ...unknown } = others
   const name = readName(wire.name, 'name of a nic')
   if (name.length > maxNicName) throw new MalformedDataError('name of a nic is too long')
   const lan = readText(wire.lan, 'lan', maxNameLength)
@@ -266,45 +258,12 @@ function nicFromWire(value: unknown, lans: ReadonlySet<string>): SpecNic {
     if (!isPrefix(ip)) throw new MalformedDataError('the address of a vNIC has no prefix length')
     return ip
   })
-  const seed = linkSeed === undefined ? 0 : readInteger(linkSeed, 'linkSeed', 1, linkParameters.seed.max)
-  const carrier = linkCarrier === undefined || readBoolean(linkCarrier, 'linkCarrier')
-  const link = linkSettingsOrNull(
-    mergeLinkSettings({ ...linkFromWire(wire.link), ...cutOf({ carrier }) }, { seed })
-  )
+  const link = linkFromWire({ link: wire.link, linkSeed, linkCarrier, linkModel })
   return {
     ...{ name, lan, ips },
     ...(link === null ? {} : { link }),
     ...(Object.keys(unknown).length === 0 ? {} : { unknown })
   }
-}
-
-/** The list of a link has a fixed length in all releases, so its seed and carrier are fields of the vNIC. */
-const listedParameters = Object.values(linkParameters).filter(({ field }) => field !== 'seed')
-
-/** Encodes a link as a list: its numbers in a fixed order, then whether the cable is unplugged; null: no settings. */
-function linkToWire(link: LinkSettings | undefined): unknown {
-  if (link === undefined || Object.keys(link).join() === 'seed') return null
-  return [...listedParameters.map(({ field }) => link[field] ?? 0), link.down === true]
-}
-
-function linkFromWire(value: unknown): LinkSettings | null {
-  if (value === null) return null
-  const parameters = listedParameters
-  const parts = readList(value, 'link', parameters.length + 1, parameters.length + 1)
-  const numbers = parameters.map(
-    ({ field, max }, index) => [field, readInteger(parts[index], field, 0, max)] as const
-  )
-  for (const [index, { field, least }] of parameters.entries()) {
-    const number = numbers[index]?.[1] as number
-    if (number > 0 && number < least) throw new MalformedDataError(`${field} is below ${least}`)
-  }
-  const down = readBoolean(parts.at(-1), 'down')
-  const link = linkSettingsOrNull({
-    ...mergeLinkSettings({}, Object.fromEntries(numbers)),
-    ...(down ? { down } : {})
-  })
-  if (link === null) throw new MalformedDataError('a link without settings')
-  return link
 }
 
 function routeFromWire(value: unknown): SpecRoute {

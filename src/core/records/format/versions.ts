@@ -2,10 +2,12 @@
  * Finds the version of the record format that a VIOLIN needs, so that owners sign no record that a holder would reject
  * or misread. core/spec/capabilities.ts lists the versions.
  */
-import { type HostCapability, hostCapabilities } from '../../spec/capabilities.ts'
+import { type HostCapability, hostCapabilities, type SliceCapability } from '../../spec/capabilities.ts'
+import { formatLinkSettings } from '../../spec/link.ts'
 import { formerMaxNics, type Spec, type SpecEntity } from '../../spec/spec.ts'
 import { wordList, type Words } from '../../spec/word-types.ts'
 import { containerWords, entityWords, lanWords, violinWords } from '../../spec/words.ts'
+import { modelOf } from './link-body.ts'
 import type { Packing } from './packed-spec.ts'
 
 /**
@@ -31,13 +33,16 @@ export function recordVersionOf(
   return { version: needs[0]?.version ?? 1, words: needs.map(({ word }) => word) }
 }
 
-/** Returns the settings in a host's part of a VIOLIN that a slice without the capability `labWiring` cannot run. */
-export function labWiringWords({ lans, entities }: Pick<Spec, 'lans' | 'entities'>): string[] {
+/** Returns the settings in a host's part of a VIOLIN that a slice without a capability cannot run. */
+export function wordsNeeding(
+  capability: HostCapability & SliceCapability,
+  { lans, entities }: Pick<Spec, 'lans' | 'entities'>
+): string[] {
   return [
     ...lans.flatMap((lan) => needsOfWords(lanWords, lan, ` of ${lan.name}`)),
     ...entities.flatMap(needsOfEntity)
   ]
-    .filter(({ version }) => version === hostCapabilities.labWiring.version)
+    .filter(({ version }) => version === hostCapabilities[capability].version)
     .map(({ word }) => word)
 }
 
@@ -77,6 +82,12 @@ function needsOfEntity(entity: SpecEntity): Need[] {
       'carrier',
       nics.find(({ link }) => link?.carrier === false)
     ),
+    ...nics.flatMap(({ link }) => {
+      const model = modelOf(link)
+      if (model === null) return []
+      const [[word, text] = ['', '']] = Object.entries(formatLinkSettings(model))
+      return [{ version: hostCapabilities.linkModels.version, word: `\`${word.replace(' ', ': ')}: ${text}\` of ${name}` }]
+    }),
     ...need('publishedPorts', 'ports', jetway?.ports),
     ...need('keptFiles', 'keep', keptSince),
     ...(nics.length > formerMaxNics

@@ -8,7 +8,9 @@ import type { Place } from '#core/trace/sighting.ts'
 import type { MacOwner, SupersededPort } from '#core/election/ports.ts'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
 import type { DropCount } from '#frame/drops.ts'
-import type { LinkImpairment } from '#frame/link-impairment.ts'
+import type { LinkDirectionName } from '#core/spec/link.ts'
+import type { QueueReport } from '#frame/links/direction.ts'
+import type { LinkImpairment } from '#frame/links/settings.ts'
 import type { PathKind } from '#frame/paths/underlay-paths.ts'
 
 /** Settings of a worker. The main thread owns the descriptors. */
@@ -43,8 +45,15 @@ export type PortSource =
   /** A listening AF_UNIX stream socket: one vhost-user front end (UML's virtio_uml) connects. */
   | { readonly kind: 'vhost-user'; readonly listenFd: number; readonly mtu: number }
 
-/** Impairments of a port's link, for each direction; missing ones are off. */
-export type PortImpairment = Partial<LinkImpairment> & { readonly carrier?: false }
+/** Missing impairments are off. A trace is encoded (core/spec/link/trace.ts). */
+export type DirectionImpairment = Partial<Omit<LinkImpairment, 'trace'>> & { readonly trace?: string }
+
+/** Impairments of a port's link in both directions, and in each. */
+export interface PortImpairment extends DirectionImpairment {
+  readonly send?: DirectionImpairment
+  readonly receive?: DirectionImpairment
+  readonly carrier?: false
+}
 
 /** Keys and addresses of a trunk session. The main thread derives the keys from the key exchange of both hosts. */
 export interface TrunkSessionParams {
@@ -181,6 +190,8 @@ export interface PortReport {
   readonly rxBytes: number
   readonly txBytes: number
   readonly drops: readonly DropCount[]
+  /** Absent: no direction of its link has a rate. */
+  readonly queues?: readonly (QueueReport & { readonly direction: LinkDirectionName })[]
 }
 
 export type Report =

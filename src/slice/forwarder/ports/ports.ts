@@ -2,10 +2,11 @@
  * The ports of a worker: receives frames from machines, sends frames to them, and applies the impairments of their
  * links.
  */
-import { DropCounters, dropReason } from '#frame/drops.ts'
+import { DropCounters, type DropIndex, dropReason } from '#frame/drops.ts'
 import { ethernetHeaderBytes, parseMac } from '#frame/ethernet.ts'
-import { LinkDirection, type LinkImpairment, lost, noImpairment } from '#frame/link-impairment.ts'
-import { seedFor } from '#frame/link-random.ts'
+import { LinkDirection, type LinkEnvironment } from '#frame/links/direction.ts'
+import { seedFor } from '#frame/links/random.ts'
+import { type LinkImpairment, noImpairment } from '#frame/links/settings.ts'
 import { DelayQueue } from '#frame/queues/delay-queue.ts'
 import {
   checkOffload,
@@ -17,11 +18,14 @@ import {
 } from '#frame/offload.ts'
 import type { LanKey, Mac } from '#core/base/ids.ts'
 import { maxHostNics } from '#core/spec/limits.ts'
+import { type LinkDirectionName, linkDirections } from '#core/spec/link.ts'
+import { decodeTrace } from '#core/spec/link/trace.ts'
 import type { PortCaptures } from './captures.ts'
 import type { WorkerProbes } from './probes.ts'
 import type { Command, PortImpairment, PortReport, PortSource } from '../base/contract.ts'
 import { delayedFrames, type Buffers, portBatch } from '../base/buffers.ts'
 import { type Port, type PortEvents, type DescriptorWatcher } from '../base/port.ts'
+import { WaitingLinks } from './waiting-links.ts'
 import { WakeModeration } from './wake-moderation.ts'
 
 /** A delayed frame names its port by an index of this many bits. Machines that still stop have ports beyond the limit. */
@@ -88,8 +92,9 @@ export class MachinePorts {
   readonly #watcher: DescriptorWatcher
   readonly #open: OpenPort
   readonly #events: MachinePortsEvents
-  readonly #random: () => number
   readonly #delayed: DelayQueue
+  readonly #linkEnvironment: LinkEnvironment
+  readonly #waiting = new WaitingLinks()
   readonly #entries: (PortEntry | null)[] = []
   readonly #byId = new Map<number, PortEntry>()
   readonly #readable: PortEntry[] = []
@@ -109,24 +114,32 @@ export class MachinePorts {
     random: () => number,
     events: MachinePortsEvents
   ) {
-    this.#random = random
     this.#buffers = buffers
     this.#watcher = watcher
     this.#open = open
     this.#events = events
     this.#delayed = new DelayQueue(buffers.memory.bytes, buffers.delayedAt, delayedFrames)
+    this.#linkEnvironment = { memory: buffers.memory, delayed: this.#delayed, random }
   }
 
-  reports(): PortReport[] {
-    return Array.from(this.#byId.values(), ({ mac, lan, counters, drops }) => ({
-      mac,
-      lan,
-      txFrames: counters[counter.txFrames] as number,
-      txBytes: counters[counter.txBytes] as number,
-      rxFrames: counters[counter.rxFrames] as number,
-      rxBytes: counters[counter.rxBytes] as number,
-      drops: drops.report()
-    }))
+  reports(nowMs: number): PortReport[] {
+    return Array.from(this.#byId.values(), (entry) => {
+      const { mac, lan, counters, drops } = entry
+      const queues = linkDirections.flatMap((direction) => {
+        const report = linkOf(entry, direction).report(nowMs)
+        return report === null ? [] : [{ direction, ...report }]
+      })
+      return {
+        mac,
+        lan,
+        txFrames: counters[counter.txFrames] as number,
+        txBytes: counters[counter.txBytes] as number,
+        rxFrames: counters[counter.rxFrames] as number,
+        rxBytes: counters[counter.rxBytes] as number,
+        drops: drops.report(),
+        ...(queues.length === 0 ? {} : { queues })
+      }
+    })
   }
 
   get(id: number): PortEntry | undefined {
@@ -138,12 +151,16 @@ export class MachinePorts {
   }
 
   /** Adds a port, or replaces the one with the same number. Throws the errors of `open`. */
-  add(command: Extract<Command, { kind: 'port' }>): PortEntry {
+  add(command: Extract<Command, { kind: 'port' }>, nowMs: number): PortEntry {
     this.remove(command.port)
     const mac = parseMac(command.mac)
     if (mac === null) throw new RangeError(`port ${command.port}: "${command.mac}" is not a MAC`)
     const index = this.#freeIndex()
     const drops = new DropCounters(this.#buffers.drops)
+    const dropped = (reason: DropIndex, start: number, length: number): void => {
+      drops.add(reason)
+      if (this.#events.probes.isActive) this.#see(entry, 'dropped', start, length)
+    }
     const entry: PortEntry = {
       id: command.port,
       index,
@@ -151,8 +168,8 @@ export class MachinePorts {
       mac: command.mac,
       macHigh: mac.high,
       macLow: mac.low,
-      fromMachine: new LinkDirection(this.#random, drops),
-      toMachine: new LinkDirection(this.#random, drops),
+      fromMachine: new LinkDirection(this.#linkEnvironment, this.#target(index, 0), dropped),
+      toMachine: new LinkDirection(this.#linkEnvironment, this.#target(index, 1), dropped),
       claim: command.claim === undefined ? 0 : command.claim,
       port: null,
       hasCarrier: true,
@@ -171,16 +188,22 @@ export class MachinePorts {
       up: () => this.#events.state(entry, true, ''),
       down: (reason) => this.#events.state(entry, false, reason)
     })
-    setLink(entry, command.link)
     this.#entries[index] = entry
     this.#byId.set(entry.id, entry)
+    this.setLink(entry.id, command.link, nowMs)
     return entry
   }
 
   /** Changes the impairments for later frames. Frames that are already delayed keep their due time. */
-  setLink(id: number, link: PortImpairment | null): void {
+  setLink(id: number, link: PortImpairment | null, nowMs: number): void {
     const entry = this.#byId.get(id)
-    if (entry !== undefined) setLink(entry, link)
+    if (entry === undefined) return
+    for (const direction of linkDirections) {
+      linkOf(entry, direction).set(settingsOf(link ?? {}, direction), nowMs)
+      this.#waiting.update(linkOf(entry, direction))
+    }
+    entry.isUnplugged = link?.carrier === false
+    updateCarrier(entry)
   }
 
   setReportedState(id: number, up: boolean): void {
@@ -195,6 +218,8 @@ export class MachinePorts {
     this.#byId.delete(id)
     this.#entries[entry.index] = null
     this.#generation[entry.index] = ((this.#generation[entry.index] as number) + 1) % 2 ** (30 - indexBits)
+    entry.fromMachine.close()
+    entry.toMachine.close()
     entry.port?.close()
     entry.port = null
     return entry
@@ -206,7 +231,8 @@ export class MachinePorts {
 
   /** Time of the next poll or delayed frame; -Infinity while a port has more frames. */
   get deadlineMs(): number {
-    return this.#readable.length > 0 ? -Infinity : Math.min(this.#pollAtMs, this.#delayed.nextDueMs)
+    if (this.#readable.length > 0) return -Infinity
+    return Math.min(this.#pollAtMs, this.#delayed.nextDueMs, this.#waiting.deadlineMs)
   }
 
   /** Receives a batch from each port with frames. */
@@ -226,6 +252,7 @@ export class MachinePorts {
   /** Forwards the delayed frames that are due. */
   release(nowMs: number): void {
     const { frames } = this.#delayed
+    this.#waiting.advance(nowMs)
     for (;;) {
       const slot = this.#delayed.pop(nowMs)
       if (slot < 0) return
@@ -261,7 +288,7 @@ export class MachinePorts {
   }
 
   #sendFrame(entry: PortEntry, start: number, length: number, nowMs: number): void {
-    if (entry.toMachine.isTransparent || this.#passesLink(entry, 1, start, length, nowMs))
+    if (entry.toMachine.isTransparent || this.#passesLink(entry.toMachine, start, length, nowMs))
       this.#write(entry, start, length)
   }
 
@@ -322,30 +349,15 @@ export class MachinePorts {
     if (this.#events.probes.isActive) this.#see(entry, 'sent', at, length)
     if (entry.captures.machine.length > 0)
       this.#events.captured(entry, 'outbound', at + offloadHeaderBytes, length - offloadHeaderBytes)
-    if (entry.fromMachine.isTransparent || this.#passesLink(entry, 0, at, length, nowMs))
+    if (entry.fromMachine.isTransparent || this.#passesLink(entry.fromMachine, at, length, nowMs))
       this.#events.frame(entry, at + offloadHeaderBytes, length - offloadHeaderBytes)
   }
 
   /** Applies the link's impairments. Returns true if the frame passes now; otherwise it is delayed or dropped. */
-  #passesLink(entry: PortEntry, direction: 0 | 1, start: number, length: number, nowMs: number): boolean {
-    const link = direction === 0 ? entry.fromMachine : entry.toMachine
-    link.select(this.#buffers.memory.bytes, start + offloadHeaderBytes, length - offloadHeaderBytes)
-    const dueMs = link.schedule(nowMs, length - offloadHeaderBytes)
-    if (dueMs === lost) {
-      if (this.#events.probes.isActive) this.#see(entry, 'dropped', start, length)
-      return false
-    }
-    if (link.duplicates()) this.#delay(entry, direction, dueMs, start, length)
-    if (dueMs <= nowMs) return true
-    this.#delay(entry, direction, dueMs, start, length)
-    return false
-  }
-
-  #delay(entry: PortEntry, direction: 0 | 1, dueMs: number, start: number, length: number): void {
-    const isQueued = this.#delayed.push(dueMs, this.#target(entry, direction), start, length)
-    if (isQueued) return
-    entry.drops.add(dropReason['delay-queue'])
-    if (this.#events.probes.isActive) this.#see(entry, 'dropped', start, length)
+  #passesLink(link: LinkDirection, start: number, length: number, nowMs: number): boolean {
+    const passes = link.send(nowMs, start, length)
+    this.#waiting.update(link)
+    return passes
   }
 
   /** Writes a frame to a machine, after all earlier frames. */
@@ -419,8 +431,8 @@ export class MachinePorts {
   }
 
   /** Packs generation, index and direction (1: to the machine) into a number. */
-  #target(entry: PortEntry, direction: 0 | 1): number {
-    return ((this.#generation[entry.index] as number) << (indexBits + 1)) | (entry.index << 1) | direction
+  #target(index: number, direction: 0 | 1): number {
+    return ((this.#generation[index] as number) << (indexBits + 1)) | (index << 1) | direction
   }
 
   #freeIndex(): number {
@@ -431,12 +443,18 @@ export class MachinePorts {
   }
 }
 
-function setLink(entry: PortEntry, link: PortImpairment | null): void {
-  const settings: LinkImpairment = { ...noImpairment, ...link }
-  entry.fromMachine.set(settings)
-  entry.toMachine.set({ ...settings, seed: settings.seed === null ? null : seedFor(settings.seed, 'back') })
-  entry.isUnplugged = link?.carrier === false
-  updateCarrier(entry)
+function linkOf(entry: PortEntry, direction: LinkDirectionName): LinkDirection {
+  return direction === 'send' ? entry.fromMachine : entry.toMachine
+}
+
+function settingsOf(link: PortImpairment, direction: LinkDirectionName): LinkImpairment {
+  const { trace, seed = null, ...others } = { ...link, ...link[direction] }
+  return {
+    ...noImpairment,
+    ...others,
+    trace: trace === undefined ? null : { key: trace, ...decodeTrace(trace) },
+    seed: seed === null || direction === 'send' ? seed : seedFor(seed, 'back')
+  }
 }
 
 /** Shows the machine the carrier that results from its link and from the other end of its cable. */

@@ -1,9 +1,9 @@
 /** Expands `links:` into vLANs and vNICs, and checks cables. */
 import { closestMatch } from '#core/base/suggest.ts'
 import { maxCableEnds, type TopologyLan } from '#core/spec/spec.ts'
-import type { PlacedEntity } from './entities.ts'
-import type { FileEntity, FileLan, FileNic, TopologyFile } from './schema.ts'
-import type { Path, Source } from './source.ts'
+import type { PlacedEntity } from '../entities.ts'
+import type { FileEntity, FileLan, FileNic, TopologyFile } from '../schema.ts'
+import type { Path, Source } from '../source.ts'
 
 /** Returns the file with its `links:` written out. Throws ViolinError `topology-invalid`. */
 export function expandLinks(source: Source, file: TopologyFile): TopologyFile {

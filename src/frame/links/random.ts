@@ -2,7 +2,7 @@
  * Repeatable random numbers for one direction of a link. Each IP protocol has its own sequence. Address resolution and
  * multicast share another one, because their frames depend on timers and would shift the decisions for other frames.
  */
-import { etherType, ethernetHeaderBytes } from './ethernet.ts'
+import { etherType, ethernetHeaderBytes } from '../ethernet.ts'
 
 /** Sequence of frames that are neither IP nor unicast, and of neighbour discovery. Those below are IP protocols. */
 const background = 256

@@ -1,0 +1,156 @@
+/** Reads and writes the files of traces: the format of Mahimahi, and CSV of time, rate, delay and loss. */
+import { ViolinError } from '../../base/errors.ts'
+import { decodeText } from '../../base/text-file.ts'
+import { linkParameters, readQuantity, type Unit } from './parameters.ts'
+import {
+  decodeTrace,
+  encodeTrace,
+  isTraceData,
+  type LinkTrace,
+  maxTraceBytes,
+  maxTraceMs,
+  type Timeline
+} from './trace.ts'
+
+export const maxTraceFileBytes: number = 64 * 1024 * 1024
+
+interface Column extends Pick<Unit, 'scales' | 'least' | 'max'> {
+  readonly list: 'timesMs' | 'ratesBps' | 'delaysUs' | 'lossesPpm'
+  /** The unit of plain numbers, unless the header names one. */
+  readonly unit: string
+}
+
+const columns: Readonly<Record<string, Column>> = {
+  time: { list: 'timesMs', unit: 's', scales: { ms: 1, s: 1_000 }, least: 0, max: 2 ** 50 },
+  rate: { ...linkParameters.rate, least: 0, list: 'ratesBps', unit: 'mbit' },
+  delay: { ...linkParameters.delay, list: 'delaysUs', unit: 'ms' },
+  loss: { ...linkParameters.loss, list: 'lossesPpm', unit: '%' }
+}
+const headerRemedy = 'begin with a line such as time,rate,delay,loss, or write one millisecond on each line'
+
+/** Returns the error for a line, counted from 0. */
+type Failure = (line: number, problem: string, remedy: string) => ViolinError
+
+/** Reads the content of the file `path`. Throws ViolinError `usage` with the line of a mistake. */
+export function parseTraceFile(content: Uint8Array, path: string): LinkTrace {
+  const refuse = (problem: string, remedy: string): ViolinError =>
+    new ViolinError('usage', `${path} ${problem}`, remedy)
+  if (content.length > maxTraceFileBytes)
+    throw refuse(`exceeds the limit of ${maxTraceFileBytes / 2 ** 20} MiB`, 'use a part of it')
+  const text = decodeText(content, path)
+  const fail: Failure = (line, problem, remedy) =>
+    new ViolinError('usage', `${path}:${line + 1}: ${problem}`, remedy)
+  const [first] = linesOf(text)
+  if (first === undefined) throw refuse('is empty', headerRemedy)
+  const timeline = /^\d+$/.test(first[1]) ? readPackets(text, fail) : readRows(text, fail)
+  if (timeline.periodMs === 0 || timeline.periodMs > maxTraceMs)
+    throw refuse('lasts no time, or over 24 hours', 'count its times from 0, and end with a later one')
+  const data = encodeTrace(timeline)
+  if (data.length > maxTraceBytes)
+    throw refuse(`exceeds the limit of ${maxTraceBytes / 1024} KiB in its packed form`, 'use a part of it')
+  if (!isTraceData(data)) throw refuse('has no rate above 0, or one above 100gbit', 'correct its values')
+  const name = (path.split('/').at(-1) as string).replaceAll(/^\.|[^\w.+-]/g, '_').slice(0, 64)
+  return { name, data }
+}
+
+/** Returns the text of a file from which {@link parseTraceFile} reads the same trace. */
+export function formatTraceFile({ data }: LinkTrace): string {
+  const timeline = decodeTrace(data)
+  const { timesMs, packets } = timeline
+  if (packets !== undefined) return timesMs.map((ms, row) => `${ms}\n`.repeat(packets[row] as number)).join('')
+  const present = Object.entries(columns).filter(([, { list }]) => timeline[list] !== undefined)
+  const cells = (row: number): number[] =>
+    present.map(([, { list, scales, unit }]) => (timeline[list]?.[row] as number) / (scales[unit] as number))
+  return [present.map(([name]) => name), ...timesMs.map((_, row) => cells(row)), []].join('\n')
+}
+
+/** Yields the index and text of each line with content. */
+function* linesOf(text: string): Generator<readonly [number, string]> {
+  let index = 0
+  for (const [line] of text.matchAll(/[^\r\n]*(?:\r\n?|\n|$)/g)) {
+    const content = line.trim()
+    if (!/^(?:#|[,;]*$)/.test(content)) yield [index, content]
+    index++
+  }
+}
+
+function readPackets(text: string, fail: Failure): Timeline {
+  const [timesMs, packets]: [number[], number[]] = [[], []]
+  let periodMs = 0
+  for (const [index, line] of linesOf(text)) {
+    if (!/^\d{1,15}$/.test(line))
+      throw fail(index, `${quoted(line)} is not a whole number`, 'write one millisecond on each line')
+    const ms = Number(line)
+    if (ms < periodMs) throw fail(index, `${ms} comes after ${periodMs}`, 'sort the lines')
+    if (ms === timesMs.at(-1)) packets.push((packets.pop() as number) + 1)
+    else {
+      timesMs.push((periodMs = ms))
+      packets.push(1)
+    }
+    if (timesMs.length > maxTraceBytes) break
+  }
+  return { periodMs, timesMs, packets }
+}
+
+function readRows(text: string, fail: Failure): Timeline {
+  const lines = linesOf(text)
+  const [headerIndex, header] = lines.next().value as readonly [number, string]
+  const separator = /[;\t]/.exec(header)?.[0] ?? ','
+  const cellsOf = (line: string): string[] => line.split(separator).map((cell) => cell.replaceAll('"', '').trim())
+  const heads = readHeader(cellsOf(header), (problem) => fail(headerIndex, problem, headerRemedy))
+  const times = heads.find(({ name }) => name === 'time')?.values as number[]
+  for (const [index, line] of lines) {
+    const cells = cellsOf(line)
+    if (cells.slice(heads.length).some((cell) => cell !== ''))
+      throw fail(index, 'more values than columns', 'write decimals with a point')
+    for (const [at, { name, values, ...column }] of heads.entries()) {
+      const cell = cells[at] ?? ''
+      const value = cell === '' ? values.at(-1) : readCell(cell, column)
+      if (value === undefined || value === null)
+        throw fail(index, `${quoted(cell)} is not a valid ${name}`, `write a number in ${column.unit}, or add its unit`)
+      values.push(value)
+    }
+    if ((times.at(-1) as number) <= (times.at(-2) ?? -1))
+      throw fail(index, 'the time is not at least 1 ms after the one before', 'sort the rows, or remove one')
+    if (times.length > maxTraceBytes) break
+  }
+  if (times.length === 0) throw fail(headerIndex, 'no row follows the header', 'add rows')
+  const timesMs = times.map((ms) => ms - (times[0] as number))
+  const lastMs = timesMs.at(-1) as number
+  // The last row lasts as long as the one before it.
+  const periodMs = 2 * lastMs - (timesMs.at(-2) ?? -1_000)
+  return { ...Object.fromEntries(heads.map(({ list, values }) => [list, values])), timesMs, periodMs }
+}
+
+/** Reads cells such as `rate`, `rate_kbit` and `Rate (Mbit/s)`. */
+function readHeader(
+  cells: readonly string[],
+  fail: (problem: string) => ViolinError
+): (Column & { readonly name: string; readonly values: number[] })[] {
+  const heads = cells.slice(0, cells.findLastIndex((cell) => cell !== '') + 1).map((cell) => {
+    const [, word = '', unit] = /^(time|rate|delay|loss)(?:[ _([]{1,3}([^\s)\]]{1,9})[)\]]?)?$/i.exec(cell) ?? []
+    const name = word.toLowerCase()
+    const column = columns[name]
+    if (column === undefined) throw fail(`unknown column ${quoted(cell)}`)
+    if (unit !== undefined && readQuantity(`1${unit}`, column) === null)
+      throw fail(`unknown unit in ${quoted(cell)}`)
+    return { ...column, name, unit: unit ?? column.unit, values: [] }
+  })
+  const names = new Set(heads.map(({ name }) => name))
+  if (names.size < heads.length) throw fail('a column appears twice')
+  if (!names.has('time') || names.size < 2) throw fail('it needs the column time and another one')
+  return heads
+}
+
+/** Accepts a decimal comma, and the exponents and long fractions that programs write. */
+function readCell(cell: string, column: Column): number | null {
+  const [, number, unit] = /^(\d{1,20}(?:[.,]\d{1,20})?(?:e[-+]?\d{1,3})?) ?(\D{0,9})$/i.exec(cell) ?? []
+  if (number === undefined) return null
+  const scale = readQuantity(`1${unit || column.unit}`, column)
+  const value = Math.round(Number(number.replace(',', '.')) * (scale ?? NaN))
+  return value <= column.max ? value : null
+}
+
+function quoted(text: string): string {
+  return JSON.stringify(text.slice(0, 40))
+}
