@@ -26,7 +26,7 @@ interface Schema {
 export async function referencePages(): Promise<ReadonlyMap<string, string>> {
   return new Map([
     ['docs/reference/commands.md', await commandsPage()],
-    ['docs/reference/topology.md', topologyPage(jsonSchema() as Schema)],
+    ['docs/reference/topology.md', topologyPage(withoutReferences(jsonSchema()))],
     ['docs/reference/settings.md', settingsPage(settingsSchema() as Schema)],
     ['docs/reference/events.md', eventsPage()],
     ['docs/reference/openapi.yaml', openApi()],
@@ -161,6 +161,16 @@ function settingsPage(schema: Schema): string {
   ].join('\n')
 }
 
+/** Replaces each reference to a definition by its content. */
+function withoutReferences({ $defs = {}, ...schema }: { readonly $defs?: Record<string, object> }): Schema {
+  const text = JSON.stringify(schema, (_, value: { readonly $ref?: string } | null) =>
+    value?.$ref === undefined
+      ? value
+      : { ...$defs[value.$ref.replace('#/$defs/', '')], ...value, $ref: undefined }
+  )
+  return JSON.parse(text) as Schema
+}
+
 /** Returns a table for an object and for each object in it. Entities of `hosts` and `routers` have the same words. */
 function tables(place: string, schema: Schema): string[] {
   const rows: string[] = []
@@ -170,6 +180,7 @@ function tables(place: string, schema: Schema): string[] {
     rows.push(`| \`${word}\` | ${cell(typeOf(value))} | ${required} | ${cell(value.description ?? '')} |`)
     if (place === '' && word === 'routers') continue
     if (word === 'link' && place !== 'hosts.NAME') continue
+    if (word === 'send' || word === 'receive') continue
     const path = place === '' ? word : `${place}.${word}`
     for (const [below, object] of objectsIn(path, value)) deeper.push(...tables(below, object))
   }

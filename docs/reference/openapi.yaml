@@ -2054,6 +2054,10 @@ paths:
                       type: integer
                       minimum: 0
                       maximum: 1000000
+                    corruptPpm:
+                      type: integer
+                      minimum: 0
+                      maximum: 1000000
                     duplicatePpm:
                       type: integer
                       minimum: 0
@@ -2070,6 +2074,285 @@ paths:
                       type: integer
                       minimum: 0
                       maximum: 4096
+                    queueBytes:
+                      type: integer
+                      minimum: 0
+                      maximum: 64000000
+                    queueUs:
+                      type: integer
+                      minimum: 0
+                      maximum: 10000000
+                    targetUs:
+                      type: integer
+                      minimum: 0
+                      maximum: 10000000
+                    intervalUs:
+                      type: integer
+                      minimum: 0
+                      maximum: 10000000
+                    distribution:
+                      type: string
+                      enum:
+                        - uniform
+                        - normal
+                        - pareto
+                    bursts:
+                      anyOf:
+                        - type: object
+                          properties:
+                            startPpm:
+                              type: integer
+                              minimum: 1
+                              maximum: 1000000
+                            endPpm:
+                              type: integer
+                              minimum: 1
+                              maximum: 1000000
+                            lossPpm:
+                              type: integer
+                              minimum: 1
+                              maximum: 1000000
+                          required:
+                            - startPpm
+                            - endPpm
+                            - lossPpm
+                          additionalProperties: false
+                        - type: "null"
+                    trace:
+                      anyOf:
+                        - type: object
+                          properties:
+                            name:
+                              type: string
+                              pattern: ^[\w+-][\w.+-]{0,63}$
+                            data:
+                              type: string
+                              maxLength: 786432
+                          required:
+                            - name
+                            - data
+                          additionalProperties: false
+                        - type: "null"
+                    discipline:
+                      type: string
+                      enum:
+                        - droptail
+                        - codel
+                        - fq_codel
+                        - pie
+                        - red
+                    ecn:
+                      type: boolean
+                    send:
+                      type: object
+                      properties:
+                        delayUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        jitterUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        lossPpm:
+                          type: integer
+                          minimum: 0
+                          maximum: 1000000
+                        corruptPpm:
+                          type: integer
+                          minimum: 0
+                          maximum: 1000000
+                        duplicatePpm:
+                          type: integer
+                          minimum: 0
+                          maximum: 1000000
+                        reorderPpm:
+                          type: integer
+                          minimum: 0
+                          maximum: 1000000
+                        rateBps:
+                          type: integer
+                          minimum: 0
+                          maximum: 100000000000
+                        queueFrames:
+                          type: integer
+                          minimum: 0
+                          maximum: 4096
+                        queueBytes:
+                          type: integer
+                          minimum: 0
+                          maximum: 64000000
+                        queueUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        targetUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        intervalUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        distribution:
+                          type: string
+                          enum:
+                            - uniform
+                            - normal
+                            - pareto
+                        bursts:
+                          anyOf:
+                            - type: object
+                              properties:
+                                startPpm:
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 1000000
+                                endPpm:
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 1000000
+                                lossPpm:
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 1000000
+                              required:
+                                - startPpm
+                                - endPpm
+                                - lossPpm
+                              additionalProperties: false
+                            - type: "null"
+                        trace:
+                          anyOf:
+                            - type: object
+                              properties:
+                                name:
+                                  type: string
+                                  pattern: ^[\w+-][\w.+-]{0,63}$
+                                data:
+                                  type: string
+                                  maxLength: 786432
+                              required:
+                                - name
+                                - data
+                              additionalProperties: false
+                            - type: "null"
+                        discipline:
+                          type: string
+                          enum:
+                            - droptail
+                            - codel
+                            - fq_codel
+                            - pie
+                            - red
+                        ecn:
+                          type: boolean
+                      additionalProperties: false
+                    receive:
+                      type: object
+                      properties:
+                        delayUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        jitterUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        lossPpm:
+                          type: integer
+                          minimum: 0
+                          maximum: 1000000
+                        corruptPpm:
+                          type: integer
+                          minimum: 0
+                          maximum: 1000000
+                        duplicatePpm:
+                          type: integer
+                          minimum: 0
+                          maximum: 1000000
+                        reorderPpm:
+                          type: integer
+                          minimum: 0
+                          maximum: 1000000
+                        rateBps:
+                          type: integer
+                          minimum: 0
+                          maximum: 100000000000
+                        queueFrames:
+                          type: integer
+                          minimum: 0
+                          maximum: 4096
+                        queueBytes:
+                          type: integer
+                          minimum: 0
+                          maximum: 64000000
+                        queueUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        targetUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        intervalUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        distribution:
+                          type: string
+                          enum:
+                            - uniform
+                            - normal
+                            - pareto
+                        bursts:
+                          anyOf:
+                            - type: object
+                              properties:
+                                startPpm:
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 1000000
+                                endPpm:
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 1000000
+                                lossPpm:
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 1000000
+                              required:
+                                - startPpm
+                                - endPpm
+                                - lossPpm
+                              additionalProperties: false
+                            - type: "null"
+                        trace:
+                          anyOf:
+                            - type: object
+                              properties:
+                                name:
+                                  type: string
+                                  pattern: ^[\w+-][\w.+-]{0,63}$
+                                data:
+                                  type: string
+                                  maxLength: 786432
+                              required:
+                                - name
+                                - data
+                              additionalProperties: false
+                            - type: "null"
+                        discipline:
+                          type: string
+                          enum:
+                            - droptail
+                            - codel
+                            - fq_codel
+                            - pie
+                            - red
+                        ecn:
+                          type: boolean
+                      additionalProperties: false
                     seed:
                       type: integer
                       minimum: 0
@@ -2691,6 +2974,10 @@ components:
                           type: integer
                           minimum: 0
                           maximum: 1000000
+                        corruptPpm:
+                          type: integer
+                          minimum: 0
+                          maximum: 1000000
                         duplicatePpm:
                           type: integer
                           minimum: 0
@@ -2707,6 +2994,285 @@ components:
                           type: integer
                           minimum: 0
                           maximum: 4096
+                        queueBytes:
+                          type: integer
+                          minimum: 0
+                          maximum: 64000000
+                        queueUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        targetUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        intervalUs:
+                          type: integer
+                          minimum: 0
+                          maximum: 10000000
+                        distribution:
+                          type: string
+                          enum:
+                            - uniform
+                            - normal
+                            - pareto
+                        bursts:
+                          anyOf:
+                            - type: object
+                              properties:
+                                startPpm:
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 1000000
+                                endPpm:
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 1000000
+                                lossPpm:
+                                  type: integer
+                                  minimum: 1
+                                  maximum: 1000000
+                              required:
+                                - startPpm
+                                - endPpm
+                                - lossPpm
+                              additionalProperties: false
+                            - type: "null"
+                        trace:
+                          anyOf:
+                            - type: object
+                              properties:
+                                name:
+                                  type: string
+                                  pattern: ^[\w+-][\w.+-]{0,63}$
+                                data:
+                                  type: string
+                                  maxLength: 786432
+                              required:
+                                - name
+                                - data
+                              additionalProperties: false
+                            - type: "null"
+                        discipline:
+                          type: string
+                          enum:
+                            - droptail
+                            - codel
+                            - fq_codel
+                            - pie
+                            - red
+                        ecn:
+                          type: boolean
+                        send:
+                          type: object
+                          properties:
+                            delayUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            jitterUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            lossPpm:
+                              type: integer
+                              minimum: 0
+                              maximum: 1000000
+                            corruptPpm:
+                              type: integer
+                              minimum: 0
+                              maximum: 1000000
+                            duplicatePpm:
+                              type: integer
+                              minimum: 0
+                              maximum: 1000000
+                            reorderPpm:
+                              type: integer
+                              minimum: 0
+                              maximum: 1000000
+                            rateBps:
+                              type: integer
+                              minimum: 0
+                              maximum: 100000000000
+                            queueFrames:
+                              type: integer
+                              minimum: 0
+                              maximum: 4096
+                            queueBytes:
+                              type: integer
+                              minimum: 0
+                              maximum: 64000000
+                            queueUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            targetUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            intervalUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            distribution:
+                              type: string
+                              enum:
+                                - uniform
+                                - normal
+                                - pareto
+                            bursts:
+                              anyOf:
+                                - type: object
+                                  properties:
+                                    startPpm:
+                                      type: integer
+                                      minimum: 1
+                                      maximum: 1000000
+                                    endPpm:
+                                      type: integer
+                                      minimum: 1
+                                      maximum: 1000000
+                                    lossPpm:
+                                      type: integer
+                                      minimum: 1
+                                      maximum: 1000000
+                                  required:
+                                    - startPpm
+                                    - endPpm
+                                    - lossPpm
+                                  additionalProperties: false
+                                - type: "null"
+                            trace:
+                              anyOf:
+                                - type: object
+                                  properties:
+                                    name:
+                                      type: string
+                                      pattern: ^[\w+-][\w.+-]{0,63}$
+                                    data:
+                                      type: string
+                                      maxLength: 786432
+                                  required:
+                                    - name
+                                    - data
+                                  additionalProperties: false
+                                - type: "null"
+                            discipline:
+                              type: string
+                              enum:
+                                - droptail
+                                - codel
+                                - fq_codel
+                                - pie
+                                - red
+                            ecn:
+                              type: boolean
+                          additionalProperties: false
+                        receive:
+                          type: object
+                          properties:
+                            delayUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            jitterUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            lossPpm:
+                              type: integer
+                              minimum: 0
+                              maximum: 1000000
+                            corruptPpm:
+                              type: integer
+                              minimum: 0
+                              maximum: 1000000
+                            duplicatePpm:
+                              type: integer
+                              minimum: 0
+                              maximum: 1000000
+                            reorderPpm:
+                              type: integer
+                              minimum: 0
+                              maximum: 1000000
+                            rateBps:
+                              type: integer
+                              minimum: 0
+                              maximum: 100000000000
+                            queueFrames:
+                              type: integer
+                              minimum: 0
+                              maximum: 4096
+                            queueBytes:
+                              type: integer
+                              minimum: 0
+                              maximum: 64000000
+                            queueUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            targetUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            intervalUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            distribution:
+                              type: string
+                              enum:
+                                - uniform
+                                - normal
+                                - pareto
+                            bursts:
+                              anyOf:
+                                - type: object
+                                  properties:
+                                    startPpm:
+                                      type: integer
+                                      minimum: 1
+                                      maximum: 1000000
+                                    endPpm:
+                                      type: integer
+                                      minimum: 1
+                                      maximum: 1000000
+                                    lossPpm:
+                                      type: integer
+                                      minimum: 1
+                                      maximum: 1000000
+                                  required:
+                                    - startPpm
+                                    - endPpm
+                                    - lossPpm
+                                  additionalProperties: false
+                                - type: "null"
+                            trace:
+                              anyOf:
+                                - type: object
+                                  properties:
+                                    name:
+                                      type: string
+                                      pattern: ^[\w+-][\w.+-]{0,63}$
+                                    data:
+                                      type: string
+                                      maxLength: 786432
+                                  required:
+                                    - name
+                                    - data
+                                  additionalProperties: false
+                                - type: "null"
+                            discipline:
+                              type: string
+                              enum:
+                                - droptail
+                                - codel
+                                - fq_codel
+                                - pie
+                                - red
+                            ecn:
+                              type: boolean
+                          additionalProperties: false
                         seed:
                           type: integer
                           minimum: 0
@@ -3185,6 +3751,10 @@ components:
                               type: integer
                               minimum: 0
                               maximum: 1000000
+                            corruptPpm:
+                              type: integer
+                              minimum: 0
+                              maximum: 1000000
                             duplicatePpm:
                               type: integer
                               minimum: 0
@@ -3201,6 +3771,285 @@ components:
                               type: integer
                               minimum: 0
                               maximum: 4096
+                            queueBytes:
+                              type: integer
+                              minimum: 0
+                              maximum: 64000000
+                            queueUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            targetUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            intervalUs:
+                              type: integer
+                              minimum: 0
+                              maximum: 10000000
+                            distribution:
+                              type: string
+                              enum:
+                                - uniform
+                                - normal
+                                - pareto
+                            bursts:
+                              anyOf:
+                                - type: object
+                                  properties:
+                                    startPpm:
+                                      type: integer
+                                      minimum: 1
+                                      maximum: 1000000
+                                    endPpm:
+                                      type: integer
+                                      minimum: 1
+                                      maximum: 1000000
+                                    lossPpm:
+                                      type: integer
+                                      minimum: 1
+                                      maximum: 1000000
+                                  required:
+                                    - startPpm
+                                    - endPpm
+                                    - lossPpm
+                                  additionalProperties: false
+                                - type: "null"
+                            trace:
+                              anyOf:
+                                - type: object
+                                  properties:
+                                    name:
+                                      type: string
+                                      pattern: ^[\w+-][\w.+-]{0,63}$
+                                    data:
+                                      type: string
+                                      maxLength: 786432
+                                  required:
+                                    - name
+                                    - data
+                                  additionalProperties: false
+                                - type: "null"
+                            discipline:
+                              type: string
+                              enum:
+                                - droptail
+                                - codel
+                                - fq_codel
+                                - pie
+                                - red
+                            ecn:
+                              type: boolean
+                            send:
+                              type: object
+                              properties:
+                                delayUs:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 10000000
+                                jitterUs:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 10000000
+                                lossPpm:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 1000000
+                                corruptPpm:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 1000000
+                                duplicatePpm:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 1000000
+                                reorderPpm:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 1000000
+                                rateBps:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 100000000000
+                                queueFrames:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 4096
+                                queueBytes:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 64000000
+                                queueUs:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 10000000
+                                targetUs:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 10000000
+                                intervalUs:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 10000000
+                                distribution:
+                                  type: string
+                                  enum:
+                                    - uniform
+                                    - normal
+                                    - pareto
+                                bursts:
+                                  anyOf:
+                                    - type: object
+                                      properties:
+                                        startPpm:
+                                          type: integer
+                                          minimum: 1
+                                          maximum: 1000000
+                                        endPpm:
+                                          type: integer
+                                          minimum: 1
+                                          maximum: 1000000
+                                        lossPpm:
+                                          type: integer
+                                          minimum: 1
+                                          maximum: 1000000
+                                      required:
+                                        - startPpm
+                                        - endPpm
+                                        - lossPpm
+                                      additionalProperties: false
+                                    - type: "null"
+                                trace:
+                                  anyOf:
+                                    - type: object
+                                      properties:
+                                        name:
+                                          type: string
+                                          pattern: ^[\w+-][\w.+-]{0,63}$
+                                        data:
+                                          type: string
+                                          maxLength: 786432
+                                      required:
+                                        - name
+                                        - data
+                                      additionalProperties: false
+                                    - type: "null"
+                                discipline:
+                                  type: string
+                                  enum:
+                                    - droptail
+                                    - codel
+                                    - fq_codel
+                                    - pie
+                                    - red
+                                ecn:
+                                  type: boolean
+                              additionalProperties: false
+                            receive:
+                              type: object
+                              properties:
+                                delayUs:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 10000000
+                                jitterUs:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 10000000
+                                lossPpm:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 1000000
+                                corruptPpm:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 1000000
+                                duplicatePpm:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 1000000
+                                reorderPpm:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 1000000
+                                rateBps:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 100000000000
+                                queueFrames:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 4096
+                                queueBytes:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 64000000
+                                queueUs:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 10000000
+                                targetUs:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 10000000
+                                intervalUs:
+                                  type: integer
+                                  minimum: 0
+                                  maximum: 10000000
+                                distribution:
+                                  type: string
+                                  enum:
+                                    - uniform
+                                    - normal
+                                    - pareto
+                                bursts:
+                                  anyOf:
+                                    - type: object
+                                      properties:
+                                        startPpm:
+                                          type: integer
+                                          minimum: 1
+                                          maximum: 1000000
+                                        endPpm:
+                                          type: integer
+                                          minimum: 1
+                                          maximum: 1000000
+                                        lossPpm:
+                                          type: integer
+                                          minimum: 1
+                                          maximum: 1000000
+                                      required:
+                                        - startPpm
+                                        - endPpm
+                                        - lossPpm
+                                      additionalProperties: false
+                                    - type: "null"
+                                trace:
+                                  anyOf:
+                                    - type: object
+                                      properties:
+                                        name:
+                                          type: string
+                                          pattern: ^[\w+-][\w.+-]{0,63}$
+                                        data:
+                                          type: string
+                                          maxLength: 786432
+                                      required:
+                                        - name
+                                        - data
+                                      additionalProperties: false
+                                    - type: "null"
+                                discipline:
+                                  type: string
+                                  enum:
+                                    - droptail
+                                    - codel
+                                    - fq_codel
+                                    - pie
+                                    - red
+                                ecn:
+                                  type: boolean
+                              additionalProperties: false
                             seed:
                               type: integer
                               minimum: 0

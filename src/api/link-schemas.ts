@@ -1,7 +1,13 @@
 /** Schemas of the settings of a link in requests. */
 import * as z from 'zod'
 import type { Shape } from '#core/base/fields.ts'
-import { cutOf, type LinkChange, linkParameters, type LinkSettings, mergeLinkSettings } from '#core/spec/link.ts'
+import {
+  cutOf,
+  type LinkChange,
+  linkParameters,
+  type LinkSettings,
+  mergeLinkSettings
+} from '#core/spec/link.ts'
 import {
   type ConditionChange,
   conditionNumbers,
@@ -52,5 +58,9 @@ export const linkChange: z.ZodType<LinkChange> = z.strictObject(change)
 
 /** Removes the values that mean "off", so that a topology equals the record that is made of it. */
 export const linkSettings: z.ZodType<LinkSettings> = z
-  .strictObject({ ...change, down: z.literal(true).exactOptional(), carrier: z.literal(false).exactOptional() })
+  .strictObject({
+    ...change,
+    down: z.literal(true).exactOptional(),
+    carrier: z.literal(false).exactOptional()
+  })
   .overwrite((link) => ({ ...mergeLinkSettings({}, link), ...cutOf(link) })) as z.ZodType<LinkSettings>

@@ -12,7 +12,9 @@ export function conditionsOf(link: Link): string[] {
   return ['', 'send ', 'receive '].flatMap((direction) => {
     const of = (word: string): string | undefined => link[direction + word]
     const time = [of('delay'), of('jitter') && `±${of('jitter')}`].filter(Boolean).join(' ')
-    const shares = ['loss', 'bursts', 'corrupt', 'duplicate', 'reorder'].map((word) => of(word) && `${of(word)} ${word}`)
+    const shares = ['loss', 'bursts', 'corrupt', 'duplicate', 'reorder'].map(
+      (word) => of(word) && `${of(word)} ${word}`
+    )
     return [time, of('rate'), of('trace'), of('discipline'), ...shares].flatMap((text) =>
       text === undefined || text === '' ? [] : [direction + text]
     )

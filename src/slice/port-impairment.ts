@@ -11,7 +11,10 @@ export function toPortImpairment(link: LinkSettings | null, name: string): PortI
   return {
     ...(send === undefined && receive === undefined
       ? toImpairment(link)
-      : { send: toImpairment(conditionsIn(link, 'send')), receive: toImpairment(conditionsIn(link, 'receive')) }),
+      : {
+          send: toImpairment(conditionsIn(link, 'send')),
+          receive: toImpairment(conditionsIn(link, 'receive'))
+        }),
     ...(seed === undefined ? {} : { seed: seedFor(seed, name) }),
     down: down === true,
     ...(link.carrier === false ? { carrier: false } : {})

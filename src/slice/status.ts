@@ -152,7 +152,16 @@ const queueCounters = z.object({
 export type SliceCounters = Infer<typeof sliceCounters>
 export const sliceCounters = z.object({
   nics: z
-    .array(z.object({ entity: word, nic: word, lan: word, ...traffic, drops: dropStatuses, queues: z.array(queueCounters).max(2).exactOptional() }))
+    .array(
+      z.object({
+        entity: word,
+        nic: word,
+        lan: word,
+        ...traffic,
+        drops: dropStatuses,
+        queues: z.array(queueCounters).max(2).exactOptional()
+      })
+    )
     .max(maxRows),
   lans: z.array(z.object({ lan: word, drops: dropStatuses })).max(maxRows),
   trunks: trunkStatuses,

@@ -5,12 +5,7 @@ import { fromFields } from '#core/base/fields.ts'
 import { defaultDriver, type DriverName, driverTraits } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { looksLikeReference, parseReference, referenceRemedy } from '#core/spec/image-reference.ts'
-import {
-  cutOf,
-  mergeLinkSettings,
-  type LinkSettings,
-  linkSettingsOrNull
-} from '#core/spec/link.ts'
+import { cutOf, mergeLinkSettings, type LinkSettings, linkSettingsOrNull } from '#core/spec/link.ts'
 import { filesMemory, limitsProgramsField, parseMemoryMiB, standardMemory } from '#core/spec/memory.ts'
 import {
   noAddress,
@@ -232,7 +227,12 @@ function addressesOf({ ip, ipv6 }: Pick<FileNic, 'ip' | 'ipv6'>): Pick<TopologyN
 }
 
 /** Returns the settings of a vNIC's link, with the defaults of its vLAN. */
-function linkOf(links: LinkReader, file: TopologyFile, { lan, link }: FileNic, at: Path): LinkSettings | null {
+function linkOf(
+  links: LinkReader,
+  file: TopologyFile,
+  { lan, link }: FileNic,
+  at: Path
+): LinkSettings | null {
   const defaults = file.lans[lan]?.link
   if (defaults === undefined && link === undefined) return null
   const ofLan = mergeLinkSettings({}, links.read(defaults ?? {}, ['lans', lan, 'link']))

@@ -5,7 +5,13 @@ import * as z from 'zod'
 import type { Shape } from '#core/base/fields.ts'
 import { memoryPattern, parseMemoryMiB } from '#core/spec/memory.ts'
 import { maxPublishedPorts } from '#core/spec/published-port.ts'
-import { type LinkDirectionName, linkDirections, linkParameters, parseLinkParameter, linkParameterHint } from '#core/spec/link.ts'
+import {
+  type LinkDirectionName,
+  linkDirections,
+  linkParameters,
+  parseLinkParameter,
+  linkParameterHint
+} from '#core/spec/link.ts'
 import { type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
 import { type Jetway, jetwayModes, type LanService, maxCableEnds, maxNicsPerEntity } from '#core/spec/spec.ts'
 import type { Word, Written } from '#core/spec/word-types.ts'
@@ -40,27 +46,36 @@ const scalar = z.union([z.string(), z.number(), z.boolean()])
 
 function linkWord(isValid: (text: string) => boolean, hint: string, description: string): LinkWord {
   return z
-    .preprocess(asNumber, z.union([z.string().max(256), z.number(), z.boolean()]).refine((value) => isValid(String(value)), hint))
+    .preprocess(
+      asNumber,
+      z.union([z.string().max(256), z.number()]).refine((value) => isValid(String(value)), hint)
+    )
     .exactOptional()
     .meta({ description })
 }
 type LinkWord = z.ZodExactOptional<z.ZodType<string | number | boolean>>
 
-const conditions = Object.fromEntries(
-  Object.entries(conditionWords).map(([word, { read, hint, brief }]) => [
-    word,
-    linkWord((text) => read(text) !== null, hint, brief)
-  ])
-) as Record<ConditionName, LinkWord>
+const conditions: Record<ConditionName, LinkWord> = {
+  ...(Object.fromEntries(
+    Object.entries(conditionWords).map(([word, { read, hint, brief }]) => [
+      word,
+      linkWord((text) => read(text) !== null, hint, brief)
+    ])
+  ) as Record<ConditionName, LinkWord>),
+  ecn: booleanScalar.exactOptional().meta({ description: conditionWords.ecn.brief })
+}
 
+/** With an `id`, the published schema has a part once, and refers to it. */
+const oneDirection = z.strictObject(conditions).meta({ id: 'conditions' })
 const direction = (description: string): z.ZodExactOptional<z.ZodType<FileConditions>> =>
-  z.strictObject(conditions).exactOptional().meta({ description })
+  oneDirection.exactOptional().meta({ description })
 
 /** The settings of a link that a step of an experiment can set, too. */
-export const linkWords: Record<ConditionName | 'seed', LinkWord> & Record<LinkDirectionName, ReturnType<typeof direction>> = {
+export const linkWords: Record<ConditionName | 'seed', LinkWord> &
+  Record<LinkDirectionName, ReturnType<typeof direction>> = {
   ...conditions,
-  send: direction('Conditions only for the frames that the machine sends'),
-  receive: direction('Conditions only for the frames that the machine receives'),
+  send: direction('The keywords above, only for the frames that the machine sends'),
+  receive: direction('The same for the frames that the machine receives'),
   seed: linkWord(
     (text) => parseLinkParameter('seed', text) !== null,
     linkParameterHint('seed'),
@@ -76,8 +91,9 @@ const link = z
       .exactOptional()
       .meta({ description: 'false: the link is down, and the interface of the machine has no carrier' })
   } satisfies Shape<FileLink>)
+  .meta({ id: 'link' })
   .exactOptional()
-  .meta({ description: 'Impairments of the link between this vNIC and its vLAN, in both directions' })
+  .meta({ description: 'Impairments of the link between this vNIC and its vLAN' })
 
 const nic = z.strictObject({
   name: text.exactOptional().meta({ description: 'Name inside the entity (default: eth0, eth1… in order)' }),

@@ -15,7 +15,7 @@ const options = readOptions({
   measures: 'Queues, losses and delays of links against those of Linux, a formula and a trace. Needs root.',
   options: { json, seconds: numberOption('seconds', 30) }
 })
-const seconds = Number(options.seconds)
+const { seconds } = options
 
 await using lab = await meshOf('p1')
 const host = lab.host('p1')
@@ -27,7 +27,7 @@ defaults: { driver: netns, image: router }
 lans: { left: { subnet: 10.0.1.0/24 }, right: { subnet: 10.0.2.0/24 } }
 hosts:
   a: { lan: left, link: { delay: 20ms } }
-  b: { lan: right, ip: 10.0.2.2, run: iperf3 -s }
+  b: { lan: right, ip: 10.0.2.2, run: iperf3 -s -D }
 routers:
   r: { driver: uml, memory: 256M, nics: [{ lan: left }, { lan: right }] }
 `
@@ -37,13 +37,20 @@ await inside(host, 'net/a', 'ping', '-c', '1', '-w', '30', '10.0.2.2')
 /** Sets the flags of the link, and the queues of the guest's kernel from the root down. */
 async function shape(flags: string, ...qdiscs: readonly string[]): Promise<void> {
   await host.violin('link', 'reset', 'net/r:eth1')
-  if (flags !== '') await host.violin('link', 'set', 'net/r:eth1', '--direction', 'send', ...flags.split(/ (?=--)/))
-  const added = qdiscs.map((one, at) => `tc qdisc add dev eth1 ${at === 0 ? 'root handle 1:' : 'parent 1:1'} ${one}`)
+  if (flags !== '')
+    await host.violin('link', 'set', 'net/r:eth1', '--direction', 'send', ...flags.split(/ (?=--)/))
+  const added = qdiscs.map(
+    (one, at) => `tc qdisc add dev eth1 ${at === 0 ? 'root handle 1:' : 'parent 1:1'} ${one}`
+  )
   await inside(host, 'net/r', 'sh', '-ec', ['tc qdisc del dev eth1 root || true', ...added].join('\n'))
 }
 
 async function pings(count: number, everyMs: number): Promise<{ sequence: number; ms: number }[]> {
-  const { stdout } = await exec(host, 'net/a', ...`ping -n -W 1 -c ${count} -i ${everyMs / 1_000} 10.0.2.2`.split(' '))
+  const { stdout } = await exec(
+    host,
+    'net/a',
+    ...`ping -n -W 1 -c ${count} -i ${everyMs / 1_000} 10.0.2.2`.split(' ')
+  )
   return Array.from(stdout.matchAll(/seq=(\d+) .*time=([\d.]+) ms$/gm), ([, sequence, ms]) => ({
     sequence: Number(sequence),
     ms: Number(ms)
@@ -108,8 +115,18 @@ async function measureDelay(name: string): Promise<void> {
 
 for (const [name, flags, netem, measure] of [
   ['bursts', '--bursts=2% 25%', 'loss gemodel 2% 25%', measureLoss],
-  ['normal', '--delay=30ms --jitter=5ms --distribution=normal', 'delay 30ms 5ms distribution normal', measureDelay],
-  ['pareto', '--delay=30ms --jitter=5ms --distribution=pareto', 'delay 30ms 5ms distribution pareto', measureDelay]
+  [
+    'normal',
+    '--delay=30ms --jitter=5ms --distribution=normal',
+    'delay 30ms 5ms distribution normal',
+    measureDelay
+  ],
+  [
+    'pareto',
+    '--delay=30ms --jitter=5ms --distribution=pareto',
+    'delay 30ms 5ms distribution pareto',
+    measureDelay
+  ]
 ] as const) {
   await shape(flags)
   await measure(`${name}, link`)
@@ -127,7 +144,9 @@ for (const percent of [0.5, 1, 2]) {
 }
 
 // Each second has 500 ms with one packet in each, 250 ms without any, and 250 ms with one in every second.
-const times = Array.from({ length: 1_000 }, (_, ms) => ms + 1).filter((ms) => ms <= 500 || (ms > 750 && ms % 2 === 0))
+const times = Array.from({ length: 1_000 }, (_, ms) => ms + 1).filter(
+  (ms) => ms <= 500 || (ms > 750 && ms % 2 === 0)
+)
 const work = mkdtempSync(join(tmpdir(), 'violin-links-'))
 try {
   writeFileSync(join(work, 'trace'), times.join('\n'))
@@ -139,4 +158,4 @@ const { end } = await iperf(`-u -l 1472 -b 15M -t ${seconds}`)
 add('trace: delivered', 'Mb/s', end.sum_received.bits_per_second / 1e6)
 add('trace: its capacity', 'Mb/s', (times.length * 1_472 * 8) / 1e6)
 
-printReport('Links against Linux, a formula and a trace', rows,  options.json)
+printReport(rows, options.json)

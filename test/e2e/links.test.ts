@@ -154,7 +154,10 @@ test('a trace above 64 KiB reaches another host, and limits one direction', asyn
   assert.ok(answered === 1 && minMs >= 200, `${answered} of 1, ${minMs} ms`)
   const { nics } = (await home.json('show', 'net', '--stats')) as Stats
   const queues = nics.find(({ entity }) => entity === 'm')?.queues ?? []
-  assert.deepEqual(queues.map(({ direction, sentBytes }) => [direction, sentBytes > 7_000]), [['receive', true]])
+  assert.deepEqual(
+    queues.map(({ direction, sentBytes }) => [direction, sentBytes > 7_000]),
+    [['receive', true]]
+  )
 })
 
 test('the receiver notices corrupted frames', async () => {

@@ -15,7 +15,11 @@ import { writeTopologyText } from '#topology/output/write.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { parseScenario, type Scenario } from '#topology/scenario/scenario.ts'
 
-const texts = { 'up.trace': '1\n1\n40\n', 'day.csv': 'time,rate,loss\n0,1.5,0\n2.5,0,0.01\n', 'bad.csv': '5\n3\n' }
+const texts = {
+  'up.trace': '1\n1\n40\n',
+  'day.csv': 'time,rate,loss\n0,1.5,0\n2.5,0,0.01\n',
+  'bad.csv': '5\n3\n'
+}
 const access = readerOf(
   new Map(Object.entries(texts).map(([path, text]) => [path, { data: Buffer.from(text), mode: 0o644 }])),
   'no such file'
@@ -64,9 +68,12 @@ test('a direction replaces a condition of both, and a vNIC one of its vLAN', () 
     send: { queueBytes: 3_000 },
     receive: { lossPpm: 10_000, queueFrames: 5 }
   })
-  assert.deepEqual(linkOf('{ delay: 2ms, discipline: droptail }', '{ discipline: red, send: { delay: 9ms } }'), {
-    delayUs: 2_000
-  })
+  assert.deepEqual(
+    linkOf('{ delay: 2ms, discipline: droptail }', '{ discipline: red, send: { delay: 9ms } }'),
+    {
+      delayUs: 2_000
+    }
+  )
   const split = mergeLinkSettings({ rateBps: 8_000 }, { send: { rateBps: 9_000 } })
   assert.deepEqual(split, { send: { rateBps: 9_000 }, receive: { rateBps: 8_000 } })
   assert.deepEqual(mergeLinkSettings(split, { receive: { rateBps: 9_000 } }), { rateBps: 9_000 })
@@ -79,20 +86,32 @@ test('a link is the same after a request, a record and a written topology', () =
   const wire = decodeCbor(encodeCbor(linkToWire(link)), 1_000) as ReturnType<typeof linkToWire>
   assert.deepEqual(linkFromWire(wire), link)
   const { yaml, files } = writeTopologyText(topology, 'n')
-  assert.deepEqual(parseTopology(yaml, { file: 'n', ...readerOf(files, '') }).entities[0]?.nics[0]?.link, link)
+  assert.deepEqual(
+    parseTopology(yaml, { file: 'n', ...readerOf(files, '') }).entities[0]?.nics[0]?.link,
+    link
+  )
 })
 
 test('a link of former conditions has the fields of former records', () => {
-  assert.deepEqual(linkToWire(linkOf('{ send: { delay: 1ms }, receive: { delay: 1ms }, queue: 9, seed: 2 }')), {
-    link: [1_000, 0, 0, 0, 0, 0, 9, false],
-    linkSeed: 2
-  })
+  assert.deepEqual(
+    linkToWire(linkOf('{ send: { delay: 1ms }, receive: { delay: 1ms }, queue: 9, seed: 2 }')),
+    {
+      link: [1_000, 0, 0, 0, 0, 0, 9, false],
+      linkSeed: 2
+    }
+  )
   assert.deepEqual(linkToWire(), { link: null })
 })
 
 test('a record with an unknown or invalid condition is rejected', () => {
   const bursts = { startPpm: 0, endPpm: 1, lossPpm: 1 }
-  for (const send of [{ x: 1 }, { rateBps: 1 }, { discipline: 'cake' }, { bursts }, { trace: { name: 't', data: 'A' } }])
+  for (const send of [
+    { x: 1 },
+    { rateBps: 1 },
+    { discipline: 'cake' },
+    { bursts },
+    { trace: { name: 't', data: 'A' } }
+  ])
     assert.throws(() => linkFromWire({ link: null, linkModel: { send } }), MalformedDataError)
 })
 
@@ -113,7 +132,12 @@ test('a step sets the conditions of a direction with the seed of its experiment,
     ...{ kind: 'link', ...target, reset: false, down: null },
     set: { seed: 2, ecn: false, send: { lossPpm: 10_000, trace } }
   })
-  assert.deepEqual(actionOf("{ queue: 'a:eth0', for: 1s }"), { kind: 'queue', ...target, everyMs: 100, forMs: 1_000 })
+  assert.deepEqual(actionOf("{ queue: 'a:eth0', for: 1s }"), {
+    kind: 'queue',
+    ...target,
+    everyMs: 100,
+    forMs: 1_000
+  })
   refuses(() => actionOf("{ queue: 'a:eth0', every: 1ms }"), /below the limit of 10ms/)
   refuses(() => actionOf("{ queue: 'a:eth7' }"), /a has no vNIC eth7/)
 })
@@ -128,7 +152,12 @@ test('a trace of Mahimahi is written as it was read', () => {
 })
 
 test('a CSV trace is the same as programs and spreadsheets save it', () => {
-  const wanted = { periodMs: 3_000, timesMs: [0, 1_500], ratesBps: [2_500_000, 0], delaysUs: [20_000, 20_000] }
+  const wanted = {
+    periodMs: 3_000,
+    timesMs: [0, 1_500],
+    ratesBps: [2_500_000, 0],
+    delaysUs: [20_000, 20_000]
+  }
   const plain = 'time,rate,delay\n0,2.5,20\n1.5,0,20\n'
   for (const content of [
     plain,
@@ -155,6 +184,8 @@ test('a trace that cannot be followed is refused with its line', () => {
     ['time,rate\n0,\n', /t:2: "" is not a valid rate/],
     ['time,loss\n0,101\n', /not a valid loss/],
     ['time,rate\n0,1,5\n', /more values than columns/],
+    ['time,rate,delay\n0,"1,500",\n', /a number has a comma/],
+    ['time,rate\n#N/A,1\n', /not a valid time/],
     ['time,rate\n1,1\n1,2\n', /t:3: the time is not/]
   ] as const)
     refuses(() => timelineOf(text), message)

@@ -41,7 +41,11 @@ export function sampleBetween(before: QueueCounters | undefined, now: QueueCount
 }
 
 export function queueCsvRow(sample: TimedSample): string {
-  const cells = [(sample.atMs / 1_000).toFixed(3), sample.direction, ...columns.map((name) => sample[name] ?? '')]
+  const cells = [
+    (sample.atMs / 1_000).toFixed(3),
+    sample.direction,
+    ...columns.map((name) => sample[name] ?? '')
+  ]
   return `${cells.join(',')}\n`
 }
 

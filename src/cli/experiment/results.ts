@@ -103,7 +103,9 @@ export class Results {
 
   /** Returns the means of what each step measured until now. */
   get values(): Value[] {
-    return [...meansOf(this.#lines), ...queueValues(this.#samples)].filter(({ step }) => !this.#cutSteps.has(step))
+    return [...meansOf(this.#lines), ...queueValues(this.#samples)].filter(
+      ({ step }) => !this.#cutSteps.has(step)
+    )
   }
 
   /** Writes a file in the folder. */
@@ -151,7 +153,13 @@ export class Results {
       .map((plot) => ({ kind: 'lines', x: { label: 'seconds' }, goals: marks, ...plot }))
   }
 
-  #page(title: string, summary: string, steps: readonly ExperimentStep[], startedAtMs: ReadonlyMap<string, number>, plots: readonly Plot[]): string {
+  #page(
+    title: string,
+    summary: string,
+    steps: readonly ExperimentStep[],
+    startedAtMs: ReadonlyMap<string, number>,
+    plots: readonly Plot[]
+  ): string {
     const rows = steps.map(({ name }) => {
       const ended = this.#entries.find((one) => one.kind !== 'began' && one.step === name)
       const from = startedAtMs.get(name)

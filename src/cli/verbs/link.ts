@@ -50,10 +50,14 @@ const conditionFlags = Object.fromEntries(
   ])
 ) as Record<ConditionName, ParameterFlag>
 
-const seedFlag = parameterFlag('seed', { ...linkParameters.seed, hint: linkParameterHint('seed') }, (text) => {
-  const seed = parseLinkParameter('seed', text)
-  return seed === null ? null : { seed }
-})
+const seedFlag = parameterFlag(
+  'seed',
+  { ...linkParameters.seed, hint: linkParameterHint('seed') },
+  (text) => {
+    const seed = parseLinkParameter('seed', text)
+    return seed === null ? null : { seed }
+  }
+)
 
 /** Flags for the links of a lab. */
 export const linkFlags: Readonly<Record<LinkParameter, ParameterFlag>> = {
@@ -96,9 +100,7 @@ const set: Command<Context> = buildCommand<SetFlags, [target: string], Context>(
       throw new ViolinError(
         'usage',
         'no setting given',
-        `use one of ${[...Object.keys(conditionWords), 'seed']
-          .map((word) => `--${word}`)
-          .join(', ')}`
+        `use one of ${[...Object.keys(conditionWords), 'seed'].map((word) => `--${word}`).join(', ')}`
       )
     const { seed: _, ...conditions } = settings
     const change = direction === undefined ? settings : { ...parameters.seed, [direction]: conditions }
@@ -238,7 +240,8 @@ function parameterFlag(
 ): ParameterFlag {
   const parse = (text: string): LinkChange => {
     const change = read(text)
-    if (change === null) throw new ViolinError('usage', `${JSON.stringify(text)} is not a valid ${word}`, hint)
+    if (change === null)
+      throw new ViolinError('usage', `${JSON.stringify(text)} is not a valid ${word}`, hint)
     return change
   }
   return { kind: 'parsed', parse, optional: true, placeholder: example, brief }

@@ -102,7 +102,10 @@ function entityValues(entity: SpecEntity): Values {
 
 /** A trace can change and keep its name. */
 function traceValues({ name, link = {} }: SpecNic): [string, Value][] {
-  const places = [['trace', link] as const, ...linkDirections.map((one) => [`${one} trace`, link[one]] as const)]
+  const places = [
+    ['trace', link] as const,
+    ...linkDirections.map((one) => [`${one} trace`, link[one]] as const)
+  ]
   return places.flatMap(([word, { trace } = {}]) =>
     trace === undefined ? [] : [[`${name} link ${word}`, { text: trace.name, whole: trace.data }]]
   )

@@ -38,9 +38,13 @@ export interface LinkChange extends ConditionChange {
 }
 
 /** Formats all settings of a link for people, with keys such as `delay` and `send rate`; empty: none are set. */
-export function formatLinkSettings(link: LinkChange & Pick<LinkSettings, 'down' | 'carrier'>): Readonly<Record<string, string>> {
+export function formatLinkSettings(
+  link: LinkChange & Pick<LinkSettings, 'down' | 'carrier'>
+): Readonly<Record<string, string>> {
   const ofDirections = linkDirections.flatMap((direction) =>
-    Object.entries(formatConditions(link[direction] ?? {})).map(([word, text]) => [`${direction} ${word}`, text] as const)
+    Object.entries(formatConditions(link[direction] ?? {})).map(
+      ([word, text]) => [`${direction} ${word}`, text] as const
+    )
   )
   const others = Object.entries({ ...(link.seed === undefined ? {} : { seed: link.seed }), ...cutOf(link) })
   return {
@@ -76,7 +80,9 @@ export function mergeLinkSettings(link: LinkSettings, change: LinkChange): LinkS
   const [send, receive] = linkDirections.map((direction) =>
     withChanges(link, link[direction] ?? {}, change, change[direction] ?? {})
   ) as [LinkConditions, LinkConditions]
-  const both = Object.entries(send).filter(([field, value]) => isDeepEqual(value, Reflect.get(receive, field)))
+  const both = Object.entries(send).filter(([field, value]) =>
+    isDeepEqual(value, Reflect.get(receive, field))
+  )
   const own = Object.entries({ send, receive }).flatMap(([direction, all]) => {
     const rest = Object.entries(all).filter(([field]) => both.every(([shared]) => shared !== field))
     return rest.length === 0 ? [] : [[direction, Object.fromEntries(rest)] as const]

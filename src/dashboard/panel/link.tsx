@@ -2,7 +2,13 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Show, ShowEntity } from '#api/results.ts'
-import { type LinkChange, type LinkParameter, linkParameterHint, linkParameters, parseLinkParameter } from '#core/spec/link.ts'
+import {
+  type LinkChange,
+  type LinkParameter,
+  linkParameterHint,
+  linkParameters,
+  parseLinkParameter
+} from '#core/spec/link.ts'
 import { conditionWords } from '#core/spec/link/conditions.ts'
 import { describeLink, isCut } from '#picture/conditions.ts'
 import { CaptureButton, Command, Curve, Go, type PanelProps } from './parts.tsx'

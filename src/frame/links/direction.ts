@@ -45,6 +45,8 @@ export type DropListener = (reason: DropIndex, at: number, length: number) => vo
 export class LinkDirection {
   /** Whether frames pass without any impairment. */
   isTransparent = true
+  /** Whether its owner has it in the list of links with waiting frames. A flag costs each frame less than a set. */
+  isListed = false
   readonly #environment: LinkEnvironment
   readonly #target: number
   readonly #dropped: DropListener
@@ -108,13 +110,14 @@ export class LinkDirection {
     this.#seeded?.select(this.#environment.memory.bytes, at + offloadHeaderBytes, bytes)
     if (down) return this.#drop(dropReason['link-down'], at, length)
     if (this.#isLost(nowMs)) return this.#drop(dropReason['link-loss'], at, length)
-    this.advance(nowMs)
+    if (this.#busyUntilMs <= nowMs) this.advance(nowMs)
     const verdict = this.#queue?.admit(nowMs, bytes) ?? 'accept'
     if (verdict === 'drop') return this.#drop(dropReason['link-queue'], at, length)
     const jitterMs = this.#drawJitter()
     const hasTwin = this.#occurs(duplicate)
     const isCorrupt = this.#occurs(corrupt) && bytes > ethernetHeaderBytes
-    if (this.#queue === null && !hasTwin && !isCorrupt && this.#arrivalMs(nowMs, jitterMs) <= nowMs) return true
+    if (this.#queue === null && !hasTwin && !isCorrupt && this.#arrivalMs(nowMs, jitterMs) <= nowMs)
+      return true
     // Other ports may get the same bytes, so only a copy is changed.
     const { frames } = this.#environment.delayed
     const slot = frames.add(this.#target, at, length)
@@ -162,8 +165,9 @@ export class LinkDirection {
 
   #enqueue(queue: Discipline, frame: Waiting, verdict: 'accept' | 'signal' | 'drop'): void {
     if (verdict === 'drop' || (verdict === 'signal' && !this.#mark(frame))) return this.#discard(frame)
-    this.#busyUntilMs = Math.max(this.#busyUntilMs, frame.sinceMs)
     queue.push(frame)
+    if (this.#busyUntilMs > frame.sinceMs) return
+    this.#busyUntilMs = frame.sinceMs
     this.advance(frame.sinceMs)
   }
 

@@ -78,7 +78,8 @@ class CodelFifo extends Fifo {
     for (;;) {
       const frame = this.shift()
       if (frame === null) return null
-      if (!this.#codel.drops(nowMs, nowMs - frame.sinceMs, this.bytes) || this.#actions.mark(frame)) return frame
+      if (!this.#codel.drops(nowMs, nowMs - frame.sinceMs, this.bytes) || this.#actions.mark(frame))
+        return frame
       this.#actions.drop(frame)
     }
   }

@@ -1,6 +1,6 @@
 /**
- * Queues delayed frames in a heap, ordered by due time, then by arrival. The queue has no timer: the forwarding loop
- * polls the next due time.
+ * Queues delayed frames, ordered by due time, then by arrival. Frames that arrive in this order are in a ring, which is
+ * cheaper than the heap for the others. The queue has no timer: the forwarding loop polls the next due time.
  */
 import { FrameStore } from './frame-store.ts'
 
@@ -12,6 +12,10 @@ export class DelayQueue {
   /** First slots of frames, a binary heap. */
   readonly #heap: Int32Array
   #size = 0
+  readonly #ring: Int32Array
+  #ringStart = 0
+  #ringSize = 0
+  #ringLastDueMs = 0
   #arrivals = 0
 
   /** Uses `frameStoreBytes(slots)` bytes of `memory` from `base` on. */
@@ -20,27 +24,44 @@ export class DelayQueue {
     this.#due = new Float64Array(slots)
     this.#order = new Float64Array(slots)
     this.#heap = new Int32Array(slots)
+    this.#ring = new Int32Array(slots)
   }
 
   /** Due time of the next frame, ms; Infinity if the queue is empty. */
   get nextDueMs(): number {
-    return this.#size === 0 ? Infinity : (this.#due[this.#heap[0] as number] as number)
+    const slot = this.#first()
+    return slot < 0 ? Infinity : (this.#due[slot] as number)
   }
 
   /** Queues a frame that is stored in {@link frames}. */
   push(dueMs: number, slot: number): void {
     this.#due[slot] = dueMs
     this.#order[slot] = this.#arrivals++
-    this.#up(this.#size++, slot)
+    if (this.#ringSize > 0 && dueMs < this.#ringLastDueMs) return this.#up(this.#size++, slot)
+    this.#ring[(this.#ringStart + this.#ringSize++) % this.#ring.length] = slot
+    this.#ringLastDueMs = dueMs
   }
 
   /** Removes the first frame if it is due by `nowMs`; returns its slot or -1. The caller releases the slot. */
   pop(nowMs: number): number {
-    if (this.nextDueMs > nowMs) return -1
-    const slot = this.#heap[0] as number
-    const last = this.#heap[--this.#size] as number
-    if (this.#size > 0) this.#down(last)
+    const slot = this.#first()
+    if (slot < 0 || (this.#due[slot] as number) > nowMs) return -1
+    if (this.#size > 0 && slot === this.#heap[0]) {
+      const last = this.#heap[--this.#size] as number
+      if (this.#size > 0) this.#down(last)
+    } else {
+      this.#ringStart = (this.#ringStart + 1) % this.#ring.length
+      this.#ringSize--
+    }
     return slot
+  }
+
+  /** Returns the slot of the first frame, or -1. */
+  #first(): number {
+    const ofRing = this.#ringSize === 0 ? -1 : (this.#ring[this.#ringStart] as number)
+    if (this.#size === 0) return ofRing
+    const ofHeap = this.#heap[0] as number
+    return ofRing >= 0 && this.#before(ofRing, ofHeap) ? ofRing : ofHeap
   }
 
   #before(left: number, right: number): boolean {

@@ -50,7 +50,11 @@ export class LinkReader {
     try {
       return this.#readFile(local).data
     } catch (error: unknown) {
-      throw this.#source.errorAt(at, `${local} cannot be read: ${reasonOf(error)}`, 'paths are relative to this file')
+      throw this.#source.errorAt(
+        at,
+        `${local} cannot be read: ${reasonOf(error)}`,
+        'paths are relative to this file'
+      )
     }
   }
 

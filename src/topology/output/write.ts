@@ -12,7 +12,15 @@ import { containerWords, entityWords, lanWords, placementWords, violinWords } fr
 import { writeChecks } from '../checks/write.ts'
 import { isFileContent, type LocalFile, modeOfContent } from '../files.ts'
 import { formatYaml } from './format.ts'
-import type { FileConditions, FileEntity, FileJetway, FileLan, FileLink, FileNic, TopologyFile } from '../schema.ts'
+import type {
+  FileConditions,
+  FileEntity,
+  FileJetway,
+  FileLan,
+  FileLink,
+  FileNic,
+  TopologyFile
+} from '../schema.ts'
 
 export interface TopologyText {
   readonly yaml: string
@@ -125,7 +133,10 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, output: Output)
   const shortForm: Partial<FileNic> = nics.length === 1 && nic?.name === 'eth0' ? addressed(nic, traces) : {}
   return defined<FileEntity>({
     ...shortForm,
-    nics: shortForm.lan !== undefined || nics.length === 0 ? undefined : nics.map((one, place) => fileNic(one, place, traces)),
+    nics:
+      shortForm.lan !== undefined || nics.length === 0
+        ? undefined
+        : nics.map((one, place) => fileNic(one, place, traces)),
     ...writeWords(placementWords, entity),
     driver: driver === usualDriver || driver === 'tap' ? undefined : driver,
     // With a program that forwards, the default is another image.
@@ -151,7 +162,12 @@ function fileNic(nic: TopologyNic, place: number, traces: Output): FileNic {
 
 /** Returns the keys of a vNIC that are shared with the short form. */
 function addressed({ name, lan, ip, ipv6, link }: TopologyNic, { folder, files }: Output): FileNic {
-  return defined<FileNic>({ lan, ip, ipv6, link: link && fileLink(link, { folder: `${folder}/${name}`, files }) })
+  return defined<FileNic>({
+    lan,
+    ip,
+    ipv6,
+    link: link && fileLink(link, { folder: `${folder}/${name}`, files })
+  })
 }
 
 function fileLink(link: LinkSettings, { folder, files }: Output): FileLink {

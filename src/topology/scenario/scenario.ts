@@ -271,7 +271,13 @@ function readAction(
           `write it as ${entity}:${target.nics[0]?.name ?? 'eth0'}`
         )
       if (word === 'queue')
-        return { kind: word, entity, nic, everyMs: readEvery(source, fileStep, path), forMs: parseTime(fileStep.for ?? '') }
+        return {
+          kind: word,
+          entity,
+          nic,
+          everyMs: readEvery(source, fileStep, path),
+          forMs: parseTime(fileStep.for ?? '')
+        }
       if (fileStep.set === undefined && fileStep.reset === undefined && fileStep.down === undefined)
         need('set')
       return {
@@ -324,7 +330,11 @@ function readCapture(source: Source, topology: Topology, fileStep: FileStep, pat
 function readEvery(source: Source, { every }: FileStep, path: Path): number {
   const ms = parseTime(every ?? '') ?? defaultEveryMs
   if (ms >= minEveryMs) return ms
-  throw source.errorAt([...path, 'every'], `${every} is below the limit of ${minEveryMs}ms`, 'use a longer time')
+  throw source.errorAt(
+    [...path, 'every'],
+    `${every} is below the limit of ${minEveryMs}ms`,
+    'use a longer time'
+  )
 }
 
 function checkOrder(source: Source, steps: readonly ExperimentStep[]): void {

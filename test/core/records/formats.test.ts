@@ -125,7 +125,7 @@ test('a hub needs version 9 of the format and a slice of this release, but centr
 
 test('the directions and later conditions of a link need a host and a slice that know them', () => {
   const spec = specOn([self])
-  const [{ name: entity = '', nics = [] } = {}] = spec.entities
+  const { name: entity, nics } = spec.entities[0] ?? assert.fail('no entity')
   const having = (set: LinkChange): Spec => withLink(spec, { entity, nic: nics[0]?.name ?? '', set })
   assert.equal(recordVersionOf(having({ delayUs: 1, rateBps: 8_000, queueFrames: 5, ecn: false })).version, 1)
   for (const [set, word] of [

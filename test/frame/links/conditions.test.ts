@@ -43,7 +43,9 @@ describe('a link', () => {
   test('with jitter keeps the order and the limits', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 1e6 }), fc.nat(50), fc.nat(50), (seed, delayMs, jitterMs) => {
-        for (const [index, { id, atMs }] of new TestLink({ delayMs, jitterMs }, seed).stream(200, 1).entries()) {
+        for (const [index, { id, atMs }] of new TestLink({ delayMs, jitterMs }, seed)
+          .stream(200, 1)
+          .entries()) {
           assert.equal(id, index)
           assert.ok(atMs >= Math.max(index, index + delayMs - jitterMs) && atMs <= index + delayMs + jitterMs)
         }
@@ -59,7 +61,10 @@ describe('a link', () => {
     }
     for (const distribution of ['uniform', 'normal', 'pareto'] as const) {
       const link = new TestLink({ delayMs: 100, jitterMs: 10, distribution, seed: 3 })
-      const delays = link.stream(20_000, 100, { bytes: 60 }).map(delayOf).toSorted((a, b) => a - b)
+      const delays = link
+        .stream(20_000, 100, { bytes: 60 })
+        .map(delayOf)
+        .toSorted((a, b) => a - b)
       const [wanted, average] = [expected[distribution], mean(delays)]
       near(average, wanted.mean, 0.3)
       near(Math.sqrt(mean(delays.map((ms) => (ms - average) ** 2))), wanted.deviation, 0.3)

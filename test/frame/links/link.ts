@@ -55,7 +55,10 @@ export class TestLink {
   }
 
   /** Sends an IPv4 packet, and returns the frame as it is afterwards. */
-  send(nowMs: number, { bytes: length = 1_000, port = 1, protocol = 17, ecn = 0 }: FrameOptions = {}): Uint8Array {
+  send(
+    nowMs: number,
+    { bytes: length = 1_000, port = 1, protocol = 17, ecn = 0 }: FrameOptions = {}
+  ): Uint8Array {
     this.run(nowMs)
     const frame = offloadHeaderBytes
     bytes.fill(0, 0, frame + length)

@@ -48,10 +48,15 @@ test('a queue reports its length, sojourn time and drops', () => {
 
 test('CoDel drops one interval after the delay exceeds the target, and then after interval/√n', () => {
   for (const discipline of ['codel', 'fq_codel'] as const)
-    for (const [targetMs, intervalMs] of [[0, 0], [20, 50]] as const) {
+    for (const [targetMs, intervalMs] of [
+      [0, 0],
+      [20, 50]
+    ] as const) {
       const arrivals = new TestLink({ rateBps, discipline, targetMs, intervalMs }).stream(900, 0)
       // The frame behind a dropped one starts its transmission at the time of the drop.
-      const drops = arrivals.filter(({ id }, at) => id > (arrivals[at - 1]?.id ?? -1) + 1).map(({ atMs }) => atMs - 1)
+      const drops = arrivals
+        .filter(({ id }, at) => id > (arrivals[at - 1]?.id ?? -1) + 1)
+        .map(({ atMs }) => atMs - 1)
       assert.ok(drops.length > 15)
       let dueMs = (targetMs || 5) + (intervalMs || 100)
       for (const [index, atMs] of drops.entries()) {

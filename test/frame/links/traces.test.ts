@@ -29,7 +29,10 @@ test('a saturated link delivers the bytes of its trace within 2 % in each second
   const random = new Random(1, 'trace')
   // A rate that changes every 200 ms, with outages.
   const times = Array.from({ length: 15 }, (_, part) =>
-    Array.from({ length: part % 7 === 3 ? 0 : 20 + random.below(400) }, () => part * 200 + 1 + random.below(200))
+    Array.from(
+      { length: part % 7 === 3 ? 0 : 20 + random.below(400) },
+      () => part * 200 + 1 + random.below(200)
+    )
   )
     .flat()
     .toSorted((a, b) => a - b)
@@ -57,7 +60,14 @@ test('a CSV trace replaces delay and loss over time, and leaves the rate that it
   const arrivals = new TestLink({ trace, delayMs: 999, loss: 1, rateBps: 8e6 }).stream(8, 500)
   assert.deepEqual(
     arrivals.map((one) => [one.sentMs, delayOf(one)]),
-    [[0, 11], [500, 11], [2_000, 51], [2_500, 51], [3_000, 11], [3_500, 11]]
+    [
+      [0, 11],
+      [500, 11],
+      [2_000, 51],
+      [2_500, 51],
+      [3_000, 11],
+      [3_500, 11]
+    ]
   )
 })
 

@@ -92,14 +92,17 @@ test('delays each frame by exactly the sum of both links', () => {
   })
   for (const [port, delayMs] of [10, 5].entries()) {
     const mac = `02:00:00:00:00:0${port}` as Mac
-    ports.add({
-      kind: 'port',
-      port,
-      lan: 7 as LanKey,
-      mac,
-      source: { kind: 'tap', fd: -1 },
-      link: { delayMs }
-    }, 0)
+    ports.add(
+      {
+        kind: 'port',
+        port,
+        lan: 7 as LanKey,
+        mac,
+        source: { kind: 'tap', fd: -1 },
+        link: { delayMs }
+      },
+      0
+    )
   }
   const [first, second] = machines as [Machine, Machine]
   const sent = Array.from({ length: 50 }, (_, number) => [number, number * 4] as const)
@@ -175,7 +178,9 @@ test('counts the frames, bytes and drops of each port', () => {
   machines[0]?.give(3)
   ports.receive(0)
   assert.deepEqual(
-    ports.reports(0).map(({ txFrames, txBytes, rxFrames, rxBytes }) => [txFrames, txBytes, rxFrames, rxBytes]),
+    ports
+      .reports(0)
+      .map(({ txFrames, txBytes, rxFrames, rxBytes }) => [txFrames, txBytes, rxFrames, rxBytes]),
     [
       [3, 180, 0, 0],
       [0, 0, 1, 60]

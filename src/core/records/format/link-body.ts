@@ -46,7 +46,9 @@ interface LinkWire {
 
 /** Returns the settings that need the capability `linkModels`; null: there are none. */
 export function modelOf(link: LinkSettings = {}): LinkSettings | null {
-  return linkSettingsOrNull(Object.fromEntries(Object.entries(link).filter(([field]) => !formerFields.has(field))))
+  return linkSettingsOrNull(
+    Object.fromEntries(Object.entries(link).filter(([field]) => !formerFields.has(field)))
+  )
 }
 
 export function linkToWire(link: LinkSettings = {}): LinkWire {
@@ -105,7 +107,9 @@ function readCondition(field: string, value: unknown): unknown {
       return readBoolean(value, field)
     case 'bursts': {
       const shares = Object.entries(readMap(value, field, ['startPpm', 'endPpm', 'lossPpm']))
-      return Object.fromEntries(shares.map(([key, ppm]) => [key, readInteger(ppm, key, 1, linkParameters.loss.max)]))
+      return Object.fromEntries(
+        shares.map(([key, ppm]) => [key, readInteger(ppm, key, 1, linkParameters.loss.max)])
+      )
     }
     case 'trace': {
       const wire = readMap(value, field, ['name', 'data'])

@@ -86,7 +86,12 @@ function needsOfEntity(entity: SpecEntity): Need[] {
       const model = modelOf(link)
       if (model === null) return []
       const [[word, text] = ['', '']] = Object.entries(formatLinkSettings(model))
-      return [{ version: hostCapabilities.linkModels.version, word: `\`${word.replace(' ', ': ')}: ${text}\` of ${name}` }]
+      return [
+        {
+          version: hostCapabilities.linkModels.version,
+          word: `\`${word.replace(' ', ': ')}: ${text}\` of ${name}`
+        }
+      ]
     }),
     ...need('publishedPorts', 'ports', jetway?.ports),
     ...need('keptFiles', 'keep', keptSince),

@@ -129,7 +129,8 @@ export const conditionWords: Readonly<Record<ConditionName, ConditionWord>> = {
     example: 'FILE',
     brief: 'Trace of Mahimahi, or CSV of time, rate, delay and loss',
     hint: 'write the path of a file, or 0',
-    read: (path, readTrace) => (path === '' ? null : { trace: path === '0' ? null : (readTrace?.(path) ?? null) }),
+    read: (path, readTrace) =>
+      path === '' ? null : { trace: path === '0' ? null : (readTrace?.(path) ?? null) },
     format: ({ trace }) => (trace === null ? '0' : trace?.name)
   },
   queue: {

@@ -2,7 +2,15 @@
 
 /** The settings with a number that all releases have, and the links of a lab. */
 export type LinkParameter = 'delay' | 'jitter' | 'loss' | 'duplicate' | 'reorder' | 'rate' | 'queue' | 'seed'
-export type LinkField = 'delayUs' | 'jitterUs' | 'lossPpm' | 'duplicatePpm' | 'reorderPpm' | 'rateBps' | 'queueFrames' | 'seed'
+export type LinkField =
+  | 'delayUs'
+  | 'jitterUs'
+  | 'lossPpm'
+  | 'duplicatePpm'
+  | 'reorderPpm'
+  | 'rateBps'
+  | 'queueFrames'
+  | 'seed'
 
 export interface Unit<Field extends string = LinkField> {
   readonly field: Field
@@ -61,7 +69,7 @@ export const linkParameters: Readonly<Record<LinkParameter, Unit>> = {
     least: 1,
     scales: { '': 1 },
     example: '7',
-    brief: 'Number that makes loss, jitter, duplicates and reordering repeatable'
+    brief: 'Number that makes the random decisions of the link repeatable'
   }
 }
 
@@ -71,7 +79,10 @@ export function parseLinkParameter(word: LinkParameter, text: string): number | 
 }
 
 /** Returns the whole number for a text with a unit; null: the text is invalid or outside the limits. */
-export function readQuantity(text: string, { scales, max, least }: Pick<Unit, 'scales' | 'max' | 'least'>): number | null {
+export function readQuantity(
+  text: string,
+  { scales, max, least }: Pick<Unit, 'scales' | 'max' | 'least'>
+): number | null {
   if (text === '0') return 0
   const [, number, written = ''] = /^(\d{1,12}(?:\.\d{1,6})?)(?: ?([A-Za-zµμ%/]+))?$/.exec(text) ?? []
   const unit = Object.hasOwn(scales, written) ? written : standardUnit(written)

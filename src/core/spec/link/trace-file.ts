@@ -57,19 +57,20 @@ export function parseTraceFile(content: Uint8Array, path: string): LinkTrace {
 export function formatTraceFile({ data }: LinkTrace): string {
   const timeline = decodeTrace(data)
   const { timesMs, packets } = timeline
-  if (packets !== undefined) return timesMs.map((ms, row) => `${ms}\n`.repeat(packets[row] as number)).join('')
+  if (packets !== undefined)
+    return timesMs.map((ms, row) => `${ms}\n`.repeat(packets[row] as number)).join('')
   const present = Object.entries(columns).filter(([, { list }]) => timeline[list] !== undefined)
   const cells = (row: number): number[] =>
     present.map(([, { list, scales, unit }]) => (timeline[list]?.[row] as number) / (scales[unit] as number))
   return [present.map(([name]) => name), ...timesMs.map((_, row) => cells(row)), []].join('\n')
 }
 
-/** Yields the index and text of each line with content. */
+/** Yields the index and text of each line with content. A comment has a space after `#`, unlike a spreadsheet's `#N/A`. */
 function* linesOf(text: string): Generator<readonly [number, string]> {
   let index = 0
   for (const [line] of text.matchAll(/[^\r\n]*(?:\r\n?|\n|$)/g)) {
     const content = line.trim()
-    if (!/^(?:#|[,;]*$)/.test(content)) yield [index, content]
+    if (!/^(?:#\s|#?[,;]*$)/.test(content)) yield [index, content]
     index++
   }
 }
@@ -96,18 +97,25 @@ function readRows(text: string, fail: Failure): Timeline {
   const lines = linesOf(text)
   const [headerIndex, header] = lines.next().value as readonly [number, string]
   const separator = /[;\t]/.exec(header)?.[0] ?? ','
-  const cellsOf = (line: string): string[] => line.split(separator).map((cell) => cell.replaceAll('"', '').trim())
+  const cellsOf = (line: string): string[] =>
+    line.split(separator).map((cell) => cell.replaceAll('"', '').trim())
   const heads = readHeader(cellsOf(header), (problem) => fail(headerIndex, problem, headerRemedy))
   const times = heads.find(({ name }) => name === 'time')?.values as number[]
   for (const [index, line] of lines) {
     const cells = cellsOf(line)
+    if (separator === ',' && /"[^",]*\d,\d/.test(line))
+      throw fail(index, 'a number has a comma', 'write decimals with a point, and no separator of thousands')
     if (cells.slice(heads.length).some((cell) => cell !== ''))
       throw fail(index, 'more values than columns', 'write decimals with a point')
     for (const [at, { name, values, ...column }] of heads.entries()) {
       const cell = cells[at] ?? ''
       const value = cell === '' ? values.at(-1) : readCell(cell, column)
       if (value === undefined || value === null)
-        throw fail(index, `${quoted(cell)} is not a valid ${name}`, `write a number in ${column.unit}, or add its unit`)
+        throw fail(
+          index,
+          `${quoted(cell)} is not a valid ${name}`,
+          `write a number in ${column.unit}, or add its unit`
+        )
       values.push(value)
     }
     if ((times.at(-1) as number) <= (times.at(-2) ?? -1))
@@ -128,7 +136,8 @@ function readHeader(
   fail: (problem: string) => ViolinError
 ): (Column & { readonly name: string; readonly values: number[] })[] {
   const heads = cells.slice(0, cells.findLastIndex((cell) => cell !== '') + 1).map((cell) => {
-    const [, word = '', unit] = /^(time|rate|delay|loss)(?:[ _([]{1,3}([^\s)\]]{1,9})[)\]]?)?$/i.exec(cell) ?? []
+    const [, word = '', unit] =
+      /^(time|rate|delay|loss)(?:[ _([]{1,3}([^\s)\]]{1,9})[)\]]?)?$/i.exec(cell) ?? []
     const name = word.toLowerCase()
     const column = columns[name]
     if (column === undefined) throw fail(`unknown column ${quoted(cell)}`)

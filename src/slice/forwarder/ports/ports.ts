@@ -7,6 +7,7 @@ import { ethernetHeaderBytes, parseMac } from '#frame/ethernet.ts'
 import { LinkDirection, type LinkEnvironment } from '#frame/links/direction.ts'
 import { seedFor } from '#frame/links/random.ts'
 import { type LinkImpairment, noImpairment } from '#frame/links/settings.ts'
+import { WaitingLinks } from '#frame/links/waiting.ts'
 import { DelayQueue } from '#frame/queues/delay-queue.ts'
 import {
   checkOffload,
@@ -25,7 +26,6 @@ import type { WorkerProbes } from './probes.ts'
 import type { Command, PortImpairment, PortReport, PortSource } from '../base/contract.ts'
 import { delayedFrames, type Buffers, portBatch } from '../base/buffers.ts'
 import { type Port, type PortEvents, type DescriptorWatcher } from '../base/port.ts'
-import { WaitingLinks } from './waiting-links.ts'
 import { WakeModeration } from './wake-moderation.ts'
 
 /** A delayed frame names its port by an index of this many bits. Machines that still stop have ports beyond the limit. */

@@ -1,8 +1,8 @@
 /** The directions of links in whose queues frames wait. Other links cost the loop nothing. */
-import type { LinkDirection } from '#frame/links/direction.ts'
+import type { LinkDirection } from './direction.ts'
 
 export class WaitingLinks {
-  readonly #links = new Set<LinkDirection>()
+  readonly #links: LinkDirection[] = []
   /** Earliest deadline of the links. It can be too early, never too late. */
   deadlineMs = Infinity
 
@@ -10,18 +10,24 @@ export class WaitingLinks {
   update(link: LinkDirection): void {
     const { deadlineMs } = link
     if (deadlineMs === Infinity) return
-    this.#links.add(link)
-    this.deadlineMs = Math.min(this.deadlineMs, deadlineMs)
+    if (!link.isListed) this.#links.push(link)
+    link.isListed = true
+    if (deadlineMs < this.deadlineMs) this.deadlineMs = deadlineMs
   }
 
   advance(nowMs: number): void {
     if (nowMs < this.deadlineMs) return
     this.deadlineMs = Infinity
-    for (const link of this.#links) {
+    const links = this.#links
+    for (let index = links.length - 1; index >= 0; index--) {
+      const link = links[index] as LinkDirection
       link.advance(nowMs)
       const { deadlineMs } = link
-      if (deadlineMs === Infinity) this.#links.delete(link)
-      else this.deadlineMs = Math.min(this.deadlineMs, deadlineMs)
+      if (deadlineMs < this.deadlineMs) this.deadlineMs = deadlineMs
+      if (deadlineMs < Infinity) continue
+      link.isListed = false
+      links[index] = links.at(-1) as LinkDirection
+      links.pop()
     }
   }
 }
