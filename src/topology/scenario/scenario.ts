@@ -14,7 +14,7 @@ import { isName } from '#core/base/name.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { matrixWords } from './matrix.ts'
 import { withLinkSeeds } from './link-seeds.ts'
-import { issueError, mainIssue, unknownKeyError } from '../issues.ts'
+import { issueError, mainIssue, unknownKeyError, valueAt } from '../issues.ts'
 import { type ReadFile, readerOf } from '../files.ts'
 import { LinkReader } from '../links/reader.ts'
 import { booleanScalar, integerBetween } from '../scalars.ts'
@@ -130,6 +130,10 @@ export function parseScenario(yaml: string, options: ScenarioOptions): Scenario 
   const parsed = schema.safeParse(source.value())
   if (!parsed.success) {
     const issue = mainIssue(parsed.error.issues)
+    if (issue.code === 'custom' && issue.path[2] === 'set') {
+      const problem = `${String(valueAt(source.value(), issue.path as Path))} is not a valid ${String(issue.path.at(-1))}`
+      throw source.errorAt(issue.path as Path, problem, issue.message)
+    }
     if (issue.code !== 'unrecognized_keys') throw issueError(source, source.value(), issue, manual)
     // The file, a step, its `set:`, or a direction in that.
     const keys = Object.keys([schema.shape, {}, step.shape, linkWords][issue.path.length] ?? conditionWords)
