@@ -13,7 +13,7 @@ import { json, numberOption, readOptions } from './usage.ts'
 const options = readOptions({
   command: 'npm run bench:links --',
   measures: 'Queues, losses and delays of links against those of Linux, a formula and a trace. Needs root.',
-  options: { json, seconds: numberOption('seconds', 30) }
+  options: { json, seconds: numberOption('seconds', 30, 1, 120) }
 })
 const { seconds } = options
 
@@ -33,6 +33,8 @@ routers:
 `
 )
 await inside(host, 'net/a', 'ping', '-c', '1', '-w', '30', '10.0.2.2')
+// The guest's queues would count several combined frames as one packet.
+await inside(host, 'net/r', 'ethtool', '-K', 'eth0', 'gro', 'off')
 
 /** Sets the flags of the link, and the queues of the guest's kernel from the root down. */
 async function shape(flags: string, ...qdiscs: readonly string[]): Promise<void> {
@@ -99,7 +101,7 @@ for (const [flags, qdisc] of [
 }
 
 async function measureLoss(name: string): Promise<void> {
-  const count = 200 * seconds
+  const count = 500 * seconds
   const replies = await pings(count, 2)
   const gaps = replies.map(({ sequence }, at) => sequence - (replies[at - 1]?.sequence ?? 0) - 1)
   add(`${name}: loss`, '%', 100 * (1 - replies.length / count))
@@ -150,7 +152,7 @@ const times = Array.from({ length: 1_000 }, (_, ms) => ms + 1).filter(
 const work = mkdtempSync(join(tmpdir(), 'violin-links-'))
 try {
   writeFileSync(join(work, 'trace'), times.join('\n'))
-  await shape(`--trace=${join(work, 'trace')} --queue=50`)
+  await shape(`--trace=${join(work, 'trace')} --queue=1000`)
 } finally {
   rmSync(work, { recursive: true })
 }

@@ -160,12 +160,6 @@ test('a trace above 64 KiB reaches another host, and limits one direction', asyn
   )
 })
 
-test('the receiver notices corrupted frames', async () => {
-  await link('set', 'net/m:eth0', '--trace', '0', '--corrupt', '100%')
-  assert.equal((await ping(1, '10.0.0.3')).answered, 0)
-  await link('reset', 'net/m:eth0')
-})
-
 test('apply changes links without a restart', async () => {
   const planned = succeeded(await home.runViolin(['plan', file])).stdout
   assert.match(planned, /change.*b.*links/)
@@ -183,6 +177,12 @@ test('rejects unknown vNICs, invalid values and missing settings', async () => {
   assert.equal((await home.runViolin(['link', 'set', 'net/b:eth0'])).status, 2)
   assert.equal((await home.runViolin(['link', 'up', 'net/b:'])).status, 2)
   refused(await lab.host('p2').runViolin(['link', 'down', 'net/b:eth0']), /belongs to p1/)
+})
+
+// A corrupted ARP packet can mislead its receiver, so this test is the last one that needs the network.
+test('the receiver notices corrupted frames', async () => {
+  await link('set', 'net/b:eth0', '--corrupt', '100%')
+  assert.equal((await ping(1)).answered, 0)
 })
 
 /** Returns the output of `seq 1 …`, cut to `bytes`. */
