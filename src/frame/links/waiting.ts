@@ -4,7 +4,7 @@ import type { LinkDirection } from './direction.ts'
 export class WaitingLinks {
   readonly #links: LinkDirection[] = []
   /** Earliest deadline of the links. It can be too early, never too late. */
-  deadlineMs = Infinity
+  deadlineMs: number = Infinity
 
   /** Call this after a link has got a frame or new settings. */
   update(link: LinkDirection): void {

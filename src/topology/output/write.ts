@@ -156,12 +156,14 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, output: Output)
   })
 }
 
-function fileNic(nic: TopologyNic, place: number, traces: Output): FileNic {
+type TraceOutput = Pick<Output, 'folder' | 'files'>
+
+function fileNic(nic: TopologyNic, place: number, traces: TraceOutput): FileNic {
   return { ...(nic.name === `eth${place}` ? {} : { name: nic.name }), ...addressed(nic, traces) }
 }
 
 /** Returns the keys of a vNIC that are shared with the short form. */
-function addressed({ name, lan, ip, ipv6, link }: TopologyNic, { folder, files }: Output): FileNic {
+function addressed({ name, lan, ip, ipv6, link }: TopologyNic, { folder, files }: TraceOutput): FileNic {
   return defined<FileNic>({
     lan,
     ip,
@@ -170,7 +172,7 @@ function addressed({ name, lan, ip, ipv6, link }: TopologyNic, { folder, files }
   })
 }
 
-function fileLink(link: LinkSettings, { folder, files }: Output): FileLink {
+function fileLink(link: LinkSettings, { folder, files }: TraceOutput): FileLink {
   const written = (conditions: LinkConditions, below: string): FileConditions => {
     const { trace } = conditions
     if (trace === undefined) return formatConditions(conditions)

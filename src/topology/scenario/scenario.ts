@@ -274,14 +274,7 @@ function readAction(
           `${entity} has no vNIC ${nic ?? ''}`,
           `write it as ${entity}:${target.nics[0]?.name ?? 'eth0'}`
         )
-      if (word === 'queue')
-        return {
-          kind: word,
-          entity,
-          nic,
-          everyMs: readEvery(source, fileStep, path),
-          forMs: parseTime(fileStep.for ?? '')
-        }
+      if (word === 'queue') return { kind: word, entity, nic, ...readSampling(source, fileStep, path) }
       if (fileStep.set === undefined && fileStep.reset === undefined && fileStep.down === undefined)
         need('set')
       return {
@@ -331,9 +324,13 @@ function readCapture(source: Source, topology: Topology, fileStep: FileStep, pat
   return { kind: 'capture', target, forMs: parseTime(fileStep.for ?? '') }
 }
 
-function readEvery(source: Source, { every }: FileStep, path: Path): number {
-  const ms = parseTime(every ?? '') ?? defaultEveryMs
-  if (ms >= minEveryMs) return ms
+function readSampling(
+  source: Source,
+  { every, for: duration }: FileStep,
+  path: Path
+): { everyMs: number; forMs: number | null } {
+  const everyMs = parseTime(every ?? '') ?? defaultEveryMs
+  if (everyMs >= minEveryMs) return { everyMs, forMs: parseTime(duration ?? '') }
   throw source.errorAt(
     [...path, 'every'],
     `${every} is below the limit of ${minEveryMs}ms`,
