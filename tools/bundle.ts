@@ -1,6 +1,7 @@
 /**
  * Builds dist/: one file per program in one folder, so that programs find each other, the
- * scripts of guests, the manual, and the licences of libraries. Native modules stay in node_modules.
+ * scripts of guests, the manual, the types of the library, and the licences of dependencies.
+ * Native modules stay in node_modules.
  * Run by `npm run build`.
  */
 import { execFileSync } from 'node:child_process'
@@ -8,6 +9,7 @@ import { cp, glob, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises
 import { basename, join, resolve } from 'node:path'
 import { build, type BuildOptions, type Plugin } from 'esbuild'
 import { nativeModules } from '#process/native-modules.ts'
+import { writeDeclarations } from './declarations.ts'
 import { thirdPartyOf } from './third-party.ts'
 
 const root = resolve(import.meta.dirname, '..')
@@ -22,7 +24,8 @@ const programs = {
   'relay-worker': 'src/daemon/relay/relay-worker.ts',
   'forwarder-worker': 'src/slice/forwarder/worker.ts',
   'console-worker': 'src/slice/vhost/console-worker.ts',
-  lab: 'src/lab/main.ts'
+  lab: 'src/lab/main.ts',
+  library: 'src/cli/library/index.ts'
 } as const
 
 /** Loads Node's module `http` without its fetch library. */
@@ -72,7 +75,8 @@ async function bundle(): Promise<void> {
   )
   await mkdir(out, { recursive: true })
   // Replaces one file at a time, because a daemon may start a program from this folder meanwhile.
-  for (const folder of ['guest', 'man']) await rm(join(out, folder), { recursive: true, force: true })
+  for (const folder of ['guest', 'man', 'types'])
+    await rm(join(out, folder), { recursive: true, force: true })
   const { metafile } = await build({ ...options, entryPoints, outdir: out, metafile: true })
   const page = await bundleDashboard()
   const thirdParty = thirdPartyOf(root, [...Object.keys(metafile.inputs), ...page])
@@ -84,6 +88,7 @@ async function bundle(): Promise<void> {
     Object.keys(programs).map(async (name) => (await stat(join(out, `${name}.js`))).size)
   )
   await writeManual()
+  await writeDeclarations(root, programs.library, join(out, 'types'))
   const kilobytes = Math.round(sizes.reduce((sum, size) => sum + size, 0) / 1024)
   process.stdout.write(
     `dist/: ${sizes.length} programs, ${kilobytes} KiB, in ${Math.round(performance.now() - started)} ms\n`

@@ -1,34 +1,32 @@
-/** Describes the HTTP API of a daemon for tools that read OpenAPI, from the schemas by which requests are checked. */
-import { readFileSync } from 'node:fs'
+/** Describes the HTTP API of a daemon for tools that read OpenAPI, from the schemas of requests and the types of answers. */
 import { stringify } from 'yaml'
 import * as z from 'zod'
 import { type Method, methods, methodPath } from '#api/methods.ts'
 import { requests } from '#api/requests.ts'
 import { errorCodes } from '#core/base/errors.ts'
 import packageFile from '../package.json' with { type: 'json' }
-
-interface Documented {
-  readonly comment: string
-  /** Type of the answer, or of each row. */
-  readonly answer: string
-}
+import { type Documented, readContract } from './contract-schemas.ts'
 
 const description = `Requests to the daemon of a host, which listens on the socket \`api.sock\` in the folder of the host:
 
     curl --unix-socket /var/lib/violin/api.sock http://localhost/list --json '{}'
 
-Every method is a POST request with a JSON body. Bytes are in base64. The types of the answers are in
-\`src/api/results.ts\`. A stream has one JSON document on each line: rows, then \`ok\` or \`error\`. The path \`/session\`
+Every method is a POST request with a JSON body. Bytes are in base64. Later releases can add fields to
+answers. A stream has one JSON document on each line: rows, then \`ok\` or \`error\`. The path \`/session\`
 upgrades a connection to a console or a capture, with the frames of \`src/core/base/session.ts\`.`
 
 /** Returns the OpenAPI document as YAML. */
 export function openApi(): string {
-  const documented = readContract()
+  const { documented, definitions } = readContract()
   const schemas: Record<string, object> = { Error: errorSchema }
   const paths = (Object.keys(methods) as Method[]).map((method) => [
     methodPath(method),
     { post: operationOf(method, documented.get(method), schemas) }
   ])
+  for (const [name, schema] of Object.entries(definitions)) {
+    if (name in schemas) throw new Error(`a request and an answer have a schema named ${name}`)
+    schemas[name] = schema
+  }
   const document = {
     openapi: '3.1.0',
     info: {
@@ -77,17 +75,16 @@ function operationOf(
   const { $schema: _, $defs = {}, ...schema } = z.toJSONSchema(requests[method], { io: 'input' })
   for (const [name, { id: __, ...definition }] of Object.entries($defs)) shared[name] = definition
   const { comment, answer } = documented
-  const value = { description: `\`${answer}\`` }
   const line = {
     anyOf: [
-      { type: 'object', required: ['row'], properties: { row: value } },
+      { type: 'object', required: ['row'], properties: { row: answer } },
       { type: 'object', required: ['ok'], properties: { ok: { type: 'object' } } },
       { $ref: '#/components/schemas/Error' }
     ]
   }
   const content = stream
     ? { 'application/x-ndjson': { schema: line } }
-    : { 'application/json': { schema: { type: 'object', required: ['ok'], properties: { ok: value } } } }
+    : { 'application/json': { schema: { type: 'object', required: ['ok'], properties: { ok: answer } } } }
   return {
     operationId: method,
     summary: /^.*?[.:](?= |$)/.exec(comment)?.[0].slice(0, -1),
@@ -98,21 +95,4 @@ function operationOf(
       '4XX': { $ref: '#/components/responses/Failed' }
     }
   }
-}
-
-/** Reads the comment and the type of the answer of each method from the contract, which has them for the code as well. */
-function readContract(): ReadonlyMap<string, Documented> {
-  const text = readFileSync(new URL('../src/api/contract.ts', import.meta.url), 'utf8')
-  const service = text.slice(text.indexOf('export interface Service {'))
-  const pattern =
-    /(?:^ {2}\/\*\*((?:(?!\*\/).)*)\*\/\n)?^ {2}(\w+)\(\s*request: .*?\): (?:Promise|AsyncIterable)<(.*?)>$/gms
-  return new Map(
-    Array.from(service.matchAll(pattern), ([, text = '', method = '', answer = '']) => {
-      const comment = text
-        .replaceAll(/\s*\n\s*\*\s?/g, ' ')
-        .replaceAll(/\{@link (\w+)\}/g, '`$1`')
-        .trim()
-      return [method, { comment, answer: answer.replaceAll(/\s*\n\s*/g, ' ').replaceAll('readonly ', '') }]
-    })
-  )
 }

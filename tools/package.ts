@@ -51,7 +51,9 @@ async function packNpm(): Promise<string> {
   try {
     for (const path of globSync([...manifest.files, 'README.md', 'LICENSE'], { cwd: root }))
       await cp(join(root, path), join(folder, path), { recursive: true, verbatimSymlinks: true })
-    await writeFile(join(folder, 'package.json'), packedManifest())
+    // The declarations of the library refer to the streams of Node.
+    const peerDependencies = { '@types/node': manifest.engines.node }
+    await writeFile(join(folder, 'package.json'), packedManifest({ peerDependencies }))
     return join(out, run('npm', ['pack', '--silent', '--pack-destination', out], folder).trim())
   } finally {
     await rm(folder, { recursive: true, force: true })
@@ -59,12 +61,12 @@ async function packNpm(): Promise<string> {
 }
 
 /** Returns the package.json of the packages. It depends only on the libraries that are not in the bundle. */
-function packedManifest(): string {
+function packedManifest(more: object = {}): string {
   const { scripts: _scripts, devDependencies: _tools, imports: _imports, ...kept } = manifest
   const dependencies = Object.fromEntries(
     nativeModules.map((name) => [name, lock.packages[`node_modules/${name}`].version])
   )
-  return `${JSON.stringify({ ...kept, dependencies }, null, 2)}\n`
+  return `${JSON.stringify({ ...kept, dependencies, ...more }, null, 2)}\n`
 }
 
 /** Returns the path of the Debian package that has the content of the npm package and the Node that runs it. */

@@ -7,8 +7,8 @@ info:
 
         curl --unix-socket /var/lib/violin/api.sock http://localhost/list --json '{}'
 
-    Every method is a POST request with a JSON body. Bytes are in base64. The types of the answers are in
-    `src/api/results.ts`. A stream has one JSON document on each line: rows, then `ok` or `error`. The path `/session`
+    Every method is a POST request with a JSON body. Bytes are in base64. Later releases can add fields to
+    answers. A stream has one JSON document on each line: rows, then `ok` or `error`. The path `/session`
     upgrades a connection to a console or a capture, with the frames of `src/core/base/session.ts`.
   license:
     name: MIT
@@ -42,7 +42,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`About`"
+                    $ref: "#/components/schemas/About"
         4XX:
           $ref: "#/components/responses/Failed"
   /hosts:
@@ -69,7 +69,9 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`HostRow[]`"
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/HostRow"
         4XX:
           $ref: "#/components/responses/Failed"
   /checkNetwork:
@@ -96,7 +98,9 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`Finding[]`"
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/Finding"
         4XX:
           $ref: "#/components/responses/Failed"
   /ping:
@@ -129,7 +133,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`HostPing`"
+                    $ref: "#/components/schemas/HostPing"
         4XX:
           $ref: "#/components/responses/Failed"
   /invite:
@@ -175,7 +179,15 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`{ token: string; expiresAt: string }`"
+                    type: object
+                    required:
+                      - token
+                      - expiresAt
+                    properties:
+                      token:
+                        type: string
+                      expiresAt:
+                        type: string
         4XX:
           $ref: "#/components/responses/Failed"
   /cancelInvite:
@@ -207,7 +219,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`Record<string, never>`"
+                    type: object
         4XX:
           $ref: "#/components/responses/Failed"
   /invites:
@@ -238,7 +250,9 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`InviteRow[]`"
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/InviteRow"
         4XX:
           $ref: "#/components/responses/Failed"
   /admins:
@@ -269,7 +283,9 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`AdminRow[]`"
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/AdminRow"
         4XX:
           $ref: "#/components/responses/Failed"
   /revoke:
@@ -308,7 +324,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`Revoked`"
+                    $ref: "#/components/schemas/Revoked"
         4XX:
           $ref: "#/components/responses/Failed"
   /refuse:
@@ -347,7 +363,15 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`{ owner: string; text: string }`"
+                    type: object
+                    required:
+                      - owner
+                      - text
+                    properties:
+                      owner:
+                        type: string
+                      text:
+                        type: string
         4XX:
           $ref: "#/components/responses/Failed"
   /previewSetting:
@@ -414,7 +438,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`Record<string, never>`"
+                    type: object
         4XX:
           $ref: "#/components/responses/Failed"
   /storedState:
@@ -441,7 +465,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`StoredState`"
+                    $ref: "#/components/schemas/StoredState"
         4XX:
           $ref: "#/components/responses/Failed"
   /succeed:
@@ -553,7 +577,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`Succession`"
+                    $ref: "#/components/schemas/Succession"
         4XX:
           $ref: "#/components/responses/Failed"
   /restoredViolins:
@@ -580,7 +604,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`RestoredViolins`"
+                    $ref: "#/components/schemas/RestoredViolins"
         4XX:
           $ref: "#/components/responses/Failed"
   /missingFiles:
@@ -616,7 +640,9 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`string[]`"
+                    type: array
+                    items:
+                      type: string
         4XX:
           $ref: "#/components/responses/Failed"
   /putFiles:
@@ -673,7 +699,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`Record<string, never>`"
+                    type: object
         4XX:
           $ref: "#/components/responses/Failed"
   /plan:
@@ -706,7 +732,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`Plan`"
+                    $ref: "#/components/schemas/Plan"
         4XX:
           $ref: "#/components/responses/Failed"
   /apply:
@@ -749,7 +775,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -789,7 +815,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`Topology`"
+                    $ref: "#/components/schemas/Topology"
         4XX:
           $ref: "#/components/responses/Failed"
   /list:
@@ -816,7 +842,9 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`ListRow[]`"
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/ListRow"
         4XX:
           $ref: "#/components/responses/Failed"
   /show:
@@ -852,7 +880,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`Show`"
+                    $ref: "#/components/schemas/Show"
         4XX:
           $ref: "#/components/responses/Failed"
   /watch:
@@ -886,7 +914,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`WatchRow`"
+                        $ref: "#/components/schemas/WatchRow"
                   - type: object
                     required:
                       - ok
@@ -926,7 +954,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`Stats`"
+                    $ref: "#/components/schemas/Stats"
         4XX:
           $ref: "#/components/responses/Failed"
   /config:
@@ -959,7 +987,9 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`EntityConfig[]`"
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/EntityConfig"
         4XX:
           $ref: "#/components/responses/Failed"
   /wait:
@@ -1003,7 +1033,12 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`{ state: ViolinState }`"
+                    type: object
+                    required:
+                      - state
+                    properties:
+                      state:
+                        $ref: "#/components/schemas/ViolinState"
         4XX:
           $ref: "#/components/responses/Failed"
   /delete:
@@ -1042,7 +1077,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -1091,7 +1126,15 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`{ active: string; term: number }`"
+                    type: object
+                    required:
+                      - active
+                      - term
+                    properties:
+                      active:
+                        type: string
+                      term:
+                        type: number
         4XX:
           $ref: "#/components/responses/Failed"
   /move:
@@ -1140,7 +1183,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -1200,7 +1243,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -1256,7 +1299,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -1290,7 +1333,9 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`ImageRow[]`"
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/ImageRow"
         4XX:
           $ref: "#/components/responses/Failed"
   /pullImage:
@@ -1328,7 +1373,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -1368,7 +1413,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`RemovedImage`"
+                    $ref: "#/components/schemas/RemovedImage"
         4XX:
           $ref: "#/components/responses/Failed"
   /jetway:
@@ -1415,7 +1460,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -1469,7 +1514,15 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`{ owner: string; text: string }`"
+                    type: object
+                    required:
+                      - owner
+                      - text
+                    properties:
+                      owner:
+                        type: string
+                      text:
+                        type: string
         4XX:
           $ref: "#/components/responses/Failed"
   /attach:
@@ -1521,7 +1574,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`AttachRow`"
+                        $ref: "#/components/schemas/AttachRow"
                   - type: object
                     required:
                       - ok
@@ -1555,7 +1608,9 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`NetworkRow[]`"
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/NetworkRow"
         4XX:
           $ref: "#/components/responses/Failed"
   /network:
@@ -1588,7 +1643,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`NetworkShow`"
+                    $ref: "#/components/schemas/NetworkShow"
         4XX:
           $ref: "#/components/responses/Failed"
   /createNetwork:
@@ -1637,7 +1692,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -1685,7 +1740,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -1727,7 +1782,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -1768,7 +1823,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -1821,7 +1876,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -1876,7 +1931,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -1916,7 +1971,9 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`RoleRow[]`"
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/RoleRow"
         4XX:
           $ref: "#/components/responses/Failed"
   /detach:
@@ -1951,7 +2008,14 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`{ from: string[] }`"
+                    type: object
+                    required:
+                      - from
+                    properties:
+                      from:
+                        type: array
+                        items:
+                          type: string
         4XX:
           $ref: "#/components/responses/Failed"
   /power:
@@ -2008,7 +2072,12 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`{ version: number }`"
+                    type: object
+                    required:
+                      - version
+                    properties:
+                      version:
+                        type: number
         4XX:
           $ref: "#/components/responses/Failed"
   /link:
@@ -2384,7 +2453,17 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`{ version: number; link: Readonly<Record<string, string>> }`"
+                    type: object
+                    required:
+                      - version
+                      - link
+                    properties:
+                      version:
+                        type: number
+                      link:
+                        type: object
+                        additionalProperties:
+                          type: string
         4XX:
           $ref: "#/components/responses/Failed"
   /drain:
@@ -2421,7 +2500,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -2465,7 +2544,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`EventRow`"
+                        $ref: "#/components/schemas/EventRow"
                   - type: object
                     required:
                       - ok
@@ -2504,7 +2583,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`Progress`"
+                        $ref: "#/components/schemas/Progress"
                   - type: object
                     required:
                       - ok
@@ -2569,7 +2648,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`Trace`"
+                    $ref: "#/components/schemas/Trace"
         4XX:
           $ref: "#/components/responses/Failed"
   /check:
@@ -2609,7 +2688,7 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`CheckReport`"
+                    $ref: "#/components/schemas/CheckReport"
         4XX:
           $ref: "#/components/responses/Failed"
   /whereabouts:
@@ -2670,7 +2749,7 @@ paths:
                       - row
                     properties:
                       row:
-                        description: "`CaptureHostsRow`"
+                        $ref: "#/components/schemas/CaptureHostsRow"
                   - type: object
                     required:
                       - ok
@@ -4579,6 +4658,1971 @@ components:
               - kind
               - command
             additionalProperties: false
+    About:
+      type: object
+      required:
+        - id
+        - name
+        - mesh
+        - version
+        - pid
+        - listen
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        mesh:
+          type: string
+        version:
+          type: string
+        pid:
+          type: number
+        listen:
+          type: array
+          items:
+            type: string
+    AdminRow:
+      type: object
+      required:
+        - id
+        - name
+        - state
+        - self
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        state:
+          description: "`displaced`: another host has taken the invite slot of this host. `revoked` and `displaced`
+            occur only for this host itself, which then does not know the states of other hosts."
+          enum:
+            - alive
+            - dead
+            - displaced
+            - left
+            - revoked
+            - suspect
+            - unknown
+        self:
+          type: boolean
+    AttachRow:
+      description: Rows of `attach`; the stream ends when the host is detached.
+      anyOf:
+        - $ref: "#/components/schemas/AttachedRow"
+        - type: object
+          required:
+            - kind
+            - plan
+          properties:
+            kind:
+              const: plan
+            plan:
+              $ref: "#/components/schemas/Plan"
+        - type: object
+          required:
+            - kind
+            - text
+          properties:
+            kind:
+              const: step
+            text:
+              type: string
+        - type: object
+          required:
+            - kind
+            - text
+          properties:
+            kind:
+              const: waiting
+            text:
+              type: string
+        - type: object
+          required:
+            - kind
+            - text
+          properties:
+            kind:
+              const: warning
+            text:
+              type: string
+        - type: object
+          required:
+            - kind
+            - text
+          properties:
+            kind:
+              const: done
+            text:
+              type: string
+    AttachedRow:
+      description: This host on a vLAN.
+      type: object
+      required:
+        - kind
+        - violin
+        - lan
+        - entity
+        - device
+        - ips
+      properties:
+        kind:
+          const: attached
+        violin:
+          type: string
+        lan:
+          type: string
+        entity:
+          description: Name of this host inside the VIOLIN.
+          type: string
+        device:
+          description: Network interface on this host.
+          type: string
+        ips:
+          type: array
+          items:
+            type: string
+    CaptureHostsRow:
+      description: The hosts that currently run the requested entities.
+      type: object
+      required:
+        - hosts
+      properties:
+        hosts:
+          type: array
+          items:
+            type: object
+            required:
+              - id
+              - name
+            properties:
+              id:
+                type: string
+              name:
+                type: string
+    ChangeEvent:
+      description: A change of a VIOLIN. It is derived from the answers of all its hosts, so it is reported once.
+      type: object
+      required:
+        - kind
+        - from
+        - to
+      properties:
+        kind:
+          description: "Names what changed. `vswitch`: the host of the active vSwitch of `lan`. `entity`: the state of
+            `entity`. `move`: the host of `entity`. `link`: the impairments of `nic`. `host`: whether `host`
+            answers. `version`, `state`: the version or state of the whole VIOLIN."
+          enum:
+            - entity
+            - host
+            - link
+            - move
+            - state
+            - version
+            - vswitch
+        lan:
+          type: string
+        entity:
+          type: string
+        nic:
+          type: string
+        host:
+          type: string
+        from:
+          description: "Null: none, or unknown."
+          anyOf:
+            - type: string
+            - type: "null"
+        to:
+          anyOf:
+            - type: string
+            - type: "null"
+        term:
+          type: number
+        reason:
+          type: string
+    CheckReport:
+      description: "`violin check` prints this with `--json`, so its fields must stay."
+      type: object
+      required:
+        - violin
+        - passed
+        - points
+        - maxPoints
+        - results
+      properties:
+        violin:
+          type: string
+        passed:
+          description: Whether all checks have passed.
+          type: boolean
+        points:
+          type: number
+        maxPoints:
+          type: number
+        results:
+          description: In the order of the checks.
+          type: array
+          items:
+            $ref: "#/components/schemas/CheckResult"
+    CheckResult:
+      type: object
+      required:
+        - name
+        - status
+        - points
+        - maxPoints
+        - hint
+        - detail
+        - attempts
+        - durationMs
+      properties:
+        name:
+          type: string
+        status:
+          description: An `unreachable` check is skipped unless all checks of other kinds have passed.
+          enum:
+            - failed
+            - passed
+            - skipped
+        points:
+          type: number
+        maxPoints:
+          type: number
+        hint:
+          description: "Null: the check has passed, or has no hint."
+          anyOf:
+            - type: string
+            - type: "null"
+        detail:
+          description: "What the last attempt observed: one short line without control characters. It can quote output
+            of a guest."
+          type: string
+        attempts:
+          type: number
+        durationMs:
+          type: number
+    Direction:
+      enum:
+        - reply
+        - request
+    DriverName:
+      description: "`tap`: no machine, but a network device of the host itself or of its jetway."
+      enum:
+        - netns
+        - tap
+        - uml
+    DroppedFrames:
+      type: object
+      required:
+        - reason
+        - frames
+      properties:
+        reason:
+          description: One of the reasons in docs/guides/troubleshooting.md.
+          type: string
+        frames:
+          type: number
+    EntityConfig:
+      description: "Configuration of the services of an entity: generated files, or its own."
+      type: object
+      required:
+        - entity
+        - files
+        - start
+      properties:
+        entity:
+          type: string
+        files:
+          type: array
+          items:
+            type: object
+            required:
+              - path
+              - text
+            properties:
+              path:
+                type: string
+              text:
+                type: string
+        start:
+          description: "Script that starts the services; empty: none."
+          type: string
+    EventRow:
+      type: object
+      required:
+        - at
+        - kind
+        - violin
+        - text
+      properties:
+        at:
+          description: ISO 8601.
+          type: string
+        kind:
+          type: string
+        violin:
+          anyOf:
+            - type: string
+            - type: "null"
+        text:
+          type: string
+        host:
+          description: "Host of the event; absent: the host of this daemon."
+          type: string
+    Finding:
+      type: object
+      required:
+        - name
+        - ok
+        - detail
+        - remedy
+      properties:
+        name:
+          type: string
+        ok:
+          type: boolean
+        detail:
+          type: string
+        remedy:
+          description: "Empty: no action is needed."
+          type: string
+    HostPing:
+      type: object
+      required:
+        - id
+        - name
+        - path
+        - via
+        - rttMs
+        - reason
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        path:
+          enum:
+            - direct
+            - none
+            - relayed
+        via:
+          description: Name of the relaying member.
+          anyOf:
+            - type: string
+            - type: "null"
+        rttMs:
+          anyOf:
+            - type: number
+            - type: "null"
+        reason:
+          description: Why there is no connection.
+          anyOf:
+            - type: string
+            - type: "null"
+        frames:
+          description: Paths of the frames of each VIOLIN that runs on both hosts; absent in output of older daemons.
+          type: array
+          items:
+            type: object
+            required:
+              - path
+              - via
+              - rttMs
+              - datagramBytes
+              - violin
+            properties:
+              vswitch:
+                description: "The third host whose vSwitch the frames pass. The path then leads to that host. Null: they pass
+                  none."
+                anyOf:
+                  - type: string
+                  - type: "null"
+              shortcuts:
+                description: The vLANs whose unicast frames bypass the vSwitch on this path now.
+                type: array
+                items:
+                  type: string
+              path:
+                description: "`relayed`: by another member; `tunnelled`: over TCP, by the daemons; `none`: no frame passes."
+                enum:
+                  - direct
+                  - none
+                  - relayed
+                  - tunnelled
+              via:
+                description: Name of the relaying member.
+                anyOf:
+                  - type: string
+                  - type: "null"
+              rttMs:
+                anyOf:
+                  - type: number
+                  - type: "null"
+              datagramBytes:
+                description: Longest datagram that the path carries.
+                anyOf:
+                  - type: number
+                  - type: "null"
+              jitterMs:
+                description: "Deviation of the round trip; null: unknown; absent in output of older daemons."
+                anyOf:
+                  - type: number
+                  - type: "null"
+              loss:
+                description: "Share of lost datagrams in the worse direction; null: too few were sent; absent in output of
+                  older daemons."
+                anyOf:
+                  - type: number
+                  - type: "null"
+              rate:
+                description: "Measured rate in bits per second, of the slower direction; null: unknown; absent in output of
+                  older daemons."
+                anyOf:
+                  - type: number
+                  - type: "null"
+              violin:
+                type: string
+    HostRow:
+      type: object
+      required:
+        - id
+        - name
+        - state
+        - self
+        - rttMs
+        - load
+        - memoryMiB
+        - entities
+        - version
+        - draining
+        - clockAheadMs
+        - membershipEndsAt
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        state:
+          description: "`displaced`: another host has taken the invite slot of this host. `revoked` and `displaced`
+            occur only for this host itself, which then does not know the states of other hosts."
+          enum:
+            - alive
+            - dead
+            - displaced
+            - left
+            - revoked
+            - suspect
+            - unknown
+        self:
+          type: boolean
+        rttMs:
+          anyOf:
+            - type: number
+            - type: "null"
+        via:
+          description: "Name of the member that relays the connection to this host; null: the connection is direct, or
+            there is none. Absent in output of older daemons."
+          anyOf:
+            - type: string
+            - type: "null"
+        load:
+          anyOf:
+            - type: number
+            - type: "null"
+        memoryMiB:
+          anyOf:
+            - type: number
+            - type: "null"
+        entities:
+          anyOf:
+            - type: number
+            - type: "null"
+        version:
+          anyOf:
+            - type: string
+            - type: "null"
+        draining:
+          description: The host accepts no new entities and moves its own to other hosts (`violin drain`).
+          type: boolean
+        clockAheadMs:
+          description: Offset of the host's clock from the clocks of its neighbours; in whole minutes if the host itself
+            published the offset.
+          type: number
+        role:
+          description: Absent in output of older daemons.
+          enum:
+            - admin
+            - member
+        hasBackup:
+          description: Whether the host has written a recovery file; absent in output of older daemons.
+          type: boolean
+        isAbsent:
+          description: Whether the host has been off for over 30 days; absent in output of older daemons.
+          type: boolean
+        membershipEndsAt:
+          description: ISO 8601; a date in 2106 for a permanent membership.
+          anyOf:
+            - type: string
+            - type: "null"
+    ImageRow:
+      description: An image on this host, or one that it is downloading.
+      type: object
+      required:
+        - hash
+        - names
+        - bytes
+        - files
+        - usedBy
+        - reason
+      properties:
+        hash:
+          type: string
+        names:
+          description: Names of the image on this host.
+          type: array
+          items:
+            type: string
+        bytes:
+          description: "Size of its files; null: not downloaded yet."
+          anyOf:
+            - type: number
+            - type: "null"
+        files:
+          anyOf:
+            - type: number
+            - type: "null"
+        neededMiB:
+          description: "Memory that a `netns` entity needs, because it has files of this container image in its memory;
+            absent: other images."
+          type: number
+        usedBy:
+          description: VIOLINs known to this host with entities that use the image.
+          type: array
+          items:
+            type: string
+        reason:
+          description: "Why the image is incomplete; empty: the image is complete."
+          type: string
+    InviteRow:
+      description: An invite of this host with which further hosts can join.
+      type: object
+      required:
+        - id
+        - role
+        - uses
+        - used
+        - expiresAt
+      properties:
+        id:
+          description: Public key of the invite. The daemon does not store the token.
+          type: string
+        role:
+          description: "Null: an earlier release created the invite, and only its token can cancel it."
+          anyOf:
+            - enum:
+                - admin
+                - member
+            - type: "null"
+        uses:
+          type: number
+        used:
+          type: number
+        expiresAt:
+          type: string
+    ListRow:
+      type: object
+      required:
+        - name
+        - id
+        - owner
+        - state
+        - entities
+        - running
+        - mine
+      properties:
+        name:
+          type: string
+        id:
+          type: string
+        owner:
+          type: string
+        state:
+          $ref: "#/components/schemas/ViolinState"
+        entities:
+          type: number
+        running:
+          type: number
+        mine:
+          description: The owner key of this host may change the VIOLIN.
+          type: boolean
+        role:
+          description: "The role of this host; null: none; absent in output of older daemons."
+          anyOf:
+            - enum:
+                - operator
+                - owner
+                - viewer
+            - type: "null"
+    NetworkMember:
+      type: object
+      required:
+        - name
+        - host
+        - self
+        - address
+        - path
+        - via
+        - rttMs
+        - routes
+      properties:
+        name:
+          description: Name inside the network.
+          type: string
+        host:
+          description: Name of the host.
+          type: string
+        self:
+          type: boolean
+        address:
+          anyOf:
+            - type: string
+            - type: "null"
+        path:
+          description: "Path of the frames to this member; null: it is this host, or was not probed in a large network."
+          anyOf:
+            - enum:
+                - direct
+                - none
+                - relayed
+                - tunnelled
+            - type: "null"
+        via:
+          description: Name of the relaying member.
+          anyOf:
+            - type: string
+            - type: "null"
+        vswitch:
+          description: "The third member whose vSwitch the frames pass; `path` then leads to it. Null: they pass none."
+          anyOf:
+            - type: string
+            - type: "null"
+        rttMs:
+          anyOf:
+            - type: number
+            - type: "null"
+        routes:
+          description: Networks at its site to which it routes packets of the other members.
+          type: array
+          items:
+            type: string
+    NetworkRow:
+      description: A private network, as `violin network list` prints it.
+      type: object
+      required:
+        - name
+        - id
+        - owner
+        - subnet
+        - address
+        - detached
+        - members
+        - open
+      properties:
+        name:
+          type: string
+        id:
+          type: string
+        owner:
+          type: string
+        subnet:
+          anyOf:
+            - type: string
+            - type: "null"
+        address:
+          description: "Address of this host; null: this host is not a member."
+          anyOf:
+            - type: string
+            - type: "null"
+        detached:
+          description: "Why this member is not attached, so that its address does not work; null: it is attached, or no
+            member."
+          anyOf:
+            - type: string
+            - type: "null"
+        members:
+          description: "Number of members; null: unknown, because this host is not a member."
+          anyOf:
+            - type: number
+            - type: "null"
+        open:
+          description: Whether this host can join by itself.
+          type: boolean
+    NetworkShow:
+      description: A private network with its members.
+      type: object
+      required:
+        - members
+        - acceptsRoutes
+        - name
+        - id
+        - owner
+        - subnet
+        - address
+        - detached
+        - open
+      properties:
+        members:
+          type: array
+          items:
+            $ref: "#/components/schemas/NetworkMember"
+        acceptsRoutes:
+          description: Whether this host uses the routes that other members offer.
+          type: boolean
+        warnings:
+          description: "What threatens it or this host's part in it, each with its remedy; absent: nothing."
+          type: array
+          items:
+            type: string
+        name:
+          type: string
+        id:
+          type: string
+        owner:
+          type: string
+        subnet:
+          anyOf:
+            - type: string
+            - type: "null"
+        address:
+          description: "Address of this host; null: this host is not a member."
+          anyOf:
+            - type: string
+            - type: "null"
+        detached:
+          description: "Why this member is not attached, so that its address does not work; null: it is attached, or no
+            member."
+          anyOf:
+            - type: string
+            - type: "null"
+        open:
+          description: Whether this host can join by itself.
+          type: boolean
+    Plan:
+      type: object
+      required:
+        - name
+        - steps
+      properties:
+        name:
+          type: string
+        steps:
+          type: array
+          items:
+            $ref: "#/components/schemas/PlanStep"
+        placement:
+          description: Delays and unequal loads caused by the places of the new entities, in ms over all vNICs, and a
+            lower bound for any places. If they are equal, no better places exist. Absent without such
+            entities, and from older daemons.
+          type: object
+          required:
+            - costMs
+            - boundMs
+          properties:
+            costMs:
+              type: number
+            boundMs:
+              type: number
+        skipped:
+          description: "Hosts that run nothing because of their release, each as a sentence; absent: none."
+          type: array
+          items:
+            type: string
+        notes:
+          description: "Remarks on entities, such as converted line ends, each as a sentence; absent: none."
+          type: array
+          items:
+            type: string
+        replacesLab:
+          description: "The other folder whose lab has this name and would be replaced; absent: none."
+          type: string
+        refused:
+          description: Set if a host would refuse an entity because of its limits; `apply` would then fail with this
+            error.
+          type: object
+          required:
+            - message
+            - remedy
+          properties:
+            message:
+              type: string
+            remedy:
+              type: string
+    PlanStep:
+      type: object
+      required:
+        - kind
+        - what
+        - name
+        - hosts
+        - why
+      properties:
+        kind:
+          enum:
+            - add
+            - change
+            - keep
+            - remove
+            - restart
+        what:
+          enum:
+            - entity
+            - lan
+            - violin
+        name:
+          type: string
+        hosts:
+          description: Names of its hosts, in order of preference.
+          type: array
+          items:
+            type: string
+        why:
+          description: Reason for the placement or the change.
+          type: string
+        values:
+          description: "Old and new values of a changed object; null: none."
+          type: array
+          items:
+            type: object
+            required:
+              - of
+              - from
+              - to
+            properties:
+              of:
+                type: string
+              from:
+                anyOf:
+                  - type: string
+                  - type: "null"
+              to:
+                anyOf:
+                  - type: string
+                  - type: "null"
+        keptFiles:
+          description: What a restart or removal does to the files of an entity that has had `keep:`.
+          enum:
+            - deleted
+            - kept
+    Progress:
+      description: Progress of a long operation; the last row has kind `done`.
+      anyOf:
+        - type: object
+          required:
+            - kind
+            - plan
+          properties:
+            kind:
+              const: plan
+            plan:
+              $ref: "#/components/schemas/Plan"
+        - type: object
+          required:
+            - kind
+            - text
+          properties:
+            kind:
+              const: step
+            text:
+              type: string
+        - type: object
+          required:
+            - kind
+            - text
+          properties:
+            kind:
+              const: waiting
+            text:
+              type: string
+        - type: object
+          required:
+            - kind
+            - text
+          properties:
+            kind:
+              const: warning
+            text:
+              type: string
+        - type: object
+          required:
+            - kind
+            - text
+          properties:
+            kind:
+              const: done
+            text:
+              type: string
+    RemovedImage:
+      type: object
+      required:
+        - hash
+      properties:
+        hash:
+          type: string
+        names:
+          description: "The names that it had on this host; absent: the daemon runs an earlier release."
+          type: array
+          items:
+            type: string
+    RestoredViolins:
+      description: The VIOLINs of a host after a restore.
+      type: object
+      required:
+        - violins
+        - waiting
+      properties:
+        violins:
+          description: Names of the VIOLINs that the host owns now.
+          type: array
+          items:
+            type: string
+        waiting:
+          description: VIOLINs of the file that stay unused until one of these hosts confirms their current version.
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - hosts
+            properties:
+              name:
+                type: string
+              hosts:
+                type: array
+                items:
+                  type: string
+    Revoked:
+      type: object
+      required:
+        - id
+        - name
+        - isKnown
+        - others
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        isKnown:
+          description: "False: this host has never seen the membership of the revoked host. The revocation then applies
+            when that host connects."
+          type: boolean
+        others:
+          description: Members that are also revoked, because the revoked host admitted them or countersigned their joins.
+          type: array
+          items:
+            type: object
+            required:
+              - id
+              - name
+            properties:
+              id:
+                type: string
+              name:
+                type: string
+        warnings:
+          description: What ends with the host, and what the revocation cannot achieve; absent in output of older daemons.
+          type: array
+          items:
+            type: string
+    RoleRow:
+      description: A host with a role in a VIOLIN.
+      type: object
+      required:
+        - host
+        - id
+        - role
+        - by
+        - state
+      properties:
+        host:
+          type: string
+        id:
+          type: string
+        role:
+          enum:
+            - operator
+            - owner
+            - viewer
+        by:
+          description: "The owner that gave the role; null: the host has the key that created the VIOLIN."
+          anyOf:
+            - type: string
+            - type: "null"
+        state:
+          enum:
+            - left
+            - reachable
+            - revoked
+            - unreachable
+    Show:
+      type: object
+      required:
+        - name
+        - id
+        - owner
+        - hosts
+        - ownerKey
+        - state
+        - version
+        - expiresAt
+        - lost
+        - lans
+        - entities
+        - jetways
+        - offers
+        - stale
+      properties:
+        name:
+          type: string
+        id:
+          type: string
+        owner:
+          type: string
+        hosts:
+          description: Hosts that store its records. Other members learn only these.
+          type: array
+          items:
+            type: string
+        ownerKey:
+          description: Key that signed the record.
+          type: string
+        state:
+          $ref: "#/components/schemas/ViolinState"
+        version:
+          type: number
+        expiresAt:
+          description: End of the record (ISO 8601); a date in 2106 if its owner is a permanent member.
+          type: string
+        lost:
+          description: "Describes a version from this host that a concurrent change replaced, and the remedy; null: none."
+          anyOf:
+            - type: string
+            - type: "null"
+        lans:
+          type: array
+          items:
+            $ref: "#/components/schemas/ShowLan"
+        entities:
+          type: array
+          items:
+            $ref: "#/components/schemas/ShowEntity"
+        jetways:
+          type: array
+          items:
+            $ref: "#/components/schemas/ShowJetway"
+        offers:
+          description: vLANs offered to the owners of other hosts.
+          type: array
+          items:
+            type: object
+            required:
+              - lan
+              - to
+            properties:
+              lan:
+                type: string
+              to:
+                type: string
+        roles:
+          description: Absent in output of older daemons, and on hosts that do not store the records.
+          type: array
+          items:
+            $ref: "#/components/schemas/RoleRow"
+        stale:
+          description: Hosts that did not answer; fields known only to them are null.
+          type: array
+          items:
+            type: string
+        drops:
+          description: Frames dropped since the slices started; absent in output of older daemons.
+          type: array
+          items:
+            $ref: "#/components/schemas/ShowDrops"
+        paths:
+          description: Absent in output of older daemons.
+          type: array
+          items:
+            $ref: "#/components/schemas/ShowPath"
+        warnings:
+          description: What threatens this host's membership or its mesh, each with its remedy; absent in output of
+            older daemons.
+          type: array
+          items:
+            type: string
+        trouble:
+          description: Why the VIOLIN is degraded although its entities run; otherwise absent.
+          type: string
+    ShowDrops:
+      description: Frames dropped on one host for one of the reasons in docs/guides/troubleshooting.md.
+      type: object
+      required:
+        - host
+        - reason
+        - frames
+      properties:
+        host:
+          type: string
+        reason:
+          type: string
+        frames:
+          type: number
+    ShowEntity:
+      type: object
+      required:
+        - name
+        - kind
+        - driver
+        - image
+        - host
+        - hostId
+        - hosts
+        - restart
+        - by
+        - state
+        - reason
+        - bootMs
+        - nics
+      properties:
+        name:
+          type: string
+        kind:
+          enum:
+            - host
+            - router
+        driver:
+          description: "`tap`: an attached host."
+          $ref: "#/components/schemas/DriverName"
+        image:
+          description: Name of its image.
+          type: string
+        host:
+          anyOf:
+            - type: string
+            - type: "null"
+        hostId:
+          anyOf:
+            - type: string
+            - type: "null"
+        hosts:
+          description: Hosts that may run it, in order.
+          type: array
+          items:
+            type: string
+        restart:
+          enum:
+            - failover
+            - never
+            - on-failure
+        keep:
+          description: "Its files are stored on the disk of its host; absent: they are in memory."
+          const: true
+        by:
+          description: Host of the other owner, if the entity is on an offered vLAN.
+          anyOf:
+            - type: string
+            - type: "null"
+        state:
+          enum:
+            - booting
+            - failed
+            - pending
+            - refused
+            - running
+            - stopped
+            - unreachable
+        reason:
+          type: string
+        bootMs:
+          anyOf:
+            - type: number
+            - type: "null"
+        warnings:
+          description: Problems of a running entity; absent in output of older daemons.
+          type: array
+          items:
+            type: string
+        nics:
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - lan
+              - mac
+              - ips
+              - up
+              - link
+            properties:
+              name:
+                type: string
+              lan:
+                type: string
+              mac:
+                type: string
+              ips:
+                type: array
+                items:
+                  type: string
+              up:
+                description: The port is connected to a running machine and its link is not down.
+                type: boolean
+              link:
+                description: Impairments of its link, as in the topology file.
+                type: object
+                additionalProperties:
+                  type: string
+    ShowJetway:
+      type: object
+      required:
+        - name
+        - lan
+        - mode
+        - bridge
+        - host
+        - hostId
+        - ip
+        - enabled
+        - state
+        - reason
+      properties:
+        name:
+          type: string
+        lan:
+          type: string
+        mode:
+          enum:
+            - bridge
+            - nat
+            - ports
+        bridge:
+          anyOf:
+            - type: string
+            - type: "null"
+        ports:
+          description: Ports of the host that lead to machines, such as `8080:web:80`; absent in other modes.
+          type: array
+          items:
+            type: string
+        host:
+          type: string
+        hostId:
+          type: string
+        ip:
+          description: Its address on the vLAN; null in mode bridge.
+          anyOf:
+            - type: string
+            - type: "null"
+        enabled:
+          description: Whether the owner enabled it.
+          type: boolean
+        state:
+          enum:
+            - failed
+            - open
+            - opening
+            - refused
+            - shut
+            - unreachable
+        reason:
+          type: string
+    ShowLan:
+      type: object
+      required:
+        - name
+        - subnet
+        - ipv6
+        - vswitch
+        - ports
+      properties:
+        name:
+          type: string
+        subnet:
+          description: IPv4 and IPv6 network.
+          anyOf:
+            - type: string
+            - type: "null"
+        ipv6:
+          anyOf:
+            - type: string
+            - type: "null"
+        switching:
+          description: "All frames between hosts pass the vSwitch; absent: unicast frames can take shortcuts."
+          enum:
+            - central
+            - hub
+        vswitch:
+          type: object
+          required:
+            - active
+            - standby
+            - term
+          properties:
+            active:
+              anyOf:
+                - type: string
+                - type: "null"
+            standby:
+              anyOf:
+                - type: string
+                - type: "null"
+            term:
+              anyOf:
+                - type: number
+                - type: "null"
+        ports:
+          type: array
+          items:
+            type: object
+            required:
+              - entity
+              - nic
+              - mac
+              - host
+            properties:
+              entity:
+                type: string
+              nic:
+                type: string
+              mac:
+                type: string
+              host:
+                anyOf:
+                  - type: string
+                  - type: "null"
+    ShowPath:
+      description: How the frames of a VIOLIN pass between two of its hosts.
+      type: object
+      required:
+        - hosts
+        - path
+        - via
+        - rttMs
+        - datagramBytes
+      properties:
+        hosts:
+          type: array
+          prefixItems:
+            - type: string
+            - type: string
+          minItems: 2
+          maxItems: 2
+        shortcuts:
+          description: The vLANs whose unicast frames bypass the vSwitch on this path now.
+          type: array
+          items:
+            type: string
+        path:
+          description: "`relayed`: by another member; `tunnelled`: over TCP, by the daemons; `none`: no frame passes."
+          enum:
+            - direct
+            - none
+            - relayed
+            - tunnelled
+        via:
+          description: Name of the relaying member.
+          anyOf:
+            - type: string
+            - type: "null"
+        rttMs:
+          anyOf:
+            - type: number
+            - type: "null"
+        datagramBytes:
+          description: Longest datagram that the path carries.
+          anyOf:
+            - type: number
+            - type: "null"
+        jitterMs:
+          description: "Deviation of the round trip; null: unknown; absent in output of older daemons."
+          anyOf:
+            - type: number
+            - type: "null"
+        loss:
+          description: "Share of lost datagrams in the worse direction; null: too few were sent; absent in output of
+            older daemons."
+          anyOf:
+            - type: number
+            - type: "null"
+        rate:
+          description: "Measured rate in bits per second, of the slower direction; null: unknown; absent in output of
+            older daemons."
+          anyOf:
+            - type: number
+            - type: "null"
+    Stats:
+      description: Counters of a VIOLIN. Hosts that do not answer, or whose slice is of an older release, are missing.
+      type: object
+      required:
+        - at
+        - nics
+        - lans
+        - trunks
+      properties:
+        at:
+          description: ISO 8601.
+          type: string
+        nics:
+          description: "`rx`: frames to the entity, `tx`: frames from it."
+          type: array
+          items:
+            type: object
+            required:
+              - rxFrames
+              - txFrames
+              - rxBytes
+              - txBytes
+              - entity
+              - nic
+              - lan
+              - host
+              - drops
+            properties:
+              rxFrames:
+                type: number
+              txFrames:
+                type: number
+              rxBytes:
+                type: number
+              txBytes:
+                type: number
+              entity:
+                type: string
+              nic:
+                type: string
+              lan:
+                type: string
+              host:
+                type: string
+              drops:
+                type: array
+                items:
+                  $ref: "#/components/schemas/DroppedFrames"
+        lans:
+          description: Frames that the entities sent into each vLAN, and those that its vSwitches dropped.
+          type: array
+          items:
+            type: object
+            required:
+              - lan
+              - frames
+              - bytes
+              - drops
+            properties:
+              lan:
+                type: string
+              frames:
+                type: number
+              bytes:
+                type: number
+              drops:
+                type: array
+                items:
+                  $ref: "#/components/schemas/DroppedFrames"
+        trunks:
+          description: Encrypted traffic between two hosts, as `host` counts it.
+          type: array
+          items:
+            type: object
+            required:
+              - rxFrames
+              - txFrames
+              - rxBytes
+              - txBytes
+              - host
+              - peer
+              - up
+              - rttMs
+              - rejected
+            properties:
+              rxFrames:
+                type: number
+              txFrames:
+                type: number
+              rxBytes:
+                type: number
+              txBytes:
+                type: number
+              host:
+                type: string
+              peer:
+                type: string
+              up:
+                type: boolean
+              rttMs:
+                anyOf:
+                  - type: number
+                  - type: "null"
+              shortcuts:
+                description: "The vLANs whose unicast frames bypass the vSwitch on this trunk now; absent: none."
+                type: array
+                items:
+                  type: string
+              rejected:
+                description: Rejected datagrams.
+                type: number
+    StoredState:
+      description: The part of a host's store that belongs into a recovery file.
+      type: object
+      required:
+        - entries
+        - violins
+      properties:
+        entries:
+          type: array
+          items:
+            type: object
+            required:
+              - section
+              - key
+              - value
+            properties:
+              section:
+                type: string
+              key:
+                type: string
+              value:
+                type: string
+        violins:
+          description: The signed versions and deletions of the VIOLINs of the host's owner keys.
+          type: array
+          items:
+            type: object
+            required:
+              - id
+              - records
+            properties:
+              id:
+                type: string
+              records:
+                type: array
+                items:
+                  type: string
+    Succession:
+      description: The result of taking over from the host of a recovery file.
+      type: object
+      required:
+        - role
+        - warnings
+        - retire
+        - id
+        - name
+        - writtenAt
+        - hasRootKey
+        - ownerKeys
+        - violins
+        - waiting
+      properties:
+        role:
+          description: The role of this host afterwards.
+          enum:
+            - admin
+            - member
+        warnings:
+          type: array
+          items:
+            type: string
+        retire:
+          description: The argument of `violin revoke` that names the lost host.
+          type: string
+        id:
+          type: string
+        name:
+          type: string
+        writtenAt:
+          type: string
+        hasRootKey:
+          type: boolean
+        ownerKeys:
+          description: Public keys.
+          type: array
+          items:
+            type: string
+        violins:
+          description: Names of the VIOLINs that the host owns now.
+          type: array
+          items:
+            type: string
+        waiting:
+          description: VIOLINs of the file that stay unused until one of these hosts confirms their current version.
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - hosts
+            properties:
+              name:
+                type: string
+              hosts:
+                type: array
+                items:
+                  type: string
+    Trace:
+      type: object
+      required:
+        - from
+        - to
+        - address
+        - answered
+        - rttMs
+        - request
+        - reply
+        - drop
+        - unwatched
+      properties:
+        from:
+          type: string
+        to:
+          description: "The machine that was named; null: an address was."
+          anyOf:
+            - type: string
+            - type: "null"
+        address:
+          type: string
+        answered:
+          type: boolean
+        rttMs:
+          description: Time between request and reply at the vNIC of the sender.
+          anyOf:
+            - type: number
+            - type: "null"
+        request:
+          type: array
+          items:
+            $ref: "#/components/schemas/TraceHop"
+        reply:
+          type: array
+          items:
+            $ref: "#/components/schemas/TraceHop"
+        drop:
+          description: "Null: the probe was answered."
+          anyOf:
+            - $ref: "#/components/schemas/TraceDrop"
+            - type: "null"
+        unwatched:
+          description: Hosts whose frames are missing.
+          type: array
+          items:
+            type: object
+            required:
+              - host
+              - reason
+            properties:
+              host:
+                type: string
+              reason:
+                type: string
+    TraceDrop:
+      description: Where and why a probe or its reply ended.
+      type: object
+      required:
+        - direction
+        - reason
+        - entity
+        - nic
+        - lan
+        - text
+        - remedy
+      properties:
+        direction:
+          $ref: "#/components/schemas/Direction"
+        reason:
+          $ref: "#/components/schemas/TraceReason"
+        entity:
+          description: "The machine in which it ended. With `nic`, it ended at the link of that vNIC. Null: it ended on
+            `lan`."
+          anyOf:
+            - type: string
+            - type: "null"
+        nic:
+          anyOf:
+            - type: string
+            - type: "null"
+        lan:
+          anyOf:
+            - type: string
+            - type: "null"
+        text:
+          description: "One line: what was observed."
+          type: string
+        remedy:
+          description: "One line: what to check."
+          type: string
+    TraceEnd:
+      type: object
+      required:
+        - entity
+        - nic
+        - host
+      properties:
+        entity:
+          type: string
+        nic:
+          type: string
+        host:
+          anyOf:
+            - type: string
+            - type: "null"
+    TraceHop:
+      description: One frame on one vLAN.
+      type: object
+      required:
+        - lan
+        - from
+        - to
+        - arrived
+        - followsGap
+        - source
+        - destination
+        - ttl
+        - fragmented
+        - tunnel
+        - way
+        - vswitch
+        - trunks
+      properties:
+        lan:
+          type: string
+        from:
+          $ref: "#/components/schemas/TraceEnd"
+        to:
+          description: "The vNIC that received the frame, or else the one with its destination MAC; null: there is none."
+          anyOf:
+            - $ref: "#/components/schemas/TraceEnd"
+            - type: "null"
+        arrived:
+          description: "Null: unknown, because a host was not watched."
+          anyOf:
+            - type: boolean
+            - type: "null"
+        followsGap:
+          description: The packet was not seen between the previous hop and this one.
+          type: boolean
+        source:
+          description: Addresses and TTL of the packet on this hop. NAT changes the addresses.
+          type: string
+        destination:
+          type: string
+        ttl:
+          type: number
+        fragmented:
+          type: boolean
+        tunnel:
+          description: "`GRE`, `VXLAN`, `IP` or `MPLS`; null: the packet is in no tunnel."
+          anyOf:
+            - type: string
+            - type: "null"
+        way:
+          description: "How the frame passed between the hosts; null: it did not arrive, or a host was not watched."
+          anyOf:
+            - enum:
+                - local
+                - shortcut
+                - vswitch
+            - type: "null"
+        vswitch:
+          description: The host whose vSwitch the frame passed.
+          anyOf:
+            - type: string
+            - type: "null"
+        trunks:
+          type: array
+          items:
+            $ref: "#/components/schemas/TraceTrunk"
+    TraceReason:
+      description: docs/guides/trace.md explains the reasons.
+      enum:
+        - dropped-by-host
+        - link-down
+        - link-loss
+        - lost
+        - no-neighbour
+        - no-route
+        - not-accepted
+        - not-forwarded
+        - not-sent
+        - not-watched
+        - rejected
+        - reset
+        - stopped
+        - too-big
+        - ttl-exceeded
+        - unreachable
+    TraceTrunk:
+      description: A trunk that a frame passed, with the path that the trunk has now.
+      type: object
+      required:
+        - from
+        - to
+        - path
+        - via
+      properties:
+        from:
+          type: string
+        to:
+          type: string
+        path:
+          description: "Null: its hosts did not report a path."
+          anyOf:
+            - enum:
+                - direct
+                - none
+                - relayed
+                - tunnelled
+            - type: "null"
+        via:
+          description: The relaying host.
+          anyOf:
+            - type: string
+            - type: "null"
+    ViolinState:
+      enum:
+        - degraded
+        - gone
+        - running
+        - starting
+        - stopping
+    WatchRow:
+      description: A row of `watch` (src/api/changes.ts applies it).
+      anyOf:
+        - type: object
+          required:
+            - at
+            - events
+            - kind
+            - show
+          properties:
+            at:
+              description: ISO 8601.
+              type: string
+            events:
+              type: array
+              items:
+                $ref: "#/components/schemas/ChangeEvent"
+            kind:
+              const: state
+            show:
+              $ref: "#/components/schemas/Show"
+        - type: object
+          required:
+            - at
+            - events
+            - kind
+            - show
+          properties:
+            at:
+              description: ISO 8601.
+              type: string
+            events:
+              type: array
+              items:
+                $ref: "#/components/schemas/ChangeEvent"
+            kind:
+              const: change
+            show:
+              type: object
+              required:
+                - lans
+                - entities
+              properties:
+                name:
+                  type: string
+                id:
+                  type: string
+                owner:
+                  type: string
+                hosts:
+                  description: Hosts that store its records. Other members learn only these.
+                  type: array
+                  items:
+                    type: string
+                ownerKey:
+                  description: Key that signed the record.
+                  type: string
+                state:
+                  enum:
+                    - degraded
+                    - gone
+                    - running
+                    - starting
+                    - stopping
+                version:
+                  type: number
+                expiresAt:
+                  description: End of the record (ISO 8601); a date in 2106 if its owner is a permanent member.
+                  type: string
+                lost:
+                  description: "Describes a version from this host that a concurrent change replaced, and the remedy; null:
+                    none."
+                  anyOf:
+                    - type: string
+                    - type: "null"
+                lans:
+                  type: array
+                  items:
+                    $ref: "#/components/schemas/ShowLan"
+                entities:
+                  type: array
+                  items:
+                    $ref: "#/components/schemas/ShowEntity"
+                jetways:
+                  type: array
+                  items:
+                    $ref: "#/components/schemas/ShowJetway"
+                offers:
+                  description: vLANs offered to the owners of other hosts.
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - lan
+                      - to
+                    properties:
+                      lan:
+                        type: string
+                      to:
+                        type: string
+                roles:
+                  description: Absent in output of older daemons, and on hosts that do not store the records.
+                  type: array
+                  items:
+                    $ref: "#/components/schemas/RoleRow"
+                stale:
+                  description: Hosts that did not answer; fields known only to them are null.
+                  type: array
+                  items:
+                    type: string
+                drops:
+                  description: Frames dropped since the slices started; absent in output of older daemons.
+                  type: array
+                  items:
+                    $ref: "#/components/schemas/ShowDrops"
+                paths:
+                  description: Absent in output of older daemons.
+                  type: array
+                  items:
+                    $ref: "#/components/schemas/ShowPath"
+                warnings:
+                  description: What threatens this host's membership or its mesh, each with its remedy; absent in output of
+                    older daemons.
+                  type: array
+                  items:
+                    type: string
+                trouble:
+                  description: Why the VIOLIN is degraded although its entities run; otherwise absent.
+                  type: string
   responses:
     Failed:
       description: The request is not valid (400), or the daemon refused it (409)

@@ -1,9 +1,25 @@
 """Virtual internetworks in Python: describe a topology, apply it, run programs in it, and read results.
 
-The package calls the ``violin`` command. ``$VIOLIN`` names another program, and ``$VIOLIN_DIR`` the folder of the host.
+The package starts one ``violin bridge`` process for all calls. ``$VIOLIN`` names another program than ``violin``, and
+``$VIOLIN_DIR`` the folder of the host.
 """
 
-from .client import Completed, Violin, ViolinError, run, violins
+from .bridge import ViolinError
+from .client import Client, Completed, Violin, connect, run, violins
+from .handles import Capture, Process, Subscription
 from .topology import Entity, Topology
 
-__all__ = ["Completed", "Entity", "Topology", "Violin", "ViolinError", "run", "violins"]
+__all__ = [
+    "Capture",
+    "Client",
+    "Completed",
+    "Entity",
+    "Process",
+    "Subscription",
+    "Topology",
+    "Violin",
+    "ViolinError",
+    "connect",
+    "run",
+    "violins",
+]

@@ -1,21 +1,23 @@
-"""Calls the ``violin`` command and reads its JSON."""
+"""The client of a host, and the operations on its VIOLINs."""
 
 from __future__ import annotations
 
 import csv
-import json
 import os
 import re
-import shlex
-import subprocess
 import warnings
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Sequence, Union
+from typing import Any, Mapping, Optional, Sequence, Union
 
+from .bridge import Bridge, ViolinError, bridge_of
+from .handles import Capture, Process, Subscription, encode, run_to_end, timeout_option
 
-class ViolinError(Exception):
-    """An error of ``violin``: what failed, and what to do."""
+Command = Union[str, Sequence[str]]
+LocalPath = Union[str, "os.PathLike[str]"]
+
+# The status of `violin exec` if the entity was not reached.
+_UNREACHABLE = 125
 
 
 @dataclass(frozen=True)
@@ -27,77 +29,250 @@ class Completed:
     stderr: str
 
 
+class Client:
+    """A client of the daemon of a host. ``dir`` is its folder (default: ``$VIOLIN_DIR``, else that of this user)."""
+
+    def __init__(self, dir: Optional[LocalPath] = None) -> None:
+        self.dir = None if dir is None else os.path.abspath(dir)
+
+    @property
+    def _bridge(self) -> Bridge:
+        return bridge_of(self.dir)
+
+    def apply(self, topology: Any, timeout: float = 120, **options: Any) -> Violin:
+        """Creates or changes a VIOLIN, and waits until it runs. ``topology`` is a ``Topology``, a dict or a path.
+
+        ``options`` are those of the library, such as ``name``, ``variables``, ``driver`` and ``pull``.
+        """
+        options = {**_options(options), **timeout_option(timeout)}
+        applied = self._bridge.call("apply", source=_source(topology), options=options)
+        violin = self.violin(applied["name"])
+        violin.warnings = applied["warnings"]
+        return violin
+
+    def plan(self, topology: Any, **options: Any) -> dict[str, Any]:
+        """Returns what ``apply`` would change, as ``violin plan --json``."""
+        return self._bridge.call("plan", source=_source(topology), options=_options(options))
+
+    def violin(self, name: str) -> Violin:
+        """Returns an existing VIOLIN."""
+        return Violin(name, self)
+
+    def violins(self) -> Any:
+        """Returns a row for each VIOLIN: a pandas frame if pandas is installed, else a list."""
+        return _frame(self.api("list"))
+
+    def events(self, follow: bool = False) -> Subscription:
+        """Returns the stored events of this host, and with ``follow`` also later ones."""
+        return self.api("events", follow=follow)
+
+    def api(self, method: str, /, **request: Any) -> Any:
+        """Calls a method of docs/reference/openapi.yaml. Returns its answer, or a ``Subscription`` of its rows."""
+        bridge = self._bridge
+        id, answer = bridge.start("api", method=method, request=request)
+        return answer["value"] if "value" in answer else Subscription(bridge, id)
+
+    def run(self, scenario: LocalPath, output: LocalPath, /, **variables: Union[str, int, float]) -> Any:
+        """Runs an experiment on this host, as the function ``run``."""
+        return _run(self, scenario, output, variables)
+
+
 class Violin:
     """A running VIOLIN. In a ``with`` block, it is deleted at the end."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, client: Optional[Client] = None) -> None:
         self.name = name
+        self.client = client or Client()
+        # The warnings of the `apply` that returned it.
+        self.warnings: list[str] = []
+        self._is_deleted = False
 
     def exec(
-        self, entity: str, command: Union[str, Sequence[str]], *, input: str = "", check: bool = True
+        self,
+        entity: str,
+        command: Command,
+        *,
+        input: Union[str, bytes] = "",
+        check: bool = True,
+        timeout: Optional[float] = None,
     ) -> Completed:
-        """Runs a shell line, or a program with its arguments. Raises ViolinError if it fails and ``check`` is set."""
-        argv = ["sh", "-c", command] if isinstance(command, str) else list(command)
-        done = _call(["exec", f"{self.name}/{entity}", "--", *argv], input)
-        if check and done.returncode != 0:
-            raise ViolinError(f"{command!r} in {entity} ended with status {done.returncode}: {done.stderr.strip()}")
-        return Completed(done.returncode, done.stdout, done.stderr)
+        """Runs a shell line, or a program with its arguments. Raises ViolinError if it fails and ``check`` is set.
+
+        Without ``check``, an entity that was not reached gives the status 125. ``timeout`` always raises.
+        """
+        request = {"command": _command(command), "data": encode(input or ""), "options": timeout_option(timeout)}
+        status, stdout, stderr = run_to_end(self.client._bridge, violin=self.name, target=entity, **request)
+        code = "refused"
+        if isinstance(status, ViolinError):
+            if status.code == "timeout" and timeout is not None:
+                raise status
+            code, stderr = status.code, stderr + f"violin: {status}\n".encode()
+            status = 2 if code == "usage" else _UNREACHABLE
+        done = Completed(status, _text(stdout), _text(stderr))
+        if check and status != 0:
+            raise ViolinError(f"{command!r} in {entity} ended with status {status}: {done.stderr.strip()}", code=code)
+        return done
+
+    def spawn(self, entity: str, command: Command) -> Process:
+        """Starts a program in the background. It ends at the latest with this Python process."""
+        bridge = self.client._bridge
+        return Process(bridge, *bridge.start("spawn", violin=self.name, target=entity, command=_command(command)))
+
+    def copy_to(self, entity: str, local: LocalPath, path: str) -> None:
+        """Copies a local file or folder into an entity."""
+        self._call("copyTo", entity, local, path)
+
+    def copy_from(self, entity: str, path: str, local: LocalPath) -> None:
+        """Copies a file or folder out of an entity."""
+        self._call("copyFrom", entity, path, local)
+
+    def capture(self, target: str, file: LocalPath) -> Capture:
+        """Starts to capture ``ENTITY:NIC`` or a vLAN into a pcapng file."""
+        bridge = self.client._bridge
+        return Capture(bridge, bridge.start("capture", violin=self.name, target=target, path=file)[0])
 
     def show(self) -> dict[str, Any]:
         """Returns the state of the VIOLIN, as ``violin show --json``."""
-        return _json(["show", self.name])
+        return self._call("show")
+
+    def stats(self) -> dict[str, Any]:
+        """Returns the counters of its vNICs, vLANs and trunks."""
+        return self._call("stats")
 
     def entities(self) -> Any:
         """Returns a row for each entity: a pandas frame if pandas is installed, else a list."""
         words = ("name", "kind", "driver", "image", "host", "state", "reason")
         return _frame([{word: row[word] for word in words} for row in self.show()["entities"]])
 
-    def link(self, entity: str, nic: str = "eth0", **settings: Union[str, int]) -> None:
+    def wait(self, timeout: float = 120) -> None:
+        """Waits until all entities run."""
+        self._call("wait", timeout_option(timeout))
+
+    def link(self, entity: str, nic: str = "eth0", **settings: Any) -> None:
         """Changes a link, such as ``link("a", delay="50ms", loss="1%")``."""
-        flags = [word for name, value in settings.items() for word in (f"--{name}", str(value))]
-        _checked(["link", "set", f"{self.name}/{entity}:{nic}", *flags])
+        self.client._bridge.call("setLink", violin=self.name, target=f"{entity}:{nic}", settings=settings)
+
+    def reset_link(self, entity: str, nic: str = "eth0") -> None:
+        """Removes all settings of a link."""
+        self._call("resetLink", f"{entity}:{nic}")
+
+    def link_down(self, entity: str, nic: str = "eth0", *, carrier: bool = True) -> None:
+        """Cuts a link. With ``carrier=False``, the machine's interface also loses its carrier."""
+        self._call("linkDown", f"{entity}:{nic}", {"carrier": carrier})
+
+    def link_up(self, entity: str, nic: str = "eth0") -> None:
+        """Restores a link that was cut."""
+        self._call("linkUp", f"{entity}:{nic}")
+
+    def stop(self, entity: str) -> None:
+        """Stops an entity. Without ``keep`` it loses its files."""
+        self._call("stop", entity)
+
+    def start(self, entity: str) -> None:
+        """Starts a stopped entity."""
+        self._call("start", entity)
+
+    def check(
+        self, checks: Union[Mapping[str, Any], LocalPath, None] = None, *, deadline: Optional[float] = None
+    ) -> dict[str, Any]:
+        """Runs the checks of its topology, of a file, or of a dict. Returns the report of ``violin check --json``."""
+        given = {} if checks is None else {"checks": checks}
+        options = {} if deadline is None else {"maxDeadlineMs": round(deadline * 1000)}
+        return self.client._bridge.call("check", violin=self.name, options=options, **given)
+
+    def trace(self, sender: str, to: str, **options: Any) -> dict[str, Any]:
+        """Follows one probe, as ``violin trace --json``."""
+        return self._call("trace", sender, to, _options(options))
+
+    def events(self) -> list[dict[str, Any]]:
+        """Returns its stored events from all hosts, sorted by time."""
+        return self._call("events")
+
+    def watch(self) -> Subscription:
+        """Subscribes to its changes from now on, until it is deleted."""
+        bridge = self.client._bridge
+        return Subscription(bridge, bridge.start("watch", violin=self.name)[0])
 
     def delete(self) -> None:
-        """Deletes the VIOLIN from all hosts."""
-        _checked(["delete", self.name, "--yes"])
+        """Ends its programs and captures, and deletes the VIOLIN from all hosts."""
+        self._call("delete")
+        self._is_deleted = True
 
     def __enter__(self) -> Violin:
+        self._is_deleted = False
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.delete()
+        if not self._is_deleted:
+            self.delete()
+
+    def _call(self, method: str, *args: Any) -> Any:
+        return self.client._bridge.call(method, violin=self.name, args=args)
+
+
+def connect(dir: Optional[LocalPath] = None) -> Client:
+    """Returns a client of the host with the folder ``dir``. Raises ViolinError if its daemon does not run."""
+    client = Client(dir)
+    client.api("about")
+    return client
 
 
 def violins() -> Any:
     """Returns a row for each VIOLIN: a pandas frame if pandas is installed, else a list."""
-    return _frame(_json(["list"]))
+    return Client().violins()
 
 
 def apply(name: str, yaml: str, timeout: float) -> Violin:
-    """Applies a topology file."""
-    _checked(["apply", "-", "--yes", "--timeout", f"{round(timeout * 1000)}ms"], yaml)
-    return Violin(name)
+    """Applies the text of a topology file."""
+    violin = Client().apply({"yaml": yaml, "file": "standard input"}, timeout)
+    violin.name = name
+    return violin
 
 
-def run(scenario: str, output: str, **variables: Union[str, int, float]) -> Any:
+def run(scenario: LocalPath, output: LocalPath, **variables: Union[str, int, float]) -> Any:
     """Runs an experiment into the folder ``output``, which it replaces, and returns its values.
 
     For an experiment with ``matrix:`` or ``repeat:``, these are the rows of ``runs.csv``: a pandas frame if pandas is
     installed, else a list. For a single run, the result of ``violin run --json``. A failed step has no values; it
     causes a ``RuntimeWarning``, as does every other missing value.
     """
-    flags = [word for name, value in variables.items() for word in ("--set", f"{name}={value}")]
-    result = _json(["run", scenario, "--output", output, "--force", *flags], statuses=(0, 1))
+    return _run(Client(), scenario, output, variables)
+
+
+def _run(client: Client, scenario: LocalPath, output: LocalPath, variables: Mapping[str, Any]) -> Any:
+    # Another thread can change the current folder during the experiment.
+    folder = os.path.abspath(output)
+    options = {"output": folder, "force": True, "variables": {name: str(value) for name, value in variables.items()}}
+    result = client._bridge.call("run", path=scenario, options=options)
     for failure in result["failed"]:
         where = f" in run {failure['run']}" if "run" in failure else ""
-        warnings.warn(f"{failure['step']} failed{where}: {failure['reason']}", RuntimeWarning, stacklevel=2)
+        warnings.warn(f"{failure['step']} failed{where}: {failure['reason']}", RuntimeWarning, stacklevel=3)
     for warning in result.get("warnings", []):
-        warnings.warn(warning, RuntimeWarning, stacklevel=2)
-    values = Path(output) / "runs.csv"
+        warnings.warn(warning, RuntimeWarning, stacklevel=3)
     if "runs" not in result:
-        return result
-    with values.open(newline="", encoding="utf-8") as rows:
+        return {**result, "folder": os.fspath(output)}
+    with (Path(folder) / "runs.csv").open(newline="", encoding="utf-8") as rows:
         return _frame([{key: _number(text) for key, text in row.items()} for row in csv.DictReader(rows)])
+
+
+def _source(topology: Any) -> Any:
+    return topology.to_dict() if hasattr(topology, "to_dict") else topology
+
+
+def _options(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns options with the names of the library: ``lab_root`` is ``labRoot``."""
+    camel = re.compile(r"_([a-z])")
+    given = ((name, value) for name, value in options.items() if value is not None)
+    return {camel.sub(lambda match: match[1].upper(), name): value for name, value in given}
+
+
+def _command(command: Command) -> Any:
+    return command if isinstance(command, str) else list(command)
+
+
+def _text(data: bytes) -> str:
+    """Decodes output with the line ends of ``subprocess``."""
+    return data.decode(errors="replace").replace("\r\n", "\n").replace("\r", "\n")
 
 
 def _number(text: str) -> Union[str, int, float]:
@@ -116,21 +291,3 @@ def _frame(rows: list[dict[str, Any]]) -> Any:
     except ImportError:
         return rows
     return pandas.DataFrame(rows)
-
-
-def _json(args: Sequence[str], statuses: tuple[int, ...] = (0,)) -> Any:
-    return json.loads(_checked([*args, "--json"], statuses=statuses))
-
-
-def _checked(args: Sequence[str], input: str = "", statuses: tuple[int, ...] = (0,)) -> str:
-    done = _call(args, input)
-    # A failed experiment has status 1, too, but prints its result.
-    if done.returncode not in statuses or (done.returncode != 0 and done.stdout == ""):
-        lines = done.stderr.strip().splitlines() or [f"status {done.returncode}"]
-        raise ViolinError(lines[-1].removeprefix("violin: "))
-    return done.stdout
-
-
-def _call(args: Sequence[str], input: str) -> subprocess.CompletedProcess[str]:
-    program = shlex.split(os.environ.get("VIOLIN", "violin"))
-    return subprocess.run([*program, *args], input=input, capture_output=True, text=True, check=False)

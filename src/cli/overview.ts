@@ -55,7 +55,7 @@ const groups: readonly { readonly title: string; readonly verbs: readonly string
       'delete'
     ]
   },
-  { title: 'Experiments', verbs: ['run'] },
+  { title: 'Experiments', verbs: ['run', 'bridge'] },
   { title: 'Teaching', verbs: ['class'] },
   { title: 'Entities', verbs: ['exec', 'console', 'cp', 'capture', 'trace'] },
   { title: 'Real hosts and networks', verbs: ['attach', 'detach', 'offer', 'jetway'] },

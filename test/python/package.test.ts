@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict'
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { program, startBench } from '../cli/violin.ts'
+import { until } from '../e2e/world.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 const bench = await startBench()
@@ -34,12 +35,12 @@ except ViolinError as error:
 `
 
 /** Runs a Python program with the package, and returns its output. */
-async function runPython(code: string): Promise<string> {
+async function runPython(code: string, violin: string = program): Promise<string> {
   const env = {
     ...process.env,
     PYTHONPATH: join(root, 'python'),
     PYTHONDONTWRITEBYTECODE: '1',
-    VIOLIN: program,
+    VIOLIN: violin,
     VIOLIN_DIR: bench.dir
   }
   const child = spawn('python3', ['-c', code], { env, stdio: ['ignore', 'pipe', 'pipe'] })
@@ -89,6 +90,76 @@ for one in caught: print(one.message)`
     "['=1+1']\nm failed in run 2: status 1\nm has no printed number in run 2\n"
   )
 })
+
+test('all calls, also of threads, use one process of $VIOLIN', { skip: missing('json') }, async () => {
+  const starts = join(bench.dir, 'starts')
+  const code = `
+import os, pathlib
+from concurrent.futures import ThreadPoolExecutor
+from violin import ViolinError, connect
+
+def error_of(call):
+    try: call()
+    except ViolinError as error: return error
+
+host = connect()
+net = host.violin("net")
+os.chdir(os.environ["VIOLIN_DIR"])
+with ThreadPoolExecutor(4) as pool:
+    assert list(pool.map(lambda n: net.exec("a", ["cat"], input=str(n)).stdout, range(8))) == list("01234567")
+large = net.exec("a", "head -c 17000000 /dev/zero >&2; echo end")
+assert (len(large.stderr), large.stdout) == (17000000, "end\\n")
+assert net.exec("nobody", "true", check=False).status == 125
+assert error_of(lambda: net.exec("a", ["sleep", "600"], timeout=0)).code == "timeout"
+
+with net.spawn("a", ["cat"]) as cat:
+    cat.write("one\\ntwo\\nthree\\n")
+    assert cat.wait_for_line("tw") == "two"
+    # Ctrl-C reaches the whole process group. Here the program of the call sends it.
+    bridge = open("starts").read().strip()
+    try: net.exec("a", f"kill -INT {bridge} {os.getpid()}; exec sleep 600")
+    except KeyboardInterrupt: print("interrupted")
+    cat.close_input()
+    assert (list(cat), cat.wait()) == (["three"], 0)
+
+pathlib.Path("local").write_bytes(bytes(range(256)))
+net.copy_to("a", pathlib.Path("local"), os.path.abspath("inside"))
+net.copy_from("a", os.path.abspath("inside"), "back")
+assert pathlib.Path("back").read_bytes() == bytes(range(256))
+assert host.api("hosts")[0]["name"] == "princeton"
+assert [row["kind"] for row in host.api("drain", off=True, timeoutMs=1)] == ["done"]
+assert [row["to"] for row in net.watch()] == ["degraded"]
+assert error_of(lambda: host.api("ping")).code == "usage"
+assert error_of(lambda: net.link("a", delay="soon")).code == "usage"
+print(str(error_of(lambda: host.apply({"name": "x", "lans": {}, "hosts": {"a": {"lan": "l"}}}))).split(":")[0])
+net.spawn("a", ["sleep", "600"])`
+  const output = await runPython(code, `sh -c 'echo $$ >>${starts}; exec ${program} "$@"' sh`)
+  assert.equal(output, 'interrupted\ntopology.hosts.a.lan\n')
+  assert.match(await readFile(starts, 'utf8'), /^\d+\n$/)
+  await until(
+    'the end of all programs',
+    async () => bench.service.programs,
+    (count) => count === 0
+  )
+})
+
+test(
+  'a $VIOLIN that fails is reported, and a forked process starts its own',
+  { skip: missing('json') },
+  async () => {
+    const code = `
+import os
+from violin import ViolinError, violins
+program, os.environ["VIOLIN"] = os.environ["VIOLIN"], "sh -c 'echo no password >&2; exit 3'"
+try: violins()
+except ViolinError as error: print(error, flush=True)
+os.environ["VIOLIN"] = program
+count = len(violins())
+if os.fork() == 0: raise SystemExit(len(violins()) - count)
+assert os.wait()[1] == 0 and len(violins()) == count`
+    assert.equal(await runPython(code), '`violin bridge` ended with status 3: no password\n')
+  }
+)
 
 test('with pandas, tables are data frames', { skip: missing('pandas') }, async () => {
   const code = 'from violin import violins\nprint(type(violins()).__name__, list(violins().name))'

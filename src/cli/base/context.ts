@@ -47,7 +47,7 @@ export function parseGlobalOptions(args: readonly string[], env: NodeJS.ProcessE
     } else rest.push(arg)
   }
   if (rest[0] === '--json' && rest.length > 1) rest.splice(endOfFlags(rest), 0, ...rest.splice(0, 1))
-  return { dir: resolve(dir === undefined || dir === '' ? defaultDir() : dir), debug, args: rest }
+  return { dir: hostDir(dir), debug, args: rest }
 }
 
 /** Returns the index that `--`, or the end of the words, has after the first word is removed. */
@@ -61,13 +61,18 @@ export function createContext(options: GlobalOptions, stdio: CommandContext['pro
     process: stdio,
     dir: options.dir,
     debug: options.debug,
-    service: connectApi(
-      join(options.dir, 'api.sock'),
-      (text) => reportLine(`violin: ${text}`),
-      defaultTimeouts,
-      () => daemonRemedies(options.dir)
-    )
+    service: serviceOf(options.dir, (text) => reportLine(`violin: ${text}`))
   }
+}
+
+/** Returns the absolute folder of a host; absent or empty: that of this user's host. */
+export function hostDir(dir: string | undefined): string {
+  return resolve(dir === undefined || dir === '' ? defaultDir() : dir)
+}
+
+/** Returns the daemon of a folder. `onSilent` is called when an answer is late. */
+export function serviceOf(dir: string, onSilent?: (text: string) => void): Service {
+  return connectApi(join(dir, 'api.sock'), onSilent, defaultTimeouts, () => daemonRemedies(dir))
 }
 
 /** Prints an error with its remedy in one line, and the stack with `--debug`. Returns the exit status. */

@@ -51,6 +51,15 @@ interface OpenedLab {
   readonly folder?: string
 }
 
+/** The content of a topology file that is not on the disk. */
+export interface InlineTopology {
+  readonly text: string
+  /** Its name in messages. */
+  readonly file: string
+  /** The folder to which its paths are relative. */
+  readonly folder: string
+}
+
 /** Settings that replace those of the file. */
 export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' | 'keep'> {
   /** Pulls a container image that this host does not have; absent: the topology is refused. */
@@ -72,12 +81,16 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
  * labs of other tools. Checks the images if a daemon is given as `service`. Throws ViolinError.
  */
 export async function readTopology(
-  file: string | undefined,
+  file: string | InlineTopology | undefined,
   service?: Pick<Service, 'images'>,
   { pullImage, buildImage, getImages, labRoot, onLab, name, ...settings }: ReadOptions = {}
 ): Promise<Topology> {
   const opened =
-    file === '-' ? openInput(await readInput()) : openTopology(file ?? findTopologyFile('.'), labRoot)
+    typeof file === 'object'
+      ? { text: file.text, file: file.file, ...readBeside(file.folder) }
+      : file === '-'
+        ? openInput(await readInput())
+        : openTopology(file ?? findTopologyFile('.'), labRoot)
   const parse = async ({ text, ...source }: TopologyText): Promise<Topology> =>
     service === undefined
       ? parseTopology(text, { ...source, ...settings })

@@ -52,6 +52,7 @@ export async function runSession(
     stream.destroy()
   }
   streams.signal?.addEventListener('abort', closeSession, { once: true })
+  if (streams.signal?.aborted === true) closeSession()
   let inputError: unknown = null
   const sendingInput = (
     streams.input === null
@@ -123,15 +124,15 @@ async function sendInput(
 /** Writes the output until the session ends, and returns its exit status. */
 export async function receiveOutput(
   stream: Duplex,
-  streams: Pick<SessionStreams, 'output' | 'errors' | 'onTransfer'>
+  streams: Pick<SessionStreams, 'output' | 'errors' | 'onTransfer' | 'signal'>
 ): Promise<number> {
   const decoder = new SessionDecoder()
   for await (const chunk of chunksOf(stream)) {
     for (const { type, payload } of decodeFrames(decoder, chunk)) {
       if (type === sessionFrameType.stdout) {
-        await write(streams.output, payload)
+        await write(streams.output, payload, streams.signal)
         streams.onTransfer?.(payload.length)
-      } else if (type === sessionFrameType.stderr) await write(streams.errors, payload)
+      } else if (type === sessionFrameType.stderr) await write(streams.errors, payload, streams.signal)
       else if (type === sessionFrameType.exit && payload.length === 4)
         return new DataView(payload.buffer, payload.byteOffset).getInt32(0)
       else if (type === sessionFrameType.exit) throw interruptedError('no exit status received')
@@ -169,8 +170,8 @@ async function* chunksOf(stream: Duplex): AsyncGenerator<Buffer, void, void> {
   }
 }
 
-async function write(target: Writable, payload: Uint8Array): Promise<void> {
+async function write(target: Writable, payload: Uint8Array, signal: AbortSignal | undefined): Promise<void> {
   if (target.destroyed) throw new ViolinError('refused', 'the output was closed', 'try again')
   // The decoder reuses its buffer.
-  if (!target.write(Buffer.from(payload))) await once(target, 'drain')
+  if (!target.write(Buffer.from(payload))) await once(target, 'drain', { signal })
 }

@@ -16,9 +16,9 @@ import { noticeOnInterrupt } from '../base/interruption.ts'
 import { formatPlan } from '../base/plan-text.ts'
 import { showProgress } from '../base/progress.ts'
 import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
-import { findImages, getBuiltImage, pullImages, type PullPolicy } from '../input/lab-images.ts'
-import { pullImage } from '../input/pull-container.ts'
+import { getBuiltImage, type PullPolicy } from '../input/lab-images.ts'
 import { readTopology } from '../input/topology-file.ts'
+import { findOtherLab, imageSources } from '../library/apply.ts'
 import {
   durationFlag,
   type JsonFlag,
@@ -102,7 +102,7 @@ export async function applyFile(
     await (settingUp ??= setUp?.())
     return work()
   }
-  const getImages = pull === 'never' ? findImages(service) : pullImages(context)
+  const sources = imageSources(context, pull, json)
   let execPlaces: ExecPlaces = new Map()
   const topology = await readTopology(
     file,
@@ -112,8 +112,8 @@ export async function applyFile(
       name,
       labRoot,
       ...topologySettings(settings),
-      getImages: (images) => withHost(() => getImages(images)),
-      ...(pull === 'never' ? {} : { pullImage: (image) => pullImage(context, image, { json }) }),
+      ...sources,
+      getImages: (images) => withHost(() => sources.getImages(images)),
       ...(setUp === undefined ? {} : { buildImage: (image) => getBuiltImage(context, image) })
     }
   )
@@ -156,11 +156,8 @@ async function* withKernelWarning(
 
 /** Asks before a lab replaces one from another folder. Without a terminal, throws ViolinError `refused`. */
 async function confirmOtherLab({ service }: Context, request: Parameters<Service['plan']>[0]): Promise<void> {
-  const { name, labFolder } = request.topology
-  if (labFolder === undefined || !(await service.list({})).some((row) => row.name === name)) return
-  const { replacesLab } = await service.plan(request)
-  if (replacesLab === undefined) return
-  const clash = `${name} is the lab of ${replacesLab}`
+  const clash = await findOtherLab(service, request)
+  if (clash === null) return
   if (!process.stdin.isTTY)
     throw new ViolinError('refused', clash, 'run both with --name NAME, or replace it with --yes')
   await confirm(`${clash}; --name NAME runs both. Replace it?`, false)

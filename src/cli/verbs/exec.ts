@@ -4,7 +4,8 @@ import { buildCommand, type Command } from '@stricli/core'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { type Context, reportError } from '../base/context.ts'
 import { resolvePart } from '../input/names.ts'
-import { unreachableStatus, runSession } from '../streams/session.ts'
+import { Violin } from '../library/violin.ts'
+import { unreachableStatus } from '../streams/session.ts'
 import { hasTerminal, runOnTerminal } from '../streams/terminal.ts'
 import { entityArgument } from './common.ts'
 
@@ -43,10 +44,11 @@ export const exec: Command<Context> = buildCommand<Flags, string[], Context>({
     if (argv.length === 0 && !onTerminal)
       throw new ViolinError('usage', 'no command given', `add one, or open a shell: violin console ${target}`)
     try {
-      const request = { ...(await resolvePart(this.service, target)), argv }
+      const { violin, entity } = await resolvePart(this.service, target)
+      const options = { input, stdout: process.stdout, stderr: process.stderr, check: false }
       process.exitCode = onTerminal
-        ? await runOnTerminal(this.service, request)
-        : await runSession(this.service, request, { input, output: process.stdout, errors: process.stderr })
+        ? await runOnTerminal(this.service, { violin, entity, argv })
+        : (await new Violin(this.service, violin).exec(entity, argv, options)).status
     } catch (error: unknown) {
       reportError(error, this.debug)
       process.exitCode = errorData(error).code === 'usage' ? 2 : unreachableStatus

@@ -1,0 +1,139 @@
+/** Runs all runs of a scenario file into a folder of results. */
+import { existsSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { basename, dirname, join, normalize } from 'node:path'
+import type { Service } from '#api/contract.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { decodeText } from '#core/base/text-file.ts'
+import { makeFolder } from '#process/durable.ts'
+import { readRuns, type Run } from '#topology/scenario/matrix.ts'
+import type { ParseOptions } from '#topology/parse.ts'
+import { parseScenario, type Scenario } from '#topology/scenario/scenario.ts'
+import { readTopologyAndFiles } from '../input/topology-file.ts'
+import { readFileAt } from '../base/user-file.ts'
+import { runExperiment, type RunOptions, type Outcome } from './one-run.ts'
+import { resultNames, Results } from './results.ts'
+import { runSeries, type SeriesOutcome } from './series.ts'
+
+export interface ExperimentOptions {
+  /** Folder to write (default: NAME.results). */
+  readonly output?: string | undefined
+  /** Keeps the VIOLIN running. */
+  readonly keep?: boolean
+  /** Replaces the results of an earlier experiment. */
+  readonly force?: boolean
+  /** Longest time until the VIOLIN runs (default: 120 s). */
+  readonly timeoutMs?: number
+  /** Interrupts the experiment, which still writes its results. */
+  readonly signal?: AbortSignal
+}
+
+/** The result of one run, or of a series with `matrix:` or `repeat:`, as `violin run --json` prints it. */
+export type ExperimentResult = { readonly name: string; readonly folder: string } & (
+  | Pick<Outcome, 'steps' | 'good' | 'failed' | 'warnings'>
+  | SeriesOutcome
+)
+
+/** Runs an experiment, and prints its steps on standard error. A failed step is in the result. Throws ViolinError. */
+export async function runScenarioFile(
+  service: Service,
+  path: string,
+  settings: Settings,
+  options: ExperimentOptions
+): Promise<ExperimentResult> {
+  const { output, keep = false, force = false, timeoutMs = 120_000 } = options
+  const { signal = new AbortController().signal } = options
+  const data = readFileAt(path, 'choose a scenario file')
+  const runs = readRuns(decodeText(data, path), path, settings.variables)
+  // Reads all combinations first, so that a mistake is reported before any run.
+  const inputs = runs.map((one) => readScenario(path, data, one, settings))
+  const { name } = (inputs[0] as ScenarioFiles).scenario
+  const folder = output ?? `${name}.results`
+  checkFolder(folder, force)
+  if (keep && runs.length > 1)
+    throw new ViolinError('usage', '--keep needs an experiment with one run', 'omit it, or use --set')
+  const run = (index: number, into: string): ReturnType<typeof runExperiment> => {
+    const { scenario, files } = inputs[index] as ScenarioFiles
+    const again = `violin run ${resultNames.experiment}/${basename(path)}${setFlags(settings, runs[index] as Run)}`
+    const ofRun: RunOptions = { keep, timeoutMs, again }
+    return runExperiment(service, scenario, () => createResults(into, files), signal, ofRun)
+  }
+  if (runs.length > 1) {
+    await makeResultsFolder(folder)
+    const outcome = await runSeries(name, folder, runs, signal, (one, into) => run(runs.indexOf(one), into))
+    return { name, folder, ...outcome }
+  }
+  const { steps, good, failed, warnings } = await run(0, folder)
+  return { name, folder, steps, good, failed, warnings }
+}
+
+type Settings = Pick<ParseOptions, 'variables' | 'driver'>
+
+/** Adds the variables of a run. */
+function withRun(settings: Settings, { variables }: Run): Settings {
+  return { ...settings, variables: new Map([...(settings.variables ?? []), ...variables]) }
+}
+
+/** Returns the flags that repeat a run. */
+function setFlags(settings: Settings, run: Run): string {
+  const { variables = new Map<string, string>(), driver } = withRun(settings, run)
+  const flags = Array.from(variables, ([name, value]) => ` --set '${name}=${value.replaceAll("'", "'\\''")}'`)
+  return `${flags.join('')}${driver === undefined ? '' : ` --driver ${driver}`}`
+}
+
+interface ScenarioFiles {
+  readonly scenario: Scenario
+  /** The scenario, its topology and their files, by relative path. */
+  readonly files: ReadonlyMap<string, Uint8Array>
+}
+
+function readScenario(path: string, data: Uint8Array, run: Run, settings: Settings): ScenarioFiles {
+  const base = dirname(path)
+  const files = new Map<string, Uint8Array>()
+  const addFile = (local: string, content: Uint8Array): void => {
+    const at = normalize(local)
+    // Files outside the folder are not copied, so the experiment can be repeated only on this machine.
+    if (!at.startsWith('..') && !at.startsWith('/')) files.set(at, content)
+  }
+  addFile(basename(path), data)
+  const { variables, driver } = withRun(settings, run)
+  const scenario = parseScenario(decodeText(data, path), {
+    file: path,
+    ...(variables === undefined ? {} : { variables }),
+    readTopology: (local, given) =>
+      readTopologyAndFiles(
+        join(base, local),
+        { variables: given, ...(driver === undefined ? {} : { driver }) },
+        (below, content) => addFile(join(dirname(local), below), content),
+        (content) => addFile(local, content)
+      )
+  })
+  const env = { REPETITION: String(run.repetition), ...scenario.env }
+  return { scenario: { ...scenario, env }, files }
+}
+
+/** Creates the folder of results, with the files that repeat the experiment. */
+async function createResults(folder: string, files: ScenarioFiles['files']): Promise<Results> {
+  await makeResultsFolder(folder)
+  const results = new Results(folder)
+  for (const [local, data] of files) await results.writeFile(join(resultNames.experiment, local), data)
+  return results
+}
+
+function checkFolder(folder: string, force: boolean): void {
+  if (existsSync(folder) && !force)
+    throw new ViolinError('refused', `${folder} already exists`, 'choose another with -o, or use --force')
+  // Replaces only results of an earlier run, never another folder.
+  const isResult = [resultNames.results, resultNames.summary].some((name) => existsSync(join(folder, name)))
+  if (existsSync(folder) && !isResult)
+    throw new ViolinError(
+      'refused',
+      `${folder} does not contain results of an experiment`,
+      'choose another with -o'
+    )
+}
+
+async function makeResultsFolder(folder: string): Promise<void> {
+  await rm(folder, { recursive: true, force: true })
+  await makeFolder(folder)
+}

@@ -1,0 +1,140 @@
+/** Turns a topology object or file into a request, and applies it. */
+import type { Service } from '#api/contract.ts'
+import type { Plan, Progress } from '#api/results.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import type { MachineDriver } from '#core/spec/drivers.ts'
+import type { Topology } from '#core/spec/spec.ts'
+import type { FileEntity, FileNic, TopologyFile } from '#topology/schema.ts'
+import type { Context } from '../base/context.ts'
+import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
+import { findImages, type GetImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
+import { pullImage } from '../input/pull-container.ts'
+import { readTopology } from '../input/topology-file.ts'
+import { readObject, type Variables, variablesOf } from './objects.ts'
+
+type EntityObject = Omit<FileEntity, 'nics'> & { readonly nics?: readonly (string | FileNic)[] }
+
+/** The content of a topology file (docs/reference/topology.md). */
+export interface TopologyObject extends Omit<TopologyFile, 'lans' | 'hosts' | 'routers'> {
+  readonly lans?: TopologyFile['lans']
+  readonly hosts?: Readonly<Record<string, EntityObject | null>>
+  readonly routers?: Readonly<Record<string, EntityObject | null>>
+}
+
+/** A topology, the path of a topology file or lab, or the text of a file with its name for messages. */
+export type TopologySource = TopologyObject | string | { readonly yaml: string; readonly file?: string }
+
+export interface PlanOptions {
+  /** Folder to which the paths of an object or text are relative (default: the current one). */
+  readonly folder?: string
+  /** Replaces the name of the VIOLIN. */
+  readonly name?: string
+  /** Values of the variables in `vars:`. */
+  readonly variables?: Variables
+  /** Driver of entities without a `driver:` of their own. */
+  readonly driver?: MachineDriver
+  /** Folder whose files a containerlab file can bind (default: its own). */
+  readonly labRoot?: string
+  /** Restarts machines that keep values of an earlier release. */
+  readonly update?: boolean
+}
+
+export interface ApplyOptions extends PlanOptions {
+  /** Waits until all entities run (default: true). */
+  readonly wait?: boolean
+  /** Default: 120 s. */
+  readonly timeoutMs?: number
+  /** Downloads container images that this host does not have (default), or never. */
+  readonly pull?: PullPolicy
+  /** Replaces a lab of another folder that has the same name. */
+  readonly replace?: boolean
+  /** Gets the plan, the steps and the warnings. */
+  readonly onProgress?: (row: Progress) => void
+}
+
+type Host = Pick<Context, 'service' | 'dir'>
+type PlanRequest = Parameters<Service['plan']>[0]
+type ReadOptions = NonNullable<Parameters<typeof readTopology>[2]>
+
+/** Name of a topology object in messages. */
+const objectName = 'topology'
+
+export async function planSource(
+  { service }: Host,
+  source: TopologySource,
+  options: PlanOptions
+): Promise<Plan> {
+  return service.plan(await requestOf(service, source, options, {}))
+}
+
+/** Returns the name of the VIOLIN. */
+export async function applySource(
+  host: Host,
+  source: TopologySource,
+  options: ApplyOptions
+): Promise<string> {
+  const { wait = true, timeoutMs = 120_000, pull = 'missing', replace = false, onProgress } = options
+  let execPlaces: ExecPlaces = new Map()
+  const request = await requestOf(host.service, source, options, {
+    ...imageSources(host, pull, false),
+    onLab: (places) => void (execPlaces = places)
+  })
+  const clash = replace ? null : await findOtherLab(host.service, request)
+  if (clash !== null)
+    throw new ViolinError('refused', clash, 'run both with the option `name`, or use the option `replace`')
+  for await (const row of withExecPlaces(host.service.apply({ ...request, wait, timeoutMs }), execPlaces))
+    onProgress?.(row)
+  return request.topology.name
+}
+
+/** Returns how `readTopology` gets missing images. Downloads show their progress. */
+export function imageSources(
+  host: Host,
+  pull: PullPolicy,
+  json: boolean
+): { readonly getImages: GetImages; readonly pullImage?: (image: string) => Promise<void> } {
+  if (pull === 'never') return { getImages: findImages(host.service) }
+  return { getImages: pullImages(host), pullImage: (image) => pullImage(host, image, { json }) }
+}
+
+/** Describes the lab of another folder that a request would replace; null: none. */
+export async function findOtherLab(service: Service, request: PlanRequest): Promise<string | null> {
+  const { name, labFolder } = request.topology
+  if (labFolder === undefined || !(await service.list({})).some((row) => row.name === name)) return null
+  const { replacesLab } = await service.plan(request)
+  return replacesLab === undefined ? null : `${name} is the lab of ${replacesLab}`
+}
+
+async function requestOf(
+  service: Service,
+  source: TopologySource,
+  { folder = '.', name, variables, driver, labRoot, update }: PlanOptions,
+  more: ReadOptions
+): Promise<PlanRequest> {
+  const options = {
+    ...more,
+    name,
+    labRoot,
+    variables: variablesOf(variables),
+    ...(driver === undefined ? {} : { driver })
+  }
+  const topology = await readSource(source, folder, (file) => readTopology(file, service, options))
+  return { topology, ...(update === true ? { update } : {}) }
+}
+
+async function readSource(
+  source: TopologySource,
+  folder: string,
+  read: (file: Parameters<typeof readTopology>[0]) => Promise<Topology>
+): Promise<Topology> {
+  // The standard input of a program is not a topology.
+  if (typeof source === 'string') return read(source === '-' ? './-' : source)
+  if (typeof source !== 'object' || source === null)
+    throw new ViolinError(
+      'usage',
+      `${String(source)} is not a topology`,
+      'pass an object, or the path of a file'
+    )
+  if ('yaml' in source) return read({ text: source.yaml, file: source.file ?? objectName, folder })
+  return readObject(source, objectName, (text) => read({ text, file: objectName, folder }))
+}

@@ -1,0 +1,84 @@
+/** The client of one host's daemon. */
+import type { Service } from '#api/contract.ts'
+import type { EventRow, ListRow, Plan } from '#api/results.ts'
+import { hostDir, serviceOf } from '../base/context.ts'
+import {
+  type ExperimentOptions,
+  type ExperimentResult,
+  runScenarioFile
+} from '../experiment/scenario-file.ts'
+import { type ApplyOptions, applySource, type PlanOptions, planSource, type TopologySource } from './apply.ts'
+import { variablesOf } from './objects.ts'
+import { Resources, type Subscription } from './resources.ts'
+import { Violin } from './violin.ts'
+
+export interface ConnectOptions {
+  /** Folder of the host (default: `$VIOLIN_DIR`, else that of this user's host). */
+  readonly dir?: string
+}
+
+/** Connects to the daemon of a host. Throws ViolinError `not-running` or `needs-root`. */
+export async function connect({ dir }: ConnectOptions = {}): Promise<Client> {
+  const folder = hostDir(dir ?? process.env['VIOLIN_DIR'])
+  const client = new Client(serviceOf(folder), folder)
+  await client.api.about({})
+  return client
+}
+
+/** A client of a daemon. It survives a restart of the daemon. Its methods throw ViolinError. */
+export class Client implements AsyncDisposable {
+  /** All methods of the daemon's API, such as `api.hosts({})` or `api.invite(…)`. */
+  readonly api: Service
+  /** Folder of the host. */
+  readonly dir: string
+  readonly #resources = new Resources()
+
+  constructor(api: Service, dir: string) {
+    this.api = api
+    this.dir = dir
+  }
+
+  /** Creates or changes a VIOLIN, and waits until it runs. One that fails to start remains, for its logs. */
+  async apply(source: TopologySource, options: ApplyOptions = {}): Promise<Violin> {
+    return this.violin(await applySource({ service: this.api, dir: this.dir }, source, options))
+  }
+
+  /** Returns what `apply` would change. */
+  plan(source: TopologySource, options: PlanOptions = {}): Promise<Plan> {
+    return planSource({ service: this.api, dir: this.dir }, source, options)
+  }
+
+  /** Runs an experiment, as `violin run`. It prints its steps on standard error. A failed step is in the result. */
+  run(
+    scenario: string,
+    options: ExperimentOptions & Pick<PlanOptions, 'variables' | 'driver'> = {}
+  ): Promise<ExperimentResult> {
+    const { variables, driver } = options
+    const settings = { variables: variablesOf(variables), ...(driver === undefined ? {} : { driver }) }
+    return runScenarioFile(this.api, scenario, settings, options)
+  }
+
+  /** Returns an existing VIOLIN, by name, id or name@owner. */
+  violin(name: string): Violin {
+    return new Violin(this.api, name, this.#resources)
+  }
+
+  /** Lists the VIOLINs that this host knows. */
+  list(): Promise<readonly ListRow[]> {
+    return this.api.list({})
+  }
+
+  /** Returns the stored events of this host, and with `follow` also later ones. */
+  events({ follow = false }: { readonly follow?: boolean } = {}): Subscription<EventRow> {
+    return this.#resources.subscribe(this.api.events({ follow })[Symbol.asyncIterator](), (row) => [row])
+  }
+
+  /** Ends the processes, captures and subscriptions that this client started. VIOLINs keep running. */
+  close(): Promise<void> {
+    return this.#resources.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}

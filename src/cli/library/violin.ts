@@ -1,0 +1,196 @@
+/** The operations on one VIOLIN. */
+import type { Service, TraceRequest } from '#api/contract.ts'
+import type { ChangeEvent, EventRow, Show, Stats } from '#api/results.ts'
+import { errorData } from '#core/base/errors.ts'
+import type { CheckReport } from '#core/spec/check.ts'
+import type { Trace } from '#core/trace/result.ts'
+import { resolveNic } from '../input/names.ts'
+import { copyIn, type CopyOptions, copyOut } from '../streams/copy.ts'
+import { type Capture, type CaptureOptions, type CaptureOutput, startCapture } from './capture.ts'
+import type { CheckOptions, ChecksSource } from './checks.ts'
+import { type Command, type Completed, execIn, type ExecOptions } from './exec.ts'
+import { linkChangeOf, type LinkWords } from './link.ts'
+import { type EntityProcess, spawnIn } from './process.ts'
+import { Resources, type Subscription } from './resources.ts'
+
+export interface TimeoutOptions {
+  /** Longest time to wait (default: 120 s). */
+  readonly timeoutMs?: number
+}
+
+/** All settings of a link after a change, as in a topology file. */
+export type LinkState = Readonly<Record<string, string>>
+
+/** A change of a VIOLIN, with its time in ISO 8601. */
+export type ViolinChange = ChangeEvent & { readonly at: string }
+
+type LinkRequest = Omit<Parameters<Service['link']>[0], 'violin' | 'entity' | 'nic' | 'timeoutMs'>
+
+const defaultTimeoutMs = 120_000
+
+/**
+ * A VIOLIN. Disposal deletes it, with the files of its entities. A vNIC is written `ENTITY:NIC`, or `ENTITY` if that has
+ * only one. Methods throw ViolinError.
+ */
+export class Violin implements AsyncDisposable {
+  readonly name: string
+  readonly #service: Service
+  readonly #resources: Resources
+  #isDeleted = false
+
+  constructor(service: Service, name: string, owner?: Resources) {
+    this.name = name
+    this.#service = service
+    this.#resources = new Resources(owner)
+  }
+
+  /** Returns its state, as `violin show --json`. */
+  show(): Promise<Show> {
+    return this.#service.show({ name: this.name })
+  }
+
+  /** Returns the counters of its vNICs, vLANs and trunks. */
+  stats(): Promise<Stats> {
+    return this.#service.stats({ name: this.name })
+  }
+
+  /** Waits until all entities run. */
+  async wait({ timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
+    await this.#service.wait({ name: this.name, for: 'running', timeoutMs })
+  }
+
+  /** Runs a program in an entity until it ends. */
+  exec(entity: string, command: Command, options: ExecOptions = {}): Promise<Completed> {
+    return execIn({ service: this.#service, violin: this.name, entity }, command, options)
+  }
+
+  /** Starts a program in an entity. It ends at the latest with the caller's process. */
+  async spawn(entity: string, command: Command): Promise<EntityProcess> {
+    const child = await spawnIn({ service: this.#service, violin: this.name, entity }, command)
+    this.#resources.add(child, child.wait())
+    return child
+  }
+
+  /** Copies a local file or folder into an entity, as `violin cp`. */
+  copyTo(entity: string, local: string, path: string, options: CopyOptions = {}): Promise<void> {
+    return copyIn(this.#service, local, { ...options, violin: this.name, entity, path })
+  }
+
+  /** Copies a file or folder out of an entity, as `violin cp`. */
+  copyFrom(entity: string, path: string, local: string, options: CopyOptions = {}): Promise<void> {
+    return copyOut(this.#service, { ...options, violin: this.name, entity, path }, local)
+  }
+
+  /** Starts to capture a vNIC or a vLAN as pcapng. No frame after its return is missed. */
+  async capture(target: string, output: CaptureOutput, options: CaptureOptions = {}): Promise<Capture> {
+    const capture = await startCapture(this.#service, this.name, target, output, options)
+    // A capture that has failed stays, so that its error is thrown at the latest when its owner ends.
+    const reported = Promise.withResolvers<void>()
+    const report = <T>(result: Promise<T>): Promise<T> => result.finally(reported.resolve)
+    const watched: Capture = {
+      wait: () => report(capture.wait()),
+      stop: () => report(capture.stop()),
+      [Symbol.asyncDispose]: async () => void (await watched.stop())
+    }
+    this.#resources.add(watched, reported.promise)
+    return watched
+  }
+
+  /** Changes the conditions of a link. Omitted settings stay. */
+  async setLink(nic: string, settings: LinkWords, options: TimeoutOptions = {}): Promise<LinkState> {
+    return this.#link(nic, { set: linkChangeOf(settings) }, options)
+  }
+
+  /** Removes all settings of a link. */
+  resetLink(nic: string, options: TimeoutOptions = {}): Promise<LinkState> {
+    return this.#link(nic, { reset: true }, options)
+  }
+
+  /** Cuts a link. With `carrier: false`, the machine's interface also loses its carrier. */
+  linkDown(nic: string, options: TimeoutOptions & { readonly carrier?: boolean } = {}): Promise<LinkState> {
+    return this.#link(nic, { down: true, ...(options.carrier === false ? { carrier: false } : {}) }, options)
+  }
+
+  /** Restores a link that was cut. */
+  linkUp(nic: string, options: TimeoutOptions = {}): Promise<LinkState> {
+    return this.#link(nic, { down: false }, options)
+  }
+
+  /** Stops an entity. Without `keep:` it loses its files. */
+  async stop(entity: string, { timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
+    await this.#service.power({ violin: this.name, entity, on: false, timeoutMs })
+  }
+
+  /** Starts a stopped entity. */
+  async start(entity: string, { timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
+    await this.#service.power({ violin: this.name, entity, on: true, timeoutMs })
+  }
+
+  /**
+   * Runs checks: those of its topology, those of a file, or an object as under `checks:`. A failed check is in the report.
+   */
+  async check(
+    checks?: ChecksSource,
+    { variables, signal, ...options }: CheckOptions = {}
+  ): Promise<CheckReport> {
+    // Loading the parser would delay every `violin exec`.
+    const own =
+      checks === undefined ? {} : { checks: await (await import('./checks.ts')).checksOf(checks, variables) }
+    return this.#service.check({ ...options, ...own, violin: this.name }, signal)
+  }
+
+  /** Follows one probe from a machine to a machine, `MACHINE:NIC` or an address, as `violin trace`. */
+  trace(
+    from: string,
+    to: string,
+    options: Omit<TraceRequest, 'violin' | 'from' | 'to'> = {}
+  ): Promise<Trace> {
+    return this.#service.trace({ ...options, violin: this.name, from, to })
+  }
+
+  /** Returns its stored events from all hosts, sorted by time. */
+  events(): Promise<EventRow[]> {
+    return collect(this.#service.events({ follow: false, violin: this.name }))
+  }
+
+  /** Subscribes to the changes after its return, until the VIOLIN is deleted. */
+  async watch(): Promise<Subscription<ViolinChange>> {
+    const rows = this.#service.watch({ name: this.name })[Symbol.asyncIterator]()
+    // The first row is the present state.
+    await rows.next()
+    return this.#resources.subscribe(rows, ({ at, events }) => events.map((event) => ({ at, ...event })))
+  }
+
+  /** Ends its processes, captures and subscriptions, and deletes it from all hosts. */
+  async delete({ timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
+    try {
+      await this.#resources.close()
+    } finally {
+      await collect(this.#service.delete({ name: this.name, timeoutMs }))
+      this.#isDeleted = true
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    // After a deletion, the name may belong to another VIOLIN.
+    if (this.#isDeleted) return
+    await this.delete().catch((error: unknown) => {
+      if (errorData(error).code !== 'unknown-violin') throw error
+    })
+  }
+
+  async #link(
+    nic: string,
+    change: LinkRequest,
+    { timeoutMs = defaultTimeoutMs }: TimeoutOptions
+  ): Promise<LinkState> {
+    const target = await resolveNic(this.#service, `${this.name}/${nic}`)
+    return (await this.#service.link({ ...target, ...change, timeoutMs })).link
+  }
+}
+
+async function collect<Row>(rows: AsyncIterable<Row>): Promise<Row[]> {
+  const all: Row[] = []
+  for await (const row of rows) all.push(row)
+  return all
+}

@@ -1,0 +1,19 @@
+import { buildCommand, type Command } from '@stricli/core'
+import type { Context } from '../base/context.ts'
+import { serveBridge } from '../bridge/serve.ts'
+import { Client } from '../library/client.ts'
+import type { NoFlags } from './common.ts'
+
+export const bridge: Command<Context> = buildCommand<NoFlags, [], Context>({
+  docs: {
+    brief: 'Serve the calls of the Python package',
+    fullDescription:
+      'Reads calls of the library as JSON lines from standard input, and writes their answers, until the input ends. The Python package starts it once. Ctrl-C does not end it, because that only interrupts a call of the Python program.'
+  },
+  parameters: { flags: {} },
+  async func() {
+    // A person at a terminal can end it.
+    if (!process.stdin.isTTY) process.on('SIGINT', () => undefined)
+    await serveBridge(new Client(this.service, this.dir), process.stdin, process.stdout)
+  }
+})
