@@ -32,9 +32,7 @@ export async function writeDeclarations(root: string, entry: string, out: string
   const emitted = await mkdtemp(join(tmpdir(), 'violin-types-'))
   try {
     // `npm run types` checks the sources.
-    const flags = '--ignoreConfig --noCheck --declaration --emitDeclarationOnly --isolatedDeclarations'.split(
-      ' '
-    )
+    const flags = '--ignoreConfig --noCheck --declaration --emitDeclarationOnly'.split(' ')
     const target = '--module nodenext --target es2024 --strict --allowImportingTsExtensions'.split(' ')
     const tsc = join(root, 'node_modules/typescript/bin/tsc')
     const args = [tsc, ...flags, ...target, '--rootDir', '.', '--outDir', emitted, entry]
@@ -81,12 +79,14 @@ function sourceOf(file: string, specifier: string): string {
   return specifier.startsWith('#') ? specifier.slice(1) : join(dirname(file), specifier)
 }
 
-/** Splits a file as the compiler prints it: only the first line of a statement or its comment is not indented. */
+/** Splits a file as the compiler prints it: only the first line of a statement begins with a keyword. */
 function readModule(text: string): Module {
   const links = new Map<string, Link>()
   const statements: Module['statements'][number][] = []
-  const statement = /(?:^\/\*\*(?:(?!\*\/)[^])*\*\/\n)?^([a-z].*)\n(?:^[ })\]>].*\n)*/gm
-  for (const [whole, head = ''] of text.matchAll(statement)) {
+  const start = /(?:^\/\*\*(?:(?!\*\/)[^])*\*\/\n)?^((?:import|export|declare|interface|type) .*)/gm
+  const starts = [...text.matchAll(start)]
+  for (const [at, { index, 1: head = '' }] of starts.entries()) {
+    const whole = text.slice(index, starts[at + 1]?.index)
     const [, keyword, list = '', from = ''] =
       /^((?:import|export)(?: type)?) (.+) from ['"](.+)['"];$/.exec(head) ?? []
     const name = /^(?:export )?(?:declare )?(?:interface|type|const|class|function) (\w+)/.exec(head)?.[1]

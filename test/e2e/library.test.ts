@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { after, test } from 'node:test'
-import { type Method, methods } from '#api/methods.ts'
+import type { Method } from '#api/methods.ts'
 import { Client, connect } from '#cli/library/index.ts'
 import { blockType, parseBlocks } from '#frame/pcapng.ts'
 import { findMismatch, observed } from '../library/answers.ts'
@@ -140,5 +140,5 @@ test('real answers match the schemas of the OpenAPI file', async () => {
     answers.flatMap(([method, answer]) => findMismatch(method, answer) ?? []),
     []
   )
-  console.log('SEEN', new Set(answers.map(([method]) => method)).size, Object.keys(methods).length)
+  assert.ok(new Set(answers.map(([method]) => method)).size >= 35)
 })
