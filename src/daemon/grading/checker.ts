@@ -57,7 +57,7 @@ export class Checker {
   }
 
   async #attempt(id: ViolinId, check: Check, endsAt: number, signal: AbortSignal): Promise<Verdict> {
-    using slots = new DisposableStack()
+    await using slots = new AsyncDisposableStack()
     slots.defer(await this.#perViolin.acquire(id, signal))
     slots.defer(await this.#overall.acquire('all', signal))
     const { violins } = this.#parts
