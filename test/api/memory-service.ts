@@ -550,7 +550,11 @@ function runHere(request: SessionRequest, env: Readonly<Record<string, string>>,
   })
   const gone = (): void => {
     child.kill('SIGKILL')
+    // Paused output would delay the event `close` of the child forever.
+    for (const output of [child.stdout, child.stderr]) output.destroy()
   }
+  // A caller that disconnects with unread output destroys its side, which the other side of a pair may not notice.
+  near.once('close', gone)
   far.once('end', gone).once('close', gone)
   child.once('error', (error: NodeJS.ErrnoException) => {
     over()
