@@ -187,6 +187,10 @@ it('a failed copy quotes the message of the entity', async () => {
 it('a link takes the words of a file, and rejects others', async () => {
   assert.deepEqual(await net.setLink('a', { delay: '20 ms', loss: '1%' }), { delay: '20ms', loss: '1%' })
   assert.deepEqual(await net.setLink('a:eth0', { loss: 0 }), { delay: '20ms' })
+  assert.deepEqual(await net.setLink('a', { send: { rate: '1mbit' } }), {
+    delay: '20ms',
+    'send rate': '1mbit'
+  })
   assert.deepEqual(await net.resetLink('a'), {})
   for (const settings of [{ delay: 20 }, { dealy: '1ms' }, {}])
     await assert.rejects(net.setLink('a', settings), { code: 'usage' })

@@ -9,7 +9,7 @@ import { makeFolder } from '#process/durable.ts'
 import { readRuns, type Run } from '#topology/scenario/matrix.ts'
 import type { ParseOptions } from '#topology/parse.ts'
 import { parseScenario, type Scenario } from '#topology/scenario/scenario.ts'
-import { readTopologyAndFiles } from '../input/topology-file.ts'
+import { readBeside, readTopologyAndFiles } from '../input/topology-file.ts'
 import { readFileAt } from '../base/user-file.ts'
 import { runExperiment, type RunOptions, type Outcome } from './one-run.ts'
 import { resultNames, Results } from './results.ts'
@@ -100,6 +100,11 @@ function readScenario(path: string, data: Uint8Array, run: Run, settings: Settin
   const scenario = parseScenario(decodeText(data, path), {
     file: path,
     ...(variables === undefined ? {} : { variables }),
+    readFile: (local) => {
+      const file = readBeside(base).readFile(local)
+      addFile(local, file.data)
+      return file
+    },
     readTopology: (local, given) =>
       readTopologyAndFiles(
         join(base, local),

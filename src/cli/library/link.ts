@@ -1,24 +1,41 @@
 /** Reads the settings of a link in the words of a topology file. */
-import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { type LinkParameter, linkParameterHint, linkParameters, parseLinkParameter } from '#core/spec/link.ts'
+import { type LinkChange, linkDirections, linkParameterHint, parseLinkParameter } from '#core/spec/link.ts'
+import { type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
+import { maxTraceFileBytes, parseTraceFile } from '#core/spec/link/trace-file.ts'
 import type { FileLink } from '#topology/schema.ts'
+import { readFileAt } from '../base/user-file.ts'
 
-/** Settings as in `link:` of a topology file, such as `{ delay: '20ms', loss: '1%' }`. 0 removes a setting. */
+/** Settings as in `link:` of a topology file, such as `{ delay: '20ms', send: { loss: '1%' } }`. 0 removes a setting. */
 export type LinkWords = Omit<FileLink, 'down' | 'carrier'>
 
 /** Returns the change for a request. Throws ViolinError `usage`. */
-export function linkChangeOf(words: LinkWords): NonNullable<Parameters<Service['link']>[0]['set']> {
-  const known = `use one of ${Object.keys(linkParameters).join(', ')}`
-  const entries = Object.entries(words).flatMap(([key, text]) => {
-    if (text === undefined) return []
-    if (!Object.hasOwn(linkParameters, key))
-      throw new ViolinError('usage', `a link has no setting ${JSON.stringify(key)}`, known)
-    const word = key as LinkParameter
-    const value = parseLinkParameter(word, String(text))
-    if (value !== null) return [[linkParameters[word].field, value] as const]
-    throw new ViolinError('usage', `${JSON.stringify(text)} is not a valid ${word}`, linkParameterHint(word))
+export function linkChangeOf(words: LinkWords): LinkChange {
+  return readWords(words, [...Object.keys(conditionWords), 'seed', ...linkDirections])
+}
+
+/** Returns the change of one word. The path of a trace is relative to the current folder. Throws ViolinError `usage`. */
+export function readLinkWord(word: ConditionName | 'seed', text: string): LinkChange {
+  const invalid = (hint: string): never => {
+    throw new ViolinError('usage', `${JSON.stringify(text)} is not a valid ${word}`, hint)
+  }
+  if (word === 'seed') return { seed: parseLinkParameter(word, text) ?? invalid(linkParameterHint(word)) }
+  const { read, hint } = conditionWords[word]
+  return (
+    read(text, (path) => parseTraceFile(readFileAt(path, hint, maxTraceFileBytes), path)) ?? invalid(hint)
+  )
+}
+
+function readWords(words: object, known: readonly string[]): LinkChange {
+  const remedy = `use one of ${known.join(', ')}`
+  const given = Object.entries(words).filter(([, value]) => value !== undefined)
+  if (given.length === 0) throw new ViolinError('usage', 'no setting given', remedy)
+  const changes = given.map(([word, value]: [string, unknown]) => {
+    if (!known.includes(word))
+      throw new ViolinError('usage', `a link has no setting ${JSON.stringify(word)}`, remedy)
+    return linkDirections.some((direction) => direction === word)
+      ? { [word]: readWords(Object(value) as object, Object.keys(conditionWords)) }
+      : readLinkWord(word as ConditionName | 'seed', String(value))
   })
-  if (entries.length === 0) throw new ViolinError('usage', 'no setting given', known)
-  return Object.fromEntries(entries)
+  return Object.assign({}, ...changes) as LinkChange
 }

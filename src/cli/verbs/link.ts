@@ -11,13 +11,12 @@ import {
   linkParameterHint
 } from '#core/spec/link.ts'
 import { type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
-import { maxTraceFileBytes, parseTraceFile } from '#core/spec/link/trace-file.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { print, printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
-import { readFileAt } from '../base/user-file.ts'
 import { table } from '#terminal/table.ts'
 import { resolveNic, resolveViolinOrEntity } from '../input/names.ts'
+import { readLinkWord } from '../library/link.ts'
 import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from './common.ts'
 
 interface ChangeFlags extends JsonFlag {
@@ -42,22 +41,9 @@ interface ParameterFlag {
 }
 
 const conditionFlags = Object.fromEntries(
-  Object.entries(conditionWords).map(([word, { read, hint, example, brief }]) => [
-    word,
-    parameterFlag(word, { example, brief, hint }, (text) =>
-      read(text, (path) => parseTraceFile(readFileAt(path, hint, maxTraceFileBytes), path))
-    )
-  ])
+  Object.entries(conditionWords).map(([word, texts]) => [word, wordFlag(word as ConditionName, texts)])
 ) as Record<ConditionName, ParameterFlag>
-
-const seedFlag = parameterFlag(
-  'seed',
-  { ...linkParameters.seed, hint: linkParameterHint('seed') },
-  (text) => {
-    const seed = parseLinkParameter('seed', text)
-    return seed === null ? null : { seed }
-  }
-)
+const seedFlag = wordFlag('seed', linkParameters.seed)
 
 /** Flags for the links of a lab. */
 export const linkFlags: Readonly<Record<LinkParameter, ParameterFlag>> = {
@@ -67,10 +53,7 @@ export const linkFlags: Readonly<Record<LinkParameter, ParameterFlag>> = {
   duplicate: conditionFlags.duplicate,
   reorder: conditionFlags.reorder,
   rate: conditionFlags.rate,
-  queue: parameterFlag('queue', { ...linkParameters.queue, hint: linkParameterHint('queue') }, (text) => {
-    const queueFrames = parseLinkParameter('queue', text)
-    return queueFrames === null ? null : { queueFrames }
-  }),
+  queue: { ...wordFlag('queue', linkParameters.queue), parse: readQueueFrames },
   seed: seedFlag
 }
 
@@ -233,16 +216,21 @@ function formatLink(settings: Readonly<Record<string, string>>): string {
   return parts.filter((part) => part !== '').join(', ') || 'plain'
 }
 
-function parameterFlag(
-  word: string,
-  { example, brief, hint }: Readonly<Record<'example' | 'brief' | 'hint', string>>,
-  read: (text: string) => LinkChange | null
+function wordFlag(
+  word: ConditionName | 'seed',
+  { example, brief }: Readonly<Record<'example' | 'brief', string>>
 ): ParameterFlag {
-  const parse = (text: string): LinkChange => {
-    const change = read(text)
-    if (change === null)
-      throw new ViolinError('usage', `${JSON.stringify(text)} is not a valid ${word}`, hint)
-    return change
+  return {
+    kind: 'parsed',
+    parse: (text) => readLinkWord(word, text),
+    optional: true,
+    placeholder: example,
+    brief
   }
-  return { kind: 'parsed', parse, optional: true, placeholder: example, brief }
+}
+
+function readQueueFrames(text: string): LinkChange {
+  const queueFrames = parseLinkParameter('queue', text)
+  if (queueFrames !== null) return { queueFrames }
+  throw new ViolinError('usage', `${JSON.stringify(text)} is not a valid queue`, linkParameterHint('queue'))
 }
