@@ -411,7 +411,14 @@ paths:
                   - ok
                 properties:
                   ok:
-                    description: "`{ stops: string[] }`"
+                    type: object
+                    required:
+                      - stops
+                    properties:
+                      stops:
+                        type: array
+                        items:
+                          type: string
         4XX:
           $ref: "#/components/responses/Failed"
   /reloadSettings:
@@ -5563,6 +5570,40 @@ components:
               const: done
             text:
               type: string
+    QueueCounters:
+      description: The present length of the queue of a link, and its counters since the machine started.
+      type: object
+      required:
+        - direction
+        - frames
+        - bytes
+        - sentFrames
+        - sentBytes
+        - sojournUs
+        - drops
+        - marks
+      properties:
+        direction:
+          description: "`send`: frames from the machine."
+          enum:
+            - receive
+            - send
+        frames:
+          type: number
+        bytes:
+          type: number
+        sentFrames:
+          description: Frames that left the queue for transmission, and the sum of their times in it.
+          type: number
+        sentBytes:
+          type: number
+        sojournUs:
+          type: number
+        drops:
+          type: number
+        marks:
+          description: Frames that were marked with ECN.
+          type: number
     RemovedImage:
       type: object
       required:
@@ -6109,6 +6150,11 @@ components:
                 type: array
                 items:
                   $ref: "#/components/schemas/DroppedFrames"
+              queues:
+                description: "Absent: no direction of its link has a rate."
+                type: array
+                items:
+                  $ref: "#/components/schemas/QueueCounters"
         lans:
           description: Frames that the entities sent into each vLAN, and those that its vSwitches dropped.
           type: array

@@ -34,5 +34,5 @@ test('names what happens to a machine', () => {
 })
 
 test('counts the edits after the third', () => {
-  assert.equal(summarizeEdit(spec, specOf([...'xypqrst'])), 'adds p, adds q, adds r and 2 more')
+  assert.equal(summarizeEdit(spec, specOf('x y p q r s t'.split(' '))), 'adds p, adds q, adds r and 2 more')
 })
