@@ -13,6 +13,7 @@ import { unpackMemory } from '#slice/machines/netns/memory.ts'
 import { ConsoleDevice } from '#slice/vhost/console-device.ts'
 import { openVhostPort } from '#slice/vhost/net-port.ts'
 import { allocate } from '#syscalls/libc.ts'
+import { unpackWork } from '../../../src/cli/class/unpack-work.ts'
 import { unpack } from '../../../src/cli/streams/unpack.ts'
 import {
   Guest,
@@ -272,7 +273,7 @@ function summed(archive: Uint8Array): Buffer {
 
 const archives: Target = {
   name: 'archive from an entity',
-  enters: ['cli/streams/unpack.ts unpack'],
+  enters: ['cli/streams/unpack.ts unpack', 'cli/class/unpack-work.ts unpackWork'],
   form: 'bytes',
   samples: [
     Buffer.concat([
@@ -295,9 +296,12 @@ const archives: Target = {
     const place = mkdtempSync('/dev/shm/violin-fuzz-')
     try {
       const folder = join(place, 'in', 'target')
-      mkdirSync(folder, { recursive: true })
-      const even = bytes.length % 2 === 0
-      await unpack(Readable.from([even ? summed(bytes) : Buffer.from(bytes)]), folder)
+      const archive = bytes.length % 2 === 0 ? summed(bytes) : Buffer.from(bytes)
+      mkdirSync(join(place, 'in'))
+      await unpackWork(archive, folder, () => {})
+      rmSync(folder, { recursive: true })
+      mkdirSync(folder)
+      await unpack(Readable.from([archive]), folder)
       return true
     } catch (error: unknown) {
       // The file system rejects some names: too long, or a file instead of a folder.
