@@ -2,6 +2,7 @@
 import type { Service } from '#api/contract.ts'
 import type { Plan, Progress } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { onHost } from '#core/layout/placement/whole.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { FileEntity, FileNic, TopologyFile } from '#topology/schema.ts'
@@ -35,6 +36,8 @@ export interface PlanOptions {
   readonly driver?: MachineDriver
   /** Folder whose files a containerlab file can bind (default: its own). */
   readonly labRoot?: string
+  /** Runs all machines on this host. */
+  readonly local?: boolean
   /** Restarts machines that keep values of an earlier release. */
   readonly update?: boolean
 }
@@ -108,7 +111,7 @@ export async function findOtherLab(service: Service, request: PlanRequest): Prom
 async function requestOf(
   service: Service,
   source: TopologySource,
-  { folder = '.', name, variables, driver, labRoot, update }: PlanOptions,
+  { folder = '.', name, variables, driver, labRoot, local, update }: PlanOptions,
   more: ReadOptions
 ): Promise<PlanRequest> {
   const options = {
@@ -119,7 +122,17 @@ async function requestOf(
     ...(driver === undefined ? {} : { driver })
   }
   const topology = await readSource(source, folder, (file) => readTopology(file, service, options))
-  return { topology, ...(update === true ? { update } : {}) }
+  return planRequest(service, topology, { local, update })
+}
+
+/** Returns the request for `plan` and `apply`. */
+export async function planRequest(
+  service: Pick<Service, 'about'>,
+  topology: Topology,
+  { local, update }: Readonly<Record<'local' | 'update', boolean | undefined>>
+): Promise<PlanRequest> {
+  const placed = local === true ? onHost(topology, (await service.about({})).id) : topology
+  return { topology: placed, ...(update === true ? { update } : {}) }
 }
 
 async function readSource(

@@ -7,7 +7,6 @@ import {
 import type { Service } from '#api/contract.ts'
 import type { Progress, ShowEntity } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { onHost } from '#core/layout/placement/whole.ts'
 import { driverTraits, isMachine } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { report } from '#terminal/print.ts'
@@ -18,7 +17,7 @@ import { showProgress } from '../base/progress.ts'
 import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { getBuiltImage, type PullPolicy } from '../input/lab-images.ts'
 import { readTopology } from '../input/topology-file.ts'
-import { findOtherLab, imageSources } from '../library/apply.ts'
+import { findOtherLab, imageSources, planRequest } from '../library/apply.ts'
 import {
   durationFlag,
   type JsonFlag,
@@ -117,8 +116,7 @@ export async function applyFile(
       ...(setUp === undefined ? {} : { buildImage: (image) => getBuiltImage(context, image) })
     }
   )
-  const placed = local === true ? onHost(topology, (await withHost(() => service.about({}))).id) : topology
-  const request = { topology: placed, ...(update === true ? { update } : {}) }
+  const request = await withHost(() => planRequest(service, topology, { local, update }))
   await withHost(async () => {
     if (!yes) await confirmOtherLab(context, request)
     await confirmLosses(context, request, yes)

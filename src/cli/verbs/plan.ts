@@ -1,11 +1,11 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
-import { onHost } from '#core/layout/placement/whole.ts'
 import { print, printJson, reportLine, styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { formatPlan, formatWiring, isNew } from '../base/plan-text.ts'
 import { readTopology } from '../input/topology-file.ts'
+import { planRequest } from '../library/apply.ts'
 import { fileArgument } from './apply.ts'
 import {
   type JsonFlag,
@@ -35,8 +35,7 @@ export const plan: Command<Context> = buildCommand<
   },
   async func({ json, update, name, labRoot, local, ...settings }, file) {
     const topology = await readTopology(file, this.service, { ...topologySettings(settings), name, labRoot })
-    const placed = local === true ? onHost(topology, (await this.service.about({})).id) : topology
-    const planned = await this.service.plan({ topology: placed, ...(update === true ? { update } : {}) })
+    const planned = await this.service.plan(await planRequest(this.service, topology, { local, update }))
     if (json === true) printJson(planned)
     else print(styled(formatPlan(planned), isNew(planned) ? formatWiring(topology) : ''))
     if (json !== true && planned.replacesLab !== undefined)
