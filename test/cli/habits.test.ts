@@ -84,6 +84,7 @@ describe('a wrong command names a line that works', () => {
       'link set web:eth0 --loss 10% --rate 1000kbit',
       /loss 10%, rate 1mbit/
     ],
+    ['save -t lab.yaml', 'save lab.yaml', /nothing/],
     ['images', 'image list', /router/],
     ['ssh web echo -n hi', 'exec web -- echo -n hi', /^hi$/],
     ["exec -t lab.yaml --label clab-node-name=web --cmd 'echo a'", 'exec web -- echo a', /^a\n$/],

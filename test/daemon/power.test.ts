@@ -38,3 +38,10 @@ test('one version stops several machines, and an unknown name stops none', async
   assert.deepEqual(await power(['vhost1', 'vhost2'], true), { version: 3 })
   assert.equal(machines().length, 2)
 })
+
+test('a machine in place of a VIOLIN is answered with the name of its VIOLIN', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [host] = (await meshOf(['one'], stack)) as [TestHost]
+  await collect(host.changes.apply(oneLan('net', ['one']), false, 20_000))
+  assert.throws(() => host.violins.find('vhost1'), { code: 'unknown-violin', remedy: /^write net; / })
+})

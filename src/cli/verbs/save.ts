@@ -12,6 +12,7 @@ import { isFileContent } from '#topology/files.ts'
 import { isSameFrrConfig, withoutAddedLines } from '#topology/output/frr-config.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
+import { resolveViolin } from '../input/names.ts'
 import { readOutput } from '../streams/entity-output.ts'
 import {
   findTopologyFile,
@@ -53,7 +54,8 @@ export const save: Command<Context> = buildCommand<
     positional: {
       kind: 'tuple',
       parameters: [
-        violinArgument,
+        // A file in this place is also the one to save to.
+        { ...violinArgument, parse: String },
         {
           parse: String,
           optional: true,
@@ -63,7 +65,9 @@ export const save: Command<Context> = buildCommand<
       ]
     }
   },
-  async func({ json, force, set }, name, place = '.') {
+  async func({ json, force, set }, given, folder) {
+    const name = await resolveViolin(this.service, given, new Map(set))
+    const place = folder ?? (name === given ? '.' : given)
     const file =
       statSync(place, { throwIfNoEntry: false })?.isFile() === true
         ? place

@@ -96,6 +96,13 @@ export class Violins {
       )
     }
     this.#parts.records.unread.assertReadable(name)
+    const parent = all.find(({ spec }) => spec?.entities.some((entity) => entity.name === nameOrId))
+    if (parent !== undefined)
+      throw new ViolinError(
+        'unknown-violin',
+        `this host knows no VIOLIN ${nameOrId}; ${parent.name} has such an entity`,
+        `write ${parent.name}; to remove only ${nameOrId}, delete it from the file and apply that`
+      )
     const existingNames = all.flatMap((violin) => (violin.spec === null ? [] : [violin.name]))
     const knownNames = [...new Set(existingNames)].toSorted()
     throw new ViolinError(
