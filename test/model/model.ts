@@ -20,7 +20,7 @@ export interface Entry {
   keep?: true
   snapshot?: string
   restart?: 'on-failure'
-  link?: { delay: string }
+  link?: { delay: string; send: { rate: string; discipline: string } }
 }
 
 export interface Machine {

@@ -168,7 +168,8 @@ const edits: readonly ((context: Context) => string)[] = [
     return toggle(machine, 'keep', true)
   },
   ({ machine }) => toggle(machine, 'restart', 'on-failure'),
-  ({ machine }) => toggle(machine, 'link', { delay: '2ms' }),
+  ({ machine }) =>
+    toggle(machine, 'link', { delay: '2ms', send: { rate: '100mbit', discipline: 'fq_codel' } }),
   ({ random, model: { machines } }) => {
     if (machines.length >= machineCount.most) return 'nothing'
     const name = random.pick(
