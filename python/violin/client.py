@@ -48,6 +48,7 @@ class Client:
         applied = self._bridge.call("apply", source=_source(topology), options=options)
         violin = self.violin(applied["name"])
         violin.warnings = applied["warnings"]
+        violin._id = applied["id"]
         return violin
 
     def plan(self, topology: Any, **options: Any) -> dict[str, Any]:
@@ -86,6 +87,7 @@ class Violin:
         # The warnings of the `apply` that returned it.
         self.warnings: list[str] = []
         self._is_deleted = False
+        self._id: Optional[str] = None
 
     def exec(
         self,
@@ -197,13 +199,15 @@ class Violin:
         """Ends its programs and captures, and deletes the VIOLIN from all hosts."""
         self._call("delete")
         self._is_deleted = True
+        self._id = None
 
     def __enter__(self) -> Violin:
         self._is_deleted = False
         return self
 
     def __exit__(self, *_: object) -> None:
-        if not self._is_deleted:
+        # The name may belong to another VIOLIN by now.
+        if not self._is_deleted and (self._id is None or self._id == self.show()["id"]):
             self.delete()
 
     def _call(self, method: str, *args: Any) -> Any:

@@ -218,8 +218,8 @@ export function createMemoryService(): MemoryService {
       if (state === 'running') return { state }
       throw new ViolinError('timeout', `${name} is not gone after 1 s`, `see violin show ${name}`)
     },
-    async *delete({ name }) {
-      find(name)
+    async *delete({ name: given }) {
+      const { name } = find(given)
       violins.delete(name)
       gone.add(name)
       yield { kind: 'step', text: 'the deletion is signed and stored' } satisfies Progress

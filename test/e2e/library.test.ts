@@ -142,3 +142,12 @@ test('real answers match the schemas of the OpenAPI file', async () => {
   )
   assert.ok(new Set(answers.map(([method]) => method)).size >= 35)
 })
+
+test('disposal spares a later VIOLIN of the same name', async () => {
+  const small = { name: 'twice', lans: {}, hosts: { a: { driver: 'netns', on: 'here' } } } as const
+  const first = await host.apply(small)
+  await host.violin('twice').delete()
+  await using second = await host.apply(small)
+  await first[Symbol.asyncDispose]()
+  assert.equal((await second.show()).state, 'running')
+})

@@ -102,7 +102,7 @@ export class Calls {
           ...args.options,
           onProgress: (row) => void (row.kind === 'warning' && warnings.push(row.text))
         })
-        return { name, warnings }
+        return { name, id: (await client.api.show({ name, here: true })).id, warnings }
       }
       case 'plan':
         return client.plan(args.source, args.options)

@@ -40,7 +40,9 @@ export class Client implements AsyncDisposable {
 
   /** Creates or changes a VIOLIN, and waits until it runs. One that fails to start remains, for its logs. */
   async apply(source: TopologySource, options: ApplyOptions = {}): Promise<Violin> {
-    return this.violin(await applySource({ service: this.api, dir: this.dir }, source, options))
+    const name = await applySource({ service: this.api, dir: this.dir }, source, options)
+    const { id } = await this.api.show({ name, here: true })
+    return new Violin(this.api, name, this.#resources, id)
   }
 
   /** Returns what `apply` would change. */

@@ -25,9 +25,9 @@ export interface EntityProcess extends AsyncDisposable {
   waitForLine(pattern: string | RegExp, options?: WaitOptions): Promise<string>
   /** Returns the exit status. Throws if the connection to the entity broke. After `stop`, the status is 129. */
   wait(): Promise<number>
-  /** Sends a signal to the process (default: SIGTERM). */
+  /** Sends a signal to the process, and not to its children (default: SIGTERM). */
   kill(signal?: NodeJS.Signals): Promise<void>
-  /** Ends the program and its children with SIGHUP, after 2 s with SIGKILL, and waits for the program's end. */
+  /** Ends the program and its children with SIGHUP, after 2 s with SIGKILL, and waits. Does nothing after the program's end. */
   stop(): Promise<void>
 }
 

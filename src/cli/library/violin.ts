@@ -34,56 +34,59 @@ const defaultTimeoutMs = 120_000
  */
 export class Violin implements AsyncDisposable {
   readonly name: string
+  /** What requests name: its id if that is known, because a name can pass to another VIOLIN. */
+  readonly #id: string
   readonly #service: Service
   readonly #resources: Resources
   #isDeleted = false
 
-  constructor(service: Service, name: string, owner?: Resources) {
+  constructor(service: Service, name: string, owner?: Resources, id: string = name) {
     this.name = name
+    this.#id = id
     this.#service = service
     this.#resources = new Resources(owner)
   }
 
   /** Returns its state, as `violin show --json`. */
   show(): Promise<Show> {
-    return this.#service.show({ name: this.name })
+    return this.#service.show({ name: this.#id })
   }
 
   /** Returns the counters of its vNICs, vLANs and trunks. */
   stats(): Promise<Stats> {
-    return this.#service.stats({ name: this.name })
+    return this.#service.stats({ name: this.#id })
   }
 
   /** Waits until all entities run. */
   async wait({ timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
-    await this.#service.wait({ name: this.name, for: 'running', timeoutMs })
+    await this.#service.wait({ name: this.#id, for: 'running', timeoutMs })
   }
 
   /** Runs a program in an entity until it ends. */
   exec(entity: string, command: Command, options: ExecOptions = {}): Promise<Completed> {
-    return execIn({ service: this.#service, violin: this.name, entity }, command, options)
+    return execIn({ service: this.#service, violin: this.#id, entity }, command, options)
   }
 
   /** Starts a program in an entity. It ends at the latest with the caller's process. */
   async spawn(entity: string, command: Command): Promise<EntityProcess> {
-    const child = await spawnIn({ service: this.#service, violin: this.name, entity }, command)
+    const child = await spawnIn({ service: this.#service, violin: this.#id, entity }, command)
     this.#resources.add(child, child.wait())
     return child
   }
 
   /** Copies a local file or folder into an entity, as `violin cp`. */
   copyTo(entity: string, local: string, path: string, options: CopyOptions = {}): Promise<void> {
-    return copyIn(this.#service, local, { ...options, violin: this.name, entity, path })
+    return copyIn(this.#service, local, { ...options, violin: this.#id, entity, path })
   }
 
   /** Copies a file or folder out of an entity, as `violin cp`. */
   copyFrom(entity: string, path: string, local: string, options: CopyOptions = {}): Promise<void> {
-    return copyOut(this.#service, { ...options, violin: this.name, entity, path }, local)
+    return copyOut(this.#service, { ...options, violin: this.#id, entity, path }, local)
   }
 
   /** Starts to capture a vNIC or a vLAN as pcapng. No frame after its return is missed. */
   async capture(target: string, output: CaptureOutput, options: CaptureOptions = {}): Promise<Capture> {
-    const capture = await startCapture(this.#service, this.name, target, output, options)
+    const capture = await startCapture(this.#service, this.#id, target, output, options)
     // A capture that has failed stays, so that its error is thrown at the latest when its owner ends.
     const reported = Promise.withResolvers<void>()
     const report = <T>(result: Promise<T>): Promise<T> => result.finally(reported.resolve)
@@ -118,12 +121,12 @@ export class Violin implements AsyncDisposable {
 
   /** Stops an entity. Without `keep:` it loses its files. */
   async stop(entity: string, { timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
-    await this.#service.power({ violin: this.name, entity, on: false, timeoutMs })
+    await this.#service.power({ violin: this.#id, entity, on: false, timeoutMs })
   }
 
   /** Starts a stopped entity. */
   async start(entity: string, { timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
-    await this.#service.power({ violin: this.name, entity, on: true, timeoutMs })
+    await this.#service.power({ violin: this.#id, entity, on: true, timeoutMs })
   }
 
   /**
@@ -136,7 +139,7 @@ export class Violin implements AsyncDisposable {
     // Loading the parser would delay every `violin exec`.
     const own =
       checks === undefined ? {} : { checks: await (await import('./checks.ts')).checksOf(checks, variables) }
-    return this.#service.check({ ...options, ...own, violin: this.name }, signal)
+    return this.#service.check({ ...options, ...own, violin: this.#id }, signal)
   }
 
   /** Follows one probe from a machine to a machine, `MACHINE:NIC` or an address, as `violin trace`. */
@@ -145,17 +148,17 @@ export class Violin implements AsyncDisposable {
     to: string,
     options: Omit<TraceRequest, 'violin' | 'from' | 'to'> = {}
   ): Promise<Trace> {
-    return this.#service.trace({ ...options, violin: this.name, from, to })
+    return this.#service.trace({ ...options, violin: this.#id, from, to })
   }
 
   /** Returns its stored events from all hosts, sorted by time. */
   events(): Promise<EventRow[]> {
-    return collect(this.#service.events({ follow: false, violin: this.name }))
+    return collect(this.#service.events({ follow: false, violin: this.#id }))
   }
 
   /** Subscribes to the changes after its return, until the VIOLIN is deleted. */
   async watch(): Promise<Subscription<ViolinChange>> {
-    const rows = this.#service.watch({ name: this.name })[Symbol.asyncIterator]()
+    const rows = this.#service.watch({ name: this.#id })[Symbol.asyncIterator]()
     // The first row is the present state.
     await rows.next()
     return this.#resources.subscribe(rows, ({ at, events }) => events.map((event) => ({ at, ...event })))
@@ -166,7 +169,7 @@ export class Violin implements AsyncDisposable {
     try {
       await this.#resources.close()
     } finally {
-      await collect(this.#service.delete({ name: this.name, timeoutMs }))
+      await collect(this.#service.delete({ name: this.#id, timeoutMs }))
       this.#isDeleted = true
     }
   }
@@ -184,7 +187,7 @@ export class Violin implements AsyncDisposable {
     change: LinkRequest,
     { timeoutMs = defaultTimeoutMs }: TimeoutOptions
   ): Promise<LinkState> {
-    const target = await resolveNic(this.#service, `${this.name}/${nic}`)
+    const target = await resolveNic(this.#service, `${this.#id}/${nic}`)
     return (await this.#service.link({ ...target, ...change, timeoutMs })).link
   }
 }
