@@ -40,7 +40,7 @@ test("a student's host gets the role operator in one copy, and runs none", async
 test('after a restart of the daemon, a longer roster adds only the new copy, and can withdraw a role', async () => {
   await teacher.stopDaemon()
   await teacher.startDaemon()
-  write('roster.csv', 'name;Group;host\nBob;g2;later\nAda;g1;\n')
+  write('roster.csv', 'name;Group;host\nBob;g2;later\nAda;g9;\n')
   assert.match(succeeded(await start()).stderr, /bob: later is not a member of the mesh/)
   assert.equal(await inside(teacher, 'ex-ada/a', 'cat', '/etc/answer'), 'ada')
   assert.deepEqual((await show(teacher, 'ex-ada')).roles?.length, 1)
@@ -55,6 +55,24 @@ test('a paused copy is neither graded nor collected, and the others are', async 
     read('grades.csv'),
     /\nada;Ada;ex-ada;1;1;1;\nbob;Bob;ex-bob;;;;"not graded: the copy is paused/
   )
+  write('earlier.csv', 'id;name;copy;points;max points\nbob;Bob;ex-bob;1;1\n')
+  refused(await run('class', 'grade', 'ex', '-o', 'earlier.csv'), /not replaced: it has points of ex-bob/)
+  write(
+    'secret.yaml',
+    "vars: { student: x, group: x }\nchecks: { c: { from: a, run: 'echo ada g1', contains: '${student} ${group}' } }"
+  )
+  const secret = await run(
+    'class',
+    'grade',
+    'ex',
+    '--student',
+    'ada',
+    '--checks',
+    'secret.yaml',
+    '--deadline',
+    '0s'
+  )
+  assert.match(succeeded(secret).stdout, /1\/1/)
   refused(await run('class', 'collect', 'ex'), /not collected: bob/)
   assert.equal(read('ex.work/ada/a/files/etc/answer'), 'ada\n')
   refused(await run('class', 'collect', 'ex'), /ex.work\/ada already exists/)

@@ -5,13 +5,20 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { Class, Student } from '#core/class/class.ts'
 import type { Check } from '#core/spec/check.ts'
 import type { Topology } from '#core/spec/spec.ts'
+import { asWord } from '#core/class/roster.ts'
 import { readChecksFile } from '../input/checks-file.ts'
 import { readTopology, type ReadOptions, readVariableNames } from '../input/topology-file.ts'
 import type { Warn } from './copies.ts'
 
-/** Returns the values of the variables in a student's copy. */
-function variablesOf({ exercise }: Class, student: Student): Map<string, string> {
-  return new Map(Object.entries({ ...exercise.variables, ...student.variables }))
+/** Returns a student's values of the variables `names`: `student` is the id, and others are columns of the roster. */
+function variablesOf(
+  { exercise }: Class,
+  { id, cells }: Student,
+  names: readonly string[]
+): Map<string, string> {
+  const row = new Map(Object.entries(cells ?? {}))
+  const own = names.map((name) => [name, name === 'student' ? id : (row.get(asWord(name)) ?? '')] as const)
+  return new Map([...Object.entries(exercise.variables), ...own.filter(([, value]) => value !== '')])
 }
 
 /** Reads the checks for a student's copy from `file`, or else from the exercise. Throws ViolinError. */
@@ -23,7 +30,9 @@ export function readCopyChecks(stored: Class, student: Student, file?: string): 
   const declared = readVariableNames(path, exercise.labRoot)
   if (declared === null)
     throw new ViolinError('usage', `the lab ${path} has no checks`, 'name a file with checks: --checks FILE')
-  const variables = new Map([...variablesOf(stored, student)].filter(([name]) => declared.includes(name)))
+  const variables = new Map(
+    [...variablesOf(stored, student, declared)].filter(([name]) => declared.includes(name))
+  )
   return readChecksFile(path, { variables })
 }
 
@@ -40,9 +49,10 @@ export async function copyReader(
 ): Promise<ReadCopy> {
   const { file, driver, labRoot, checks } = stored.exercise
   const among = await hostsOf(service, stored)
+  const names = readVariableNames(file, labRoot) ?? []
   const topologies = new Map<string, Promise<Topology>>()
   return async (student) => {
-    const variables = variablesOf(stored, student)
+    const variables = variablesOf(stored, student, names)
     const key = JSON.stringify([...variables])
     const options = { ...images, variables, labRoot, keep: true, ...(driver && { driver }) } as const
     const topology = topologies.get(key) ?? readTopology(file, service, options)

@@ -1,12 +1,14 @@
+import { readFileSync, statSync } from 'node:fs'
 import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Student } from '#core/class/class.ts'
-import { formatGrades, type Grade } from '#core/class/grades.ts'
+import { formatGrades, type Grade, lostGrades } from '#core/class/grades.ts'
 import type { Check, CheckReport } from '#core/spec/check.ts'
 import { print, printJson, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
+import { listFirst } from '#core/base/list-first.ts'
 import type { Context } from '../base/context.ts'
 import { parseDuration } from '../base/duration.ts'
 import { writeUserFile } from '../base/user-file.ts'
@@ -71,12 +73,25 @@ export const grade: Command<Context> = buildCommand<Flags, [name: string], Conte
     printGrades(grades, json === true)
     // Earlier grades must survive a command for a paused class.
     if (output !== undefined && graded.size > 0) {
+      assertNoGradeLost(output, grades)
       await writeUserFile(output, formatGrades(grades, stored.delimiter))
       reportLine(`wrote ${output}`)
     }
     throwIfFailed(outcomes, 'graded')
   }
 })
+
+/** Throws ViolinError `refused` if the file has points that these grades would remove. */
+function assertNoGradeLost(file: string, grades: readonly Grade[]): void {
+  const isFile = statSync(file, { throwIfNoEntry: false })?.isFile() === true
+  const lost = isFile ? lostGrades(readFileSync(file, 'utf8'), grades) : []
+  if (lost.length > 0)
+    throw new ViolinError(
+      'refused',
+      `${file} was not replaced: it has points of ${listFirst(lost, 3)}, which this run lacks`,
+      'choose another file with --output'
+    )
+}
 
 /** Throws ViolinError if the copy cannot be graded. */
 export async function gradeCopy(

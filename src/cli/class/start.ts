@@ -7,7 +7,7 @@ import type { HostId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { type Class, type Exercise, maxClassNameLength, type Student } from '#core/class/class.ts'
 import { enrol } from '#core/class/enrol.ts'
-import { asWord, parseRoster, type Roster, type RosterRow } from '#core/class/roster.ts'
+import { parseRoster, type Roster } from '#core/class/roster.ts'
 import { findHost } from '#core/layout/placement/placement.ts'
 import { reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
@@ -15,7 +15,7 @@ import { noticeOnInterrupt } from '../base/interruption.ts'
 import { readFileAt } from '../base/user-file.ts'
 import { findImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { pullImage } from '../input/pull-container.ts'
-import { type ReadOptions, readVariableNames, readViolinName } from '../input/topology-file.ts'
+import { type ReadOptions, readViolinName } from '../input/topology-file.ts'
 import {
   durationFlag,
   type JsonFlag,
@@ -169,20 +169,13 @@ async function exerciseOf(service: Service, path: string, flags: Flags, former?:
   }
 }
 
-/** Returns the class with the students of a roster. The variable `student` is the id, and others are columns. */
+/** Returns the class with the students of a roster. */
 function withRoster(
   former: Pick<Class, 'name' | 'exercise' | 'students'>,
   roster: Roster,
   taken: ReadonlySet<string>
 ): Class {
   const { students, rows } = enrol(former, roster, taken)
-  const names = readVariableNames(former.exercise.file, former.exercise.labRoot) ?? []
-  const variablesOf = (id: string, { cells }: RosterRow): Record<string, string> =>
-    Object.fromEntries(
-      names
-        .map((name) => [name, name === 'student' ? id : (cells.get(asWord(name)) ?? '')] as const)
-        .filter(([, value]) => value !== '')
-    )
   const absent = students.flatMap(({ id }) => (rows.has(id) ? [] : id))
   if (absent.length > 0)
     reportLine(
@@ -194,7 +187,10 @@ function withRoster(
     delimiter: roster.delimiter,
     students: students.map((student) => {
       const row = rows.get(student.id)
-      return row === undefined ? student : { ...student, variables: variablesOf(student.id, row) }
+      if (row === undefined) return student
+      // A copy is graded with the values from which it was made.
+      const used = student.violin === null ? {} : student.cells
+      return { ...student, cells: { ...Object.fromEntries(row.cells), ...used } }
     })
   }
 }

@@ -35,7 +35,7 @@ const stored: z.ZodType<Class> = z.object({
       host: z.string().nullable(),
       copy: validName,
       violin: z.string().nullable(),
-      variables: z.record(z.string(), z.string()).exactOptional()
+      cells: z.record(z.string(), z.string()).exactOptional()
     })
   )
 })

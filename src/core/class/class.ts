@@ -21,8 +21,8 @@ export interface Student {
   readonly copy: string
   /** Id of the copy; null: it was not created yet. */
   readonly violin: string | null
-  /** Cells of the roster for the variables of the exercise. */
-  readonly variables?: Readonly<Record<string, string>>
+  /** The row of the roster, for the variables of the exercise and of its checks. Keys are as `asWord` returns them. */
+  readonly cells?: Readonly<Record<string, string>>
 }
 
 /** The arguments from which the copies are made. Paths are absolute. */

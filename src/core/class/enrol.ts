@@ -54,7 +54,7 @@ function emailOf({ email }: RosterRow): Pick<Student, 'email'> {
   return email === '' ? {} : { email }
 }
 
-/** Finds students by their key. A roster can gain or lose its column of ids, so a name without an id matches, too. */
+/** Finds students by their key. A roster can gain or lose its column of ids, so an e-mail address or a name without an id matches, too. */
 function findRows(students: readonly Student[], { file, rows }: Roster): Map<Student, RosterRow> {
   const found = new Map<Student, RosterRow>()
   const free = new Map(rows.map((row) => [row.key.toLowerCase(), row]))
@@ -66,6 +66,13 @@ function findRows(students: readonly Student[], { file, rows }: Roster): Map<Stu
   }
   for (const student of students) match(student, student.key)
   for (const student of students) if (student.key === student.name) match(student, student.id)
+  for (const student of students) {
+    // A team can share an address.
+    const isOnly = students.every((one) => one === student || one.email !== student.email)
+    const address = isOnly ? student.email?.toLowerCase() : undefined
+    const [row, ...more] = [...free.values()].filter(({ email }) => email.toLowerCase() === address)
+    if (row !== undefined && more.length === 0) match(student, row.key)
+  }
   const left = students.filter((student) => !found.has(student))
   for (const [name, namesakes] of Map.groupBy(left, (student) => student.name)) {
     const [student] = namesakes as [Student]

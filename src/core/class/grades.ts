@@ -1,5 +1,5 @@
 /** The grades of a class as a table for spreadsheets. Pure. */
-import { formatCsv } from '../base/csv.ts'
+import { formatCsv, splitCsv } from '../base/csv.ts'
 import type { CheckReport } from '../spec/check.ts'
 import type { Student } from './class.ts'
 
@@ -25,4 +25,15 @@ export function formatGrades(grades: readonly Grade[], delimiter: string): strin
   ])
   const headings = ['id', 'name', 'copy', 'points', 'max points', ...checks, 'note']
   return `\ufeff${formatCsv([headings, ...rows], delimiter)}`
+}
+
+/** Returns the copies that have points in an earlier table, and none in `grades`. */
+export function lostGrades(earlier: string, grades: readonly Grade[]): string[] {
+  const graded = new Set(grades.flatMap(({ student, report }) => (report === null ? [] : student.copy)))
+  const delimiter = /^\ufeff?id([,;\t])name\1copy\1points\1/.exec(earlier)?.[1]
+  if (delimiter === undefined) return []
+  const [, ...rows] = splitCsv(earlier, delimiter)
+  return rows.flatMap(({ cells: [, , copy = '', points = ''] }) =>
+    points === '' || graded.has(copy) ? [] : copy
+  )
 }

@@ -95,6 +95,11 @@ test('a later roster keeps the copy of each student, in any order, and adds the 
   assert.deepEqual(idsOf(enrolled('id,name\n9,José', withIds)), ['jose', 'jose-2', 'eve', '3', '9'])
 })
 
+test('a roster with e-mail addresses can gain a column of ids', () => {
+  const first = enrolled('name,email\nAnn,ann@x.edu')
+  assert.deepEqual(idsOf(enrolled('name,email,id\nAnn,Ann@x.edu,s1', first)), ['ann'])
+})
+
 test("a namesake does not get a student's copy", () => {
   const first = enrolled('name\nAda King')
   assert.throws(() => enrolled('name,id\nAda King,1\nAda King,2', first), {
