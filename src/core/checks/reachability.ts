@@ -1,8 +1,11 @@
 /** Judges probes by the frames that hosts saw at the ports. The sender's own report can only make a check fail. */
 import type { Reachable, Unreachable } from '../spec/check.ts'
+import { conditionsIn, linkDirections, type LinkSettings } from '../spec/link.ts'
+import type { LinkConditions } from '../spec/link/conditions.ts'
+import { decodeTrace } from '../spec/link/trace.ts'
 import type { SpecEntity } from '../spec/spec.ts'
 import { describeResult } from '../trace/describe.ts'
-import { macsOf, type Network, portsOf } from '../trace/network.ts'
+import { macsOf, type Network, type Port, portsOf } from '../trace/network.ts'
 import { maxProbeTimeoutMs } from '../trace/probe.ts'
 import type { Trace, TraceReason } from '../trace/result.ts'
 import { isAt } from '../trace/sighting.ts'
@@ -15,12 +18,28 @@ const baseTimeoutMs = 3_000
 const minTtl = 32
 /** Ends of a probe that do not show whether the next one would pass. */
 const accidents: ReadonlySet<TraceReason> = new Set(['link-loss', 'dropped-by-host', 'lost', 'not-watched'])
+const silentEnds: ReadonlySet<TraceReason> = new Set(['not-forwarded', 'no-neighbour', 'unreachable'])
+/** ARP and its answer pass two links each. With this delay at each, Linux gives up before the answer. */
+const slowForArpUs: number = (baseTimeoutMs * 1_000) / 4
 
 /** Returns the time for a reply. At worst, ARP and the probe both pass each link twice. */
 export function probeTimeoutMs(entities: readonly Pick<SpecEntity, 'nics'>[]): number {
-  const links = entities.flatMap(({ nics }) => nics.map(({ link }) => link))
-  const delayUs = links.reduce((sum, link) => sum + (link?.delayUs ?? 0) + (link?.jitterUs ?? 0), 0)
+  const delayUs = entities
+    .flatMap(({ nics }) => nics)
+    .reduce((sum, { link }) => sum + longestDelayUs(link), 0)
   return Math.min(maxProbeTimeoutMs, baseTimeoutMs + Math.round((4 * delayUs) / 1e6) * 1_000)
+}
+
+function longestDelayUs(link: LinkSettings | undefined): number {
+  const delays = directionsOf(link).map(({ delayUs = 0, jitterUs = 0, trace }) => {
+    const traced = trace === undefined ? [] : (decodeTrace(trace.data).delaysUs ?? [])
+    return delayUs + jitterUs + traced.reduce((longest, one) => Math.max(longest, one), 0)
+  })
+  return Math.max(...delays)
+}
+
+function directionsOf(link: LinkSettings = {}): LinkConditions[] {
+  return linkDirections.map((direction) => conditionsIn(link, direction))
 }
 
 export function judgeReachable({ path }: Pick<Reachable, 'path'>, observation: Observation): Verdict {
@@ -59,9 +78,28 @@ export function judgeUnreachable({ unsent }: Pick<Unreachable, 'unsent'>, observ
   if (accidents.has(drop.reason)) return fail(`not proven: ${drop.text}`)
   const connected = connectedTo(network, from)
   const isApart = targets.length > 0 && targets.every(({ entity }) => !connected.has(entity))
+  const suspect = isApart ? undefined : findSuspectLink(trace, network)
+  if (suspect !== undefined)
+    return fail(`not proven: the link of ${suspect.entity}:${suspect.nic} can have this effect: ${drop.text}`)
   const isBlocked = hasLeft(trace) || drop.reason === 'link-down' || isUnresolved(trace, observation)
   if (isBlocked || isApart || unsent === true) return pass(`blocked: ${drop.text}`)
   return fail(`not proven without \`unsent: true\`, because no valid probe left ${from}: ${drop.text}`)
+}
+
+/** Returns a vNIC beside the way of a probe whose link can end it as silently as a firewall does. */
+function findSuspectLink({ drop, request }: Trace, network: Network): Port | undefined {
+  if (drop?.entity == null || !silentEnds.has(drop.reason)) return undefined
+  const passed = [...request.map(({ from }) => from.entity), drop.entity]
+  const lans = new Set(passed.flatMap((entity) => portsOf(network, entity ?? '')).map(({ lan }) => lan))
+  const isArp = drop.reason !== 'not-forwarded'
+  return [...network.ports.values()].find(
+    ({ lan, link }) =>
+      lans.has(lan) &&
+      (directionsOf(link).some(
+        ({ corruptPpm, trace }) => corruptPpm !== undefined || (isArp && trace !== undefined)
+      ) ||
+        (isArp && longestDelayUs(link) >= slowForArpUs))
+  )
 }
 
 function hasLeft({ from, address, request: [first] }: Trace): boolean {

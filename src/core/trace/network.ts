@@ -1,4 +1,5 @@
 /** What a trace knows of a VIOLIN besides its sightings. It only names places; no hop is computed from it. */
+import type { LinkSettings } from '../spec/link.ts'
 import type { TraceTrunk } from './result.ts'
 
 export interface Port {
@@ -9,6 +10,7 @@ export interface Port {
   /** Addresses without prefix length. */
   readonly addresses: readonly string[]
   readonly isCut: boolean
+  readonly link?: LinkSettings | undefined
   /** State of its machine as in `violin show`, and the id of its host. */
   readonly state: string
   readonly host: string | null

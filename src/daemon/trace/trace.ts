@@ -132,7 +132,7 @@ export function portsByMac(violin: ViolinView, statuses: StatusMap): ReadonlyMap
       const prefixes = [...(nics.get(nic)?.given ?? []), ...ips, ...selfAssigned(entity, nic)]
       const addresses = prefixes.map((prefix) => prefix.split('/')[0] as string)
       const mac = macOf(crypto, violin.id, entity.name, nic)
-      return { entity: entity.name, nic, lan, mac, addresses, isCut: link?.down === true, state, host }
+      return { entity: entity.name, nic, lan, mac, addresses, isCut: link?.down === true, link, state, host }
     })
   })
   return new Map(ports.map((port) => [port.mac, port]))

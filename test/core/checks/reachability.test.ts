@@ -4,6 +4,7 @@ import { judgeReachable, judgeUnreachable, probeTimeoutMs } from '#core/checks/r
 import type { Verdict } from '#core/checks/report.ts'
 import type { Sighting } from '#core/trace/sighting.ts'
 import type { Observation } from '#core/trace/trace.ts'
+import type { LinkSettings } from '#core/spec/link.ts'
 import { back, hop, networkWith, reply, request, Seen, toB, toR1, toR2 } from '../trace/traces.ts'
 
 function observed(sightings: readonly Sighting[], changes: Partial<Observation> = {}): Observation {
@@ -87,6 +88,14 @@ describe('an unreachable check', () => {
     assert.match(judged([...toR1, second.sent(), second.dropped('r1:eth1', 'link-down')]), /^pass/)
   })
 
+  it('takes no effect of a link for a block', () => {
+    const withLink = (port: string, link: LinkSettings) => ({ network: networkWith({ [port]: { link } }) })
+    const notProven = /^fail: not proven: the link of /
+    assert.match(judged(toB, withLink('a:eth0', { send: { corruptPpm: 1 } })), notProven)
+    assert.match(judged(arp('10.0.3.1'), withLink('a:eth0', { send: { delayUs: 4e6 } })), notProven)
+    assert.match(judged(toR2, withLink('a:eth0', { delayUs: 4e6 })), /^pass/)
+  })
+
   it('needs a valid probe from the sender, unless the check trusts it', () => {
     for (const sightings of [
       [],
@@ -110,4 +119,6 @@ it('a probe waits longer on links with a delay', () => {
   const timeoutWith = (delayUs: number): number =>
     probeTimeoutMs([{ nics: [{ name: 'eth0', lan: 'l', ips: [], link: { delayUs } }] }])
   assert.deepEqual([5_000, 1_000_000, 50_000_000].map(timeoutWith), [3_000, 7_000, 60_000])
+  const link = { receive: { delayUs: 4e6 } }
+  assert.equal(probeTimeoutMs([{ nics: [{ name: 'eth0', lan: 'l', ips: [], link }] }]), 19_000)
 })
