@@ -165,6 +165,8 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     await form.locator('button:text-is("Set")').click()
     await page.waitForSelector('text=The link of b:eth0 changed')
     assert.deepEqual((await entity('b'))?.nics[0]?.link, all)
+    await lab.host('p1').violin('link', 'set', 'net/b:eth0', '--direction', 'send', '--discipline', 'pie')
+    await form.locator('text=Also: send discipline pie').waitFor()
     await form.locator('text=Clear').click()
     await until(
       'a plain link',

@@ -3,6 +3,8 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Show, ShowEntity } from '#api/results.ts'
 import {
+  cutOf,
+  joinLinkSettings,
   type LinkChange,
   type LinkParameter,
   linkParameterHint,
@@ -102,6 +104,12 @@ function changeOf(word: LinkParameter, text: string): LinkChange | null {
   return value === null ? null : { [linkParameters[word].field]: value }
 }
 
+/** Returns the conditions for which the form has no field; empty: none. */
+function otherConditions(link: End['nic']['link']): string {
+  const shown: readonly string[] = [...words, 'down', 'carrier']
+  return joinLinkSettings(Object.fromEntries(Object.entries(link).filter(([word]) => !shown.includes(word))))
+}
+
 function Conditions({ end: { entity, nic }, actions, isReadOnly }: EndProps): VNode {
   const [typed, setTyped] = useState<Partial<Record<LinkParameter, string>>>({})
   const [invalid, setInvalid] = useState<LinkParameter | null>(null)
@@ -121,6 +129,13 @@ function Conditions({ end: { entity, nic }, actions, isReadOnly }: EndProps): VN
     event.preventDefault()
     void send(typed)
   }
+  const others = otherConditions(nic.link)
+  const clear = (): void => {
+    const cut = cutOf({ down: 'down' in nic.link, carrier: !('carrier' in nic.link) })
+    setInvalid(null)
+    setTyped({})
+    void actions.setLink(entity, nic.name, { reset: true, ...cut })
+  }
   return (
     <form class="conditions" onSubmit={submit}>
       {words.map((word) => (
@@ -129,7 +144,7 @@ function Conditions({ end: { entity, nic }, actions, isReadOnly }: EndProps): VN
           <input
             name={word}
             value={typed[word] ?? nic.link[word] ?? ''}
-            placeholder={word === 'queue' ? '100' : 'none'}
+            placeholder={word === 'queue' ? 'default' : 'none'}
             autocomplete="off"
             disabled={isReadOnly}
             aria-invalid={invalid === word}
@@ -137,6 +152,7 @@ function Conditions({ end: { entity, nic }, actions, isReadOnly }: EndProps): VN
           />
         </label>
       ))}
+      {others !== '' && <p>{`Also: ${others}`}</p>}
       {invalid !== null && (
         <p class="broken" role="alert">{`Not a valid ${invalid}: ${linkParameterHint(invalid)}`}</p>
       )}
@@ -146,8 +162,8 @@ function Conditions({ end: { entity, nic }, actions, isReadOnly }: EndProps): VN
         </button>
         <button
           type="button"
-          disabled={isReadOnly || !words.some((word) => word in nic.link)}
-          onClick={() => void send(Object.fromEntries(words.map((word) => [word, ''])))}
+          disabled={isReadOnly || (others === '' && !words.some((word) => word in nic.link))}
+          onClick={clear}
         >
           Clear
         </button>
@@ -159,8 +175,8 @@ function Conditions({ end: { entity, nic }, actions, isReadOnly }: EndProps): VN
 /** Shows the command that sets the present conditions, or that lists them if the form lacks some. */
 function SameCommand({ show, end }: EndProps): VNode | null {
   const flags = words.flatMap((word) => (word in end.nic.link ? [`--${word} ${end.nic.link[word]}`] : []))
-  const hasOthers = Object.keys(end.nic.link).some((word) => ![...words, 'down', 'carrier'].includes(word))
-  if (hasOthers) return <Command text={`violin link show ${show.name}/${idOf(end)}`} />
+  if (otherConditions(end.nic.link) !== '')
+    return <Command text={`violin link show ${show.name}/${idOf(end)}`} />
   if (flags.length === 0) return null
   return <Command text={`violin link set ${show.name}/${idOf(end)} ${flags.join(' ')}`} />
 }

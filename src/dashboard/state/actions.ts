@@ -5,7 +5,7 @@ import { ask, finish, follow } from './api.ts'
 /** Time to wait for the effect of an action. */
 const actionTimeoutMs = 60_000
 
-export type LinkChange = Pick<Parameters<Service['link']>[0], 'set' | 'down' | 'carrier'>
+export type LinkChange = Pick<Parameters<Service['link']>[0], 'set' | 'reset' | 'down' | 'carrier'>
 
 export interface Actions {
   readonly openConsole: (entity: string) => void
