@@ -29,7 +29,7 @@ export function describeSliceGap(
   spec: SliceSpec
 ): string {
   const [word] = (['labWiring', 'linkModels'] as const).flatMap((capability) =>
-    slice.supports(capability) === false ? wordsNeeding(capability, spec) : []
+    wordsNeeding(capability, spec).filter(() => slice.supports(capability) === false)
   )
   return word === undefined ? '' : olderSliceProblem(spec.name, word)
 }

@@ -24,6 +24,7 @@ import {
   signRecord
 } from '#core/records/record.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import { linkFromWire } from '#core/records/format/link-body.ts'
 import {
   type TestHost,
   after,
@@ -293,7 +294,6 @@ test('rejects specs with invalid fields', () => {
     { nics: [{ name: 'a-name-of-16-abc', lan: 'lan1', ips: [] }] },
     { nics: Array.from({ length: 2 }, () => ({ name: 'eth0', lan: 'lan1', ips: [] })) },
     { nics: Array.from({ length: 65 }, (_, i) => ({ name: `eth${i}`, lan: 'lan1', ips: [] })) },
-    { nics: [{ name: 'eth0', lan: 'lan1', ips: [], link: {} }] },
     { nics: [{ name: 'eth0', lan: 'lan1', ips: [], link: { delayUs: 10_000_001 } }] },
     { nics: [{ name: 'eth0', lan: 'lan1', ips: [], link: { delayUs: 0.5 } }] },
     { nics: [{ name: 'eth0', lan: 'lan1', ips: [], link: { rateBps: 1 } }] },
@@ -314,6 +314,7 @@ test('rejects specs with invalid fields', () => {
     assert.throws(() => violinRecord(first, founding, wrong), ViolinError, JSON.stringify(change))
   }
   assert.throws(() => violinRecord(first, founding, { ...spec, entities: [entity, entity] }), /duplicate/)
+  assert.throws(() => linkFromWire({ link: [0, 0, 0, 0, 0, 0, 0, false] }), /a link without settings/)
   assert.throws(
     () => violinRecord(first, founding, { ...spec, lans: [{ ...lan, subnet: '10.0.0.0' }] }),
     ViolinError
