@@ -16,6 +16,8 @@ const checkEveryMs = 10_000
 const probeWaitsMs = [5, 50, 200, 500]
 /** Duration of a packet trace; probes are sent meanwhile. */
 const traceMs = 1_500
+/** The same if only answers are dropped. No probe causes one, so the trace waits for those of entities. */
+const answerTraceMs: number = checkEveryMs - 2_000
 const traceProbeMs = 100
 
 export interface FirewallMonitorParts {
@@ -93,17 +95,19 @@ export class FirewallMonitor {
 
   async #findBlocker(): Promise<Blocker | null> {
     const { device, probe } = this.#parts
-    const blockerFound = new AbortController()
-    const signal = AbortSignal.any([this.#closing.signal, blockerFound.signal, AbortSignal.timeout(traceMs)])
+    const ended = new AbortController()
+    const timer = setTimeout(() => ended.abort(), this.#blocked.get('out') === true ? traceMs : answerTraceMs)
+    const signal = AbortSignal.any([this.#closing.signal, ended.signal])
     let blocker: Blocker | null = null
     const tracing = traceNft((text) => {
       blocker ??= findBlocker(text, device)
-      if (blocker !== null) blockerFound.abort()
+      if (blocker !== null) ended.abort()
     }, signal)
     while (!signal.aborted) {
       probe()
       await pause(traceProbeMs, undefined, { signal }).catch(() => undefined)
     }
+    clearTimeout(timer)
     await tracing
     return blocker
   }
