@@ -18,7 +18,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     doors: ['base', 'spec', 'layout'],
     liveness: ['base', 'admission'],
     records: ['base', 'ip', 'spec', 'admission', 'layout'],
-    trace: ['base', 'ip'],
+    trace: ['base', 'ip', 'spec'],
     checks: ['base', 'ip', 'spec', 'trace'],
     class: ['base', 'spec'],
     routing: ['base', 'ip', 'spec', 'layout'],
