@@ -1,6 +1,6 @@
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
 import type { HostSettings } from '#api/tasks.ts'
-import { errorFrom, ViolinError } from '#core/base/errors.ts'
+import { errorData, errorFrom, ViolinError } from '#core/base/errors.ts'
 import { print, printJson, printLine, reportLine } from '#terminal/print.ts'
 import { table } from '#terminal/table.ts'
 import { listFirst } from '#core/base/list-first.ts'
@@ -105,8 +105,7 @@ async function change(
   value: string | null,
   { json = false, yes = false }: ChangeFlags
 ): Promise<void> {
-  // Without a daemon nothing stops now. The task reports an invalid value.
-  const { stops } = await context.service.previewSetting({ name, value }).catch(() => ({ stops: [] }))
+  const stops = await findStops(context, { name, value }, yes)
   const losses = `stops ${listFirst(stops, maxNamed)} on this host`
   if (stops.length > 0)
     await confirm(`this ${losses}. Without \`keep:\` they lose their files. Continue?`, yes)
@@ -116,6 +115,23 @@ async function change(
   if (stops.length > 0) reportLine(`warning: the daemon ${losses}`)
   printLine(`${name} is ${valueText(changed.values[name])}`)
   printLine(effect)
+}
+
+/** Returns the machines that a change would stop. Asks for confirmation if the daemon cannot tell. */
+async function findStops(
+  context: Context,
+  request: Parameters<Context['service']['previewSetting']>[0],
+  yes: boolean
+): Promise<readonly string[]> {
+  try {
+    return (await findDaemon(context)) === null ? [] : (await context.service.previewSetting(request)).stops
+  } catch (error: unknown) {
+    // The change itself reports an invalid value.
+    if (errorData(error).code === 'usage') return []
+    reportLine('warning: the daemon did not say whether this stops machines')
+    await confirm('change it anyway?', yes)
+    return []
+  }
 }
 
 /** Asks the daemon to read the file, and returns when the change applies. */
