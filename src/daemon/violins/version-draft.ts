@@ -1,7 +1,7 @@
 /** Builds the next version of a VIOLIN, or its deletion, before the owner signs it. */
 import { randomBytes } from 'node:crypto'
 import { ViolinError } from '#core/base/errors.ts'
-import type { WallTime } from '#core/base/ids.ts'
+import type { HostId, WallTime } from '#core/base/ids.ts'
 import { type ViolinBody, violinIdOf } from '#core/records/format/bodies.ts'
 import { losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
 import { nextLineage } from '#core/records/lineage.ts'
@@ -132,17 +132,27 @@ function assertReadable(
   existing: ViolinView | null
 ): void {
   if (spec === null) return
-  const { version, words } = recordVersionOf(spec, packed, sharing !== undefined)
+  const { version } = recordVersionOf(spec, packed, sharing !== undefined)
   const { members } = records.view
   const { signer } = signingKeyFor(host.ownerKeys, existing)
   const owners = hostsOfOwner(records.set.tree('hosts'), signer.publicKey)
   const granted = (sharing?.grants ?? []).flatMap(({ to, role }) => (role === null ? [] : [to]))
   const holders = new Set([...namedHosts(spec), ...owners, ...granted, ...(existing?.holders ?? [])])
-  const outdated = [...holders].filter((holder) => {
-    const body = members.get(holder)?.body
-    return holder !== host.identity.id && body !== undefined && !readsFormat(body, 'record', version)
-  })
+  const lacking = (format: number): HostId[] =>
+    [...holders].filter((holder) => {
+      const body = members.get(holder)?.body
+      return holder !== host.identity.id && body !== undefined && !readsFormat(body, 'record', format)
+    })
+  const outdated = lacking(version)
   if (outdated.length === 0) return
+  const { words } = recordVersionOf(
+    spec,
+    packed,
+    sharing !== undefined,
+    (format) => lacking(format).length === 0
+  )
+  const isTooLarge =
+    packed === 'large' || (packed !== undefined && lacking(hostCapabilities.packedRecords.version).length > 0)
   const names = outdated.map((holder) => peers.nameOf(holder)).join(', ')
   if (sharing !== undefined)
     throw new ViolinError(
@@ -153,6 +163,6 @@ function assertReadable(
   throw new ViolinError(
     'refused',
     `${names} would not understand ${packed === 'large' ? words[0] : words.join(', ')}`,
-    `upgrade violin there, or ${packed === undefined ? 'omit the keyword' : 'split the VIOLIN'}`
+    `upgrade violin there, or ${isTooLarge ? 'split the VIOLIN' : 'omit the keyword'}`
   )
 }

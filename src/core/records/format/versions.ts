@@ -12,12 +12,13 @@ import type { Packing } from './packed-spec.ts'
 
 /**
  * Returns the version of the format that a VIOLIN's record needs, with the settings of the topology file that require
- * it.
+ * it. Settings whose format `isKnown` are left out.
  */
 export function recordVersionOf(
   spec: Spec,
   packed?: Packing,
-  isShared = false
+  isShared = false,
+  isKnown: (version: number) => boolean = () => false
 ): { readonly version: number; readonly words: readonly string[] } {
   const packing = hostCapabilities[packed === 'large' ? 'largeRecords' : 'packedRecords']
   const needs = [
@@ -30,7 +31,10 @@ export function recordVersionOf(
     ...(isShared ? [{ version: hostCapabilities.sharedViolins.version, word: 'a shared VIOLIN' }] : []),
     ...(packed === undefined ? [] : [{ version: packing.version, word: 'a record of this size' }])
   ].toSorted((a, b) => b.version - a.version)
-  return { version: needs[0]?.version ?? 1, words: needs.map(({ word }) => word) }
+  return {
+    version: needs[0]?.version ?? 1,
+    words: needs.flatMap(({ version, word }) => (isKnown(version) ? [] : word))
+  }
 }
 
 /** Returns the settings in a host's part of a VIOLIN that a slice without a capability cannot run. */
