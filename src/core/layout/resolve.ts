@@ -95,6 +95,7 @@ export function resolveTopology(
           entity.jetway === undefined
             ? undefined
             : { ...entity.jetway, enabled: entity.jetway.enabled === true },
+        exit: isGuest(entity) ? findByName(previous?.entities ?? [], entity.name)?.exit : undefined,
         by: entity.by,
         stopped: undefined,
         waitsFor: undefined,

@@ -41,6 +41,7 @@ const restarts: Readonly<Record<Exclude<keyof MachineSpec, keyof EntityWords>, b
   services: true,
   keptSince: true,
   keptOn: false,
+  exit: false,
   limitsPrograms: false,
   files: false,
   nics: false,

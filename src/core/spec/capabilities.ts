@@ -28,6 +28,8 @@ export const hostCapabilities = {
   largeRecords: { release: '0.3.0', name: 'record', version: 11 },
   /** Older hosts would ignore the directions, queue disciplines, traces and later conditions of a link. */
   linkModels: { release: '0.3.0', name: 'record', version: 12 },
+  /** Older hosts would ignore the access rules, devices and exits of a private network. */
+  networkAccess: { release: '0.3.0', name: 'record', version: 13 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Images have hard links, times and capabilities of files. */

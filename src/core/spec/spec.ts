@@ -216,6 +216,8 @@ export interface SpecEntity extends EntityWords {
   readonly click?: string
   /** For jetways. */
   readonly jetway?: Jetway
+  /** For members of a private network: the owner lets it carry the traffic of others to the Internet (layout/exits.ts). */
+  readonly exit?: true
   /**
    * The host of another owner who added the entity through an offer; absent: the entity belongs to the VIOLIN's owner.
    */

@@ -65,7 +65,7 @@ const entityFields = [
   'by'
 ] as const
 /** The fields that release 0.1.0 rejects. */
-const laterFields = ['container', 'limitsPrograms', 'keptSince', 'keptOn', 'fileSets'] as const
+const laterFields = ['container', 'limitsPrograms', 'keptSince', 'keptOn', 'fileSets', 'exit'] as const
 
 /**
  * The variable of a stopped entity that stores `waitsFor`. Release 0.1.0 would reject a record with a new field, and 0.2.0
@@ -83,6 +83,7 @@ export function entityToWire(
     ...wordsToWire(entityWords, entity),
     ...(entity.limitsPrograms === undefined ? {} : { limitsPrograms: entity.limitsPrograms }),
     ...(entity.container === undefined ? {} : { container: wordsToWire(containerWords, entity.container) }),
+    ...(entity.exit === undefined ? {} : { exit: true }),
     ...(entity.keptSince === undefined ? {} : { keptSince: entity.keptSince }),
     ...(entity.fileSets === undefined ? {} : { fileSets: entity.fileSets.map((set) => unhex(set)) }),
     ...({
@@ -176,6 +177,7 @@ export function entityFromWire(
       ),
       click: readOptional(wire.click, programFromWire),
       jetway: readOptional(wire.jetway, jetwayFromWire),
+      exit: readBoolean(wire.exit ?? false, 'exit') || undefined,
       by: readHostIndexes(wire.by, hosts, 0, 1)[0],
       unknown
     },
