@@ -139,7 +139,7 @@ const topologyParts = {
             enabled: z.boolean().exactOptional()
           })
           .exactOptional()
-      } satisfies Shape<Omit<TopologyEntity, 'by' | 'imageHash' | 'keptRoutes'>>)
+      } satisfies Shape<Omit<TopologyEntity, 'by' | 'device' | 'imageHash' | 'keptRoutes'>>)
     )
     .max(specLimits.entities)
 }

@@ -104,6 +104,7 @@ function readEntity(
           container,
           jetway: undefined,
           by: undefined,
+          device: undefined,
           keptRoutes: undefined,
           imageHash: undefined
         },

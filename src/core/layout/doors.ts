@@ -1,5 +1,5 @@
 /**
- * Doors between a VIOLIN and real hosts: jetways, which its owner opens and closes, and attached hosts. Both are
+ * Doors between a VIOLIN and real hosts: jetways, which its owner opens and closes, attached hosts, and devices. All are
  * entities without a machine, so claims, ports and elections treat them like other entities.
  */
 import { entitiesOn } from '../spec/lan-index.ts'
@@ -21,8 +21,13 @@ import {
  * Returns whether an entity is an attached real host. It runs only while a command on that host keeps the host
  * attached.
  */
-export function isAttached(entity: Pick<SpecEntity, 'kind' | 'driver'>): boolean {
-  return !isMachine(entity) && entity.kind === 'host'
+export function isAttached(entity: Pick<SpecEntity, 'kind' | 'driver' | 'device'>): boolean {
+  return !isMachine(entity) && entity.kind === 'host' && !isDevice(entity)
+}
+
+/** Returns whether an entity is a device. Its port is on the portal through which it sent last. */
+export function isDevice({ device }: Pick<SpecEntity, 'device'>): boolean {
+  return device !== undefined
 }
 
 /** Returns whether an attached host requests its IPv4 address by DHCP: the vLAN has IPv4, and the record no address. */
@@ -63,10 +68,11 @@ export function expectedEntities(spec: Pick<Spec, 'entities'>): readonly SpecEnt
 }
 
 /**
- * Returns whether an entity is an attached host or was added through an offer. Topology files do not list such guests.
+ * Returns whether an entity is an attached host or a device, or was added through an offer. Topology files do not list
+ * such guests.
  */
-export function isGuest(entity: Pick<SpecEntity, 'kind' | 'driver' | 'by'>): boolean {
-  return isAttached(entity) || entity.by !== undefined
+export function isGuest(entity: Pick<SpecEntity, 'kind' | 'driver' | 'device' | 'by'>): boolean {
+  return isAttached(entity) || isDevice(entity) || entity.by !== undefined
 }
 
 /** Returns whether a host takes part only through offers: it then sees only its own entities. */
@@ -142,6 +148,7 @@ export function topologyOf(entity: SpecEntity, lans: readonly SpecLan[]): Topolo
     files,
     run,
     ...(jetway === undefined ? {} : { jetway }),
+    ...(entity.device === undefined ? {} : { device: entity.device }),
     ...(by === undefined ? {} : { by })
   }
 }
@@ -166,10 +173,35 @@ export function withoutEntity(spec: Spec, name: string): Spec {
   return withoutEntities(spec, (entity) => entity.name === name)
 }
 
-/** Returns a spec without some guests; the same object if it has none of them. */
+/**
+ * Returns a spec without some guests; the same object if it has none of them. A host that leaves a private network is no
+ * longer a portal there.
+ */
 export function withoutEntities(spec: Spec, isGone: (entity: SpecEntity) => boolean): Spec {
-  const entities = spec.entities.filter((entity) => !isGone(entity))
-  if (entities.length === spec.entities.length) return spec
+  const gone = new Set(spec.entities.filter(isGone))
+  if (gone.size === 0) return spec
+  const rest = withRemaining(
+    spec,
+    spec.entities.filter((entity) => !gone.has(entity))
+  )
+  const left = new Set([...gone].filter(isAttached).flatMap(({ hosts }) => hosts))
+  return spec.admit === undefined ? rest : withoutPortals(rest, (host) => left.has(host))
+}
+
+/** Returns a spec without some portals, and without the devices that have no other; the same object if it has none. */
+export function withoutPortals(spec: Spec, isGone: (host: HostId) => boolean): Spec {
+  const isAffected = (entity: SpecEntity): boolean => isDevice(entity) && entity.hosts.some(isGone)
+  if (!spec.entities.some(isAffected)) return spec
+  const entities = spec.entities.flatMap((entity) => {
+    if (!isAffected(entity)) return entity
+    const hosts = entity.hosts.filter((host) => !isGone(host))
+    return hosts.length === 0 ? [] : { ...entity, hosts }
+  })
+  return withRemaining(spec, entities)
+}
+
+/** Returns a spec with fewer ports. A guest's host without a port is no longer a candidate for the vSwitch. */
+function withRemaining(spec: Spec, entities: readonly SpecEntity[]): Spec {
   const rest = { ...spec, entities }
   const lans = spec.lans.map((lan) => {
     if (!isOfGuests(spec, lan)) return lan

@@ -141,6 +141,7 @@ function topologyEntity(
       container: entity.container,
       click: entity.click,
       jetway: entity.jetway,
+      device: entity.device,
       by: entity.by,
       imageHash: undefined,
       keptRoutes: undefined,

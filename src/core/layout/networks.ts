@@ -9,7 +9,7 @@ import { formatIpv4, parseSubnet } from '../ip/ipv4.ts'
 import { type Network, overlaps, parseNetwork } from '../ip/networks.ts'
 import type { Spec, SpecEntity, SpecRoute, Topology } from '../spec/spec.ts'
 import { withoutPrefixLength } from './addresses.ts'
-import { isAttached, withoutEntities } from './doors.ts'
+import { isAttached, withoutEntities, withoutPortals } from './doors.ts'
 
 /** The vLAN of a network. */
 export const networkLan = 'lan'
@@ -70,9 +70,12 @@ export function entryOf(spec: Spec | null, host: HostId): SpecEntity | undefined
 
 const entries = new WeakMap<Spec['entities'], ReadonlyMap<HostId | undefined, SpecEntity>>()
 
-/** Returns a spec without the entries of some hosts; the same object if it has none of them. */
+/** Returns a spec without the entries and portals of some hosts; the same object if it has none of them. */
 export function withoutAttachedHosts(spec: Spec, isGone: (host: HostId) => boolean): Spec {
-  return withoutEntities(spec, (entity) => isAttached(entity) && entity.hosts.some(isGone))
+  return withoutPortals(
+    withoutEntities(spec, (entity) => isAttached(entity) && entity.hosts.some(isGone)),
+    isGone
+  )
 }
 
 /** Returns the routes that a member can offer, as written in records. Throws ViolinError `usage`. */

@@ -8,7 +8,7 @@ import { fromFields } from '../base/fields.ts'
 import { findByName } from '../base/find-by-name.ts'
 import { driverTraits, isMachine } from '../spec/drivers.ts'
 import { assignAddresses } from './addresses.ts'
-import { isGuest } from './doors.ts'
+import { isDevice, isGuest } from './doors.ts'
 import { type Addressed, gatewayOf, routesOf } from './routes.ts'
 import { distributeLans } from './threads.ts'
 import { ViolinError } from '../base/errors.ts'
@@ -84,7 +84,7 @@ export function resolveTopology(
         run: entity.run ?? '',
         shared: entity.shared,
         fileSets: undefined,
-        hosts: place?.hosts ?? [],
+        hosts: portalsOf(entity, previous) ?? place?.hosts ?? [],
         pinned: place?.pinned ?? false,
         restart: entity.restart ?? defaultRestart(place?.pinned === true, entity.keep === true),
         ...keptFilesOf(entity, previous),
@@ -96,6 +96,7 @@ export function resolveTopology(
             ? undefined
             : { ...entity.jetway, enabled: entity.jetway.enabled === true },
         exit: isGuest(entity) ? findByName(previous?.entities ?? [], entity.name)?.exit : undefined,
+        device: entity.device,
         by: entity.by,
         stopped: undefined,
         waitsFor: undefined,
@@ -117,6 +118,11 @@ export function resolveTopology(
     },
     { ...pickWords(violinWords, topology), ...(rendezvous === undefined ? {} : { rendezvous }) }
   )
+}
+
+/** Returns the portals of a device, which no topology contains; undefined: the entity is none. */
+function portalsOf(entity: TopologyEntity, previous: Spec | null): readonly HostId[] | undefined {
+  return isDevice(entity) ? findByName(previous?.entities ?? [], entity.name)?.hosts : undefined
 }
 
 function resolveLans(

@@ -37,6 +37,7 @@ const restarts: Readonly<Record<Exclude<keyof MachineSpec, keyof EntityWords>, b
   stopped: true,
   click: true,
   jetway: true,
+  device: false,
   by: true,
   services: true,
   keptSince: true,

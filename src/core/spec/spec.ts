@@ -50,6 +50,14 @@ export interface Jetway {
   readonly enabled: boolean
 }
 
+/** A phone or computer that enters a vLAN by WireGuard. The hosts of its entity are its portals. */
+export interface Device {
+  /** Its public WireGuard key, 64 hex digits. */
+  readonly key: string
+  /** The host of its exit, or `any` for the first that works; absent: it uses none. */
+  readonly exit?: HostId | 'any'
+}
+
 /** A vLAN to which another owner, identified by its host, can add entities. */
 export interface Offer {
   readonly lan: string
@@ -116,6 +124,7 @@ export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly click?: string
   /** For jetways. Without `enabled`, an existing jetway stays open or closed, and a new one is closed. */
   readonly jetway?: Omit<Jetway, 'enabled'> & { readonly enabled?: boolean }
+  readonly device?: Device
   /** The host of another owner, if that owner added the entity through an offer. */
   readonly by?: HostId
   /** The image that a running entity keeps, even if its name stands for another image now. */
@@ -218,6 +227,8 @@ export interface SpecEntity extends EntityWords {
   readonly jetway?: Jetway
   /** For members of a private network: the owner lets it carry the traffic of others to the Internet (layout/exits.ts). */
   readonly exit?: true
+  /** For devices, which have the kind `host` and the driver `tap`. */
+  readonly device?: Device
   /**
    * The host of another owner who added the entity through an offer; absent: the entity belongs to the VIOLIN's owner.
    */

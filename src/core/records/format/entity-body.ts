@@ -5,10 +5,12 @@
 import { fromFields } from '../../base/fields.ts'
 import { containerWords, type EntityWords, entityWords, restartPolicies } from '../../spec/words.ts'
 import { drivers, isMachine } from '../../spec/drivers.ts'
+import { isHostId } from '../../admission/host-id.ts'
 import { hex, unhex } from '../../base/derive.ts'
 import type { HostId } from '../../base/ids.ts'
 import { type ImageHash, type ImageRef, tinyImage } from '../../spec/image.ts'
 import {
+  type Device,
   type EntityFile,
   type EntityKind,
   type Jetway,
@@ -38,6 +40,7 @@ import {
   readText
 } from '../../base/cbor.ts'
 import { isInterface, maxNameLength } from '../../base/name.ts'
+import { anyExit } from '../../layout/exits.ts'
 import { readHostIndexes } from './host-list.ts'
 import { linkFromWire, linkToWire } from './link-body.ts'
 import { readMapWithWords, readWithoutNul, wordsToWire } from './words.ts'
@@ -65,7 +68,15 @@ const entityFields = [
   'by'
 ] as const
 /** The fields that release 0.1.0 rejects. */
-const laterFields = ['container', 'limitsPrograms', 'keptSince', 'keptOn', 'fileSets', 'exit'] as const
+const laterFields = [
+  'container',
+  'limitsPrograms',
+  'keptSince',
+  'keptOn',
+  'fileSets',
+  'exit',
+  'device'
+] as const
 
 /**
  * The variable of a stopped entity that stores `waitsFor`. Release 0.1.0 would reject a record with a new field, and 0.2.0
@@ -86,6 +97,7 @@ export function entityToWire(
     ...(entity.exit === undefined ? {} : { exit: true }),
     ...(entity.keptSince === undefined ? {} : { keptSince: entity.keptSince }),
     ...(entity.fileSets === undefined ? {} : { fileSets: entity.fileSets.map((set) => unhex(set)) }),
+    ...(entity.device === undefined ? {} : { device: deviceToWire(entity.device) }),
     ...({
       name: entity.name,
       kind: entity.kind,
@@ -178,6 +190,7 @@ export function entityFromWire(
       click: readOptional(wire.click, programFromWire),
       jetway: readOptional(wire.jetway, jetwayFromWire),
       exit: readBoolean(wire.exit ?? false, 'exit') || undefined,
+      device: readOptional(wire.device ?? null, deviceFromWire),
       by: readHostIndexes(wire.by, hosts, 0, 1)[0],
       unknown
     },
@@ -219,13 +232,28 @@ function portsFromWire(value: unknown): string[] {
   })
 }
 
-/** Checks that doors, and only these, have one vNIC, one pinned host and no machine. */
+function deviceToWire({ key, exit }: Device): unknown {
+  return { key: unhex(key), exit: exit ?? null }
+}
+
+function deviceFromWire(value: unknown): Device {
+  const wire = readMap(value, 'device', ['key', 'exit'])
+  const key = hex(readBytes(wire.key, 'key of a device', 32, 32))
+  if (wire.exit === null) return { key }
+  const exit = readText(wire.exit, 'exit of a device', specLimits.path)
+  if (exit !== anyExit && !isHostId(exit)) throw new MalformedDataError('the exit of a device is not a host')
+  return { key, exit }
+}
+
+/** Checks that doors, and only these, have one vNIC, one pinned host and no machine. A device can have several hosts. */
 function checkJetwayEntity(entity: SpecEntity): SpecEntity {
-  const { kind, driver, jetway, nics, hosts, pinned } = entity
+  const { kind, driver, jetway, device, nics, hosts, pinned } = entity
   const isJetway = kind === 'jetway'
   if ((jetway !== undefined) !== isJetway || (isJetway && driver !== 'tap') || kind + driver === 'routertap')
     throw new MalformedDataError('the driver of a jetway is not valid')
-  if (!isMachine(entity) && (nics.length !== 1 || hosts.length !== 1 || !pinned))
+  if (device !== undefined && kind + driver !== 'hosttap')
+    throw new MalformedDataError('the driver of a device is not valid')
+  if (!isMachine(entity) && (nics.length !== 1 || (hosts.length !== 1 && device === undefined) || !pinned))
     throw new MalformedDataError('a jetway or attachment must have one vNIC and one host')
   return entity
 }

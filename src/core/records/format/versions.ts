@@ -100,6 +100,9 @@ function needsOfEntity(entity: SpecEntity): Need[] {
     ...need('publishedPorts', 'ports', jetway?.ports),
     ...need('keptFiles', 'keep', keptSince),
     ...(entity.exit ? [{ version: hostCapabilities.networkAccess.version, word: `the exit ${name}` }] : []),
+    ...(entity.device === undefined
+      ? []
+      : [{ version: hostCapabilities.networkAccess.version, word: `the device ${name}` }]),
     ...(nics.length > formerMaxNics
       ? [{ version: hostCapabilities.labWiring.version, word: `${nics.length} vNICs of ${name}` }]
       : [])
