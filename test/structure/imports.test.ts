@@ -15,7 +15,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     election: ['base'],
     shortcuts: ['base', 'election'],
     layout: ['base', 'ip', 'spec'],
-    doors: ['base', 'spec', 'layout'],
+    doors: ['base', 'ip', 'spec', 'layout'],
     liveness: ['base', 'admission'],
     records: ['base', 'ip', 'spec', 'admission', 'layout'],
     trace: ['base', 'ip', 'spec'],
@@ -29,7 +29,8 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     local: [],
     events: ['local'],
     records: ['local', 'events'],
-    doors: ['local', 'events', 'records'],
+    dns: [],
+    doors: ['local', 'events', 'records', 'dns'],
     peers: ['slices', 'local', 'events', 'records'],
     membership: ['local', 'events', 'records', 'peers'],
     nat: ['local', 'events', 'peers'],
@@ -52,6 +53,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'status'
     ],
     networks: [
+      'dns',
       'slices',
       'local',
       'events',

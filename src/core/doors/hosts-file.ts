@@ -12,7 +12,7 @@ export interface HostsRow {
 }
 
 /** Names that programs look up automatically: a member with such a name could redirect their traffic. */
-const wellKnown: ReadonlySet<string> = new Set(['localhost', 'broadcasthost', 'wpad', 'isatap'])
+export const wellKnown: ReadonlySet<string> = new Set(['localhost', 'broadcasthost', 'wpad', 'isatap'])
 
 /**
  * Returns the text with these rows, between lines that name `owner`; without rows, the marked section is removed. A

@@ -40,6 +40,7 @@ export interface SettingsFile {
   readonly moveMemory?: boolean
   readonly adaptAfter?: string
   readonly hostsFile?: string | null
+  readonly dnsServers?: readonly string[]
   readonly metrics?: string
   readonly jetways?: readonly FilePermission[]
 }
@@ -139,6 +140,15 @@ const fields = {
     description:
       'File for the names of the members of private networks (`violin network`); default: /etc/hosts. With null none are written'
   }),
+  dnsServers: z
+    .array(z.union([z.ipv4(), z.ipv6()], 'write an IP address, such as 192.0.2.53'))
+    .min(1)
+    .max(3)
+    .exactOptional()
+    .meta({
+      description:
+        'Name servers that resolve other names for devices, and for members that use this host as their exit; default: those of /etc/resolv.conf'
+    }),
   metrics: z
     .string()
     .regex(/^(localhost|[\d.]{7,15}|\[[\da-f:.]{2,45}\]):\d{1,5}$/, 'write it as 127.0.0.1:9478')

@@ -90,6 +90,7 @@ export class Settings {
       moveMemory,
       adaptAfter: time,
       hostsFile,
+      dnsServers: this.dnsServers,
       metrics
     }
   }
@@ -126,6 +127,11 @@ export class Settings {
   /** Returns the hosts file for the names of network members; null: none; undefined: the machine's hosts file. */
   get hostsFile(): string | null | undefined {
     return this.#file.hostsFile
+  }
+
+  /** Returns the name servers for forwarded queries; null: those of the machine. */
+  get dnsServers(): readonly string[] | null {
+    return this.#file.dnsServers ?? null
   }
 
   /** Returns the registries that need no valid certificate. */

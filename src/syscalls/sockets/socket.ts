@@ -1,14 +1,42 @@
 /** Sockets that are created in the network namespace of the calling thread, for Node's own classes. */
-import { check, libc } from '../libc.ts'
-import { AF_INET, AF_INET6 } from './socket-address.ts'
+import { check, close, libc } from '../libc.ts'
+import { AF_INET, AF_INET6, type Ip, sockaddrBytes, writeSockaddr } from './socket-address.ts'
 
 const SOCK_NONBLOCK_CLOEXEC = 0o4000 | 0o2000000
+const SOL_SOCKET = 1
+const SO_REUSEADDR = 2
+const SO_BINDTODEVICE = 25
 const types = { tcp: 1, udp: 2 } as const
 
 const socketCall = libc.func('int socket(int domain, int type, int protocol)')
+const bindCall = libc.func('int bind(int fd, const void *address, uint32_t length)')
+const optionCall = libc.func(
+  'int setsockopt(int fd, int level, int name, const void *value, uint32_t length)'
+)
 
 /** Returns the descriptor of a new socket, which the caller closes. Throws SyscallError. */
 export function openSocket(protocol: keyof typeof types, ipv6: boolean): number {
   const type = types[protocol] | SOCK_NONBLOCK_CLOEXEC
   return check(socketCall(ipv6 ? AF_INET6 : AF_INET, type, 0) as number, 'socket')
+}
+
+/**
+ * Returns the descriptor of a socket that is bound to an address, which the caller closes. With `device`, it receives
+ * only from that interface and from this host itself. Throws SyscallError.
+ */
+export function openBoundSocket(protocol: keyof typeof types, ip: Ip, port: number, device?: string): number {
+  const fd = openSocket(protocol, typeof ip === 'string')
+  const setOption = (name: number, value: Uint8Array): number =>
+    check(optionCall(fd, SOL_SOCKET, name, value, value.length) as number, 'setsockopt')
+  try {
+    // Connections of an earlier process may still be in TIME-WAIT.
+    if (protocol === 'tcp') setOption(SO_REUSEADDR, Uint8Array.of(1, 0, 0, 0))
+    if (device !== undefined) setOption(SO_BINDTODEVICE, Buffer.from(device))
+    const address = new Uint8Array(sockaddrBytes)
+    check(bindCall(fd, address, writeSockaddr(new DataView(address.buffer), 0, ip, port)) as number, 'bind')
+    return fd
+  } catch (error: unknown) {
+    close(fd)
+    throw error
+  }
 }

@@ -1,0 +1,91 @@
+/** The names of a VIOLIN in the DNS: `ENTITY.VIOLIN.violin`, and the reverse names of its addresses. Pure. */
+import { overlaps, type Network, parseNetwork } from '../ip/networks.ts'
+import { isIpv6, namesOf } from '../layout/addresses.ts'
+import type { Spec } from '../spec/spec.ts'
+import { wellKnown } from './hosts-file.ts'
+
+const topLevelDomain = 'violin'
+
+export interface Zone {
+  /** Such as `home.violin`. */
+  readonly domain: string
+  /** The addresses of each short name. */
+  readonly addresses: ReadonlyMap<string, readonly string[]>
+  /** The short name of each address, by its reverse name. */
+  readonly names: ReadonlyMap<string, string>
+  /** Reverse names in these networks belong to the zone. */
+  readonly networks: readonly Network[]
+}
+
+export interface ZoneRecord {
+  readonly type: 'A' | 'AAAA' | 'PTR'
+  readonly data: string
+}
+
+/** The zone's answer to a question. */
+export interface Lookup {
+  /** Whether the name exists, with records of any type. */
+  readonly exists: boolean
+  readonly records: readonly ZoneRecord[]
+  /** The name whose SOA record covers the question. */
+  readonly apex: string
+}
+
+export function domainOf(violin: string): string {
+  return `${violin}.${topLevelDomain}`
+}
+
+/** Returns the zone of a VIOLIN, with all of its names or with the given ones. */
+export function zoneOf(spec: Spec, rows: ReturnType<typeof namesOf> = namesOf(spec)): Zone {
+  // A search domain would turn the automatic look-up of `wpad` into one of `wpad.home.violin`.
+  const named = rows.filter(({ name }) => !wellKnown.has(name))
+  const subnets = spec.lans.flatMap(({ subnet = '', ipv6 = '' }) => [subnet, ipv6])
+  return {
+    domain: domainOf(spec.name),
+    addresses: new Map(
+      [...Map.groupBy(named, ({ name }) => name)].map(([name, all]) => [name, all.map(({ ip }) => ip)])
+    ),
+    names: new Map(named.map(({ name, ip }) => [reverseName(ip), name])),
+    networks: subnets.flatMap((subnet) => parseNetwork(subnet) ?? [])
+  }
+}
+
+/** Answers a question, whose name has no final dot; null: another server is responsible for it. */
+export function lookUp(zone: Zone, asked: string, type: string): Lookup | null {
+  const { domain } = zone
+  const name = asked.toLowerCase()
+  const ofType = (records: readonly ZoneRecord[] | undefined, apex: string): Lookup => ({
+    exists: records !== undefined,
+    records: (records ?? []).filter((record) => type === 'ANY' || record.type === type),
+    apex
+  })
+  const addressesOf = (short: string): ZoneRecord[] | undefined =>
+    zone.addresses.get(short)?.map((data) => ({ type: isIpv6(data) ? 'AAAA' : 'A', data }))
+  if (name === domain || name === topLevelDomain) return ofType([], name)
+  if (name.endsWith(`.${domain}`)) return ofType(addressesOf(name.slice(0, -domain.length - 1)), domain)
+  // The names of this host's other networks are not for the members of this one.
+  if (name.endsWith(`.${topLevelDomain}`)) return ofType(undefined, topLevelDomain)
+  // Not every device has a search domain. Other types are about top-level domains.
+  if (!name.includes('.')) return type === 'A' || type === 'AAAA' ? ofType(addressesOf(name), '.') : null
+  const address = addressOfReverse(name)
+  if (address === null || !zone.networks.some((network) => overlaps(network, address))) return null
+  const short = zone.names.get(name)
+  const pointers = short === undefined ? undefined : [{ type: 'PTR', data: `${short}.${domain}` } as const]
+  return ofType(pointers, name.slice(name.indexOf('.') + 1))
+}
+
+/** Returns the name of an address in `in-addr.arpa` (RFC 1035) or `ip6.arpa` (RFC 3596). */
+function reverseName(address: string): string {
+  if (!isIpv6(address)) return `${address.split('.').toReversed().join('.')}.in-addr.arpa`
+  const digits = (parseNetwork(address)?.first ?? 0n).toString(16).padStart(32, '0')
+  return `${digits.split('').toReversed().join('.')}.ip6.arpa`
+}
+
+/** Reverses {@link reverseName}; null: the name is not that of one address. */
+function addressOfReverse(name: string): Network | null {
+  const labels = name.split('.').slice(0, -2).toReversed()
+  if (/^(\d+\.){4}in-addr\.arpa$/.test(name)) return parseNetwork(labels.join('.'))
+  if (!/^([\da-f]\.){32}ip6\.arpa$/.test(name)) return null
+  const address = BigInt(`0x${labels.join('')}`)
+  return { isIpv6: true, first: address, last: address }
+}
