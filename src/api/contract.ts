@@ -223,6 +223,8 @@ export interface Service {
       readonly subnet?: string
       /** Admits only hosts to which the network's vLAN is offered. Otherwise every member of the mesh can join. */
       readonly approve?: boolean
+      /** Whether members also get addresses of a random unique local /64. Default: true. */
+      readonly ipv6?: boolean
     }
   ): AsyncIterable<Progress>
   /** Attaches this host to a network permanently, or changes its options there. Default: the only network. */
@@ -231,6 +233,8 @@ export interface Service {
    * Detaches this host from a network. Deletes the network if it belongs to this host's owner and has no other member.
    */
   leaveNetwork(request: { readonly name: string }): AsyncIterable<Progress>
+  /** Gives the members of a network without IPv6 addresses of a random unique local /64. Needs its owner. */
+  enableNetworkIpv6(request: { readonly name: string }): AsyncIterable<Progress>
   /** Renames this host, also in its private networks. */
   rename(request: { readonly name: string }): AsyncIterable<Progress>
   /** Offers a vLAN to the owner of another host, or withdraws the offer and detaches its entities. */

@@ -66,6 +66,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   createNetwork: 'stream',
   joinNetwork: 'stream',
   leaveNetwork: 'stream',
+  enableNetworkIpv6: 'stream',
   rename: 'stream',
   offer: 'stream',
   share: 'stream',

@@ -253,12 +253,14 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     name,
     subnet: name.exactOptional(),
     approve: z.boolean().exactOptional(),
+    ipv6: z.boolean().exactOptional(),
     ...networkOptions
   } satisfies Shape<Request<'createNetwork'>>),
   joinNetwork: z.strictObject({ name: name.exactOptional(), ...networkOptions } satisfies Shape<
     Request<'joinNetwork'>
   >),
   leaveNetwork: z.strictObject({ name } satisfies Shape<Request<'leaveNetwork'>>),
+  enableNetworkIpv6: z.strictObject({ name } satisfies Shape<Request<'enableNetworkIpv6'>>),
   rename: z.strictObject({ name } satisfies Shape<Request<'rename'>>),
   offer: z.strictObject({
     violin: name,

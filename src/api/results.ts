@@ -179,6 +179,8 @@ export interface NetworkMember {
   readonly host: string
   readonly self: boolean
   readonly address: string | null
+  /** Its IPv6 address; absent: the network has no IPv6, or the host has disabled it. */
+  readonly ipv6?: string
   /** Path of the frames to this member; null: it is this host, or was not probed in a large network. */
   readonly path: ShowPath['path'] | null
   /** Name of the relaying member. */
@@ -192,6 +194,8 @@ export interface NetworkMember {
 
 /** A private network with its members. */
 export interface NetworkShow extends Omit<NetworkRow, 'members'> {
+  /** Its IPv6 prefix; absent: it has none. */
+  readonly ipv6?: string
   readonly members: readonly NetworkMember[]
   /** Whether this host uses the routes that other members offer. */
   readonly acceptsRoutes: boolean

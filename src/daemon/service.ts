@@ -152,6 +152,7 @@ export function createService(parts: ServiceParts): Service {
     createNetwork: (request) => parts.networks.create(request),
     joinNetwork: (request) => parts.networks.join(request),
     leaveNetwork: ({ name }) => unlessCloned(parts, parts.networks.leave(name)),
+    enableNetworkIpv6: ({ name }) => parts.networks.enableIpv6(name),
     rename: ({ name }) => unlessCloned(parts, renameHost(parts, name)),
     detach: async ({ violin, lan }) => ({ from: await parts.attachments.detach(violin, lan) }),
     link: (request) => parts.entityChanges.link(request),

@@ -258,6 +258,9 @@ export function createMemoryService(): MemoryService {
     async *rename({ name }) {
       yield { kind: 'done', text: `this host is named ${name}` } satisfies Progress
     },
+    async *enableNetworkIpv6({ name }) {
+      yield { kind: 'done', text: `the private network ${name} has IPv6` } satisfies Progress
+    },
     async *leaveNetwork({ name }) {
       yield { kind: 'done', text: `this host left the network ${name}` } satisfies Progress
     },

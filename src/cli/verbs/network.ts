@@ -53,6 +53,7 @@ const networkArgument = {
 interface CreateFlags extends OptionFlags {
   readonly subnet?: string
   readonly approve?: boolean
+  readonly ipv6?: boolean
   readonly announce?: readonly string[]
 }
 
@@ -78,6 +79,11 @@ const create: Command<Context> = buildCommand<CreateFlags, [name: string], Conte
         brief:
           'Admit each host by `violin offer NAME/lan --to HOST` (default: every member of the mesh can join, since it came by an invite)'
       },
+      ipv6: {
+        kind: 'boolean',
+        optional: true,
+        brief: 'Also assign addresses of a random unique local /64 (default: yes)'
+      },
       ...announceFlag,
       ...optionFlags
     },
@@ -86,14 +92,15 @@ const create: Command<Context> = buildCommand<CreateFlags, [name: string], Conte
       parameters: [{ parse: String, placeholder: 'NAME', brief: 'Name of the private network' }]
     }
   },
-  async func({ subnet, approve, announce = [], ...flags }, name) {
+  async func({ subnet, approve, ipv6, announce = [], ...flags }, name) {
     await assertRoot(this)
     await ensureHost(this, { announce, ...nameOf(flags) })
     const creating = this.service.createNetwork({
       name,
       ...optionsOf(flags),
       ...(subnet === undefined ? {} : { subnet }),
-      ...(approve === undefined ? {} : { approve })
+      ...(approve === undefined ? {} : { approve }),
+      ...(ipv6 === undefined ? {} : { ipv6 })
     })
     await showProgress(creating, flags.json === true, `creating ${name}`)
     if (flags.json !== true)
@@ -169,6 +176,18 @@ const leave: Command<Context> = buildCommand<JsonFlag, [name: string], Context>(
   }
 })
 
+const enableIpv6: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
+  docs: {
+    brief: 'Give a private network without IPv6 such addresses',
+    fullDescription:
+      'Run it on an owner. The interface of each member is opened again, which pauses its traffic.'
+  },
+  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
+  async func({ json }, name) {
+    await showProgress(this.service.enableNetworkIpv6({ name }), json === true, `changing ${name}`)
+  }
+})
+
 const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
   docs: { brief: 'List the private networks that this host is in or can join' },
   parameters: { flags: jsonFlag },
@@ -199,7 +218,7 @@ const show: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
 })
 
 export const network: RouteMap<Context> = buildRouteMap({
-  routes: { create, join, leave, list, show },
+  routes: { create, join, leave, list, show, ipv6: enableIpv6 },
   docs: { brief: 'Connect hosts by a permanent private network' }
 })
 
@@ -214,6 +233,7 @@ function detachedLines({
 function textOf({
   name,
   subnet,
+  ipv6,
   owner,
   members,
   acceptsRoutes,
@@ -223,6 +243,8 @@ function textOf({
   const cells = members.map((member) => [
     member.name,
     member.address,
+    // The whole address would not fit into 80 columns.
+    ...(ipv6 === undefined ? [] : [member.ipv6?.replace(ipv6.replace(/::\/\d+$/, ''), '') ?? null]),
     connectionOf(member),
     milliseconds(member.rttMs),
     member.routes.join(' ') || null
@@ -230,11 +252,14 @@ function textOf({
   const isOffered = members.some(({ self, routes }) => !self && routes.length > 0)
   const hint = `routes of other members are not used; to use them: violin network join ${name} --accept-routes`
   return styled(
-    line(`${name} (${subnet ?? ''}), owned by ${owner}`),
+    line(`${name} (${[subnet, ipv6].filter(Boolean).join(', ')}), owned by ${owner}`),
     ...detachedLines({ name, detached }),
     ...warnings.flatMap(warningLines).map((text) => line(text)),
     line(),
-    table(['member', 'address', 'connection', 'rtt', 'routes'], cells),
+    table(
+      ['member', 'address', ...(ipv6 === undefined ? [] : ['ipv6']), 'connection', 'rtt', 'routes'],
+      cells
+    ),
     ...(isOffered && !acceptsRoutes ? [line(), line(hint)] : [])
   )
 }

@@ -20,7 +20,7 @@ const maxNamed = 5
 const nameArgument = { parse: String, placeholder: 'NAME', brief: 'A setting, such as vms' }
 
 /** Settings that the daemon applies at its next regular check. */
-const delayed: ReadonlySet<string> = new Set(['metrics', 'mapPorts'])
+const delayed: ReadonlySet<string> = new Set(['metrics', 'mapPorts', 'systemdResolved'])
 
 const show: Command<Context> = buildCommand<JsonFlag, [], Context>({
   docs: { brief: 'Print all settings, with the defaults of this host' },

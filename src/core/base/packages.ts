@@ -30,6 +30,7 @@ export type HostProgram =
   | 'nice'
   | 'nsenter'
   | 'openssl'
+  | 'resolvectl'
   | 'setarch'
   | 'setpriv'
   | 'sh'
@@ -56,6 +57,7 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   nice: { name: 'coreutils' },
   nsenter: utilLinux,
   openssl: { name: 'openssl' },
+  resolvectl: { name: 'systemd-resolved', pacman: 'systemd', apk: null },
   setarch: utilLinux,
   setpriv: { name: 'util-linux', apk: 'setpriv' },
   sh: { name: 'bash', 'apt-get': 'dash', apk: 'busybox-binsh' },

@@ -16,7 +16,7 @@ export const wellKnown: ReadonlySet<string> = new Set(['localhost', 'broadcastho
 
 /**
  * Returns the text with these rows, between lines that name `owner`; without rows, the marked section is removed. A
- * short name is omitted if the rest of the file or an earlier row has it. Returns the same text if nothing changes.
+ * short name is omitted if the rest of the file or an earlier full name has it. Returns the same text if nothing changes.
  */
 export function withHostsRows(text: string, owner: string, rows: readonly HostsRow[]): string {
   const begin = `# BEGIN VIOLIN ${owner}`
@@ -24,9 +24,10 @@ export function withHostsRows(text: string, owner: string, rows: readonly HostsR
   const { before, after } = withoutSection(text, begin, end)
   if (rows.length === 0) return before + after
   const usedNames = new Set([...wellKnown, ...namesIn(before + after)])
+  const fullNames = new Map<string, string>()
   const lines = rows.map(({ address, name, short }) => {
-    const isFree = short !== null && !usedNames.has(short)
-    if (isFree) usedNames.add(short)
+    const isFree = short !== null && !usedNames.has(short) && (fullNames.get(short) ?? name) === name
+    if (isFree) fullNames.set(short, name)
     return `${address} ${name}${isFree ? ` ${short}` : ''}`
   })
   const gap = before === '' || before.endsWith('\n') ? '' : '\n'

@@ -43,8 +43,14 @@ export function checkSubnet(text: string): string {
 }
 
 /** Returns the topology of a new network, without members. */
-export function networkTopology(name: string, subnet: string, admit: NonNullable<Spec['admit']>): Topology {
-  return { name, admit, lans: [{ name: networkLan, subnet, vswitch: [] }], entities: [] }
+export function networkTopology(
+  name: string,
+  subnet: string,
+  admit: NonNullable<Spec['admit']>,
+  ipv6?: string
+): Topology {
+  const lan = { name: networkLan, subnet, ...(ipv6 === undefined ? {} : { ipv6 }), vswitch: [] }
+  return { name, admit, lans: [lan], entities: [] }
 }
 
 /** Returns whether a host can join a private network by itself. */

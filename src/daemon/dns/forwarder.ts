@@ -8,9 +8,10 @@ import { type Forward, isResponseTo, type Transport } from './answers.ts'
 import { onMessages, writeMessage } from './stream.ts'
 
 /** Queries that wait for a response at once, of all clients and of one. Further ones fail. */
-export const maxForwarded = { all: 512, client: 64 } as const
+const maxForwarded = 512
+export const maxClientForwarded = 64
 /** Time limit for one server. */
-export const forwardTimeoutMs = 2_000
+const forwardTimeoutMs = 2_000
 /** As in the C library (resolv.conf(5)). */
 const maxServers = 3
 const dnsPort = 53
@@ -36,7 +37,7 @@ export class Forwarder {
   /** Returns the forwarding function for a client. `via` replaces the name servers of this host. */
   forClient(client: string, via: Forward = (query, transport) => this.#ask(query, transport)): Forward {
     return async (query, transport) => {
-      if (this.#allWaiting >= maxForwarded.all || (this.#waiting.get(client) ?? 0) >= maxForwarded.client)
+      if (this.#allWaiting >= maxForwarded || (this.#waiting.get(client) ?? 0) >= maxClientForwarded)
         return null
       this.#count(client, 1)
       return via(query, transport).finally(() => this.#count(client, -1))

@@ -10,7 +10,8 @@ import { respond, type Sources, type Transport } from './answers.ts'
 import { onMessages, writeMessage } from './stream.ts'
 
 /** TCP connections of a server, and of one client. */
-export const maxDnsConnections = { all: 256, client: 16 } as const
+const maxConnections = 256
+export const maxClientConnections = 16
 /** Time after which a connection without a complete query is closed. */
 const idleMs = 10_000
 /** Bytes of responses that wait for a client that does not read, or of datagrams that wait for the kernel. */
@@ -81,13 +82,13 @@ async function serveTcp(fd: number, { sourcesFor }: DnsServerOptions): Promise<D
   const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
     const client = socket.remoteAddress ?? ''
     socket.on('error', () => undefined)
-    const isFull = [...clients.values()].filter((one) => one === client).length >= maxDnsConnections.client
+    const isFull = [...clients.values()].filter((one) => one === client).length >= maxClientConnections
     if (isFull || sourcesFor(client) === null) return void socket.destroy()
     clients.set(socket, client)
     socket.once('close', () => clients.delete(socket))
     serveConnection(socket, () => sourcesFor(client))
   })
-  server.maxConnections = maxDnsConnections.all
+  server.maxConnections = maxConnections
   server.listen({ fd })
   await once(server, 'listening')
   // A failed accept(2), such as EMFILE, concerns only one client.

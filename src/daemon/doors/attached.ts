@@ -12,6 +12,7 @@ import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecEntity, SpecLan, SpecRoute } from '#core/spec/spec.ts'
 import { openPipe } from '#syscalls/files/pipe.ts'
 import { close } from '#syscalls/libc.ts'
+import { isIpv6Off } from '#syscalls/sockets/interfaces.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
 import { type AdoptedDoor, type Door, type DoorPlan, txQueueLength } from './door.ts'
 import { DhcpClient } from './dhcp-client.ts'
@@ -119,8 +120,8 @@ async function createInterface(
   routes: readonly SpecRoute[],
   inherited: readonly number[] = []
 ): Promise<{ readonly tap: number; readonly table: OwnedTable }> {
-  const { entity, device, mac, mtu, offload } = plan
-  const ips = addressesOf(entity)
+  const { entity, device, mac, mtu, offload, leaseKey } = plan
+  const ips = leaseKey === null ? addressesOf(entity) : memberAddresses(entity)
   const rules = rulesOf(plan)
   const table = await OwnedTable.open({
     table: `inet ${tableOf(device)}`,
@@ -133,7 +134,6 @@ async function createInterface(
   try {
     tap = openTap(device, { offload })
     configureInterface(device, { mac, mtu, txQueueLength })
-    isolateInterface(device, ips.some(isIpv6))
     await enableInterface(device, ips, routes)
     return { tap, table }
   } catch (error: unknown) {
@@ -149,12 +149,14 @@ async function enableInterface(
   ips: readonly string[],
   routes: readonly SpecRoute[]
 ): Promise<void> {
+  const hasIpv6 = ips.some(isIpv6)
+  isolateInterface(device, hasIpv6)
   await ip([
     // `nodad`: the check for duplicate addresses is not necessary, because the owner assigned the address to this
     // host.
     ...ips.map((address) => `address replace ${address} dev ${device}${isIpv6(address) ? ' nodad' : ''}`),
     `link set ${device} up`,
-    ...routes.map(routeCommand(device))
+    ...routes.filter(({ via }) => hasIpv6 || !isIpv6(via)).map(routeCommand(device))
   ])
 }
 
@@ -170,10 +172,10 @@ export async function openAttached(plan: DoorPlan): Promise<Door> {
     plan,
     routes.filter(({ via }) => isIpv6(via) || !hasDhcp)
   )
-  const watch = watchAddresses(device, ips, plan.onBlocked)
+  const watch = watchAddresses(device, () => ips.filter((one) => !isIpv6(one)), plan.onBlocked)
   const { broken } = table.asDoor()
   const door = { tap, device, broken, close: () => watch.close().then(() => table.close()) }
-  if (!hasDhcp) return { ...door, ...describe(plan) }
+  if (!hasDhcp) return { ...door, ...describe(device, ips) }
   const { promise: addresses, resolve: resolveAddresses } = Promise.withResolvers<readonly string[]>()
   const gateways = routes.filter(({ via }) => !isIpv6(via)).map(routeCommand(device))
   const onAddress = async (address: string | null, formerAddress: string | null): Promise<void> => {
@@ -212,22 +214,21 @@ async function openLeased(plan: DoorPlan, routes: readonly SpecRoute[], key: str
 
 /** Returns the attachment that an earlier daemon opened; null: it differs from the plan, and must be closed. */
 export async function adoptAttached(plan: AttachedPlan, lease: Lease): Promise<AdoptedDoor | null> {
-  const isIntact = await isUpWith(plan.device, addressesOf(plan.entity))
+  const isIntact = await isUpWith(plan.device, memberAddresses(plan.entity))
   return isIntact && isDeepEqual(lease.rules, rulesOf(plan)) ? leasedDoor(plan, lease) : null
 }
 
 function leasedDoor(plan: AttachedPlan, lease: Lease): AdoptedDoor {
-  const watch = watchAddresses(plan.device, addressesOf(plan.entity), plan.onBlocked, () =>
-    routeProblem(plan)
-  )
+  const wanted = (): readonly string[] => memberAddresses(plan.entity)
+  const watch = watchAddresses(plan.device, wanted, plan.onBlocked, () => routeProblem(plan))
   return {
-    ...describe(plan),
+    ...describe(plan.device, wanted()),
     device: plan.device,
     // The slice notices the loss of the TAP or the lease, and requests the door again.
     broken: new Promise(() => undefined),
     close: () => watch.close().then(() => lease.end()),
     async restore() {
-      const ips = addressesOf(plan.entity)
+      const ips = wanted()
       if (!(await isUpWith(plan.device, ips))) {
         const routes = await freeRoutes(plan.entity)
         if (lease.isHeld) await enableInterface(plan.device, ips, routes)
@@ -265,13 +266,17 @@ async function restoreSubnetRoute(plan: AttachedPlan): Promise<void> {
   await ip([`route replace ${plan.lan.subnet} dev ${plan.device} proto kernel scope link`])
 }
 
-function describe({ entity, device }: AttachedPlan): Pick<Door, 'text' | 'addresses'> {
-  const ips = addressesOf(entity)
+function describe(device: string, ips: readonly string[]): Pick<Door, 'text' | 'addresses'> {
   return { text: `attached as ${ips.join(', ')} (${device})`, addresses: Promise.resolve(ips) }
 }
 
 function addressesOf({ nics }: SpecEntity): readonly string[] {
   return nics.flatMap(({ ips }) => ips)
+}
+
+/** Returns the addresses of a private network's member. A host with IPv6 disabled may have no firewall for it. */
+function memberAddresses(entity: SpecEntity): readonly string[] {
+  return addressesOf(entity).filter((address) => !isIpv6(address) || !isIpv6Off())
 }
 
 function tableOf(device: string): string {

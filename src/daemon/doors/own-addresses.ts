@@ -3,7 +3,7 @@
  * interface that their configuration matches.
  */
 import * as z from 'zod'
-import { isIpv6, withoutPrefixLength } from '#core/layout/addresses.ts'
+import { withoutPrefixLength } from '#core/layout/addresses.ts'
 import { ipJson, monitorNetwork } from './tools.ts'
 
 const addressRows = z.array(
@@ -32,7 +32,7 @@ export async function lostAddressReason(device: string, addresses: readonly stri
     addressRows.safeParse(await ipJson('address', 'show', 'dev', device).catch(() => null)).data ?? []
   if (link === undefined) return ''
   const present = link.addr_info.map(({ local }) => local)
-  const isLost = addresses.some((one) => !isIpv6(one) && !present.includes(withoutPrefixLength(one)))
+  const isLost = addresses.some((one) => !present.includes(withoutPrefixLength(one)))
   if (!isLost && link.flags.includes('UP')) return ''
   return `another program ${isLost ? 'removed the address of' : 'disabled'} ${device}; exclude it from NetworkManager and systemd-networkd (docs/guides/jetway.md), then restart the daemon`
 }
@@ -43,7 +43,7 @@ export async function lostAddressReason(device: string, addresses: readonly stri
  */
 export function watchAddresses(
   device: string,
-  addresses: readonly string[],
+  addresses: () => readonly string[],
   onBlocked: (why: string) => void,
   routeProblem?: () => Promise<string>
 ): { check(): Promise<void>; close(): Promise<void> } {
@@ -56,7 +56,7 @@ export function watchAddresses(
     checking = checking.then(async () => {
       isDue = false
       const why =
-        (await lostAddressReason(device, addresses)) || ((await routeProblem?.().catch(() => '')) ?? '')
+        (await lostAddressReason(device, addresses())) || ((await routeProblem?.().catch(() => '')) ?? '')
       if (!isClosed) onBlocked(why)
     })
   }

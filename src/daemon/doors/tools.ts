@@ -291,7 +291,7 @@ export function deleteOnExit(device: string, namespace: number): Pick<Door, 'bro
 const monitors = {
   routes: ['-4', 'monitor', 'route', 'address'],
   addresses: ['-4', 'monitor', 'address', 'link'],
-  interfaces: ['-4', 'monitor', 'address', 'link', 'route'],
+  interfaces: ['monitor', 'address', 'link', 'route'],
   links: ['monitor', 'link']
 } as const
 

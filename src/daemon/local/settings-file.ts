@@ -40,6 +40,7 @@ export interface SettingsFile {
   readonly moveMemory?: boolean
   readonly adaptAfter?: string
   readonly hostsFile?: string | null
+  readonly systemdResolved?: boolean
   readonly dnsServers?: readonly string[]
   readonly metrics?: string
   readonly jetways?: readonly FilePermission[]
@@ -139,6 +140,10 @@ const fields = {
   hostsFile: z.string().max(4_096).startsWith('/').nullable().exactOptional().meta({
     description:
       'File for the names of the members of private networks (`violin network`); default: /etc/hosts. With null none are written'
+  }),
+  systemdResolved: z.boolean().exactOptional().meta({
+    description:
+      'Whether systemd-resolved, where it runs, gets the name server and the domain of each private network; default: true'
   }),
   dnsServers: z
     .array(z.union([z.ipv4(), z.ipv6()], 'write an IP address, such as 192.0.2.53'))

@@ -90,6 +90,7 @@ export class Settings {
       moveMemory,
       adaptAfter: time,
       hostsFile,
+      systemdResolved: this.systemdResolved,
       dnsServers: this.dnsServers,
       metrics
     }
@@ -127,6 +128,11 @@ export class Settings {
   /** Returns the hosts file for the names of network members; null: none; undefined: the machine's hosts file. */
   get hostsFile(): string | null | undefined {
     return this.#file.hostsFile
+  }
+
+  /** Returns whether the daemon configures systemd-resolved for private networks. */
+  get systemdResolved(): boolean {
+    return this.#file.systemdResolved ?? true
   }
 
   /** Returns the name servers for forwarded queries; null: those of the machine. */

@@ -1,6 +1,7 @@
 /** Creates the parts that connect real hosts to vLANs. */
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
+import { NameService } from '../dns/name-service.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { Images } from '../images/images.ts'
 import type { EventLog } from '../events/event-log.ts'
@@ -76,8 +77,13 @@ export function createNetworks(
   const upkeep = new NetworkUpkeep({ records, peers, violins, changes, memberships, eventLog })
   cleanup.defer(() => upkeep.close())
   const names = new NetworkNames(() => settings.hostsFile, dir)
+  const nameService = new NameService({
+    usesResolved: () => settings.systemdResolved,
+    onFailure: (message) => eventLog.add('network-failed', null, message)
+  })
+  cleanup.defer(() => nameService.close())
   const entries = cleanup.adopt(new OwnEntries(attaching), (one) => one.close())
-  const joined = new JoinedNetworks({ ...attaching, memberships, names, entries })
+  const joined = new JoinedNetworks({ ...attaching, memberships, names, nameService, entries })
   cleanup.defer(() => joined.close())
   const networks = new Networks({
     ...attaching,

@@ -2,11 +2,14 @@
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { HostsRow } from '#core/doors/hosts-file.ts'
+import { domainOf, zoneOf } from '#core/doors/zone.ts'
+import { reachableNames } from '#core/layout/network-ipv6.ts'
 import { acceptableRoutes, entryOf, withoutAttachedHosts } from '#core/layout/networks.ts'
-import { namesOf } from '#core/layout/addresses.ts'
+import { addressOf, namesOf } from '#core/layout/addresses.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec, SpecRoute } from '#core/spec/spec.ts'
+import type { NamedLink, NameService } from '../dns/name-service.ts'
 import { setAcceptedRoutes } from '../doors/accepted-routes.ts'
 import { ip } from '../doors/tools.ts'
 import type { AttachmentsParts } from './attachments.ts'
@@ -17,8 +20,6 @@ import { type Joined, NetworkRepair } from './network-repair.ts'
 
 /** Interval at which a failed update of the names and routes is repeated, and routes leave a dead member. */
 export const updateAgainMs = 5_000
-/** Domain of the members' full names, HOST.NETWORK.violin. */
-const domain = 'violin'
 
 interface Parts extends Pick<
   AttachmentsParts,
@@ -26,6 +27,7 @@ interface Parts extends Pick<
 > {
   readonly memberships: NetworkMemberships
   readonly names: NetworkNames
+  readonly nameService: NameService
   readonly entries: Pick<OwnEntries, 'pending'>
 }
 
@@ -57,6 +59,7 @@ export class JoinedNetworks {
     this.#unlisten = [records.onChange(() => this.update()), reconciler.violins.watch(() => this.update())]
     this.#timer = setInterval(() => {
       this.#repair.check()
+      void parts.nameService.update()
       const routes = this.#joined().map((one) => this.#routesOf(one))
       if (this.failure !== null || !isDeepEqual(routes, this.#routes)) void this.updateNow()
     }, updateAgainMs)
@@ -73,6 +76,11 @@ export class JoinedNetworks {
   /** Returns why this host is not attached to a network of which it is a member; null: it is attached. */
   detachedReason(id: ViolinId, entity: string): string | null {
     return this.#repair.detachedReason(id, entity)
+  }
+
+  /** Returns why this host cannot look up the members of a network by DNS; null: it can, or is not attached. */
+  dnsFailure(id: ViolinId, entity: string): string | null {
+    return this.#parts.nameService.failureOf(this.#parts.doors.deviceOf(id, entity) ?? '')
   }
 
   /** Restores the interface of a network, or opens it again. Throws ViolinError while its subnet clashes. */
@@ -95,9 +103,11 @@ export class JoinedNetworks {
       try {
         await this.#followRenames()
         await this.#dropRemoved()
+        const serving = this.#parts.nameService.update(this.#namedLinks())
         await this.#parts.names.write(this.#hostsRows())
         await this.#updateRoutes()
         await this.#forgetNeighbours()
+        await serving
         this.failure = null
       } catch (error: unknown) {
         const { message } = errorData(error)
@@ -166,16 +176,37 @@ export class JoinedNetworks {
   }
 
   #hostsRows(): readonly HostsRow[] {
-    // Without the interface, packets to these addresses would take the default route.
-    if (this.#parts.records.set.isRevoked(this.#parts.host.chain)) return []
-    const reachable = this.#joined().filter(({ violin }) => !this.#repair.hasFailed(violin.id))
-    return reachable.flatMap(({ violin, entity }) =>
-      namesOf(this.#withoutFormerMembers(violin)).map(({ name, ip }) => ({
+    return this.#reachable().flatMap(({ violin, entity }) =>
+      this.#namesOf(violin).map(({ name, ip }) => ({
         address: ip,
-        name: `${name}.${violin.name}.${domain}`,
+        name: `${name}.${domainOf(violin.name)}`,
         // Do not redefine this host's own short name.
         short: name === entity ? null : name
       }))
+    )
+  }
+
+  #namedLinks(): readonly NamedLink[] {
+    const { doors, host } = this.#parts
+    return this.#reachable().flatMap(({ violin, entity }) => {
+      const device = doors.deviceOf(violin.id, entity)
+      const nic = entryOf(violin.spec, host.identity.id)?.nics[0]
+      const address = nic === undefined ? undefined : addressOf(nic, false)
+      if (device === null || address === undefined) return []
+      return { device, address, zone: zoneOf(violin.spec as Spec, this.#namesOf(violin)), forward: null }
+    })
+  }
+
+  /** Returns the networks that get names. Without the interface, packets to their addresses would take the default route. */
+  #reachable(): readonly Member[] {
+    if (this.#parts.records.set.isRevoked(this.#parts.host.chain)) return []
+    return this.#joined().filter(({ violin }) => !this.#repair.hasFailed(violin.id))
+  }
+
+  #namesOf(violin: ViolinView): ReturnType<typeof namesOf> {
+    const { records } = this.#parts
+    return reachableNames(this.#withoutFormerMembers(violin), (host) =>
+      records.hasCapability(host, 'ipv6Off')
     )
   }
 

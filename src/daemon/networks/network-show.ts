@@ -2,7 +2,7 @@
 import { maxDirectHolders } from '#core/records/holders.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
-import { withoutPrefixLength } from '#core/layout/addresses.ts'
+import { isIpv6, withoutPrefixLength } from '#core/layout/addresses.ts'
 import { isAttached } from '#core/layout/doors.ts'
 import { entryOf, offeredRoutes } from '#core/layout/networks.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -35,7 +35,7 @@ interface Parts {
   readonly memberships: NetworkMemberships
   readonly admission: NetworkAdmission
   readonly slices: Slices
-  readonly joined: Pick<JoinedNetworks, 'detachedReason'>
+  readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'dnsFailure'>
 }
 
 /** Returns the networks of this host and of connected members. */
@@ -81,10 +81,13 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
   const members = await Promise.all(
     attached.map((entity) => memberOf(parts, entity, detours, attached.length <= maxDirectHolders))
   )
-  const warnings = meshWarnings(parts, violin)
+  const dnsFailure = parts.joined.dnsFailure(violin.id, memberships.get(violin.id)?.entity ?? '')
+  const warnings = [...meshWarnings(parts, violin), ...(dnsFailure === null ? [] : [dnsFailure])]
+  const ipv6 = violin.spec?.lans[0]?.ipv6
   return {
     ...rowOf(violin, parts),
     ...(warnings.length === 0 ? {} : { warnings }),
+    ...(ipv6 === undefined ? {} : { ipv6 }),
     members,
     acceptsRoutes: memberships.get(violin.id)?.acceptsRoutes === true
   }
@@ -123,7 +126,14 @@ async function memberOf(
 ): Promise<NetworkMember> {
   const host = entity.hosts[0] as HostId
   const self = host === mesh.self
-  const knownMember = { name: entity.name, host: peers.nameOf(host), self, address: addressOf(entity) }
+  const ipv6 = records.hasCapability(host, 'ipv6Off') ? undefined : entity.nics[0]?.ips.find(isIpv6)
+  const knownMember = {
+    name: entity.name,
+    host: peers.nameOf(host),
+    self,
+    address: addressOf(entity),
+    ...(ipv6 === undefined ? {} : { ipv6: withoutPrefixLength(ipv6) })
+  }
   const routes = offeredRoutes(entity)
   if (self) return { ...knownMember, path: null, via: null, rttMs: null, routes }
   const way =

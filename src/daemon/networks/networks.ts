@@ -4,14 +4,18 @@
  */
 import { randomInt } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { setTimeout } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
 import { overlaps, parseNetwork } from '#core/ip/networks.ts'
 import { checkOfferedRoutes, checkSubnet, entryOf, networkTopology, subnetOf } from '#core/layout/networks.ts'
+import { uniqueLocalPrefix, withIpv6 } from '#core/layout/network-ipv6.ts'
+import { isIpv6 } from '#core/layout/addresses.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { NetworkOptions } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
+import { isIpv6Off } from '#syscalls/sockets/interfaces.ts'
 import { assertNoOverlap, ownRoutes } from '../doors/attached.ts'
 import { assertHasDriver } from '../peers/drivers.ts'
 import type { AttachmentsParts, Attachments } from './attachments.ts'
@@ -23,10 +27,12 @@ import type { OwnEntries } from './own-entries.ts'
 import { findNetwork, joinedOrOwned, knownNetworks } from './find-network.ts'
 import { type JoinedNetworks, updateAgainMs } from './joined-networks.ts'
 
-/** Time limit for creating or deleting a network's VIOLIN. */
+/** Time limit for creating, changing or deleting a network's VIOLIN. */
 const timeoutMs = 30_000
 /** Maximum number of random subnets to try. */
 const maxSubnetTries = 64
+const askAgainMs = 100
+
 export interface NetworksParts extends AttachmentsParts {
   readonly attachments: Attachments
   readonly admission: NetworkAdmission
@@ -49,9 +55,14 @@ export class Networks {
 
   /** Creates a network and attaches this host. Throws ViolinError. */
   async *create(
-    request: NetworkOptions & { readonly name: string; readonly subnet?: string; readonly approve?: boolean }
+    request: NetworkOptions & {
+      readonly name: string
+      readonly subnet?: string
+      readonly approve?: boolean
+      readonly ipv6?: boolean
+    }
   ): AsyncGenerator<Progress, void, void> {
-    const { name, approve = false } = request
+    const { name, approve = false, ipv6 = true } = request
     const { changes, memberships, violins, host, records } = this.#parts
     assertHasDriver(host, 'tap')
     if (!isName(name))
@@ -78,7 +89,12 @@ export class Networks {
       )
     const subnet = request.subnet === undefined ? await freeSubnet() : checkSubnet(request.subnet)
     await assertNoOverlap({ name, subnet }, true)
-    const topology = networkTopology(name, subnet, approve ? 'approved' : 'members')
+    const topology = networkTopology(
+      name,
+      subnet,
+      approve ? 'approved' : 'members',
+      ipv6 ? randomPrefix() : undefined
+    )
     for await (const row of changes.apply(topology, false, timeoutMs)) if (row.kind === 'warning') yield row
     const violin = violins.findOwned(name)
     const admits = approve ? 'offered' : 'members'
@@ -154,6 +170,31 @@ export class Networks {
     yield { kind: 'done', text: `this host left the private network ${violin.name}${rest}` }
   }
 
+  /** Gives the members and devices of a network IPv6 addresses, unless they have some. Throws ViolinError. */
+  async *enableIpv6(name: string): AsyncGenerator<Progress, void, void> {
+    const { changes, violins, memberships, joined } = this.#parts
+    const before = violins.findOwned(name)
+    if (!knownNetworks(this.#parts).some(({ id }) => id === before.id))
+      throw new ViolinError('usage', `${name} is not a private network`, 'add `ipv6:` to a vLAN of its file')
+    const violin = await changes.change(before.id, (spec) => withIpv6(spec, randomPrefix()))
+    yield* changes.distribute(violin, before)
+    const entity = memberships.get(violin.id)?.entity ?? null
+    if (entity !== null && !isIpv6Off()) await this.#waitForIpv6(violin, entity)
+    await joined.updateNow()
+    yield { kind: 'done', text: `the private network ${violin.name} has IPv6: ${violin.spec?.lans[0]?.ipv6}` }
+  }
+
+  /** Waits until this host's interface has been opened again with IPv6. Throws ViolinError. */
+  async #waitForIpv6({ id, name }: ViolinView, entity: string): Promise<void> {
+    const deadline = AbortSignal.timeout(timeoutMs)
+    while (!deadline.aborted) {
+      const attached = await this.#parts.attachments.waitAttached(id, entity, deadline, true)
+      if (attached?.ips.some(isIpv6) === true) return
+      await setTimeout(askAgainMs)
+    }
+    throw new ViolinError('timeout', `this host has no IPv6 address in ${name} yet`, 'see `violin events`')
+  }
+
   /** Returns the membership of a host that only the record still knows as a member. */
   #restoredRow({ spec, version }: ViolinView): NetworkMembership | undefined {
     const entry = entryOf(spec, this.#parts.host.identity.id)
@@ -188,7 +229,10 @@ export class Networks {
     const never = new AbortController().signal
     const attached = await attachments.waitAttached(id, entity, never, formerMembership?.entity === entity)
     await this.#parts.joined.updateNow()
-    const place = attached === null ? '' : `: ${attached.ips.join(', ')} on ${attached.device}`
+    const place =
+      attached === null
+        ? ''
+        : `: ${attached.ips.filter((one) => !isIpv6(one)).join(', ')} on ${attached.device}`
     yield { kind: 'done', text: `this host is ${entity} in the private network ${name}${place}` }
   }
 
@@ -202,6 +246,10 @@ export class Networks {
       )
     return { routes: offered, acceptsRoutes: acceptRoutes ?? formerOptions?.acceptsRoutes ?? false }
   }
+}
+
+function randomPrefix(): string {
+  return uniqueLocalPrefix(randomInt(2 ** 40))
 }
 
 /** Returns a random subnet that does not overlap with any route of this host. Throws ViolinError `refused`. */

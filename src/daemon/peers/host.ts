@@ -9,6 +9,7 @@ import { maxLifetimeMs } from '#core/records/record.ts'
 import { isUpToDate } from '#core/records/republish.ts'
 import { announcements } from '#core/spec/capabilities.ts'
 import { isLoopback } from '#mesh/addresses.ts'
+import { isIpv6Off } from '#syscalls/sockets/interfaces.ts'
 import { signerOf } from '../local/crypto.ts'
 import { type Identity, saveAddresses, saveMembership, saveName, saveOwnerKey } from '../local/identity.ts'
 import { hasLastBackup, type LastBackup, loadLastBackup } from '../local/last-backup.ts'
@@ -126,6 +127,7 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
       ...announcements([
         ...(host.savesMemory ? [] : (['movedMemory'] as const)),
         ...(host.hasBackup() ? [] : (['backedUp'] as const)),
+        ...(isIpv6Off() ? [] : (['ipv6Off'] as const)),
         ...(state.isQuiet === true ? [] : (['quiet'] as const))
       ]),
       announceArchitecture(hostArchitecture),

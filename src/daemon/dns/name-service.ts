@@ -1,0 +1,153 @@
+/** Runs a name server on the interface of each private network, and keeps systemd-resolved pointed at it. */
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import type { Zone } from '#core/doors/zone.ts'
+import { overlaps, parseNetwork } from '#core/ip/networks.ts'
+import { errno, SyscallError } from '#syscalls/libc.ts'
+import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
+import type { Forward, Sources } from './answers.ts'
+import { isResolvedHere, type LinkDns, resolvedStamp, revertLinkDns, setLinkDns } from './resolved.ts'
+import { type DnsServer, startDnsServer } from './server.ts'
+
+/**
+ * Not 53: a socket there would keep dnsmasq or Pi-hole from starting, which listen on all addresses. Below 1024, so that
+ * no user can take the port while the daemon restarts.
+ */
+export const memberDnsPort = 253
+
+/** This host's interface in a private network. */
+export interface NamedLink {
+  readonly device: string
+  /** Its IPv4 address. */
+  readonly address: string
+  readonly zone: Zone
+  /** Resolves all other names for this host itself; null: its usual servers do. */
+  readonly forward: Forward | null
+}
+
+interface Parts {
+  readonly usesResolved: () => boolean
+  /** Called once for each new failure. */
+  readonly onFailure: (message: string) => void
+}
+
+interface Served {
+  link: NamedLink
+  readonly index: number
+  server: DnsServer | null
+  /** The settings and the state of systemd-resolved after the last change. */
+  applied: string
+  isInResolved: boolean
+  failure: string | null
+}
+
+export class NameService {
+  readonly #parts: Parts
+  readonly #served = new Map<string, Served>()
+  /** The last update; never rejects. */
+  #updating: Promise<void> = Promise.resolve()
+  #links: readonly NamedLink[] = []
+  #isClosed = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Serves these interfaces and no others. Without them, repairs what has failed or changed. Never rejects. */
+  update(links: readonly NamedLink[] = this.#links): Promise<void> {
+    this.#links = links
+    this.#updating = this.#updating.then(() => this.#updateNow())
+    return this.#updating
+  }
+
+  /** Returns why an interface has no names by DNS; null: it has them, or is not served. */
+  failureOf(device: string): string | null {
+    return [...this.#served.values()].find(({ link }) => link.device === device)?.failure ?? null
+  }
+
+  /** Stops the servers. The settings of systemd-resolved stay for the next daemon. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#updating
+    for (const { server } of this.#served.values()) server?.close()
+  }
+
+  async #updateNow(): Promise<void> {
+    if (this.#isClosed) return
+    const wanted = new Map<string, Pick<Served, 'link' | 'index'>>(
+      this.#links.flatMap((link) => {
+        const index = interfaceIndex(link.device)
+        return index === 0 ? [] : [[`${index} ${link.address}`, { link, index }] as const]
+      })
+    )
+    for (const [key, { server, index, isInResolved }] of this.#served) {
+      if (wanted.has(key)) continue
+      this.#served.delete(key)
+      server?.close()
+      // This fails if the interface is gone already, and its settings with it.
+      if (isInResolved) await revertLinkDns(index).catch(() => undefined)
+    }
+    for (const [key, { link, index }] of wanted) {
+      const fresh = { link, index, server: null, applied: '', isInResolved: false, failure: null }
+      const served = Object.assign(this.#served.get(key) ?? fresh, { link })
+      this.#served.set(key, served)
+      await this.#serve(served)
+    }
+  }
+
+  async #serve(served: Served): Promise<void> {
+    const failures: string[] = []
+    const note = (error: unknown): void => {
+      const { message, remedy } = errorData(error)
+      failures.push(`${served.link.zone.domain} is not in the DNS of this host: ${message}; ${remedy}`)
+    }
+    if (served.server === null) await listen(served).catch(note)
+    // Also without the server: queries for an exit must fail instead of taking another way.
+    await this.#configureResolved(served).catch(note)
+    const [failure = null] = failures
+    if (failure !== null && failure !== served.failure) this.#parts.onFailure(failure)
+    served.failure = failure
+  }
+
+  async #configureResolved(served: Served): Promise<void> {
+    const { index, link } = served
+    const settings: LinkDns | null = this.#parts.usesResolved()
+      ? {
+          server: `${link.address}:${memberDnsPort}`,
+          domain: link.zone.domain,
+          isForAllNames: link.forward !== null
+        }
+      : null
+    const state = (): string => `${JSON.stringify(settings)} ${resolvedStamp(index)}`
+    let applied = state()
+    if (applied === served.applied) return
+    if (isResolvedHere()) {
+      // An earlier daemon may have left its settings.
+      const mayHaveSettings = served.isInResolved || served.applied === ''
+      served.isInResolved = settings !== null
+      if (settings !== null) await setLinkDns(index, settings)
+      else if (mayHaveSettings) await revertLinkDns(index)
+      applied = state()
+    }
+    served.applied = applied
+  }
+}
+
+async function listen(served: Served): Promise<void> {
+  const { address, device } = served.link
+  const sourcesFor = (client: string): Sources | null => {
+    const { zone, forward } = served.link
+    const from = parseNetwork(client)
+    if (from === null || !zone.networks.some((network) => overlaps(network, from))) return null
+    return { zone, forward: client === address ? forward : null }
+  }
+  try {
+    served.server = await startDnsServer({ address, port: memberDnsPort, device, sourcesFor })
+  } catch (error: unknown) {
+    if (!(error instanceof SyscallError) || error.errno !== errno.EADDRINUSE) throw error
+    throw new ViolinError(
+      'port-taken',
+      `another program uses port ${memberDnsPort} of ${address}`,
+      `find it: ss -tulp sport = ${memberDnsPort}`
+    )
+  }
+}

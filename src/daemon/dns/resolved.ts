@@ -1,0 +1,63 @@
+/**
+ * Gives systemd-resolved the name server and the domains of an interface (split DNS). It forgets them by itself when the
+ * interface is removed.
+ */
+import { readFileSync, statSync } from 'node:fs'
+import { ViolinError } from '#core/base/errors.ts'
+import { programPath } from '#process/programs.ts'
+import { run } from '#process/spawn.ts'
+
+const folder = '/run/systemd/resolve'
+/** Created at each start of systemd-resolved, and left behind at its end. */
+const socketPath = `${folder}/io.systemd.Resolve`
+const commandMs = 10_000
+
+export interface LinkDns {
+  /** Address and port. */
+  readonly server: string
+  /** Also the search domain. */
+  readonly domain: string
+  /** Whether the server also gets the queries for which no other interface has a domain. */
+  readonly isForAllNames: boolean
+}
+
+/** Returns a text that changes when systemd-resolved starts, and when any program changes its settings of an interface. */
+export function resolvedStamp(index: number): string {
+  const changedAt = (path: string): number | undefined => statSync(path, { throwIfNoEntry: false })?.ctimeMs
+  try {
+    return `${changedAt(socketPath)} ${changedAt(`${folder}/netif/${index}`)}`
+  } catch {
+    return 'unreadable'
+  }
+}
+
+/**
+ * Returns whether systemd-resolved runs in the network namespace of this daemon. That of another namespace, as with `violin
+ * lab`, would apply the settings to its own interface of the same number.
+ */
+export function isResolvedHere(): boolean {
+  return readFileSync('/proc/self/net/unix', 'latin1').includes(` ${socketPath}\n`)
+}
+
+/** Throws ViolinError. */
+export async function setLinkDns(index: number, { server, domain, isForAllNames }: LinkDns): Promise<void> {
+  // The server comes last: until then, the interface would count as a default route for queries.
+  await resolvectl('default-route', index, isForAllNames ? 'yes' : 'no')
+  await resolvectl('domain', index, domain, ...(isForAllNames ? ['~.'] : []))
+  // The zone is not signed, its server has no TLS, and no member may answer for the names of this host's LAN.
+  for (const feature of ['dnssec', 'dnsovertls', 'llmnr', 'mdns']) await resolvectl(feature, index, 'no')
+  await resolvectl('dns', index, server)
+}
+
+/** Throws ViolinError. */
+export function revertLinkDns(index: number): Promise<void> {
+  return resolvectl('revert', index)
+}
+
+async function resolvectl(verb: string, index: number, ...values: readonly string[]): Promise<void> {
+  const program = programPath('resolvectl')
+  await run(program, [verb, String(index), ...values], { timeoutMs: commandMs }).catch((error: unknown) => {
+    const reason = (error as { stderr?: string }).stderr?.trim().split('\n')[0] || 'no answer'
+    throw new ViolinError('internal', `resolvectl ${verb}: ${reason}`, 'see `resolvectl status`')
+  })
+}

@@ -1,0 +1,158 @@
+/** Names and IPv6 in a private network: h1 runs another name server, h2 systemd-resolved, and h3 has IPv6 disabled. */
+import assert from 'node:assert/strict'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
+import type { NetworkShow } from '#api/results.ts'
+import type { LabHost } from '#lab/host.ts'
+import { Lab } from '#lab/lab.ts'
+import { ResolvedHost, startExampleServer } from './resolved.ts'
+import { nearMs, refused, succeeded, until } from './world.ts'
+
+const lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
+after(() => lab[Symbol.asyncDispose]())
+const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
+const hostsFile = join(h1.folder, 'hosts')
+for (const host of lab.hosts) {
+  mkdirSync(host.folder, { recursive: true, mode: 0o700 })
+  const settings = { hostsFile: host === h1 ? hostsFile : null }
+  writeFileSync(join(host.folder, 'settings.json'), JSON.stringify(settings))
+}
+const lanServer = await startExampleServer(h1, '0.0.0.0', '192.0.2.1')
+after(() => lanServer.close())
+const system = await ResolvedHost.create(h2, h1.address)
+await system.startResolved()
+
+const sh = async (host: LabHost, script: string): Promise<string> =>
+  succeeded(await host.run(['sh', '-ec', script])).stdout.trim()
+const shown = (name = 'home'): Promise<NetworkShow> =>
+  h1.json('network', 'show', name) as Promise<NetworkShow>
+const finds = (name: string, addresses: readonly string[]): Promise<unknown> =>
+  until(
+    `${name} at ${addresses.join()}`,
+    () => system.addressesOf(name),
+    (all) => isDeepStrictEqual(all, addresses)
+  )
+const reaches = (host: LabHost, address: string): Promise<unknown> =>
+  until(
+    `an answer of ${address}`,
+    () => host.run(['ping', '-c1', '-W2', address]),
+    ({ status }) => status === 0
+  )
+const traces = (): Promise<string> =>
+  system.sh(
+    'resolvectl dns; resolvectl domain; cat /etc/hosts /etc/resolv.conf; ls /run/systemd/resolve/netif || :'
+  )
+const clean = await traces()
+
+let prefix = ''
+const both = (last: number): string[] => [`10.84.3.${last}`, `${prefix}${last}`]
+
+test('members of a new network reach each other by IPv6, and a host with IPv6 disabled by IPv4', async () => {
+  await sh(h3, 'echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6')
+  const created = await h1.violin('network', 'create', 'home', '--name', 'h1', '--subnet', '10.84.3.0/24')
+  const [, token = ''] = /^violin network join (\S+)$/m.exec(created) ?? []
+  await system.violin('network', 'join', token, '--name', 'h2', '--via', h1.address)
+  await h3.violin('network', 'join', token, '--name', 'h3', '--via', h1.address)
+  const { ipv6 = '', members } = await shown()
+  assert.match(ipv6, /^fd[\da-f]{2}(:[\da-f]+){0,2}::\/64$/)
+  prefix = ipv6.replace('/64', '')
+  assert.deepEqual(
+    members.map((member) => [member.address, member.ipv6]),
+    [both(1), both(2), ['10.84.3.3', undefined]]
+  )
+  await reaches(h2, `${prefix}1`)
+  await reaches(h3, '10.84.3.2')
+  assert.equal(await sh(h3, 'ip -6 address'), '')
+  assert.deepEqual(readFileSync(hostsFile, 'utf8').match(/^\S+ h[23]\..*/gm), [
+    ...both(2).map((address) => `${address} h2.home.violin h2`),
+    '10.84.3.3 h3.home.violin h3'
+  ])
+})
+
+test('systemd-resolved finds members by DNS, and asks the usual server for other names', async () => {
+  assert.deepEqual(await system.addressesOf('h1'), both(1))
+  assert.deepEqual(await system.addressesOf('h1.home.violin'), both(1))
+  await finds('h3', ['10.84.3.3'])
+  assert.deepEqual(await system.addressesOf('nobody.home.violin'), [])
+  for (const address of both(1)) assert.equal(await system.sh(`dig +short -x ${address}`), 'h1.home.violin.')
+  assert.deepEqual(await system.addressesOf('www.example'), ['192.0.2.1'])
+  assert.deepEqual([...new Set(lanServer.asked)], ['www.example'])
+  await system.sh('ping -c1 -w20 h1')
+})
+
+test('a member leaves port 53 to others, and resolves nothing for strangers', async () => {
+  await system.sh('test "$(dig +short @10.84.3.1 www.example)" = 192.0.2.1')
+  assert.equal(await sh(h3, 'dig +short +tcp -p 253 @10.84.3.1 h2.home.violin'), '10.84.3.2')
+  assert.match(await sh(h3, 'dig -p 253 @10.84.3.1 www.example'), /status: REFUSED/)
+  // The source address is a member's, but the query arrives on the interface to the LAN.
+  await sh(h3, `ip route add 10.84.3.1 via ${h1.address}`)
+  const { stdout } = await h3.run('dig +tries=1 +time=2 -b 10.84.3.3 -p 253 @10.84.3.1 h2'.split(' '))
+  await sh(h3, 'ip route del 10.84.3.1')
+  assert.match(stdout, /no servers could be reached/)
+})
+
+test('the names are back after systemd-resolved has lost its settings', async () => {
+  await system.stopResolved()
+  await system.sh('rm -r /run/systemd/resolve')
+  await system.startResolved()
+  await finds('h1', both(1))
+  await system.sh('resolvectl revert violin0')
+  await finds('h1', both(1))
+})
+
+test('another program cannot remove the IPv6 address for good', async () => {
+  await sh(h1, `ip address del ${prefix}1/64 dev violin0`)
+  await reaches(h2, `${prefix}1`)
+})
+
+test('the hosts file has the names while the daemon restarts; a busy port is reported and taken later', async () => {
+  await system.violin('settings', 'unset', 'hostsFile')
+  await h2.killDaemon()
+  const serve = `require('node:net').createServer().listen(253, () => console.log('listening'))`
+  const other = h2.spawn([process.execPath, '-e', serve])
+  await new Promise((resolve) => void other.stdout?.once('data', resolve))
+  await system.startDaemon()
+  await until(
+    'a warning',
+    () => h2.violin('network', 'show', 'home'),
+    (text) => text.replaceAll(/\s+/g, ' ').includes('another program uses port 253 of 10.84.3.2')
+  )
+  await finds('h1', both(1))
+  other.kill()
+  await until(
+    'the name server',
+    () => h2.run('dig +short +tries=1 -p 253 @10.84.3.2 h1'.split(' ')),
+    ({ stdout }) => stdout === '10.84.3.1\n'
+  )
+  await h2.killDaemon()
+  assert.deepEqual(await system.addressesOf('h1'), both(1))
+  assert.equal(await system.sh('dig +short h1.home.violin'), '10.84.3.1')
+  assert.deepEqual(await system.addressesOf('www.example'), ['192.0.2.1'])
+  await system.startDaemon()
+})
+
+test('the owner gives IPv6 to a network without it, and the IPv4 addresses stay', async () => {
+  await h1.violin('network', 'create', 'old', '--no-ipv6', '--subnet', '10.84.4.0/24')
+  await system.violin('network', 'join', 'old')
+  assert.equal((await shown('old')).ipv6, undefined)
+  assert.equal(await sh(h2, 'ip -6 address show dev violin1'), '')
+  refused(await h2.runViolin(['network', 'ipv6', 'old']), /owner/)
+  await h1.violin('network', 'ipv6', 'old')
+  const { members } = await shown('old')
+  for (const { ipv6 = '' } of members) await reaches(h1, ipv6)
+  await until(
+    'the new address',
+    () => h2.run('dig +short +tries=1 -p 253 @10.84.4.2 h1.old.violin ANY'.split(' ')),
+    ({ stdout }) => stdout === `10.84.4.1\n${members[0]?.ipv6}\n`
+  )
+})
+
+test('leaving removes every trace from systemd-resolved', async () => {
+  assert.match(await traces(), /10\.84\.3\.2:253.*home\.violin/s)
+  for (const name of ['old', 'home']) await system.violin('network', 'leave', name)
+  assert.equal(await traces(), clean)
+  assert.equal(await sh(h2, 'ss -Htuln sport = 253'), '')
+  assert.deepEqual(await system.addressesOf('h1'), [])
+})
