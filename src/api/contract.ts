@@ -12,6 +12,7 @@ import type { MachineDriver } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import type { Trace } from '#core/trace/result.ts'
 import type { Recovery, RestoredViolins, StoredState, Succession } from './recovery.ts'
+import type { DeviceService } from './devices.ts'
 import type {
   About,
   HostRow,
@@ -88,7 +89,7 @@ export interface CheckRequest {
 }
 
 /** The methods of the local API. Methods throw ViolinError; streams may also throw later. */
-export interface Service {
+export interface Service extends DeviceService {
   /** Returns who this daemon is, and where it listens. */
   about(request: Record<string, never>): Promise<About>
   /** Lists the members of the mesh with their states as this host sees them. */

@@ -23,6 +23,7 @@ import { minProbeBytes } from '#core/trace/packet.ts'
 import { maxProbeBytes, maxProbeTimeoutMs } from '#core/trace/probe.ts'
 import { checks } from './checks.ts'
 import type { NetworkOptions } from './contract.ts'
+import { wireGuardKey } from './devices.ts'
 import { maxBatchItems } from './file-upload.ts'
 import type { Method, Request } from './methods.ts'
 import type { Recovery, StoredState } from './recovery.ts'
@@ -35,6 +36,10 @@ const timeoutMs = z.int().min(0).max(maxTimeoutMs)
 const noFields = z.strictObject({})
 const captured = z.union([z.strictObject({ lan: name }), z.strictObject({ entity: name, nic: name })])
 
+const deviceOptions = {
+  portals: z.array(name).max(256).exactOptional(),
+  exit: name.nullable().exactOptional()
+}
 const networkOptions = {
   routes: z.array(name).max(64).exactOptional(),
   acceptRoutes: z.boolean().exactOptional()
@@ -261,6 +266,25 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   >),
   leaveNetwork: z.strictObject({ name } satisfies Shape<Request<'leaveNetwork'>>),
   enableNetworkIpv6: z.strictObject({ name } satisfies Shape<Request<'enableNetworkIpv6'>>),
+  addDevice: z.strictObject({
+    violin: name,
+    name,
+    publicKey: z.string().regex(wireGuardKey),
+    lan: name.exactOptional(),
+    ip: name.exactOptional(),
+    ...deviceOptions
+  } satisfies Shape<Request<'addDevice'>>),
+  changeDevice: z.strictObject({ violin: name, name, ...deviceOptions } satisfies Shape<
+    Request<'changeDevice'>
+  >),
+  removeDevice: z.strictObject({ violin: name, name } satisfies Shape<Request<'removeDevice'>>),
+  devices: z.strictObject({ violin: name } satisfies Shape<Request<'devices'>>),
+  openPortal: z.strictObject({
+    violin: name,
+    port: z.int().min(1).max(65_535).exactOptional(),
+    announce: z.string().max(300).exactOptional()
+  } satisfies Shape<Request<'openPortal'>>),
+  closePortal: z.strictObject({ violin: name } satisfies Shape<Request<'closePortal'>>),
   rename: z.strictObject({ name } satisfies Shape<Request<'rename'>>),
   offer: z.strictObject({
     violin: name,

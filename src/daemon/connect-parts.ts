@@ -6,6 +6,8 @@ import { join } from 'node:path'
 import type { Mesh } from '#mesh/contract.ts'
 import { type ControlPlane, createControlPlane } from './control-plane.ts'
 import { portRanges } from './local/identity.ts'
+import { createDeviceService } from './devices/create.ts'
+import { Portals } from './devices/portals.ts'
 import { Doors } from './doors/doors.ts'
 import { HolderConnections } from './peers/holder-connections.ts'
 import { createNetworks } from './networks/create.ts'
@@ -42,16 +44,17 @@ export function connectParts(
   callbacks: DepartureCallbacks,
   cleanup: AsyncDisposableStack
 ): DaemonParts {
-  const { dir, host, records, store, settings, programs, eventLog, log } = open
+  const { dir, host, records, settings, programs, eventLog, log } = open
   const { identity } = host
   const self = identity.id
-  const doors = new Doors({
+  const doors: Doors = new Doors({
     self,
     folder: dir,
     ownPorts: portRanges(host.identity),
     records,
     limits: () => settings.limits,
     isRevoked: () => records.set.isRevoked(host.chain),
+    portals: () => portals,
     eventLog
   })
   const slices = openSlices(open, doors, (event) => {
@@ -72,8 +75,9 @@ export function connectParts(
   const { reconciler, peers, images, violins, changes, handoffs } = plane
   const trunks = createTrunks({ identity, records, slices, mesh, peers, settings, programs, log }, cleanup)
   cleanup.adopt(new HolderConnections({ self, records, peers, log }), (one) => one.close())
+  const portals: Portals = cleanup.adopt(new Portals({ ...open, peers, reconciler }), (one) => one.close())
   const networks = createNetworks(
-    { dir, host, records, store, settings, mesh, doors, peers, images, reconciler, changes, eventLog },
+    { ...open, mesh, doors, portals, peers, images, reconciler, changes },
     plane,
     cleanup
   )
@@ -82,6 +86,7 @@ export function connectParts(
     ...plane,
     ...networks,
     ...{ mesh, doors, slices, pathRates },
+    deviceService: createDeviceService({ ...open, ...plane, mesh, portals }),
     confirmation: new Confirmation({ ...open, ...plane, ...networks, mesh }),
     reachability: new Reachability({ mesh, peers }),
     departure: new Departure({

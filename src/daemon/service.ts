@@ -22,6 +22,7 @@ import type { EntityChanges } from './violins/entity-changes.ts'
 import type { Jetways } from './violins/jetways.ts'
 import type { ViolinEvents } from './status/violin-events.ts'
 import { type Host, type HostState, hostBody, localMembership, softwareVersion } from './peers/host.ts'
+import type { DeviceService } from '#api/devices.ts'
 import type { Departure } from './violins/departure.ts'
 import type { Images } from './images/images.ts'
 import type { Loads } from './peers/loads.ts'
@@ -87,6 +88,7 @@ export interface ServiceParts extends ConfirmationParts {
   readonly admission: NetworkAdmission
   readonly memberships: NetworkMemberships
   readonly offers: Offers
+  readonly deviceService: DeviceService
   readonly sharing: Sharing
   readonly departure: Departure
   readonly eventLog: EventLog
@@ -162,6 +164,7 @@ export function createService(parts: ServiceParts): Service {
       violin === undefined ? eventLog.read(follow) : parts.violinEvents.read(violins.find(violin, true)),
     leave: ({ stop }) => unlessCloned(parts, leaveMesh(parts, stop)),
     ...probeMethods(parts),
+    ...parts.deviceService,
     captureHosts: ({ violin, what }) => captureHosts(parts, violin, what),
     session: (request) => ('capture' in request ? capture(parts, request) : session(parts, request))
   }

@@ -255,6 +255,22 @@ export function createMemoryService(): MemoryService {
     async *joinNetwork({ name = 'home' }) {
       yield { kind: 'done', text: `this host is princeton in the network ${name}` } satisfies Progress
     },
+    async *addDevice({ name }) {
+      yield { kind: 'done', text: `${name} can join home` } satisfies Progress
+    },
+    async *changeDevice({ name }) {
+      yield { kind: 'done', text: `${name} is changed` } satisfies Progress
+    },
+    async *removeDevice({ name }) {
+      yield { kind: 'done', text: `${name} is removed from home` } satisfies Progress
+    },
+    devices: () => Promise.resolve([]),
+    async *openPortal({ violin }) {
+      yield { kind: 'done', text: `this host is a portal of ${violin}` } satisfies Progress
+    },
+    async *closePortal({ violin }) {
+      yield { kind: 'done', text: `this host is no longer a portal of ${violin}` } satisfies Progress
+    },
     async *rename({ name }) {
       yield { kind: 'done', text: `this host is named ${name}` } satisfies Progress
     },

@@ -64,7 +64,7 @@ class HostRun {
         refuse: [],
         jetways: []
       }),
-      { mayRun: () => true }
+      { mayRun: () => true, hasArrived: () => false }
     )
   }
 

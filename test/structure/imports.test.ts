@@ -65,6 +65,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'status',
       'violins'
     ],
+    devices: ['local', 'events', 'records', 'dns', 'doors', 'peers', 'runtime', 'status', 'violins'],
     trace: ['slices', 'local', 'records', 'peers', 'status', 'violins'],
     grading: ['slices', 'violins', 'trace'],
     checks: ['slices', 'local', 'events', 'doors', 'peers'],

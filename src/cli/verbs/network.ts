@@ -9,6 +9,7 @@ import { describePath } from '../base/path.ts'
 import { showProgress } from '../base/progress.ts'
 import { assertNamed, assertRoot, ensureHost, joinMesh } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
+import { device, portal, printDevices } from './network-device.ts'
 import { warningLines, announceFlag, type JsonFlag, jsonFlag, nameFlag } from './common.ts'
 
 /** Limits of the invite that `create` prints. */
@@ -212,13 +213,18 @@ const show: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
   parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
   async func({ json }, name) {
     const shown = await this.service.network({ name })
-    if (json === true) printJson(shown)
-    else print(textOf(shown))
+    if (json === true) return printJson(shown)
+    print(textOf(shown))
+    // A daemon of an older release has no devices.
+    const devices = await this.service.devices({ violin: shown.id }).catch(() => [])
+    if (devices.length === 0) return
+    printLine()
+    printDevices(devices)
   }
 })
 
 export const network: RouteMap<Context> = buildRouteMap({
-  routes: { create, join, leave, list, show, ipv6: enableIpv6 },
+  routes: { create, join, leave, list, show, ipv6: enableIpv6, device, portal },
   docs: { brief: 'Connect hosts by a permanent private network' }
 })
 

@@ -26,13 +26,20 @@ const hostName = /^(?=.{1,253}$)(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?\.)*[a-z\d-]
  * Returns the multiaddr for a text; null: the text is invalid. Accepts an IP address, a host name or a multiaddr of
  * TCP. An address or name can have a `:PORT`; an IPv6 address is then in brackets.
  */
-export function parseEndpoint(text: string): string | null {
+export function parseEndpoint(text: string, usualPort: number = defaultPort): string | null {
   const multiaddr = /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/(\d{1,5})$/.exec(text)
   const written = /^(?:([^:[\]]+)|\[([^\]]+)\])(?::(\d{1,5}))?$/.exec(text)
   const host = multiaddr?.[1] ?? written?.[1] ?? written?.[2] ?? text
-  const port = Number(multiaddr?.[2] ?? written?.[3] ?? defaultPort)
+  const port = Number(multiaddr?.[2] ?? written?.[3] ?? usualPort)
   const hostPart = placeOf(host)
   return hostPart === null || port < 1 || port > 65_535 ? null : `${hostPart}/tcp/${port}`
+}
+
+/** Returns an address or name with an optional port as `HOST:PORT`, as WireGuard reads it; null: the text is invalid. */
+export function udpEndpoint(text: string, usualPort: number): string | null {
+  const [, family, host, , port] = parseEndpoint(text, usualPort)?.split('/') ?? []
+  if (host === undefined) return null
+  return family === 'ip6' ? `[${host}]:${port}` : `${host}:${port}`
 }
 
 function placeOf(host: string): string | null {

@@ -42,6 +42,8 @@ export type HostProgram =
   | 'timeout'
   | 'true'
   | 'unshare'
+  | 'wg'
+  | 'wireguard-go'
   | 'xz'
 
 const packages: Readonly<Record<HostProgram, Package>> = {
@@ -69,6 +71,8 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   timeout: { name: 'coreutils' },
   true: { name: 'coreutils' },
   unshare: utilLinux,
+  wg: { name: 'wireguard-tools' },
+  'wireguard-go': { name: 'wireguard-go', dnf: null, pacman: null, zypper: null },
   xz: { name: 'xz', 'apt-get': 'xz-utils' }
 }
 

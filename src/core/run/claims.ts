@@ -53,6 +53,8 @@ export interface ClaimInput {
   readonly supersededForMs: number
   /** Records were synchronised since this host's start, or no peer was in reach for {@link hostLossTimeoutMs}. */
   readonly isCaughtUp: boolean
+  /** The entity is a device that has just sent to this host's portal. */
+  readonly hasArrived?: true
 }
 
 /** What a host knows of its peers. */
@@ -246,6 +248,8 @@ function decideStart(input: ClaimInput, view: HostView, rival: EntityClaim | nul
   const { self } = view
   if (local?.state === 'failed' && generationOf(local.claim) === generation)
     return standDown('it failed here')
+  // Only the device knows which portal it can reach, so its choice outranks every other host.
+  if (input.hasArrived === true && !view.isDraining(self)) return claimNew(input)
   if (hosts.length > 1 && !isCaughtUp)
     return standDown('waiting for the first synchronisation of records', hostLossTimeoutMs)
   if (view.isDraining(self)) return standDown('this host is draining')

@@ -43,7 +43,8 @@ export async function checkOptionalFeatures(): Promise<readonly Check[]> {
     multicast('IPv4', '/proc/net/ip_mr_vif', 'CONFIG_IP_MROUTE'),
     multicast('IPv6', '/proc/net/ip6_mr_vif', 'CONFIG_IPV6_MROUTE'),
     await movingMemory(),
-    imageBuilder()
+    imageBuilder(),
+    portals()
   ]
 }
 
@@ -108,6 +109,20 @@ async function movingMemory(): Promise<Check> {
   return passed(
     'moving memory',
     'programs of netns machines continue here; with "moveMemory" in the settings, also those that move from here'
+  )
+}
+
+function portals(): Check {
+  const name = 'portals'
+  if (findProgram('wg') === null)
+    return limited(name, 'only a portal for devices needs wg, which is not installed', installRemedy('wg'))
+  if (existsSync('/sys/module/wireguard')) return passed(name, 'they use the WireGuard of the kernel')
+  if (findProgram('wireguard-go') !== null)
+    return passed(name, 'they use wireguard-go, unless the kernel has a module for WireGuard')
+  return limited(
+    name,
+    'a portal needs the kernel module wireguard, or wireguard-go',
+    installRemedy('wireguard-go')
   )
 }
 

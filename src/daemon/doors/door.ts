@@ -1,4 +1,5 @@
 /** A door connects a vLAN to this host's network: a TAP whose other end is on this host. */
+import type { ViolinId } from '#core/base/ids.ts'
 import { namespaceInterfaces } from '#core/doors/jetway-rules.ts'
 import type { SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
@@ -51,6 +52,15 @@ export interface Door {
   readonly release?: () => Promise<void>
   /** Undoes what another program did to its addresses and its link. Absent: the door cannot. */
   readonly restore?: () => Promise<void>
+}
+
+/** The portals of this host, on which devices have their doors (daemon/devices). */
+export interface DevicePorts {
+  /** Returns whether the operator has opened a portal for a VIOLIN. */
+  isPermitted(violin: ViolinId): boolean
+  /** Returns whether a device has just sent to this host, while its port is not here. */
+  hasArrived(violin: ViolinId, device: string): boolean
+  openPort(violin: ViolinId, plan: DoorPlan): Promise<Door>
 }
 
 /** A door whose descriptors the slice already has. */

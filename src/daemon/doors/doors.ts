@@ -7,7 +7,7 @@
 import { findByName } from '#core/base/find-by-name.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import { ascii, hex } from '#core/base/derive.ts'
-import { isAttached, openJetways } from '#core/layout/doors.ts'
+import { isAttached, isDevice, openJetways } from '#core/layout/doors.ts'
 import { attachedPrefix, jetwayPrefix } from '#core/doors/firewall-conflicts.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -26,7 +26,7 @@ import type { EventLog } from '../events/event-log.ts'
 import type { Records } from '../records/records.ts'
 import { adoptAttached, openAttached } from './attached.ts'
 import { openBridge } from './bridge.ts'
-import type { AdoptedDoor, Door, DoorPlan } from './door.ts'
+import type { AdoptedDoor, DevicePorts, Door, DoorPlan } from './door.ts'
 import { Lease } from './lease.ts'
 import { openNat } from './nat.ts'
 import { assertPortsFree, openPorts, publishedPorts } from './ports.ts'
@@ -44,6 +44,8 @@ export interface DoorsParts {
   /** The host's own folder. */
   readonly folder: string
   readonly ownPorts: DoorPlan['ownPorts']
+  /** Absent: this host is no portal. */
+  readonly portals?: () => DevicePorts
 }
 
 /** The descriptors of a door that its slice receives. */
@@ -114,13 +116,20 @@ export class Doors {
 
   /**
    * Returns whether this host may run an entity. An attached entity must be reserved on a host that is not revoked, and a
-   * jetway must be open. Only this host's owner can publish ports here. Other entities may always run.
+   * jetway must be open. Only this host's owner can publish ports here. A device needs an open portal. Other
+   * entities may always run.
    */
   mayRun(violin: ViolinView, entity: SpecEntity): boolean {
     if (isMachine(entity)) return true
+    if (isDevice(entity)) return this.#parts.portals?.().isPermitted(violin.id) === true
     if (entity.jetway?.mode === 'ports' && !violin.ownerHosts.includes(this.#parts.self)) return false
     if (isAttached(entity)) return this.isReserved(violin.id, entity.name) && !this.#parts.isRevoked()
     return violin.spec !== null && openJetways(violin.spec).has(entity.name)
+  }
+
+  /** As {@link DevicePorts.hasArrived}. */
+  hasArrived(violin: ViolinId, entity: string): boolean {
+    return this.#parts.portals?.().hasArrived(violin, entity) === true
   }
 
   /** Returns the interface of an entity's open door; null: it is closed. */
@@ -274,7 +283,9 @@ export class Doors {
         this.#notifyChange(violin)
       }
     }
-    const door = await openDoor(plan, new DataView(digest.buffer, digest.byteOffset).getUint32(8))
+    const portals = isDevice(entity) ? this.#parts.portals?.() : undefined
+    const door = await (portals?.openPort(violin, plan) ??
+      openDoor(plan, new DataView(digest.buffer, digest.byteOffset).getUint32(8)))
     this.#open.set(key, Object.assign(door, { settings }))
     void door.broken.then((why) => this.#onBroken(violin, entity.name, door, why))
     this.#log(violin, 'door-open', `${entity.name} is open: ${door.text}`)
@@ -299,12 +310,12 @@ export class Doors {
   #permitted(violin: ViolinId, name: string): Pick<DoorPlan, 'entity' | 'lan'> | null {
     const view = this.#parts.records.view.violins.get(violin)
     const entity = findByName(view?.spec?.entities ?? [], name)
-    const isPlacedHere = entity !== undefined && view !== undefined && entity.hosts[0] === this.#parts.self
+    const isPlacedHere = entity !== undefined && view !== undefined && entity.hosts.includes(this.#parts.self)
     const lan = view?.spec?.lans.find((one) => one.name === entity?.nics[0]?.lan)
     const isPermitted =
       isPlacedHere &&
       this.mayRun(view, entity) &&
-      (isAttached(entity) || entity.jetway?.mode === 'ports' || this.#permissionOf(view) !== null)
+      (entity.jetway === undefined || entity.jetway.mode === 'ports' || this.#permissionOf(view) !== null)
     return isPermitted && lan !== undefined ? { entity, lan } : null
   }
 

@@ -88,8 +88,13 @@ async function runBatch(
   lines: readonly string[],
   namespace: number | null
 ): Promise<void> {
+  await runIn(namespace, argv, `${lines.join('\n')}\n`)
+}
+
+/** Runs a program in a network namespace (null: this host's), and returns its output. Throws ViolinError. */
+export function runIn(namespace: number | null, argv: readonly string[], input = ''): Promise<string> {
   const enter = namespace === null ? [] : [programPath('nsenter'), `--net=${namespacePath(namespace)}`, '--']
-  await run([...enter, ...argv], `${lines.join('\n')}\n`)
+  return run([...enter, ...argv], input)
 }
 
 /** Runs a program to its end and returns its output. Throws ViolinError `internal`, `tool-missing`. */

@@ -17,7 +17,7 @@ import { NetworkAdmission } from './network-admission.ts'
 import { NetworkMemberships } from './network-memberships.ts'
 import { NetworkNames } from './network-names.ts'
 import { NetworkUpkeep } from './network-upkeep.ts'
-import { Networks } from './networks.ts'
+import { Networks, type NetworksParts } from './networks.ts'
 import { Offers } from './offers.ts'
 import { OwnEntries } from './own-entries.ts'
 import type { Status } from '../status/create.ts'
@@ -30,6 +30,7 @@ interface Needs {
   readonly settings: Settings
   readonly mesh: Mesh
   readonly doors: Doors
+  readonly portals: NetworksParts['portals']
   readonly peers: Peers
   readonly images: Images
   readonly reconciler: Reconciler
@@ -92,7 +93,8 @@ export function createNetworks(
     memberships,
     joined,
     changes,
-    entries
+    entries,
+    portals: needs.portals
   })
   return { offers, attachments, networks, joined, admission, memberships, upkeep, entries }
 }

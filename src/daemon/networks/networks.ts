@@ -9,6 +9,8 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
 import { overlaps, parseNetwork } from '#core/ip/networks.ts'
+import { devicesOf } from '#core/layout/devices.ts'
+import { isDevice } from '#core/layout/doors.ts'
 import { checkOfferedRoutes, checkSubnet, entryOf, networkTopology, subnetOf } from '#core/layout/networks.ts'
 import { uniqueLocalPrefix, withIpv6 } from '#core/layout/network-ipv6.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
@@ -40,6 +42,7 @@ export interface NetworksParts extends AttachmentsParts {
   readonly joined: JoinedNetworks
   readonly changes: ViolinEditor
   readonly entries: OwnEntries
+  readonly portals: { withdraw(violin: ViolinId): Promise<void> }
 }
 
 /** Options of this host in a network. */
@@ -147,7 +150,15 @@ export class Networks {
         'see `violin network list`'
       )
     const isMine = violins.isMine(violin)
-    const others = (violin.spec?.entities ?? []).filter((entity) => entity.name !== row.entity)
+    const others = (violin.spec?.entities ?? []).filter(
+      (entity) => entity.name !== row.entity && !isDevice(entity)
+    )
+    const lost = devicesOf(violin.spec).filter(({ hosts }) =>
+      hosts.every((one) => one === this.#parts.host.identity.id)
+    )
+    await this.#parts.portals.withdraw(violin.id)
+    for (const device of lost)
+      yield { kind: 'warning', text: `the device ${device.name} is removed, because it has no other portal` }
     if (row.entity !== null) doors.release(violin.id, row.entity)
     if (isMine && others.length === 0) {
       for await (const one of changes.delete(violin.id, timeoutMs)) if (one.kind === 'warning') yield one

@@ -42,6 +42,8 @@ export interface ClaimDecisions {
   readonly retryInMs: number | null
 }
 
+type ClaimDoors = Pick<Doors, 'mayRun' | 'hasArrived'>
+
 interface PendingDecision {
   readonly violin: ViolinView
   readonly entity: SpecEntity
@@ -63,18 +65,12 @@ export class Claims {
   readonly #limits: () => Limits
   /** What the last decision wanted to run. */
   #resourceClaims: readonly ResourceClaim[] = []
-  readonly #doors: Pick<Doors, 'mayRun'>
+  readonly #doors: ClaimDoors
   readonly #ledger: ClaimLedger
   readonly #trunks = new Map<HostId, PeerTrunks>()
   readonly #startedAt = performance.now()
 
-  constructor(
-    host: Host,
-    records: Records,
-    liveness: PeerLiveness,
-    limits: () => Limits,
-    doors: Pick<Doors, 'mayRun'>
-  ) {
+  constructor(host: Host, records: Records, liveness: PeerLiveness, limits: () => Limits, doors: ClaimDoors) {
     this.#limits = limits
     this.#doors = doors
     this.#host = host
@@ -230,7 +226,11 @@ export class Claims {
       syncedAt: (host) => this.#records.sync.lastStartedAt(host, violin.id),
       isConnected: (host) => this.#liveness.isConnected(host)
     })
-    return inputs.map((input, index) => ({ violin, entity: listed[index] as SpecEntity, input }))
+    return inputs.map((input, index) => ({
+      violin,
+      entity: listed[index] as SpecEntity,
+      input: this.#doors.hasArrived(violin.id, input.name) ? { ...input, hasArrived: true } : input
+    }))
   }
 
   /**

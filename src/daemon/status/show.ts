@@ -5,7 +5,7 @@ import { entitiesOn } from '#core/spec/lan-index.ts'
 import { selfAssigned } from '#core/layout/addresses.ts'
 import { publishedClaimHolder } from '#core/run/claims.ts'
 import { macOf } from '#core/base/derive.ts'
-import { expectedEntities, isAttached, openJetways } from '#core/layout/doors.ts'
+import { expectedEntities, isAttached, isDevice, openJetways } from '#core/layout/doors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
@@ -220,6 +220,13 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
     const why = state === 'refused' ? reason.slice(refusedMark.length) : reason
     return { host: failure.host, state, reason: why, ...none }
   }
+  if (isDevice(entity) && reports.length === 0)
+    return {
+      host: first,
+      state: 'stopped',
+      reason: 'no portal has its port; see `violin network device list`',
+      ...none
+    }
   if (isAttached(entity))
     return {
       host: first,

@@ -1,0 +1,105 @@
+/** Adds devices to a VIOLIN and changes them. A device enters a vLAN by WireGuard, through a portal. Pure. */
+import { ViolinError } from '../base/errors.ts'
+import { findByName } from '../base/find-by-name.ts'
+import type { HostId } from '../base/ids.ts'
+import { isName, maxNameLength } from '../base/name.ts'
+import { specLimits } from '../spec/limits.ts'
+import type { Device, Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
+import { attachedEntity } from './attached-entity.ts'
+import { isDevice, withEntity, withoutEntity } from './doors.ts'
+import { anyExit, type Exit, exitsOf } from './exits.ts'
+
+export type DeviceEntity = SpecEntity & { readonly device: Device }
+
+export interface NewDevice extends Device {
+  readonly name: string
+  /** Absent: the only vLAN. */
+  readonly lan?: string
+  /** Absent: the next free address. */
+  readonly ip?: string
+  readonly portals: readonly HostId[]
+}
+
+export function devicesOf(spec: Pick<Spec, 'entities'> | null): readonly DeviceEntity[] {
+  return (spec?.entities ?? []).filter((entity): entity is DeviceEntity => isDevice(entity))
+}
+
+/** Throws ViolinError `unknown-entity`. */
+export function findDevice(spec: Spec, name: string): DeviceEntity {
+  const entity = findByName(devicesOf(spec), name)
+  if (entity !== undefined) return entity
+  throw new ViolinError(
+    'unknown-entity',
+    `${spec.name} has no device ${name}`,
+    `see \`violin network device list ${spec.name}\``
+  )
+}
+
+/** Returns a spec with another device. Throws ViolinError. */
+export function withDevice(spec: Spec, { name, lan, ip, portals, ...device }: NewDevice): Spec {
+  if (!isName(name))
+    throw new ViolinError(
+      'usage',
+      `${JSON.stringify(name.slice(0, 50))} is not a valid name for a device`,
+      `use letters a-z, digits and hyphens, at most ${maxNameLength}`
+    )
+  if ([...spec.entities, ...spec.lans].some((one) => one.name === name))
+    throw new ViolinError('name-taken', `${spec.name} already has the name ${name}`, 'choose another name')
+  const twin = devicesOf(spec).find((one) => one.device.key === device.key)
+  if (twin !== undefined)
+    throw new ViolinError('refused', `${twin.name} already has this key`, 'create a key for each device')
+  const hosts = checkPortals(portals)
+  const place = { lan: chooseLan(spec, lan).name, ...(ip === undefined ? {} : { ip }) }
+  const entity = attachedEntity(spec, { name, host: hosts[0] as HostId, ...place })
+  if (entity.nics[0]?.ips.length === 0 || ip === 'dhcp')
+    throw new ViolinError(
+      'refused',
+      `a device needs a fixed address on ${place.lan}`,
+      'choose a vLAN with a subnet, and omit `--ip dhcp`'
+    )
+  return withEntity(spec, { ...entity, hosts, device })
+}
+
+/** Returns a spec in which a device has other portals, or another exit; null: none. Throws ViolinError. */
+export function withChangedDevice(
+  spec: Spec,
+  name: string,
+  change: { readonly portals?: readonly HostId[]; readonly exit?: Device['exit'] | null }
+): Spec {
+  const former = findDevice(spec, name)
+  const { portals = former.hosts, exit = former.device.exit ?? null } = change
+  const device = { key: former.device.key, ...(exit === null ? {} : { exit }) }
+  const entity = { ...former, hosts: checkPortals(portals), device }
+  // The portals may be candidates for the vSwitch.
+  const { lans } = withEntity(withoutEntity(spec, name), entity)
+  return { ...spec, lans, entities: spec.entities.map((one) => (one === former ? entity : one)) }
+}
+
+/** Returns the exit to which a portal sends the other traffic of a device; null: it drops that traffic. */
+export function exitOfDevice(
+  spec: Spec,
+  { exit }: Device,
+  hasFailed: (host: HostId) => boolean
+): Exit | null {
+  return exitsOf(spec, hasFailed).find(({ host }) => exit === anyExit || host === exit) ?? null
+}
+
+function checkPortals(portals: readonly HostId[]): readonly HostId[] {
+  const hosts = [...new Set(portals)]
+  if (hosts.length > 0 && hosts.length <= specLimits.hostsPerEntity) return hosts
+  throw new ViolinError(
+    'usage',
+    `a device has 1 to ${specLimits.hostsPerEntity} portals`,
+    'name each with `--portal HOST`'
+  )
+}
+
+function chooseLan({ name: violin, lans }: Spec, name: string | undefined): SpecLan {
+  const lan = name === undefined && lans.length === 1 ? lans[0] : findByName(lans, name ?? '')
+  if (lan !== undefined) return lan
+  throw new ViolinError(
+    'unknown-lan',
+    name === undefined ? `${violin} has ${lans.length} vLANs` : `${violin} has no vLAN ${name}`,
+    `name one of them, as in ${violin}/${lans[0]?.name ?? 'LAN'}`
+  )
+}

@@ -1,0 +1,77 @@
+/** Remembers for which VIOLINs the operator has opened a portal on this host. */
+import { createSocket } from 'node:dgram'
+import * as z from 'zod'
+import { ViolinError } from '#core/base/errors.ts'
+import type { ViolinId } from '#core/base/ids.ts'
+import type { Store } from '#store/contract.ts'
+import { encodeJson, parseJsonBytes } from '../local/wire.ts'
+
+/** Section of the store; its keys are the ids of VIOLINs. */
+const section = 'portals'
+/** The UDP ports from which a portal takes the first free one. The first is the usual port of WireGuard. */
+export const portalPorts = { first: 51_820, last: 51_919 } as const
+
+export interface PortalPermission {
+  readonly port: number
+  /** The endpoint for devices; null: this host's address, with `port`. */
+  readonly announce: string | null
+  /** The last endpoint of each device, by its key. After a restart the portal starts the handshakes, so that no device waits. */
+  readonly endpoints: Readonly<Record<string, string>>
+}
+const stored = z.object({
+  port: z.int().min(1).max(65_535),
+  announce: z.string().nullable(),
+  endpoints: z.record(z.string(), z.string())
+})
+
+export class PortalPermissions {
+  readonly #store: Store
+  readonly #rows = new Map<ViolinId, PortalPermission>()
+
+  constructor(store: Store) {
+    this.#store = store
+    for (const { key, value } of store.entries(section)) {
+      const row = stored.safeParse(parseJsonBytes(value))
+      if (row.success) this.#rows.set(key as ViolinId, row.data)
+    }
+  }
+
+  get(violin: ViolinId): PortalPermission | undefined {
+    return this.#rows.get(violin)
+  }
+
+  violins(): readonly ViolinId[] {
+    return [...this.#rows.keys()]
+  }
+
+  /** Stores a permission; undefined: deletes it. Throws errors of the store. */
+  async set(violin: ViolinId, row: PortalPermission | undefined): Promise<void> {
+    const value = row === undefined ? null : encodeJson(row)
+    await this.#store.write([{ section, key: violin, value }], { sync: true })
+    if (row === undefined) this.#rows.delete(violin)
+    else this.#rows.set(violin, row)
+  }
+
+  /** Returns the first port that no portal and no other program has. Throws ViolinError `port-taken`. */
+  async freePort(): Promise<number> {
+    const { first, last } = portalPorts
+    const taken = new Set(Array.from(this.#rows.values(), ({ port }) => port))
+    for (let port: number = first; port <= last; port++)
+      if (!taken.has(port) && (await isFree(port))) return port
+    throw new ViolinError(
+      'port-taken',
+      `the UDP ports ${first} to ${last} are in use`,
+      'choose one with `--port`'
+    )
+  }
+}
+
+/** Returns whether no program has a UDP port of this host. */
+export function isFree(port: number): Promise<boolean> {
+  const socket = createSocket('udp4')
+  return new Promise((resolve) => {
+    const finish = (result: boolean): void => void socket.close(() => resolve(result))
+    socket.once('error', () => finish(false))
+    socket.bind(port, () => finish(true))
+  })
+}

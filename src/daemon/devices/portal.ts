@@ -1,0 +1,149 @@
+/**
+ * The portal of one VIOLIN on this host: a network namespace with WireGuard, a name server and the ports of devices
+ * (core/doors/portal-rules.ts). The caller runs one operation at a time.
+ */
+import { closeSync, existsSync } from 'node:fs'
+import {
+  closePortCommands,
+  exitCommands,
+  type FamilyCommands,
+  openPortCommands,
+  portalAddress,
+  type PortalPort,
+  portalRules,
+  portalSysctls,
+  portMarkRule,
+  portName,
+  tunnelCommands
+} from '#core/doors/portal-rules.ts'
+import type { Exit } from '#core/layout/exits.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
+import { programPath } from '#process/programs.ts'
+import { close } from '#syscalls/libc.ts'
+import { inNetworkNamespaceFd, newNetworkNamespace } from '#syscalls/netns.ts'
+import { configureInterface, openTap } from '#syscalls/tap.ts'
+import { type DnsServerOptions, startDnsServer } from '../dns/server.ts'
+import { deleteInterface } from '../doors/attached.ts'
+import { type DoorPlan, txQueueLength } from '../doors/door.ts'
+import { nft, runIn, setSysctl } from '../doors/tools.ts'
+import { WireGuard, type WireGuardPlan } from './wireguard.ts'
+
+export type PortalPlan = Omit<WireGuardPlan, 'namespace'> & Pick<DnsServerOptions, 'sourcesFor'>
+
+interface OpenPort extends PortalPort {
+  exit: Exit | null
+}
+
+export class Portal {
+  readonly wireguard: WireGuard
+  readonly #tunnel: string
+  readonly #namespace: number
+  readonly #cleanup: AsyncDisposableStack
+  /** By the name of the device. */
+  readonly #ports = new Map<string, OpenPort>()
+  /** The addresses of each peer, by its key. */
+  readonly #peers = new Map<string, readonly string[]>()
+
+  private constructor(
+    tunnel: string,
+    namespace: number,
+    wireguard: WireGuard,
+    cleanup: AsyncDisposableStack
+  ) {
+    this.#tunnel = tunnel
+    this.#namespace = namespace
+    this.wireguard = wireguard
+    this.#cleanup = cleanup
+  }
+
+  /** Resolves when the portal listens. Throws ViolinError, SyscallError. */
+  static async open({ sourcesFor, ...plan }: PortalPlan): Promise<Portal> {
+    await using cleanup = new AsyncDisposableStack()
+    const namespace = cleanup.adopt(newNetworkNamespace(), closeSync)
+    for (const [name, value] of portalSysctls) setSysctl(name, value, namespace)
+    await nft(portalRules(plan.name), namespace)
+    const wireguard = cleanup.adopt(await WireGuard.create({ ...plan, namespace }), (one) => one.close())
+    await configure(tunnelCommands(plan.name), namespace)
+    const names = await startDnsServer({ address: portalAddress, port: 53, namespace, sourcesFor })
+    cleanup.defer(() => names.close())
+    await wireguard.waitListening()
+    return new Portal(plan.name, namespace, wireguard, cleanup.move())
+  }
+
+  hasPort(device: string): boolean {
+    return this.#ports.has(device)
+  }
+
+  /** Admits exactly these keys, each with its addresses. Throws ViolinError. */
+  async setPeers(
+    wanted: ReadonlyMap<string, readonly string[]>,
+    lastEndpoints: Readonly<Record<string, string>>
+  ): Promise<void> {
+    for (const key of this.#peers.keys()) {
+      if (wanted.has(key)) continue
+      await this.wireguard.removePeer(key)
+      this.#peers.delete(key)
+    }
+    for (const [key, addresses] of wanted) {
+      if (isDeepEqual(this.#peers.get(key), addresses)) continue
+      await this.wireguard.setPeer(key, addresses, this.#peers.has(key) ? null : (lastEndpoints[key] ?? null))
+      this.#peers.set(key, addresses)
+    }
+  }
+
+  /** Opens the port of a device, and returns the descriptor of its TAP. Throws ViolinError, SyscallError. */
+  async openPort({ entity, lan, mac, mtu, offload }: DoorPlan): Promise<number> {
+    const used = new Set(Array.from(this.#ports.values(), (port) => port.number))
+    let number = 1
+    while (used.has(number)) number++
+    const port = { number, entity, lan, exit: null }
+    const name = portName(port)
+    const tap = inNetworkNamespaceFd(this.#namespace, () => openTap(name, { offload }))
+    this.#ports.set(entity.name, port)
+    try {
+      inNetworkNamespaceFd(this.#namespace, () => configureInterface(name, { mac, mtu, txQueueLength }))
+      // By default, the kernel delays answers for others by up to 0.8 s.
+      setSysctl(`ipv4/neigh/${name}/proxy_delay`, '0', this.#namespace)
+      await nft([portMarkRule(port)], this.#namespace)
+      await configure(openPortCommands(this.#tunnel, port), this.#namespace)
+      return tap
+    } catch (error: unknown) {
+      close(tap)
+      await this.closePort(entity.name)
+      throw error
+    }
+  }
+
+  /** Sets the exit of a device whose port is open. Throws ViolinError. */
+  async setExit(device: string, exit: Exit | null): Promise<void> {
+    const port = this.#ports.get(device)
+    if (port === undefined || isDeepEqual(port.exit, exit)) return
+    await configure(exitCommands(port, exit), this.#namespace)
+    port.exit = exit
+  }
+
+  /** Removes the TAP of a device, even if the slice has it open. */
+  async closePort(device: string): Promise<void> {
+    const port = this.#ports.get(device)
+    if (port === undefined) return
+    this.#ports.delete(device)
+    await deleteInterface(portName(port), this.#namespace)
+    // A port that failed to open lacks some of its rules.
+    await configure(closePortCommands(this.#tunnel, port), this.#namespace).catch(() => undefined)
+  }
+
+  async close(): Promise<void> {
+    for (const port of this.#ports.values()) await deleteInterface(portName(port), this.#namespace)
+    this.#ports.clear()
+    await this.#cleanup.disposeAsync()
+  }
+}
+
+/** Runs all commands, even after one failed. Omits those of IPv6 on a kernel without it. Throws ViolinError. */
+async function configure({ ipv4, ipv6 }: FamilyCommands, namespace: number): Promise<void> {
+  const batch = async (family: string, commands: readonly string[]): Promise<void> => {
+    if (commands.length > 0)
+      await runIn(namespace, [programPath('ip'), family, '-force', '-batch', '-'], `${commands.join('\n')}\n`)
+  }
+  await batch('-4', ipv4).finally(() => batch('-6', existsSync('/proc/sys/net/ipv6') ? ipv6 : []))
+}

@@ -1,0 +1,337 @@
+/**
+ * Keeps the portals of this host as the operator's permissions and the owners' records say. A portal admits the keys of
+ * the devices that list this host. It reports a device that sends while its port is on another portal.
+ */
+import { ascii, hex } from '#core/base/derive.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { type Zone, zoneOf } from '#core/doors/zone.ts'
+import { type DeviceEntity, devicesOf, exitOfDevice } from '#core/layout/devices.ts'
+import type { Exit } from '#core/layout/exits.ts'
+import { entryOf } from '#core/layout/networks.ts'
+import { addressesOf } from '#core/layout/stated-entries.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
+import type { Spec } from '#core/spec/spec.ts'
+import type { Store } from '#store/contract.ts'
+import type { Sources } from '../dns/answers.ts'
+import { Forwarder, hostUpstreams } from '../dns/forwarder.ts'
+import type { DevicePorts, Door, DoorPlan } from '../doors/door.ts'
+import type { EventKind } from '../events/event-kinds.ts'
+import type { EventLog } from '../events/event-log.ts'
+import { crypto } from '../local/crypto.ts'
+import type { Settings } from '../local/settings.ts'
+import type { Host } from '../peers/host.ts'
+import type { Peers } from '../peers/peers.ts'
+import type { Records } from '../records/records.ts'
+import type { Reconciler } from '../runtime/reconciler.ts'
+import { base64Key, portalKeys } from './keys.ts'
+import { Portal } from './portal.ts'
+import { isFree, type PortalPermission, PortalPermissions } from './portal-permissions.ts'
+import type { PeerState } from './wireguard.ts'
+
+/** Interval at which a portal looks for devices whose port is elsewhere, and for failed exits. */
+export const arrivalCheckMs = 1_000
+/** Interval at which it stores the endpoints of devices, and retries what has failed. */
+const upkeepMs = 10_000
+
+export interface PortalsParts {
+  readonly host: Host
+  readonly records: Records
+  readonly store: Store
+  readonly settings: Settings
+  readonly peers: Peers
+  readonly reconciler: Reconciler
+  readonly eventLog: EventLog
+}
+
+interface Running {
+  readonly portal: Portal
+  readonly port: number
+  /** Bytes from each device at the last check; infinite if it had its port here. */
+  receivedBytes: Map<string, number>
+  /** Devices without a port here that have sent since then. */
+  arrived: Set<string>
+}
+
+const zones = new WeakMap<Spec, Zone>()
+
+export class Portals implements DevicePorts {
+  readonly permissions: PortalPermissions
+  readonly #parts: PortalsParts
+  readonly #running = new Map<ViolinId, Running>()
+  /** The last failure of each portal, so that it is logged once. */
+  readonly #failures = new Map<ViolinId, string>()
+  readonly #forwarder: Forwarder
+  readonly #unlisten: () => void
+  /** Runs only while this host has a portal. */
+  #timer: NodeJS.Timeout | null = null
+  #upkeepAt = 0
+  /** The last operation; never rejects. */
+  #turn: Promise<unknown> = Promise.resolve()
+  #isUpdateDue = false
+  #isClosed = false
+
+  constructor(parts: PortalsParts) {
+    this.#parts = parts
+    this.permissions = new PortalPermissions(parts.store)
+    this.#forwarder = new Forwarder(() => hostUpstreams(parts.settings.dnsServers))
+    this.#unlisten = parts.records.onChange(() => this.#updateSoon())
+    this.#updateSoon()
+  }
+
+  isPermitted(violin: ViolinId): boolean {
+    return this.#specOf(violin) !== null
+  }
+
+  hasArrived(violin: ViolinId, device: string): boolean {
+    return this.#running.get(violin)?.arrived.has(device) === true
+  }
+
+  openPort(violin: ViolinId, plan: DoorPlan): Promise<Door> {
+    const { name } = plan.entity
+    return this.#inTurn(async () => {
+      const { portal, arrived, receivedBytes } = await this.#require(violin)
+      const tap = await portal.openPort(plan)
+      arrived.delete(name)
+      receivedBytes.set(name, Infinity)
+      this.#updateSoon()
+      return {
+        tap,
+        device: plan.device,
+        text: `this host is the portal of ${addressesOf(plan.entity).join(', ')}`,
+        // The slice notices the loss of the TAP, and requests the door again.
+        broken: new Promise(() => undefined),
+        close: () => this.#inTurn(() => portal.closePort(name))
+      }
+    })
+  }
+
+  /** Opens a portal, or changes its settings. Keeps the former ones if that fails. Throws ViolinError. */
+  permit(violin: ViolinId, wanted: Partial<Pick<PortalPermission, 'port' | 'announce'>>): Promise<void> {
+    return this.#inTurn(async () => {
+      const former = this.permissions.get(violin)
+      const port = wanted.port ?? former?.port ?? (await this.permissions.freePort())
+      if (port !== former?.port) await assertFree(port)
+      await this.permissions.set(violin, { announce: null, endpoints: {}, ...former, ...wanted, port })
+      try {
+        await this.#require(violin)
+      } catch (error: unknown) {
+        await this.permissions.set(violin, former)
+        throw error
+      } finally {
+        this.#updateSoon()
+        this.#parts.reconciler.reconcile()
+      }
+    })
+  }
+
+  /** Closes a portal if it is open, and forgets it. Throws errors of the store. */
+  withdraw(violin: ViolinId): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.permissions.get(violin) === undefined) return
+      await this.permissions.set(violin, undefined)
+      this.#parts.reconciler.reconcile()
+      await this.#stop(violin)
+    })
+  }
+
+  /** Applies the current record, and returns the state of each admitted key. Throws ViolinError if the portal does not work. */
+  peersOf(violin: ViolinId): Promise<ReadonlyMap<string, PeerState>> {
+    return this.#inTurn(async () => (await this.#require(violin)).portal.wireguard.peers())
+  }
+
+  /** Returns whether the kernel runs the WireGuard of an open portal. */
+  isInKernel(violin: ViolinId): boolean {
+    return this.#running.get(violin)?.portal.wireguard.isInKernel === true
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#unlisten()
+    if (this.#timer !== null) clearTimeout(this.#timer)
+    await this.#inTurn(async () => {
+      for (const [violin, { portal }] of this.#running) {
+        // Without the endpoints, devices only reconnect later.
+        await this.#storeEndpoints(violin, portal).catch(() => undefined)
+        await this.#stop(violin)
+      }
+    })
+  }
+
+  /** Returns the spec of a VIOLIN whose portal may be open; null: it may not. */
+  #specOf(violin: ViolinId): Spec | null {
+    const { records, host } = this.#parts
+    const spec = records.view.violins.get(violin)?.spec ?? null
+    if (spec === null || this.permissions.get(violin) === undefined) return null
+    const isOutside = spec.admit !== undefined && entryOf(spec, host.identity.id) === undefined
+    return isOutside || records.set.isRevoked(host.chain) ? null : spec
+  }
+
+  #devicesIn(spec: Spec | null): readonly DeviceEntity[] {
+    return devicesOf(spec).filter(({ hosts }) => hosts.includes(this.#parts.host.identity.id))
+  }
+
+  #updateSoon(): void {
+    if (this.#isClosed || this.#isUpdateDue || this.permissions.violins().length === 0) return
+    this.#isUpdateDue = true
+    void this.#inTurn(async () => {
+      this.#isUpdateDue = false
+      const isUpkeep = performance.now() >= this.#upkeepAt
+      if (isUpkeep) this.#upkeepAt = performance.now() + upkeepMs
+      for (const violin of this.permissions.violins())
+        await this.#update(violin, isUpkeep).catch((error: unknown) => this.#failed(violin, error))
+      if (this.#timer !== null) clearTimeout(this.#timer)
+      if (!this.#isClosed) this.#timer = setTimeout(() => this.#updateSoon(), arrivalCheckMs)
+    })
+  }
+
+  async #update(violin: ViolinId, isUpkeep: boolean): Promise<void> {
+    const { records, reconciler } = this.#parts
+    const spec = this.#specOf(violin)
+    if (spec === null) {
+      await this.#stop(violin)
+      const view = records.view.violins.get(violin)
+      const isOver = view === undefined ? records.missingRecordGraceMs(violin) <= 0 : view.spec === null
+      if (isOver && !records.clockIsWrong) await this.permissions.set(violin, undefined)
+      return
+    }
+    if (this.#failures.has(violin) && !this.#running.has(violin) && !isUpkeep) return
+    const running = await this.#require(violin)
+    await this.#findArrivals(running, spec)
+    this.#failures.delete(violin)
+    if (!isUpkeep) return
+    for (const { name } of this.#devicesIn(spec))
+      if (reconciler.failureOf(violin, name) !== null) reconciler.retry(violin, name)
+    await this.#storeEndpoints(violin, running.portal)
+  }
+
+  /** Returns a portal that matches its permission and the record. Throws ViolinError, SyscallError. */
+  async #require(violin: ViolinId): Promise<Running> {
+    const permission = this.permissions.get(violin)
+    if (permission === undefined || !this.isPermitted(violin) || this.#isClosed)
+      throw new ViolinError('refused', 'the portal is closed', 'open it: violin network portal open NAME')
+    if (this.#running.get(violin)?.port !== permission.port) await this.#stop(violin)
+    const running = this.#running.get(violin) ?? (await this.#start(violin, permission.port))
+    const spec = this.#specOf(violin)
+    const devices = this.#devicesIn(spec)
+    const peers = new Map(devices.map((entity) => [base64Key(entity.device.key), addressesOf(entity)]))
+    try {
+      await running.portal.setPeers(peers, permission.endpoints)
+      for (const entity of devices)
+        await running.portal.setExit(entity.name, this.#exitOf(spec as Spec, entity))
+    } catch (error: unknown) {
+      // It might still admit a device that was removed.
+      await this.#stop(violin)
+      throw error
+    }
+    return running
+  }
+
+  async #start(violin: ViolinId, port: number): Promise<Running> {
+    const { identity } = this.#parts.host
+    await assertFree(port)
+    const portal = await Portal.open({
+      name: `vwg${hex(crypto.sha256(ascii(`violin portal ${identity.id} ${violin}`)).subarray(0, 6))}`,
+      port,
+      privateKey: portalKeys(identity.hostSeed, violin).privateKey,
+      sourcesFor: (client) => this.#sourcesFor(violin, client)
+    })
+    const running = { portal, port, receivedBytes: new Map<string, number>(), arrived: new Set<string>() }
+    this.#running.set(violin, running)
+    void portal.wireguard.broken.then((why) =>
+      this.#inTurn(async () => {
+        if (this.#running.get(violin) !== running) return
+        this.#log(violin, 'door-broke', `the portal failed: ${why}`)
+        await this.#stop(violin)
+      })
+    )
+    this.#log(violin, 'door-open', `the portal is open on UDP port ${port}`)
+    return running
+  }
+
+  async #stop(violin: ViolinId): Promise<void> {
+    const running = this.#running.get(violin)
+    if (running === undefined) return
+    this.#running.delete(violin)
+    await running.portal.close()
+    this.#log(violin, 'door-shut', 'the portal is closed')
+  }
+
+  /** Counts only what arrived after the port had left, because earlier packets would take it back. */
+  async #findArrivals(running: Running, spec: Spec): Promise<void> {
+    const { portal, receivedBytes: before } = running
+    const elsewhere = this.#devicesIn(spec).filter(({ name }) => !portal.hasPort(name))
+    const peers = elsewhere.length === 0 ? null : await portal.wireguard.peers()
+    running.receivedBytes = new Map(this.#devicesIn(spec).map(({ name }) => [name, Infinity]))
+    running.arrived = new Set()
+    for (const { name, device } of elsewhere) {
+      const { receivedBytes = 0, handshakeAt = null } = peers?.get(base64Key(device.key)) ?? {}
+      // Until a handshake is complete, the bytes may be a replay of its first message.
+      const bytes = handshakeAt === null ? 0 : receivedBytes
+      running.receivedBytes.set(name, bytes)
+      if (bytes > (before.get(name) ?? 0)) running.arrived.add(name)
+    }
+    if (running.arrived.size > 0) this.#parts.reconciler.reconcile()
+  }
+
+  async #storeEndpoints(violin: ViolinId, portal: Portal): Promise<void> {
+    const known = [...(await portal.wireguard.peers())].flatMap(([key, { endpoint }]) =>
+      endpoint === null ? [] : [[key, endpoint] as const]
+    )
+    const [permission, endpoints] = [this.permissions.get(violin), Object.fromEntries(known)]
+    if (permission !== undefined && !isDeepEqual(permission.endpoints, endpoints))
+      await this.permissions.set(violin, { ...permission, endpoints })
+  }
+
+  #exitOf(spec: Spec, { device }: DeviceEntity): Exit | null {
+    const hasFailed = (host: HostId): boolean => this.#parts.peers.stateOf(host) === 'dead'
+    return exitOfDevice(spec, device, hasFailed)
+  }
+
+  /** A device with an exit has its other names resolved there, so that no query leaves this host. */
+  #sourcesFor(violin: ViolinId, client: string): Sources | null {
+    const spec = this.#specOf(violin)
+    const entity = this.#devicesIn(spec).find((one) => addressesOf(one).includes(client))
+    if (spec === null || entity === undefined) return null
+    const exit = this.#exitOf(spec, entity)
+    const upstreams = exit === null ? [] : [{ address: exit.ipv4, port: 53 }]
+    const via =
+      entity.device.exit === undefined
+        ? undefined
+        : new Forwarder(() => Promise.resolve(upstreams)).forClient(client)
+    const zone = zones.get(spec) ?? zoneOf(spec)
+    zones.set(spec, zone)
+    return { zone, forward: this.#forwarder.forClient(client, via) }
+  }
+
+  #failed(violin: ViolinId, error: unknown): void {
+    const { message, remedy } = errorData(error)
+    if (this.#failures.get(violin) !== message)
+      this.#log(violin, 'door-failed', `the portal does not work: ${message}; ${remedy}`)
+    this.#failures.set(violin, message)
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const turn = this.#turn.then(work)
+    this.#turn = turn.catch(() => undefined)
+    return turn
+  }
+
+  #log(violin: ViolinId, kind: EventKind, text: string): void {
+    const { records, eventLog } = this.#parts
+    eventLog.add(
+      kind,
+      { id: violin, name: records.view.violins.get(violin)?.name ?? violin.slice(0, 12) },
+      text
+    )
+  }
+}
+
+async function assertFree(port: number): Promise<void> {
+  if (!(await isFree(port)))
+    throw new ViolinError(
+      'port-taken',
+      `UDP port ${port} of this host is in use`,
+      'choose another: violin network portal open NAME --port PORT'
+    )
+}
