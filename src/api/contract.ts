@@ -2,6 +2,7 @@
  * Requests of the command line and other local clients to the daemon of a host. The daemon implements
  * {@link Service}; client.ts implements the same interface over `api.sock`.
  */
+import type { AccessExplanation, AccessQuestion, NetworkRules } from './access.ts'
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
 import type { Duplex } from 'node:stream'
 import type { Finding } from '#core/run/nat.ts'
@@ -216,6 +217,10 @@ export interface Service extends DeviceService {
   networks(request: Record<string, never>): Promise<readonly NetworkRow[]>
   /** Shows a network with its members, and pings them. */
   network(request: { readonly name: string }): Promise<NetworkShow>
+  /** Returns the access rules of a network, with the counters of this host. */
+  networkRules(request: { readonly name: string }): Promise<NetworkRules>
+  /** Returns the access rule that decides about a connection. */
+  explainAccess(request: AccessQuestion): Promise<AccessExplanation>
   /** Creates a network, and attaches this host to it permanently. */
   createNetwork(
     request: NetworkOptions & {

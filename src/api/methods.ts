@@ -63,6 +63,8 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   attach: 'stream',
   networks: 'value',
   network: 'value',
+  networkRules: 'value',
+  explainAccess: 'value',
   createNetwork: 'stream',
   joinNetwork: 'stream',
   leaveNetwork: 'stream',

@@ -254,6 +254,13 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   } satisfies Shape<Request<'attach'>>),
   networks: noFields,
   network: z.strictObject({ name } satisfies Shape<Request<'network'>>),
+  networkRules: z.strictObject({ name } satisfies Shape<Request<'networkRules'>>),
+  explainAccess: z.strictObject({
+    name: name.exactOptional(),
+    from: name,
+    to: name,
+    port: name
+  } satisfies Shape<Request<'explainAccess'>>),
   createNetwork: z.strictObject({
     name,
     subnet: name.exactOptional(),

@@ -1,4 +1,5 @@
 /** The schemas of the words of core/spec/words.ts in requests. */
+import { isName } from '#core/base/name.ts'
 import * as z from 'zod'
 import { specLimits } from '#core/spec/limits.ts'
 import { collectWords, type Words, type WordType } from '#core/spec/word-types.ts'
@@ -31,6 +32,8 @@ function schemaOf(type: WordType): z.ZodType {
       return z.array(z.string().max(specLimits.text)).max(specLimits.words)
     case 'list':
       return z.array(schemaOf(type.of)).max(type.max)
+    case 'named':
+      return z.record(z.string().refine(isName), schemaOf(type.of))
     case 'map':
       return z.strictObject(wordSchemas<object>(type.words))
   }

@@ -31,6 +31,7 @@ import { pingHost } from './peers/ping.ts'
 import type { Peers } from './peers/peers.ts'
 import type { NetworkAdmission } from './networks/network-admission.ts'
 import type { NetworkMemberships } from './networks/network-memberships.ts'
+import { explainAccess, showRules } from './networks/network-rules.ts'
 import { listNetworks, showNetwork } from './networks/network-show.ts'
 import type { JoinedNetworks } from './networks/joined-networks.ts'
 import type { Networks } from './networks/networks.ts'
@@ -151,6 +152,8 @@ export function createService(parts: ServiceParts): Service {
     roles: ({ name }) => Promise.resolve(violins.roles(violins.find(name))),
     networks: () => listNetworks(parts),
     network: ({ name }) => showNetwork(parts, name),
+    networkRules: ({ name }) => showRules(parts, name),
+    explainAccess: (question) => Promise.resolve().then(() => explainAccess(parts, question)),
     createNetwork: (request) => parts.networks.create(request),
     joinNetwork: (request) => parts.networks.join(request),
     leaveNetwork: ({ name }) => unlessCloned(parts, parts.networks.leave(name)),

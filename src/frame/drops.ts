@@ -24,7 +24,8 @@ export const dropReason = {
   'old-term': 16,
   'interface-down': 17,
   'interface-busy': 18,
-  'too-long': 19
+  'too-long': 19,
+  'access-denied': 20
 } as const
 
 export type DropReason = keyof typeof dropReason

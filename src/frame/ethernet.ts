@@ -11,7 +11,7 @@ export const maxTapMtu = 65_521
 /** Longest frame that is forwarded: {@link maxTapMtu} after a header and two VLAN tags. */
 export const maxFrameBytes: number = ethernetHeaderBytes + 8 + maxTapMtu
 
-export const etherType = { ip4: 0x0800, ip6: 0x86dd, vlan: 0x8100, serviceVlan: 0x88a8 } as const
+export const etherType = { ip4: 0x0800, arp: 0x0806, ip6: 0x86dd, vlan: 0x8100, serviceVlan: 0x88a8 } as const
 
 /** Returns the upper 16 bits of the MAC at `at`. The destination MAC is at offset 0 of a frame, the source MAC at 6. */
 export function macHigh(memory: Uint8Array, at: number): number {
@@ -27,6 +27,11 @@ export function macLow(memory: Uint8Array, at: number): number {
       (memory[at + 5] as number)) >>>
     0
   )
+}
+
+/** Returns the MAC at `at` as one number of 48 bits. */
+export function macAt(view: DataView, at: number): number {
+  return view.getUint16(at) * 2 ** 32 + view.getUint32(at + 2)
 }
 
 /** Returns whether the group bit is set, as in broadcast, multicast and reserved addresses (01:80:c2:…). */

@@ -5,6 +5,7 @@
  *
  * Slices outlive daemons: all requests are idempotent, and `configure` always carries the whole desired state.
  */
+import type { LanAccess } from '#core/access/policy.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -107,6 +108,8 @@ export interface SliceSpec {
       /** Highest valid claim. Higher claims belong to an unknown generation and are ignored. Absent: no limit. */
       readonly maxClaim?: number
     }[]
+    /** Absent: all frames pass. */
+    readonly access?: LanAccess
   })[]
   /** The entities to run; all others stop. */
   readonly entities: readonly SliceEntity[]

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
+import type { LanAccess } from '#core/access/policy.ts'
 import { hostKeyOf, lanKeyOf, macOf } from '#core/base/derive.ts'
 import { errorFrom, ViolinError } from '#core/base/errors.ts'
 import type { HostId, HostKey, LanKey, Mac } from '#core/base/ids.ts'
@@ -282,6 +283,7 @@ export class Slice {
       candidates: lan.hosts.map((host) => this.#keyOf(host)),
       members: Array.from(members, (host) => this.#keyOf(host)),
       ...(lan.ports === undefined ? {} : { owners: this.#owners(lan.ports) }),
+      ...(lan.access === undefined ? {} : { access: this.#access(lan.access) }),
       usesFec: lan.reliability === 'fec',
       hasShortcuts: lan.switching === undefined,
       isCable: lan.cable === true,
@@ -298,6 +300,18 @@ export class Slice {
       macOf(hash, violin, entity, nic),
       { hosts: hosts.map((host) => this.#keyOf(host)), maxClaim: maxClaim ?? Infinity }
     ])
+  }
+
+  #access({ ports, ...rules }: LanAccess): NonNullable<LanSpec['access']> {
+    const { violin } = this.#parts.start
+    return {
+      ...rules,
+      ports: ports.map(({ entity, nic, hosts, ...port }) => ({
+        ...port,
+        mac: Number.parseInt(macOf(hash, violin, entity, nic).replaceAll(':', ''), 16),
+        hosts: hosts.map((host) => this.#keyOf(host))
+      }))
+    }
   }
 
   async #handoff(lan: string, to: HostId | null): Promise<{ active: HostId; term: number }> {
@@ -359,7 +373,10 @@ export class Slice {
         const name = names.get(mac)
         return name === undefined ? [] : [{ ...name, lan: this.#lanNames.get(lan) ?? '', ...counters }]
       }),
-      lans: (worker?.lanDrops ?? []).map(({ lan, drops }) => ({ lan: this.#lanNames.get(lan) ?? '', drops })),
+      lans: (worker?.lanDrops ?? []).map(({ lan, ...counters }) => ({
+        lan: this.#lanNames.get(lan) ?? '',
+        ...counters
+      })),
       trunks: this.#trunkStatuses(worker),
       threadsCpuMs: worker?.threadsCpuMs ?? []
     }

@@ -2,6 +2,7 @@
  * What a slice reports to its daemon; statuses from other hosts have the same form. The daemon checks them with these
  * schemas, because a slice runs next to untrusted guests and the daemon has the host's keys. Slices import only the types.
  */
+import { accessLimits } from '#core/spec/access/words.ts'
 import * as z from 'zod'
 import type { DeepReadonly } from '#core/base/fields.ts'
 import { hex256, type HostId } from '#core/base/ids.ts'
@@ -148,6 +149,15 @@ const queueCounters = z.object({
   marks: count
 })
 
+/** Frames to the local ports of a vLAN with access rules. */
+const accessCounters = z.object({
+  /** By the rule that allowed or denied them. */
+  rules: z.array(count).max(accessLimits.rules),
+  unmatched: count,
+  forged: count,
+  unsupported: count
+})
+
 /** Counters since the start of the forwarder. A vNIC's counters restart at 0 when its machine restarts. */
 export type SliceCounters = Infer<typeof sliceCounters>
 export const sliceCounters = z.object({
@@ -163,7 +173,9 @@ export const sliceCounters = z.object({
       })
     )
     .max(maxRows),
-  lans: z.array(z.object({ lan: word, drops: dropStatuses })).max(maxRows),
+  lans: z
+    .array(z.object({ lan: word, drops: dropStatuses, access: accessCounters.exactOptional() }))
+    .max(maxRows),
   trunks: trunkStatuses,
   /** Processor time of each forwarding thread since its start; absent: a slice of an older release. */
   threadsCpuMs: z.array(count).max(maxThreads).exactOptional()

@@ -1,9 +1,17 @@
 /** Reads the words of core/spec/words.ts from a topology file. */
 import * as z from 'zod'
 import { formatDuration, parseDurationMs } from '#core/base/duration.ts'
+import { isName } from '#core/base/name.ts'
 import { splitWords } from '#core/base/shell.ts'
 import { specLimits } from '#core/spec/limits.ts'
-import { collectWords, type Word, wordList, type Words, type WordType } from '#core/spec/word-types.ts'
+import {
+  collectWords,
+  mapNamed,
+  type Word,
+  wordList,
+  type Words,
+  type WordType
+} from '#core/spec/word-types.ts'
 import { booleanScalar, integerBetween } from './scalars.ts'
 import type { Path, Source } from './source.ts'
 
@@ -53,6 +61,10 @@ function schemaOf(type: WordType, usual?: Word['usual']): z.ZodType {
         .max(type.maxWritten ?? type.max)
       return type.of.kind === 'text' ? z.union([schemaOf(type.of), list]) : list
     }
+    case 'named':
+      return z
+        .record(z.string(), schemaOf(type.of))
+        .refine((all) => Object.keys(all).length <= type.max, `has more than ${type.max} entries`)
     case 'map':
       return z.strictObject(wordSchemas<object>(type.words))
   }
@@ -63,16 +75,28 @@ export function readWords<T>(source: Source, path: Path, words: Words<T>, writte
   return collectWords(words, ({ key, type, usual }) => {
     const value: unknown = Reflect.get(written, key)
     if (value === undefined || value === usual || value === false) return undefined
-    if (type.kind === 'list') return [value].flat()
-    if (type.kind === 'command' && typeof value === 'string') return splitWords(value)
-    if (type.kind !== 'seconds') return value
-    const seconds = (parseDurationMs(value as string) ?? NaN) / 1_000
-    if (Number.isInteger(seconds) && seconds >= type.min && seconds <= type.max) return seconds
-    const [min, max] = [type.min, type.max].map((limit) => formatDuration(limit * 1_000))
-    throw source.errorAt(
-      [...path, key],
-      `${JSON.stringify(value)} is not an interval from ${min} to ${max}`,
-      'write it as 30s, 10m or 1h'
-    )
+    return readValue(source, [...path, key], type, value)
   })
+}
+
+function readValue(source: Source, path: Path, type: WordType, value: unknown): unknown {
+  if (type.kind === 'list')
+    return [value].flat().map((item, index) => readValue(source, [...path, index], type.of, item))
+  if (type.kind === 'map') return readWords<object>(source, path, type.words, value as object)
+  if (type.kind === 'named')
+    return mapNamed(value, (item, name) => {
+      if (isName(name)) return readValue(source, [...path, name], type.of, item)
+      const problem = `${JSON.stringify(name)} is not a valid name`
+      throw source.errorAt([...path, name], problem, 'use letters a-z, digits and hyphens', 'key')
+    })
+  if (type.kind === 'command' && typeof value === 'string') return splitWords(value)
+  if (type.kind !== 'seconds') return value
+  const seconds = (parseDurationMs(value as string) ?? NaN) / 1_000
+  if (Number.isInteger(seconds) && seconds >= type.min && seconds <= type.max) return seconds
+  const [min, max] = [type.min, type.max].map((limit) => formatDuration(limit * 1_000))
+  throw source.errorAt(
+    path,
+    `${JSON.stringify(value)} is not an interval from ${min} to ${max}`,
+    'write it as 30s, 10m or 1h'
+  )
 }

@@ -249,6 +249,15 @@ export function createMemoryService(): MemoryService {
       Promise.resolve({ owner, text: `${owner} may open jetways on this host` }),
     networks: () => Promise.resolve([networkRow]),
     network: () => Promise.resolve({ ...networkRow, members: [networkMember], acceptsRoutes: false }),
+    networkRules: ({ name }) => Promise.resolve({ name, access: null }),
+    explainAccess: ({ name = 'home', ...question }) =>
+      Promise.resolve({
+        name,
+        ...question,
+        allowed: true,
+        rule: null,
+        reason: `${name} has no access rules`
+      }),
     async *createNetwork({ name }) {
       yield { kind: 'done', text: `this host is princeton in the network ${name}` } satisfies Progress
     },

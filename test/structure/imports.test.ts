@@ -16,13 +16,14 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     shortcuts: ['base', 'election'],
     layout: ['base', 'ip', 'spec'],
     doors: ['base', 'ip', 'spec', 'layout'],
+    access: ['base', 'ip', 'spec', 'layout'],
     liveness: ['base', 'admission'],
     records: ['base', 'ip', 'spec', 'admission', 'layout'],
     trace: ['base', 'ip', 'spec'],
     checks: ['base', 'ip', 'spec', 'trace'],
     class: ['base', 'spec'],
     routing: ['base', 'ip', 'spec', 'layout'],
-    run: ['base', 'spec', 'layout', 'records', 'routing']
+    run: ['base', 'spec', 'layout', 'access', 'records', 'routing']
   },
   daemon: {
     slices: [],

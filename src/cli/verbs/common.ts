@@ -336,3 +336,18 @@ function violinName(text: string): string {
   if (isName(text)) return text
   throw new Error(`use letters a-z, digits and hyphens, at most ${maxNameLength}`)
 }
+
+export const networkArgument: {
+  readonly parse: (text: string) => string
+  readonly placeholder: string
+  readonly brief: string
+  proposeCompletions(this: Context): Promise<readonly string[]>
+} = {
+  parse: (text: string): string => text,
+  placeholder: 'NAME',
+  brief: 'Name of a private network',
+  async proposeCompletions(this: Context): Promise<readonly string[]> {
+    const networks = await this.service.networks({}).catch(() => [])
+    return networks.map(({ name }) => name)
+  }
+}

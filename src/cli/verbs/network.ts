@@ -10,7 +10,8 @@ import { showProgress } from '../base/progress.ts'
 import { assertNamed, assertRoot, ensureHost, joinMesh } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
 import { device, portal, printDevices } from './network-device.ts'
-import { warningLines, announceFlag, type JsonFlag, jsonFlag, nameFlag } from './common.ts'
+import { warningLines, announceFlag, type JsonFlag, jsonFlag, nameFlag, networkArgument } from './common.ts'
+import { explain, exportNetwork, rules } from './network-rules.ts'
 
 /** Limits of the invite that `create` prints. */
 const inviteUses = 10
@@ -39,16 +40,6 @@ const optionFlags = {
     brief: 'Use such routes of the others (default: no, so that nobody can redirect the traffic of this host)'
   },
   ...jsonFlag
-} as const
-
-const networkArgument = {
-  parse: (text: string): string => text,
-  placeholder: 'NAME',
-  brief: 'Name of a private network',
-  async proposeCompletions(this: Context): Promise<readonly string[]> {
-    const networks = await this.service.networks({}).catch(() => [])
-    return networks.map(({ name }) => name)
-  }
 } as const
 
 interface CreateFlags extends OptionFlags {
@@ -224,7 +215,19 @@ const show: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
 })
 
 export const network: RouteMap<Context> = buildRouteMap({
-  routes: { create, join, leave, list, show, ipv6: enableIpv6, device, portal },
+  routes: {
+    create,
+    join,
+    leave,
+    list,
+    show,
+    ipv6: enableIpv6,
+    device,
+    portal,
+    rules,
+    explain,
+    export: exportNetwork
+  },
   docs: { brief: 'Connect hosts by a permanent private network' }
 })
 

@@ -9,6 +9,7 @@ import { findByName } from '../base/find-by-name.ts'
 import { driverTraits, isMachine } from '../spec/drivers.ts'
 import { assignAddresses } from './addresses.ts'
 import { isDevice, isGuest } from './doors.ts'
+import { offeredRoutes, withOfferedRoutes } from './networks.ts'
 import { type Addressed, gatewayOf, routesOf } from './routes.ts'
 import { distributeLans } from './threads.ts'
 import { ViolinError } from '../base/errors.ts'
@@ -112,7 +113,7 @@ export function resolveTopology(
     {
       name: topology.name,
       lans,
-      entities,
+      entities: entities.map((entity) => withFormerOffers(entity, previous)),
       offers: offers.length === 0 ? undefined : offers,
       unknown: undefined
     },
@@ -123,6 +124,13 @@ export function resolveTopology(
 /** Returns the portals of a device, which no topology contains; undefined: the entity is none. */
 function portalsOf(entity: TopologyEntity, previous: Spec | null): readonly HostId[] | undefined {
   return isDevice(entity) ? findByName(previous?.entities ?? [], entity.name)?.hosts : undefined
+}
+
+/** Returns a member with the routes that it offers, which no topology contains. */
+function withFormerOffers(entity: SpecEntity, previous: Spec | null): SpecEntity {
+  const former = isGuest(entity) ? findByName(previous?.entities ?? [], entity.name) : undefined
+  const offered = former === undefined ? [] : offeredRoutes(former)
+  return offered.length === 0 ? entity : withOfferedRoutes(entity, offered)
 }
 
 function resolveLans(

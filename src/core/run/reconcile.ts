@@ -2,6 +2,7 @@
  * Compares the records with the slices that run here, and returns the necessary steps, which can be repeated.
  * daemon/runtime/reconciler.ts carries them out.
  */
+import { type LanAccess, lanAccessOf, trustedCandidates } from '../access/policy.ts'
 import { entitiesOn } from '../spec/lan-index.ts'
 import { findByName } from '../base/find-by-name.ts'
 import { maxClaimOf } from './claims.ts'
@@ -44,6 +45,7 @@ export interface LocalPart {
       readonly hosts: readonly HostId[]
       readonly maxClaim: number
     }[]
+    readonly access?: LanAccess
   })[]
   /** Entities, each with the files of its services and the script that starts them. */
   readonly entities: readonly (GeneratedMachine & { readonly claim: number })[]
@@ -109,7 +111,10 @@ export function localPart(
     return claim === undefined ? [] : [{ ...machineSpecOf(spec, entity, macOf), claim }]
   })
   const membersOf = new Map(spec.lans.map((lan) => [lan.name, lanMembers(spec, lan.name)]))
-  const lans = spec.lans.filter(({ name }) => membersOf.get(name)?.includes(self))
+  const lans = spec.lans.flatMap((lan) => {
+    const members = membersOf.get(lan.name) ?? []
+    return members.includes(self) ? [{ ...lan, hosts: trustedCandidates(spec, lan, members) }] : []
+  })
   if (entities.length === 0 && lans.length === 0) return null
   const slowdown = slowdownOf([...membersOf.values()])
   const peers = new Set<HostId>()
@@ -122,7 +127,9 @@ export function localPart(
     lans: lans.map((lan) => {
       const members = membersOf.get(lan.name) ?? []
       const ports = portsOn(spec, lan.name)
-      return { ...withoutUnknownFields(lan), hosts: switchCandidates(lan.hosts, members), members, ports }
+      const hosts = switchCandidates(lan.hosts, members)
+      const access = lanAccessOf(spec, lan)
+      return { ...withoutUnknownFields(lan), hosts, members, ports, ...(access && { access }) }
     }),
     entities,
     names: namesOf(spec),

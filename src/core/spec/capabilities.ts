@@ -72,6 +72,8 @@ export const sliceCapabilities = {
   /** It runs the settings that need the host capability of this name. */
   labWiring: { release: '0.3.0', flag: 'hasLabWiring' },
   linkModels: { release: '0.3.0', flag: 'hasLinkModels' },
+  /** Its forwarder enforces access rules. */
+  accessRules: { release: '0.3.0', flag: 'enforcesAccess' },
   probes: { release: '0.3.0', flag: 'watchesProbes' },
   /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */
   storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' }

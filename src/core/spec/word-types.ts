@@ -17,6 +17,8 @@ export type WordType =
   | Text
   | { readonly kind: 'list'; readonly of: WordType; readonly max: number; readonly maxWritten?: number }
   | { readonly kind: 'map'; readonly words: WordTable }
+  /** Values by names that the file chooses. */
+  | { readonly kind: 'named'; readonly of: WordType; readonly max: number }
 
 /** The types of words whose value is a T. */
 type TypeOf<T> = [T] extends [number]
@@ -27,7 +29,9 @@ type TypeOf<T> = [T] extends [number]
       ? Choice<T> | Text
       : [T] extends [readonly (infer Item)[]]
         ? List<TypeOf<Item>> | { readonly kind: 'command' }
-        : { readonly kind: 'map'; readonly words: Words<T> }
+        : string extends keyof T
+          ? { readonly kind: 'named'; readonly of: TypeOf<T[keyof T]>; readonly max: number }
+          : { readonly kind: 'map'; readonly words: Words<T> }
 
 export interface Word<Type = WordType> {
   /** The key in a file, if it is not the name of the field. */
@@ -80,6 +84,11 @@ export function collectWords<T>(
 ): T {
   const entries = wordList(words).map((word) => [word.field, valueOf(word)] as const)
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined)) as T
+}
+
+/** Returns the value of a `named` word with other items. */
+export function mapNamed(value: unknown, change: (item: unknown, name: string) => unknown): object {
+  return Object.fromEntries(Object.entries(value as object).map(([name, item]) => [name, change(item, name)]))
 }
 
 /** Returns the fields of an object that are words. */

@@ -6,6 +6,7 @@
  */
 import { isAddress, isPrefix } from '../ip/address.ts'
 import { isName } from '../base/name.ts'
+import { type Access, accessWords } from './access/words.ts'
 import { hostCapabilities } from './capabilities.ts'
 import { maxSnapshotMs, minSnapshotMs, specLimits } from './limits.ts'
 import type { Words } from './word-types.ts'
@@ -45,6 +46,8 @@ export interface ViolinWords {
   readonly threads?: number
   /** Present: the VIOLIN is a private network. */
   readonly admit?: 'members' | 'approved'
+  /** Absent in a topology: the former rules stay. Absent in a record: everything passes. */
+  readonly access?: Access
 }
 
 export const violinWords: Words<ViolinWords> = {
@@ -68,6 +71,11 @@ export const violinWords: Words<ViolinWords> = {
       'Makes its first vLAN a private network, for all `members` of the mesh or for those `approved` by `violin offer`',
     // Hosts of release 0.2.0 ignore it, and admit only to networks that they created.
     format: 2
+  },
+  access: {
+    type: { kind: 'map', words: accessWords },
+    brief: 'Access rules of a private network (default: those that it has, at first none)',
+    format: hostCapabilities.networkAccess.version
   }
 }
 

@@ -362,6 +362,17 @@ export class Reconciler {
       })
   }
 
+  /** A slice of an older release would ignore access rules. */
+  async #replaceUnfilteredSlice(violin: ViolinId, { lans }: LocalPart): Promise<void> {
+    const isOld = this.#parts.slices.get(violin)?.supports('accessRules') === false
+    if (!isOld || lans.every(({ access }) => access === undefined)) return
+    this.#closeUnusedDoors(violin, null)
+    await this.#parts.slices.remove(violin)
+    const reason = 'an older release started it, which cannot enforce access rules; it starts again'
+    this.#parts.eventLog.add('slice-ended', this.violins.subject(violin), reason)
+    this.violins.get(violin)?.entities.clear()
+  }
+
   async #runStep(step: ReconcileStep): Promise<void> {
     const { violin } = step
     if (step.kind === 'stop') {
@@ -389,6 +400,7 @@ export class Reconciler {
       this.violins.changed(violin)
       return
     }
+    await this.#replaceUnfilteredSlice(violin, part)
     const slice = await this.#parts.slices.ensure(violin, part.threads, part.name)
     this.#publisher.signClaims(violin, part.entities)
     this.#parts.movedFiles.provide(violin, part.entities)

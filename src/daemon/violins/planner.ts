@@ -1,4 +1,5 @@
 /** Turns a topology into the specification of a VIOLIN's next version, and into the steps that lead there. */
+import { accessWarnings, withBoundAccess } from '#core/access/bind.ts'
 import { expectedRunner } from '#core/run/claims.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { withGuests } from '#core/layout/doors.ts'
@@ -124,7 +125,7 @@ export class Planner {
         placeEntities(wanted, some, formerSpec, rank, needs)
       const { among } = topology
       const placement = among ? placeWhole(among, candidates, formerSpec, placeOn) : placeOn(candidates)
-      const spec = resolveTopology(wanted, placement, formerSpec, images)
+      const spec = withBoundAccess(resolveTopology(wanted, placement, formerSpec, images), formerSpec)
       const changes = planChanges(formerSpec, spec, placement, (entity) => expectedRunner(runs, entity))
       // A machine that restarts anyway gets the current values.
       const started = startedBy(changes)
@@ -149,6 +150,7 @@ export class Planner {
     const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
     const warnings = [
       ...nameWarnings(topology),
+      ...accessWarnings(spec),
       ...(existing === null ? this.#namesakeWarnings(topology.name) : []),
       ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf))
     ]

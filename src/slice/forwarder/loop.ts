@@ -380,6 +380,8 @@ export class ForwarderLoop implements DescriptorWatcher {
       return entry.drops.add(dropReason['port-closed'])
     }
     if (entry.captures.lan.length > 0) this.#captures.copy(entry.captures.lan, 'outbound', at, length)
+    if (lan.filter?.fromPort(entry, at, length, this.#now) === false)
+      return entry.drops.add(dropReason['forged-source'])
     if (this.#probes.isActive) this.#buffers.drops.takeLatest()
     const count = lan.fabric.fromPort(this.#buffers.memory.bytes, at, entry.index, this.#now)
     if (this.#probes.isActive) this.#seeDecision(entry.lan, lan, count, at, length)
@@ -411,9 +413,13 @@ export class ForwarderLoop implements DescriptorWatcher {
       this.#probes.see(key, { point: 'from-trunk', peer: trunk.peer, role }, at, length)
       this.#buffers.drops.takeLatest()
     }
+    const isUp = trunk.tags.isOwn(tag)
+    // Only a vSwitch sends the frames of other hosts.
+    if ((isShortcut || isUp) && lan.filter?.fromHost(trunk.peer, at) === false)
+      return lan.drops.add(dropReason['forged-source'])
     const count = isShortcut
       ? fabric.fromShortcut(bytes, at, trunk.index, this.#now)
-      : fabric.fromTrunk(bytes, at, trunk.index, this.#now, trunk.tags.isOwn(tag))
+      : fabric.fromTrunk(bytes, at, trunk.index, this.#now, isUp)
     if (this.#probes.isActive) this.#seeDecision(key, lan, count, at, length)
     this.#deliver(lan, count, at, length, ~trunk.index)
   }
@@ -435,7 +441,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     const { targets, targetTags } = lan.fabric
     for (let i = 0; i < count; i++) {
       const location = targets[i] as number
-      if (location >= 0) this.#ports.send(location, at, length, this.#now)
+      if (location >= 0) this.#ports.send(location, at, length, this.#now, lan.filter)
       else {
         const trunk = this.#trunks.byIndex(~location)
         this.#trunks.sendFrame(trunk, targetTags[i] as number, at, length, source, lan.threads)

@@ -5,6 +5,8 @@ import {
   readInteger,
   readList,
   readMap,
+  readName,
+  readOpenMap,
   readOneOf,
   readText,
   type UnknownFields
@@ -12,6 +14,7 @@ import {
 import { specLimits } from '../../spec/limits.ts'
 import {
   collectWords,
+  mapNamed,
   type Word,
   wordList,
   type Words,
@@ -36,6 +39,7 @@ export function wordsToWire<T>(words: Words<T>, from: NoInfer<T>): Record<string
 
 function valueToWire(type: WordType, value: unknown): unknown {
   if (type.kind === 'list') return (value as unknown[]).map((item) => valueToWire(type.of, item))
+  if (type.kind === 'named') return mapNamed(value, (item) => valueToWire(type.of, item))
   return type.kind === 'map' ? wordsToWire<object>(type.words, value as object) : value
 }
 
@@ -67,7 +71,9 @@ function wordsFromWire<T>(words: Words<T>, wire: Readonly<Record<string, unknown
     const item = wire[field] ?? null
     const isNeverNull = isRequired === true || (type.kind === 'list' && format === 1)
     const value = item === null && !isNeverNull ? undefined : valueFromWire(type, item, field)
-    return type.kind === 'list' && (value as unknown[] | undefined)?.length === 0 ? undefined : value
+    return type.kind === 'list' && isRequired !== true && (value as unknown[] | undefined)?.length === 0
+      ? undefined
+      : value
   })
 }
 
@@ -84,6 +90,10 @@ function valueFromWire(type: WordType, value: unknown, field: string): unknown {
       return readList(value, field, 0, type.max).map((item) => valueFromWire(type.of, item, field))
     case 'map':
       return wordsFromWire<object>(type.words, readMap(value, field, Object.keys(type.words)))
+    case 'named':
+      return mapNamed(readOpenMap(value, field, type.max), (item, name) =>
+        valueFromWire(type.of, item, readName(name, field))
+      )
     case 'flag':
     case 'text':
       if (type.kind === 'flag' ? value === true : type.isValid(readText(value, field, specLimits.path)))

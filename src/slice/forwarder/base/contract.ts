@@ -3,6 +3,7 @@
  * writes the worker's eventfd, because postMessage does not wake a thread that is blocked in epoll. The worker posts
  * {@link Report}s. Forwarding and elections never wait for the main thread.
  */
+import type { LanAccess, PolicyPort } from '#core/access/policy.ts'
 import type { Frame, Mark } from '#core/trace/packet.ts'
 import type { Place } from '#core/trace/sighting.ts'
 import type { MacOwner, SupersededPort } from '#core/election/ports.ts'
@@ -84,6 +85,8 @@ export type Command =
       readonly members: readonly HostKey[]
       /** MACs and the hosts that may announce them; absent: every member may announce any MAC. */
       readonly owners?: readonly (readonly [Mac, MacOwner])[]
+      /** Its access rules; absent: all frames pass. */
+      readonly access?: LanAccess<PolicyPort>
       /** Whether its trunks make up for lost datagrams (trunk-fec.ts). */
       readonly usesFec?: boolean
       /** Whether its edges exchange unicast frames directly (core/shortcuts). */
@@ -194,6 +197,21 @@ export interface PortReport {
   readonly queues?: readonly (QueueReport & { readonly direction: LinkDirectionName })[]
 }
 
+/** Frames to the local ports of a vLAN with access rules. */
+export interface AccessReport {
+  /** By the rule that allowed or denied them. */
+  readonly rules: readonly number[]
+  readonly unmatched: number
+  readonly forged: number
+  readonly unsupported: number
+}
+
+export interface LanDrops {
+  readonly lan: LanKey
+  readonly drops: readonly DropCount[]
+  readonly access?: AccessReport
+}
+
 export type Report =
   | { readonly kind: 'ready' }
   | { readonly kind: 'lan'; readonly report: LanReport }
@@ -223,7 +241,7 @@ export type Report =
       readonly drops: readonly DropCount[]
       readonly ports: readonly PortReport[]
       /** Frames dropped by the fabric of each vLAN. */
-      readonly lanDrops: readonly { readonly lan: LanKey; readonly drops: readonly DropCount[] }[]
+      readonly lanDrops: readonly LanDrops[]
       /** Processor time of the thread since its start. */
       readonly cpuMs: number
     }

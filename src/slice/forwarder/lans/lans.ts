@@ -9,12 +9,13 @@ import type { HostKey, Instant, LanKey, Mac } from '#core/base/ids.ts'
 import { unreachable } from '#core/base/ids.ts'
 import { type ControlItem, controlType } from '#frame/trunk/control.ts'
 import { parseMac } from '#frame/ethernet.ts'
-import { type DropCount, DropCounters } from '#frame/drops.ts'
+import { DropCounters } from '#frame/drops.ts'
 import { Fabric, type TrunkTag } from '#frame/fabric.ts'
 import { groupBySite, type Site } from '#core/layout/replication.ts'
-import type { Command, LanReport } from '../base/contract.ts'
+import type { Command, LanDrops, LanReport } from '../base/contract.ts'
 import { decodeShortcutMessage } from '#core/shortcuts/message.ts'
 import type { Shortcuts } from '#core/shortcuts/shortcuts.ts'
+import { LanFilter } from './lan-filter.ts'
 import { createShortcuts } from './shortcuts.ts'
 import type { SiteLink } from './replication.ts'
 import type { Trunk } from '../trunks/trunk.ts'
@@ -45,6 +46,8 @@ export interface Lan {
   readonly key: LanKey
   readonly fabric: Fabric
   readonly drops: DropCounters
+  /** Null: it has no access rules. */
+  filter: LanFilter | null
   readonly election: Elector
   readonly shortcuts: Shortcuts
   /** Candidates and members. */
@@ -120,8 +123,12 @@ export class Lans {
     )
   }
 
-  dropReports(): { readonly lan: LanKey; readonly drops: readonly DropCount[] }[] {
-    return Array.from(this.#byKey.values(), ({ key, drops }) => ({ lan: key, drops: drops.report() }))
+  dropReports(): LanDrops[] {
+    return Array.from(this.#byKey.values(), ({ key, drops, filter }) => ({
+      lan: key,
+      drops: drops.report(),
+      ...(filter && { access: filter.report() })
+    }))
   }
 
   /** Changes the configuration of a vLAN. Creates the vLAN if it does not exist. */
@@ -143,6 +150,9 @@ export class Lans {
     lan.hosts = new Set([...candidates, ...members])
     lan.candidates = new Set(candidates)
     lan.owners = owners
+    if (command.access === undefined) lan.filter = null
+    else if (lan.filter === null) lan.filter = new LanFilter(this.#trunks.buffers.memory, command.access)
+    else lan.filter.update(command.access)
     const usedFec = lan.usesFec
     lan.usesFec = usesFec
     lan.threads = threads
@@ -317,6 +327,7 @@ export class Lans {
       fabric,
       shortcuts: createShortcuts(this.#self, key, tags, fabric.shortcuts, this.#trunks),
       drops,
+      filter: null,
       election: this.#elections.create({
         self: this.#self,
         lan: key,

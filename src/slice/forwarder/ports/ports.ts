@@ -21,6 +21,7 @@ import type { LanKey, Mac } from '#core/base/ids.ts'
 import { maxHostNics } from '#core/spec/limits.ts'
 import { type LinkDirectionName, linkDirections } from '#core/spec/link.ts'
 import { decodeTrace } from '#core/spec/link/trace.ts'
+import type { LanFilter } from '../lans/lan-filter.ts'
 import type { PortCaptures } from './captures.ts'
 import type { WorkerProbes } from './probes.ts'
 import type { Command, PortImpairment, PortReport, PortSource } from '../base/contract.ts'
@@ -157,10 +158,8 @@ export class MachinePorts {
     if (mac === null) throw new RangeError(`port ${command.port}: "${command.mac}" is not a MAC`)
     const index = this.#freeIndex()
     const drops = new DropCounters(this.#buffers.drops)
-    const dropped = (reason: DropIndex, start: number, length: number): void => {
-      drops.add(reason)
-      if (this.#events.probes.isActive) this.#see(entry, 'dropped', start, length)
-    }
+    const dropped = (reason: DropIndex, start: number, length: number): void =>
+      this.drop(entry, reason, start, length)
     const entry: PortEntry = {
       id: command.port,
       index,
@@ -271,10 +270,13 @@ export class MachinePorts {
   }
 
   /** Sends the frame at `at`, after its offload header, to a port by its index. */
-  send(index: number, at: number, length: number, nowMs: number): void {
+  send(index: number, at: number, length: number, nowMs: number, filter: LanFilter | null = null): void {
     const entry = this.#entries[index] ?? null
     if (entry === null) return this.#buffers.drops.add(dropReason['port-closed'])
     const start = at - offloadHeaderBytes
+    const refusal = filter === null ? null : filter.toPort(entry, at, length, nowMs)
+    if (refusal === 'ignored') return
+    if (refusal !== null) return this.drop(entry, refusal, start, length + offloadHeaderBytes)
     const { memory, splitter } = this.#buffers
     const takesOffload =
       entry.port?.takesOffload === true &&
@@ -285,6 +287,12 @@ export class MachinePorts {
       return this.#sendFrame(entry, start, length + offloadHeaderBytes, nowMs)
     splitter.start(start, length + offloadHeaderBytes)
     while (splitter.next()) this.#sendFrame(entry, splitter.at, splitter.length, nowMs)
+  }
+
+  /** Counts a frame of a port as dropped. Its offload header is at `start`. */
+  drop(entry: PortEntry, reason: DropIndex, start: number, length: number): void {
+    entry.drops.add(reason)
+    if (this.#events.probes.isActive) this.#see(entry, 'dropped', start, length)
   }
 
   #sendFrame(entry: PortEntry, start: number, length: number, nowMs: number): void {

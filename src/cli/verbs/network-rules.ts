@@ -1,0 +1,103 @@
+import { buildCommand, type Command } from '@stricli/core'
+import type { NetworkRules } from '#api/access.ts'
+import { describeDecision } from '#core/access/explain.ts'
+import { line, lines, paragraph, print, printJson, printLine, styled, type Styled } from '#terminal/print.ts'
+import { table } from '#terminal/table.ts'
+import { writeTopologyText } from '#topology/output/write.ts'
+import type { Context } from '../base/context.ts'
+import { type JsonFlag, jsonFlag, networkArgument, warningLines } from './common.ts'
+
+export const rules: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
+  docs: {
+    brief: 'Show the access rules, and what they passed and dropped here',
+    fullDescription: 'Each host counts the frames that are sent to it and to its devices.'
+  },
+  parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
+  async func({ json }, name) {
+    const shown = await this.service.networkRules({ name })
+    if (json === true) printJson(shown)
+    else print(textOf(shown))
+  }
+})
+
+const word = (placeholder: string, brief: string) => ({ parse: String, placeholder, brief }) as const
+
+export const explain: Command<Context> = buildCommand<
+  JsonFlag & { readonly network?: string },
+  [from: string, to: string, port: string],
+  Context
+>({
+  docs: {
+    brief: 'Name the access rule that decides about a connection',
+    fullDescription: 'Sends no packet. Exits with 0 if the connection is allowed, and with 1 if it is denied.'
+  },
+  parameters: {
+    flags: {
+      network: {
+        ...networkArgument,
+        kind: 'parsed',
+        optional: true,
+        brief: 'The private network (default: the only one)'
+      },
+      ...jsonFlag
+    },
+    positional: {
+      kind: 'tuple',
+      parameters: [
+        word('FROM', 'Name or address of a member or a device'),
+        word('TO', 'As FROM; also `internet`, or an address behind a router or an exit'),
+        word('PORT', 'Such as 22, 53/udp or icmp')
+      ]
+    }
+  },
+  async func({ json, network }, from, to, port) {
+    const name = network === undefined ? {} : { name: network }
+    const decision = await this.service.explainAccess({ ...name, from, to, port })
+    if (json === true) printJson(decision)
+    else printLine(describeDecision(decision))
+    if (!decision.allowed) process.exitCode = 1
+  }
+})
+
+export const exportNetwork: Command<Context> = buildCommand<Record<never, never>, [name: string], Context>({
+  docs: {
+    brief: 'Print the file of a private network, to edit its access rules',
+    fullDescription:
+      'The file lists no members and no devices: `violin apply FILE` keeps them, with their addresses and routes.'
+  },
+  parameters: { flags: {}, positional: { kind: 'tuple', parameters: [networkArgument] } },
+  async func(_, name) {
+    const topology = await this.service.topology({ name })
+    print(lines(writeTopologyText(topology, `${topology.name}: change it with \`violin apply\``).yaml))
+  }
+})
+
+function textOf({ name, access }: NetworkRules): Styled {
+  const text = (words: string): Styled => line(paragraph(words, process.stdout))
+  if (access === null)
+    return text(
+      `${name} has no access rules, so everything passes; to write some, begin with \`violin network export ${name}\``
+    )
+  const { groups, rules: all, drops, vswitch, warnings } = access
+  const rows = [
+    ...all.map(({ text: rule, allows, frames }, index) => [
+      index + 1,
+      rule,
+      ...(allows ? [frames, null] : [null, frames])
+    ]),
+    [null, 'no rule matches', null, drops?.unmatched ?? null],
+    [null, 'forged source', null, drops?.forged ?? null],
+    [null, 'unsupported frame', null, drops?.unsupported ?? null]
+  ]
+  return styled(
+    table(['#', 'rule', 'passed here', 'dropped here'], rows),
+    line(),
+    ...Object.entries(groups).map(([group, names]) => text(`group ${group}: ${names.join(', ')}`)),
+    text(
+      vswitch === null
+        ? 'every member can run the vSwitch, and could forge sources there; to trust fewer, add `vswitch:` to `access:`'
+        : `trusted to run the vSwitch: ${vswitch.join(', ')}`
+    ),
+    ...warnings.flatMap(warningLines).map((warning) => line(warning))
+  )
+}

@@ -1,0 +1,101 @@
+/** Decides about connections by access rules. The filter, `explain` and the tests of rules all use this. */
+import { exitProbe } from '../layout/exits.ts'
+import { accessProtocols, type PortRange, portRangeOf } from '../spec/access/ports.ts'
+import { type Access, type AccessRule, allMembers, internet } from '../spec/access/words.ts'
+import { type AddressRange, includesAddress, isPublic, rangesOf } from './addresses.ts'
+
+export interface Connection {
+  /** Key of the port that opens it. */
+  readonly from: string
+  /** Key of a port, or an address outside of the private network. */
+  readonly to: string | bigint
+  readonly protocol: number
+  /** 0 for protocols without ports. */
+  readonly port: number
+}
+
+/** Results besides the index of a rule. */
+export const noRule = -1
+export const builtInRule = -2
+
+interface Side {
+  readonly hasAllMembers: boolean
+  readonly hasInternet: boolean
+  readonly keys: ReadonlySet<string>
+  readonly ranges: readonly AddressRange[]
+}
+
+interface CompiledRule {
+  readonly from: Side
+  readonly to: Side
+  /** Null: all protocols. */
+  readonly ports: readonly PortRange[] | null
+  readonly allows: boolean
+}
+
+const probeRanges = rangesOf([exitProbe.network])
+
+export class RuleSet {
+  readonly #rules: readonly CompiledRule[]
+
+  constructor(access: Access) {
+    this.#rules = (access.rules ?? []).map(({ from, to, ports, action }) => ({
+      from: sideOf(access, from),
+      to: sideOf(access, to),
+      ports: ports?.flatMap((text) => portRangeOf(text) ?? []) ?? null,
+      allows: action === undefined
+    }))
+  }
+
+  /** Returns the index of the first rule that matches, {@link noRule} or {@link builtInRule}. */
+  decide(connection: Connection): number {
+    if (isExitProbe(connection)) return builtInRule
+    const { from, to, protocol, port } = connection
+    const hasPort = (range: PortRange): boolean =>
+      range.protocol === protocol && range.first <= port && port <= range.last
+    return this.#rules.findIndex(
+      (rule) => (rule.ports?.some(hasPort) ?? true) && matches(rule.from, from) && matches(rule.to, to)
+    )
+  }
+
+  /** Returns whether a result of {@link decide} allows the connection. */
+  allows(rule: number): boolean {
+    return rule === builtInRule || this.#rules[rule]?.allows === true
+  }
+}
+
+/** Returns a rule in one line, such as `allow admins to web, db: 22, 53/udp`. */
+export function describeRule({ from, to, ports, action }: AccessRule): string {
+  return `${action ?? 'allow'} ${from.join(', ')} to ${to.join(', ')}${ports === undefined ? '' : `: ${ports.join(', ')}`}`
+}
+
+/** Returns the members of a group, or else the word itself. */
+export function namesIn({ groups = {} }: Access, word: string): readonly string[] {
+  return Object.hasOwn(groups, word) ? (groups[word] as readonly string[]) : [word]
+}
+
+/** Returns the keys for which names and groups stand. */
+export function keysIn(access: Access, words: readonly string[]): string[] {
+  const { keys = {} } = access
+  const names = words.flatMap((word) => namesIn(access, word))
+  return names.flatMap((name) => (Object.hasOwn(keys, name) ? [keys[name] as string] : []))
+}
+
+function sideOf(access: Access, words: readonly string[]): Side {
+  return {
+    hasAllMembers: words.includes(allMembers),
+    hasInternet: words.includes(internet),
+    keys: new Set(keysIn(access, words)),
+    ranges: rangesOf(words)
+  }
+}
+
+function matches(side: Side, end: string | bigint): boolean {
+  if (typeof end === 'string') return side.hasAllMembers || side.keys.has(end)
+  return includesAddress(side.ranges, end) || (side.hasInternet && isPublic(end))
+}
+
+function isExitProbe({ to, protocol, port }: Connection): boolean {
+  const isProbePort = protocol === accessProtocols.tcp && port === exitProbe.port
+  return isProbePort && typeof to === 'bigint' && includesAddress(probeRanges, to)
+}
