@@ -69,7 +69,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     devices: ['local', 'events', 'records', 'dns', 'doors', 'peers', 'runtime', 'status', 'violins'],
     trace: ['slices', 'local', 'records', 'peers', 'status', 'violins'],
     grading: ['slices', 'violins', 'trace'],
-    checks: ['slices', 'local', 'events', 'doors', 'peers'],
+    checks: ['slices', 'local', 'events', 'dns', 'doors', 'peers'],
     recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks']
   }
 }

@@ -3,16 +3,17 @@ import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import type { NetworkShow } from '#api/results.ts'
 import { doorLeaseMs } from '#daemon/doors/lease.ts'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { killSlices, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
 import { buildRelease } from './release.ts'
 
-const reachesOwner = (host: LabHost): Promise<unknown> =>
+const reachesOwner = (host: LabHost, address = '10.84.3.1'): Promise<unknown> =>
   until(
     'an answer',
-    () => host.run(['ping', '-c', '1', '-W', '2', '10.84.3.1']),
+    () => host.run(['ping', '-c', '1', '-W', '2', address]),
     ({ status }) => status === 0
   )
 
@@ -63,6 +64,11 @@ test('a private network works after an upgrade from 0.2.0, and after the way bac
   await h2.violin('network', 'leave', 'home')
   await h2.violin('network', 'join', 'home')
   await reachesOwner(h2)
+  // The network has IPv6 only when its owner asks for it.
+  const shown = (): Promise<NetworkShow> => h1.json('network', 'show', 'home') as Promise<NetworkShow>
+  assert.equal((await shown()).ipv6, undefined)
+  await h1.violin('network', 'ipv6', 'home')
+  await reachesOwner(h2, (await shown()).members[0]?.ipv6 ?? '')
 })
 
 test('a member of release 0.2.0 makes a join and a new name depend on the owner', async () => {
@@ -93,6 +99,7 @@ test('a member of release 0.2.0 makes a join and a new name depend on the owner'
     (text) => text.includes('10.84.3.3 cafe.home.violin')
   )
   await reachesOwner(h3)
+  await reachesOwner(h2, ((await h1.json('network', 'show', 'home')) as NetworkShow).members[0]?.ipv6 ?? '')
   await h1.killAll()
   refused(await h4.runViolin(joining(h4, h3)), /until violin is upgraded on h2, .* h1 cannot be reached/)
   refused(await h3.runViolin(['rename', 'h3']), /the older release on h2 would keep the name cafe/)

@@ -2,6 +2,7 @@
  * Edits a hosts file (hosts(5)): VIOLIN writes names between two marked lines and leaves everything else as it is.
  * Pure.
  */
+import { isIpv6 } from '../layout/addresses.ts'
 
 /** A line of the file: an address and its names. */
 export interface HostsRow {
@@ -16,7 +17,8 @@ export const wellKnown: ReadonlySet<string> = new Set(['localhost', 'broadcastho
 
 /**
  * Returns the text with these rows, between lines that name `owner`; without rows, the marked section is removed. A
- * short name is omitted if the rest of the file or an earlier full name has it. Returns the same text if nothing changes.
+ * short name is omitted if the rest of the file has it, or an earlier row with another full name or the same address
+ * family. Returns the same text if nothing changes.
  */
 export function withHostsRows(text: string, owner: string, rows: readonly HostsRow[]): string {
   const begin = `# BEGIN VIOLIN ${owner}`
@@ -24,10 +26,15 @@ export function withHostsRows(text: string, owner: string, rows: readonly HostsR
   const { before, after } = withoutSection(text, begin, end)
   if (rows.length === 0) return before + after
   const usedNames = new Set([...wellKnown, ...namesIn(before + after)])
-  const fullNames = new Map<string, string>()
-  const lines = rows.map(({ address, name, short }) => {
-    const isFree = short !== null && !usedNames.has(short) && (fullNames.get(short) ?? name) === name
-    if (isFree) fullNames.set(short, name)
+  const holders = new Map<string | null, readonly HostsRow[]>()
+  const lines = rows.map((row) => {
+    const { address, name, short } = row
+    const earlier = holders.get(short) ?? []
+    const isFree =
+      short !== null &&
+      !usedNames.has(short) &&
+      earlier.every((other) => other.name === name && isIpv6(other.address) !== isIpv6(address))
+    if (isFree) holders.set(short, [...earlier, row])
     return `${address} ${name}${isFree ? ` ${short}` : ''}`
   })
   const gap = before === '' || before.endsWith('\n') ? '' : '\n'

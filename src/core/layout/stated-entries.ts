@@ -4,7 +4,7 @@
  */
 import { ViolinError } from '../base/errors.ts'
 import type { HostId } from '../base/ids.ts'
-import { parseIpv4 } from '../ip/ipv4.ts'
+import { isHostAddress, parseIpv4, parseSubnet } from '../ip/ipv4.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
 import { isIpv6, withoutPrefixLength } from './addresses.ts'
@@ -90,7 +90,13 @@ export function chooseEntry(specs: NetworkSpecs, host: HostId, wanted: StatedEnt
       `${signed.name} has ${maxStatedMembers} members, and only an owner can admit more`,
       'start a host of its owner'
     )
-  const entity = attachedEntity({ ...signed, entities }, { name, host, lan: signed.lans[0]?.name ?? '' })
+  // An entry also fails for its IPv6 address alone, as when the network has just got IPv6.
+  const [lan] = signed.lans
+  const [ip = ''] = wanted.addresses
+  const [subnet, address] = [parseSubnet(lan?.subnet ?? ''), parseIpv4(ip)]
+  const isUsable = subnet !== null && address !== null && isHostAddress(subnet, address)
+  const former = isUsable && !usedBy({ ...signed, entities }).has(ip) ? { ip } : {}
+  const entity = attachedEntity({ ...signed, entities }, { name, host, lan: lan?.name ?? '', ...former })
   return { ...kept, addresses: addressesOf(entity) }
 }
 

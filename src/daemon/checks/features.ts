@@ -5,6 +5,7 @@ import { attachedRules } from '#core/doors/jetway-rules.ts'
 import { describeGap, type DriverGap } from '#core/spec/driver-gaps.ts'
 import { kernelFeatures } from '#core/spec/kernel-features.ts'
 import { findProgram, installRemedy } from '#process/programs.ts'
+import { isResolvedHere } from '../dns/resolved.ts'
 import { testNat } from '../doors/nat.ts'
 import { OwnedTable } from '../doors/tools.ts'
 import { probeKernel } from '../peers/kernel-probe.ts'
@@ -44,7 +45,8 @@ export async function checkOptionalFeatures(): Promise<readonly Check[]> {
     multicast('IPv6', '/proc/net/ip6_mr_vif', 'CONFIG_IPV6_MROUTE'),
     await movingMemory(),
     imageBuilder(),
-    portals()
+    portals(),
+    names()
   ]
 }
 
@@ -124,6 +126,14 @@ function portals(): Check {
     'a portal needs the kernel module wireguard, or wireguard-go',
     installRemedy('wireguard-go')
   )
+}
+
+function names(): Check {
+  const name = 'systemd-resolved'
+  if (!isResolvedHere()) return passed(name, 'not running; private networks use the hosts file')
+  const path = findProgram('resolvectl')
+  if (path !== null) return passed(name, path)
+  return limited(name, 'without resolvectl, private networks use the hosts file', installRemedy('resolvectl'))
 }
 
 function imageBuilder(): Check {

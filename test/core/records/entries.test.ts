@@ -7,6 +7,7 @@ import { never } from '#core/admission/link.ts'
 import type { HostId, Signer, WallTime } from '#core/base/ids.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import { withEntity } from '#core/layout/doors.ts'
+import { withIpv6 } from '#core/layout/network-ipv6.ts'
 import { networkTopology, offeredRoutes, withOfferedRoutes } from '#core/layout/networks.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import {
@@ -47,6 +48,7 @@ const [listed, ann, bob] = ['listed', 'ann', 'bob'].map((label, slot) =>
 const founding = foundingOf(owner.owner.publicKey)
 const violin = violinId(founding)
 const idOf = ({ chain }: TestHost): HostId => chain.host as HostId
+const prefix = 'fd12:3456:789a::/64'
 const site = '192.168.7.0/24'
 
 function signedSpec(admit: 'members' | 'approved' = 'members'): Spec {
@@ -196,17 +198,38 @@ test('entries are obsolete once the owner has signed the effective spec', () => 
     )
 })
 
+test('a host that joined without the owner keeps its IPv4 address when the network gets IPv6', () => {
+  const signed = withIpv6(signedSpec(), prefix)
+  assert.deepEqual(signed.entities.map(addressesOf), [
+    ['10.84.3.1', 'fd12:3456:789a::1'],
+    ['10.84.3.2', 'fd12:3456:789a::2']
+  ])
+  const specs = { signed, effective: signed }
+  assert.equal(entryState(specs, idOf(ann), entry('ann', 9)), 'displaced')
+  const chosen = chooseEntry(specs, idOf(ann), entry('ann', 9))
+  assert.deepEqual(chosen.addresses, ['10.84.3.9', 'fd12:3456:789a::3'])
+  assert.ok(isEntryFree(specs, idOf(ann), chosen))
+})
+
 test('the owner can sign the largest network that entries can make', () => {
   const hosts = Array.from({ length: maxStatedMembers }, (_, n) =>
     hostIdOf(keyFromBytes(crypto.sha256(ascii(`host ${n}`))))
   )
   const statements = hosts.map((host, n) => ({
     host,
-    entry: { name: `${n}`.padStart(40, 'h'), addresses: [`10.64.${1 + (n >> 8)}.${n & 255}`], routes: [] },
+    entry: {
+      name: `${n}`.padStart(40, 'h'),
+      addresses: [`10.64.${1 + (n >> 8)}.${n & 255}`, `fd12:3456:789a::${(n + 1).toString(16)}`],
+      routes: []
+    },
     confirmedAt: 0
   }))
   const effective = withStatedEntries(
-    { ...signedSpec(), lans: [{ name: 'lan', subnet: '10.64.0.0/16', hosts: [] }], entities: [] },
+    {
+      ...signedSpec(),
+      lans: [{ name: 'lan', subnet: '10.64.0.0/16', ipv6: prefix, hosts: [] }],
+      entities: []
+    },
     statements
   )
   assert.equal(effective.entities.length, maxStatedMembers)
