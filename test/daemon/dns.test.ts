@@ -10,6 +10,7 @@ import * as dns from 'dns-packet'
 import fc from 'fast-check'
 import type { HostId } from '#core/base/ids.ts'
 import { zoneOf } from '#core/doors/zone.ts'
+import { namesOf } from '#core/layout/addresses.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import { withEntity } from '#core/layout/doors.ts'
 import { networkTopology } from '#core/layout/networks.ts'
@@ -23,7 +24,7 @@ const spec = ['princeton', 'purdue', 'wpad'].reduce(
   (former, name) => withEntity(former, attachedEntity(former, { name, lan: 'lan', host: name as HostId })),
   resolveTopology(topology, { entities: new Map(), lans: new Map() }, null, new Map())
 )
-const zone = zoneOf(spec)
+const zone = zoneOf(spec, namesOf(spec))
 
 const port = 15_353
 const loopback = (last: number): string => `127.${64 + (process.pid >> 16)}.${process.pid & 0xff}.${last}`

@@ -54,7 +54,7 @@ test('a member is not renamed in silence', async () => {
   )
 })
 
-test('a file without `admit:` changes nothing of a private network', async () => {
+test('a file without `admit:` and `ipv6:` changes nothing of a private network', async () => {
   const file = '{ name: home, lans: { lan: { subnet: 10.84.3.0/24 } } }'
   assert.match(succeeded(await h1.runViolin(['plan', '-'], { input: file })).stdout, /nothing to change/)
 })

@@ -149,5 +149,8 @@ test('of two hosts that got one address in a partition, one moves to another', a
   await h4.startDaemon()
   for (const host of [h3, h4]) await lists(host, 'h1 1', 'h2 2', 'cafe 3', 'h3 4', 'west 5', 'east 6')
   await Promise.all([reaches(h3, 6), reaches(h4, 5)])
-  assert.match(await h4.violin('events'), /east \(10\.84\.3\.5\) conflicts .* now east \(10\.84\.3\.6\)/)
+  assert.match(
+    await h4.violin('events'),
+    /east \(10\.84\.3\.5, \S+::5\) conflicts .* now east \(10\.84\.3\.6, \S+::6\)/
+  )
 })

@@ -1,6 +1,6 @@
 /** The names of a VIOLIN in the DNS: `ENTITY.VIOLIN.violin`, and the reverse names of its addresses. Pure. */
 import { overlaps, type Network, parseNetwork } from '../ip/networks.ts'
-import { isIpv6, namesOf } from '../layout/addresses.ts'
+import { isIpv6, type namesOf } from '../layout/addresses.ts'
 import type { Spec } from '../spec/spec.ts'
 import { wellKnown } from './hosts-file.ts'
 
@@ -35,8 +35,8 @@ export function domainOf(violin: string): string {
   return `${violin}.${topLevelDomain}`
 }
 
-/** Returns the zone of a VIOLIN, with all of its names or with the given ones. */
-export function zoneOf(spec: Spec, rows: ReturnType<typeof namesOf> = namesOf(spec)): Zone {
+/** Returns the zone of a VIOLIN, with these names. */
+export function zoneOf(spec: Spec, rows: ReturnType<typeof namesOf>): Zone {
   // A search domain would turn the automatic look-up of `wpad` into one of `wpad.home.violin`.
   const named = rows.filter(({ name }) => !wellKnown.has(name))
   const subnets = spec.lans.flatMap(({ subnet = '', ipv6 = '' }) => [subnet, ipv6])

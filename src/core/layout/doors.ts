@@ -6,6 +6,7 @@ import { entitiesOn } from '../spec/lan-index.ts'
 import { isMachine } from '../spec/drivers.ts'
 import { withoutPrefixLength, isIpv6 } from './addresses.ts'
 import { ViolinError } from '../base/errors.ts'
+import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import {
   byDhcp,
@@ -14,7 +15,8 @@ import {
   type SpecEntity,
   type SpecLan,
   type Topology,
-  type TopologyEntity
+  type TopologyEntity,
+  type TopologyLan
 } from '../spec/spec.ts'
 
 /**
@@ -82,8 +84,8 @@ export function isGuestHost({ lans, entities, offers = [] }: Spec, host: HostId)
 }
 
 /**
- * Returns a topology with the current guests, except those whose vLAN it removes. A private network stays one. Throws
- * ViolinError `name-taken` if the topology gives a guest's name to another entity.
+ * Returns a topology with the current guests, except those whose vLAN it removes. A private network stays one, and keeps
+ * its IPv6 prefix. Throws ViolinError `name-taken` if the topology gives a guest's name to another entity.
  */
 export function withGuests(topology: Topology, formerSpec: Spec | null): Topology {
   const lans = new Set(topology.lans.map(({ name }) => name))
@@ -99,9 +101,13 @@ export function withGuests(topology: Topology, formerSpec: Spec | null): Topolog
       'rename it in the file, or detach the other: `violin detach` on its host, or `violin offer --withdraw` here'
     )
   const admit = topology.admit ?? formerSpec?.admit
+  const withPrefix = (lan: TopologyLan): TopologyLan => {
+    const ipv6 = lan.ipv6 ?? findByName(formerSpec?.lans ?? [], lan.name)?.ipv6
+    return ipv6 === undefined ? lan : { ...lan, ipv6 }
+  }
   return {
     ...topology,
-    ...(admit === undefined ? {} : { admit }),
+    ...(admit === undefined ? {} : { admit, lans: topology.lans.map(withPrefix) }),
     entities: [...topology.entities, ...guests]
   }
 }

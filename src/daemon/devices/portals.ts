@@ -8,6 +8,7 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { type Zone, zoneOf } from '#core/doors/zone.ts'
 import { type DeviceEntity, devicesOf, exitOfDevice } from '#core/layout/devices.ts'
 import type { Exit } from '#core/layout/exits.ts'
+import { reachableNames } from '#core/layout/network-ipv6.ts'
 import { entryOf } from '#core/layout/networks.ts'
 import { addressesOf } from '#core/layout/stated-entries.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
@@ -53,8 +54,6 @@ interface Running {
   arrived: Set<string>
 }
 
-const zones = new WeakMap<Spec, Zone>()
-
 export class Portals implements DevicePorts {
   readonly permissions: PortalPermissions
   readonly #parts: PortalsParts
@@ -62,6 +61,8 @@ export class Portals implements DevicePorts {
   /** The last failure of each portal, so that it is logged once. */
   readonly #failures = new Map<ViolinId, string>()
   readonly #forwarder: Forwarder
+  /** Emptied whenever a record changes. */
+  readonly #zones = new Map<ViolinId, Zone>()
   readonly #unlisten: () => void
   /** Runs only while this host has a portal. */
   #timer: NodeJS.Timeout | null = null
@@ -75,7 +76,10 @@ export class Portals implements DevicePorts {
     this.#parts = parts
     this.permissions = new PortalPermissions(parts.store)
     this.#forwarder = new Forwarder(() => hostUpstreams(parts.settings.dnsServers))
-    this.#unlisten = parts.records.onChange(() => this.#updateSoon())
+    this.#unlisten = parts.records.onChange(() => {
+      this.#zones.clear()
+      this.#updateSoon()
+    })
     this.#updateSoon()
   }
 
@@ -299,8 +303,9 @@ export class Portals implements DevicePorts {
       entity.device.exit === undefined
         ? undefined
         : new Forwarder(() => Promise.resolve(upstreams)).forClient(client)
-    const zone = zones.get(spec) ?? zoneOf(spec)
-    zones.set(spec, zone)
+    const hasIpv6Off = (host: HostId): boolean => this.#parts.records.hasCapability(host, 'ipv6Off')
+    const zone = this.#zones.get(violin) ?? zoneOf(spec, reachableNames(spec, hasIpv6Off))
+    this.#zones.set(violin, zone)
     return { zone, forward: this.#forwarder.forClient(client, via) }
   }
 
