@@ -62,6 +62,19 @@ test('the first host of the list claims an entity, and the others wait', () => {
   assert.equal(claimOf(decide(claimInput(), viewOf(Z))), null)
 })
 
+test('the portal at which a device arrives claims it above the former one, and only once', () => {
+  const device = claimInput({ restart: 'on-failure', claims: claimsOf([A, 4, 'running']) })
+  assert.equal(claimOf(decide(device, viewOf(B))), null)
+  assert.equal(claimOf(decide(device, viewOf(B, { lostForMs: lost(A) }))), null)
+  const arrived = { ...device, hasArrived: true } as const
+  assert.equal(claimOf(decide(arrived, viewOf(B))), 5)
+  assert.equal(claimOf(decide(arrived, viewOf(Z))), null)
+  assert.equal(
+    claimOf(decide({ ...arrived, local: { claim: 5, state: 'pending', superseded: 0 } }, viewOf(B))),
+    5
+  )
+})
+
 test('while an entity still runs elsewhere, only its new host claims it after a move', () => {
   const moved = claimInput({ hosts: [A, B, C], generation: 1, claims: claimsOf([C, 3, 'running']) })
   // Both reports may be outdated for a host that has just returned.

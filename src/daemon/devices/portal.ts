@@ -43,6 +43,8 @@ export class Portal {
   readonly #ports = new Map<string, OpenPort>()
   /** The addresses of each peer, by its key. */
   readonly #peers = new Map<string, readonly string[]>()
+  /** The last name of each address. */
+  readonly #names = new Map<string, string>()
 
   private constructor(
     tunnel: string,
@@ -120,6 +122,14 @@ export class Portal {
     if (port === undefined || isDeepEqual(port.exit, exit)) return
     await configure(exitCommands(port, exit), this.#namespace)
     port.exit = exit
+  }
+
+  /** Clears the neighbour caches if an address has passed to another name, from which its MAC is derived. Throws ViolinError. */
+  async setNames(rows: readonly { readonly name: string; readonly ip: string }[]): Promise<void> {
+    const isStale = rows.some(({ name, ip }) => (this.#names.get(ip) ?? name) !== name)
+    const flush = ['neighbour flush nud all']
+    if (isStale) await configure({ ipv4: flush, ipv6: flush }, this.#namespace)
+    for (const { name, ip } of rows) this.#names.set(ip, name)
   }
 
   /** Removes the TAP of a device, even if the slice has it open. */

@@ -6,6 +6,7 @@ import { ascii, hex } from '#core/base/derive.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { type Zone, zoneOf } from '#core/doors/zone.ts'
+import { namesOf } from '#core/layout/addresses.ts'
 import { type DeviceEntity, devicesOf, exitOfDevice } from '#core/layout/devices.ts'
 import type { Exit } from '#core/layout/exits.ts'
 import { reachableNames } from '#core/layout/network-ipv6.ts'
@@ -48,6 +49,8 @@ export interface PortalsParts {
 interface Running {
   readonly portal: Portal
   readonly port: number
+  /** The spec of the last update. */
+  spec?: Spec
   /** Bytes from each device at the last check; infinite if it had its port here. */
   receivedBytes: Map<string, number>
   /** Devices without a port here that have sent since then. */
@@ -201,6 +204,8 @@ export class Portals implements DevicePorts {
     }
     if (this.#failures.has(violin) && !this.#running.has(violin) && !isUpkeep) return
     const running = await this.#require(violin)
+    if (running.spec !== spec) await running.portal.setNames(namesOf(spec))
+    running.spec = spec
     await this.#findArrivals(running, spec)
     this.#failures.delete(violin)
     if (!isUpkeep) return

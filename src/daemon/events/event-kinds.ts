@@ -34,10 +34,10 @@ export const eventKinds = {
   ends: 'A record expires soon; the text says what renews it.',
   ended: 'A record expired; the text says what renews it.',
   // Doors to this host's network
-  'door-open': 'A jetway or an attachment is open.',
-  'door-shut': 'A jetway or an attachment is shut.',
-  'door-broke': 'A jetway or an attachment passes no traffic; correct the cause in the text.',
-  'door-failed': 'A jetway or an attachment could not be opened or shut; run `violin doctor`.',
+  'door-open': 'A jetway, an attachment or a portal is open.',
+  'door-shut': 'A jetway, an attachment or a portal is shut.',
+  'door-broke': 'A jetway, an attachment or a portal passes no traffic; correct the cause in the text.',
+  'door-failed': 'A jetway, an attachment or a portal could not be opened or shut; run `violin doctor`.',
   'network-left':
     'This host is no longer in a private network, because it was deleted or the owner removed the host.',
   'network-conflict':

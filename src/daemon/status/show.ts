@@ -220,20 +220,8 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
     const why = state === 'refused' ? reason.slice(refusedMark.length) : reason
     return { host: failure.host, state, reason: why, ...none }
   }
-  if (isDevice(entity) && reports.length === 0)
-    return {
-      host: first,
-      state: 'stopped',
-      reason: 'no portal has its port; see `violin network device list`',
-      ...none
-    }
-  if (isAttached(entity))
-    return {
-      host: first,
-      state: 'stopped',
-      reason: 'no daemon holds the attachment; remove it: violin detach',
-      ...none
-    }
+  const closedReason = closedDoorReason(entity)
+  if (closedReason !== null) return { host: first, state: 'stopped', reason: closedReason, ...none }
   // An entity that does not fail over may still run on a host that does not answer.
   const unreachable = hosts.find((host) => statuses.get(host) == null)
   if (unreachable !== undefined && entity.restart !== 'failover') return unansweredState(unreachable)
@@ -396,4 +384,10 @@ function showLan(
         }))
     )
   }
+}
+
+/** Returns why no host runs an attached host or a device; null: the entity is neither. */
+function closedDoorReason(entity: SpecEntity): string | null {
+  if (isDevice(entity)) return 'no portal has its port; see `violin network device list`'
+  return isAttached(entity) ? 'no daemon holds the attachment; remove it: violin detach' : null
 }
