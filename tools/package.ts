@@ -31,6 +31,7 @@ const nodeIntegrity: Readonly<Record<string, string>> = {
 /** Paths in the package, by paths in the checkout. */
 const files: Readonly<Record<string, string>> = {
   'config/violin.service': 'usr/lib/systemd/system/violin.service',
+  'config/violin-exit.service': 'usr/lib/systemd/system/violin-exit.service',
   'config/05-violin.network': 'usr/lib/systemd/network/05-violin.network',
   'config/violin-networkmanager.conf': 'usr/lib/NetworkManager/conf.d/violin.conf',
   'config/violin.apparmor': 'usr/share/violin/violin.apparmor',

@@ -25,6 +25,7 @@ import type {
   Progress,
   RoleRow,
   AttachRow,
+  ExitUse,
   NetworkRow,
   NetworkShow,
   ListRow,
@@ -241,6 +242,20 @@ export interface Service extends DeviceService {
   leaveNetwork(request: { readonly name: string }): AsyncIterable<Progress>
   /** Gives the members of a network without IPv6 addresses of a random unique local /64. Needs its owner. */
   enableNetworkIpv6(request: { readonly name: string }): AsyncIterable<Progress>
+  /** Returns the exit through which this host reaches the Internet. */
+  exit(request: Record<string, never>): Promise<{ readonly use: ExitUse | null }>
+  /** Sends the Internet traffic of this host through the first of these exits that works. Default: any exit. */
+  useExit(request: { readonly name: string; readonly exits?: readonly string[] }): AsyncIterable<Progress>
+  /** Lets this host reach the Internet directly again. */
+  stopExit(request: Record<string, never>): AsyncIterable<Progress>
+  /** Offers this host as an exit of a network, or withdraws the offer. */
+  offerExit(request: { readonly name: string; readonly undo?: boolean }): AsyncIterable<Progress>
+  /** Lists a member as an exit in the record of a network, or removes it from that list. */
+  allowExit(request: {
+    readonly name: string
+    readonly member: string
+    readonly undo?: boolean
+  }): AsyncIterable<Progress>
   /** Renames this host, also in its private networks. */
   rename(request: { readonly name: string }): AsyncIterable<Progress>
   /** Offers a vLAN to the owner of another host, or withdraws the offer and detaches its entities. */

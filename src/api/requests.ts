@@ -292,6 +292,17 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     announce: z.string().max(300).exactOptional()
   } satisfies Shape<Request<'openPortal'>>),
   closePortal: z.strictObject({ violin: name } satisfies Shape<Request<'closePortal'>>),
+  exit: noFields,
+  useExit: z.strictObject({ name, exits: z.array(name).max(64).exactOptional() } satisfies Shape<
+    Request<'useExit'>
+  >),
+  stopExit: noFields,
+  offerExit: z.strictObject({ name, undo: z.boolean().exactOptional() } satisfies Shape<
+    Request<'offerExit'>
+  >),
+  allowExit: z.strictObject({ name, member: name, undo: z.boolean().exactOptional() } satisfies Shape<
+    Request<'allowExit'>
+  >),
   rename: z.strictObject({ name } satisfies Shape<Request<'rename'>>),
   offer: z.strictObject({
     violin: name,

@@ -192,6 +192,25 @@ export interface NetworkMember {
   readonly routes: readonly string[]
 }
 
+/** The use of an exit by this host. */
+export interface ExitUse {
+  /** Name of the private network. */
+  readonly network: string
+  /** The member that carries the traffic; null: traffic to the Internet is blocked. */
+  readonly through: string | null
+  /** Why traffic is blocked; null: it passes. */
+  readonly blocked: string | null
+}
+
+/** An exit of a private network. */
+export interface ExitRow {
+  /** Name of the member. */
+  readonly name: string
+  readonly self: boolean
+  /** Why it carries no traffic of this host, or as this host none of others; null: it works. */
+  readonly problem: string | null
+}
+
 /** A private network with its members. */
 export interface NetworkShow extends Omit<NetworkRow, 'members'> {
   /** Its IPv6 prefix; absent: it has none. */
@@ -199,6 +218,10 @@ export interface NetworkShow extends Omit<NetworkRow, 'members'> {
   readonly members: readonly NetworkMember[]
   /** Whether this host uses the routes that other members offer. */
   readonly acceptsRoutes: boolean
+  /** Its exits, and this host if it offers to be one; absent: none. */
+  readonly exits?: readonly ExitRow[]
+  /** Absent: this host uses no exit of this network. */
+  readonly exitUse?: ExitUse
   /** What threatens it or this host's part in it, each with its remedy; absent: nothing. */
   readonly warnings?: readonly string[]
 }

@@ -28,6 +28,8 @@ export interface Tasks {
     HostSettings
   ]
   folder: [object, FolderState]
+  /** Lets this host reach the Internet directly again. Returns a line for the user. */
+  'exit-off': [object, string]
   doctor: [object, { readonly checks: readonly Check[] }]
 }
 

@@ -10,7 +10,7 @@ import { createDeviceService } from './devices/create.ts'
 import { Portals } from './devices/portals.ts'
 import { Doors } from './doors/doors.ts'
 import { HolderConnections } from './peers/holder-connections.ts'
-import { createNetworks } from './networks/create.ts'
+import { createNetworks, type HostNetworks } from './networks/create.ts'
 import { Reachability } from './nat/reachability.ts'
 import type { OpenHost } from './open-host.ts'
 import { PathRates } from './trunks/path-rates.ts'
@@ -75,8 +75,11 @@ export function connectParts(
   const { reconciler, peers, images, violins, changes, handoffs } = plane
   const trunks = createTrunks({ identity, records, slices, mesh, peers, settings, programs, log }, cleanup)
   cleanup.adopt(new HolderConnections({ self, records, peers, log }), (one) => one.close())
-  const portals: Portals = cleanup.adopt(new Portals({ ...open, peers, reconciler }), (one) => one.close())
-  const networks = createNetworks(
+  const portals: Portals = cleanup.adopt(
+    new Portals({ ...open, peers, reconciler, exits: () => networks.exits.upkeep }),
+    (one) => one.close()
+  )
+  const networks: HostNetworks = createNetworks(
     { ...open, mesh, doors, portals, peers, images, reconciler, changes },
     plane,
     cleanup

@@ -8,6 +8,7 @@ import type { ImageStore } from '#images/store.ts'
 import { createMesh } from '#mesh/mesh.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
+import { bypassTo } from './local/bypass.ts'
 import { proxyTo } from './local/mesh-proxy.ts'
 import type { Doors } from './doors/doors.ts'
 import { Images } from './images/images.ts'
@@ -94,6 +95,7 @@ export function createHostMesh(
   const { identity } = host
   return createMesh({
     proxyTo,
+    directTo: bypassTo,
     hostSeed: identity.hostSeed,
     networkKey: identity.networkKey,
     onNetworkMismatch: (mismatch) =>

@@ -15,6 +15,7 @@ import { startDaemon } from './daemon.ts'
 import { builtInImages } from '#images/container/import.ts'
 import { buildImage, buildKernelImage, importContainer, pullContainer, pullLabImages } from './local/build.ts'
 import { settingsTask } from './local/settings-task.ts'
+import { removeGuard, resumeGuard } from './exits/guard.ts'
 import { folderState } from './checks/folder.ts'
 import { doctor } from './doctor.ts'
 import { foundMesh, parseEndpoints, prepareJoin, joinMesh } from './membership/founding.ts'
@@ -59,7 +60,11 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
   init: async (dir) => foundMesh(dir, await options(founding.extend({ anyPort: z.boolean().optional() }))),
   id: prepareJoin,
   join: (dir) => options(joining).then(({ token, ...rest }) => joinMesh(dir, token, rest)),
-  rejoin: (dir) => options(joining).then(({ token, ...rest }) => replaceIdentity(dir, token, rest)),
+  async rejoin(dir) {
+    const { token, ...rest } = await options(joining)
+    await resumeGuard(dir)
+    return replaceIdentity(dir, token, rest)
+  },
   build: (dir) => options(building).then(({ image, own }) => buildImage(dir, image, own)),
   kernel: buildKernelImage,
   import: async (dir) => importContainer(dir, await options(importing)),
@@ -70,6 +75,7 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
   restore: async (dir) => restoreHost(dir, await options(restoring)),
   settings: async (dir) => settingsTask(dir, await options(changingSettings)),
   folder: folderState,
+  'exit-off': removeGuard,
   doctor: async (dir) => ({ checks: await doctor(dir) })
 }
 
@@ -80,6 +86,7 @@ async function run(
   // Standard output may be a file on a full disk.
   process.stdout.on('error', () => undefined)
   const log = openDaemonLog(dir, debug)
+  await resumeGuard(dir)
   const daemon = await startDaemon(dir, { listen, announce: parseEndpoints(announce), log })
   const { name, id } = daemon.identity
   process.stdout.write(`${name} (${id}) is up at ${daemon.mesh.addresses().join(', ')}\n`)

@@ -34,6 +34,7 @@ import type { NetworkMemberships } from './networks/network-memberships.ts'
 import { explainAccess, showRules } from './networks/network-rules.ts'
 import { listNetworks, showNetwork } from './networks/network-show.ts'
 import type { JoinedNetworks } from './networks/joined-networks.ts'
+import type { Exits } from './networks/exits.ts'
 import type { Networks } from './networks/networks.ts'
 import type { OwnEntries } from './networks/own-entries.ts'
 import { renameHost } from './networks/rename.ts'
@@ -86,6 +87,7 @@ export interface ServiceParts extends ConfirmationParts {
   readonly attachments: Attachments
   readonly networks: Networks
   readonly joined: JoinedNetworks
+  readonly exits: Exits
   readonly admission: NetworkAdmission
   readonly memberships: NetworkMemberships
   readonly offers: Offers
@@ -154,6 +156,7 @@ export function createService(parts: ServiceParts): Service {
     network: ({ name }) => showNetwork(parts, name),
     networkRules: ({ name }) => showRules(parts, name),
     explainAccess: (question) => Promise.resolve().then(() => explainAccess(parts, question)),
+    ...exitMethods(parts.exits),
     createNetwork: (request) => parts.networks.create(request),
     joinNetwork: (request) => parts.networks.join(request),
     leaveNetwork: ({ name }) => unlessCloned(parts, parts.networks.leave(name)),
@@ -181,6 +184,18 @@ function probeMethods(parts: ServiceParts): Pick<Service, 'trace' | 'check'> {
   }
 }
 
+function exitMethods(
+  exits: Exits
+): Pick<Service, 'exit' | 'useExit' | 'stopExit' | 'offerExit' | 'allowExit'> {
+  return {
+    exit: async () => ({ use: await exits.upkeep.use() }),
+    useExit: ({ name, exits: wanted = [] }) => exits.use(name, wanted),
+    stopExit: () => exits.stop(),
+    offerExit: ({ name, undo = false }) => exits.offer(name, !undo),
+    allowExit: ({ name, member, undo = false }) => exits.allow(name, member, !undo)
+  }
+}
+
 function topologyWithChecks({ violins, changes }: ServiceParts, name: string): Topology {
   const checks = changes.checksOf(violins.findOwned(name).id)
   return { ...violins.topology(name), ...(checks.length === 0 ? {} : { checks }) }
@@ -196,6 +211,7 @@ function settingsMethods(
     reloadSettings: async () => {
       await reloadSettings(parts)
       parts.slices.applyLimits()
+      await parts.exits.upkeep.update()
       return {}
     }
   }

@@ -56,6 +56,8 @@ export interface MeshOptions {
   readonly mdns: boolean
   /** Returns how to reach an address through a proxy; null: it has none. Default: none has. */
   readonly proxyTo?: ((host: string, port: number) => OpenSocket | null) | undefined
+  /** Returns how to reach an address without a proxy; null, the default: as any other program does. */
+  readonly directTo?: MeshOptions['proxyTo']
   /** Returns whether this host relays connections between other members. Default: always. */
   readonly relays?: () => boolean
   /** Overrides of the default limits, for networks that are slower or faster than most. */

@@ -46,7 +46,7 @@ export async function createMesh(options: MeshOptions): Promise<Mesh> {
     (peer, signal) => mesh.connectionFor(peer, signal)
   )
   const lastReceived = new LastReceived()
-  const plainSockets = new PlainSockets(options.networkKey != null, options.proxyTo)
+  const plainSockets = new PlainSockets(options.networkKey != null, options)
   const privateNetwork = new PrivateNetwork(options.networkKey ?? null, plainSockets, (mismatch) =>
     options.onNetworkMismatch?.(mismatch)
   )

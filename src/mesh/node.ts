@@ -90,7 +90,7 @@ export async function createNode(
     // not notify gossip and the DHT when the peer disconnects. The size of the datastore limits the peers instead.
     peerStore: { maxAddressAge: Infinity, maxPeerAge: Infinity },
     metrics: () => traffic.component(),
-    transports: [tcpTransport(options.proxyTo)],
+    transports: [tcpTransport(options)],
     connectionProtector: privateNetwork.protector,
     connectionEncrypters: [noise()],
     streamMuxers: [

@@ -280,6 +280,19 @@ export function createMemoryService(): MemoryService {
     async *closePortal({ violin }) {
       yield { kind: 'done', text: `this host is no longer a portal of ${violin}` } satisfies Progress
     },
+    exit: () => Promise.resolve({ use: null }),
+    async *useExit({ name }) {
+      yield { kind: 'done', text: `this host uses an exit of ${name}` } satisfies Progress
+    },
+    async *stopExit() {
+      yield { kind: 'done', text: 'this host uses no exit' } satisfies Progress
+    },
+    async *offerExit({ name }) {
+      yield { kind: 'done', text: `this host is an exit of ${name}` } satisfies Progress
+    },
+    async *allowExit({ name, member }) {
+      yield { kind: 'done', text: `${member} can be an exit of ${name}` } satisfies Progress
+    },
     async *rename({ name }) {
       yield { kind: 'done', text: `this host is named ${name}` } satisfies Progress
     },

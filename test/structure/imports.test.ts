@@ -32,6 +32,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     records: ['local', 'events'],
     dns: [],
     doors: ['local', 'events', 'records', 'dns'],
+    exits: ['local', 'events', 'dns', 'doors'],
     peers: ['slices', 'local', 'events', 'records'],
     membership: ['local', 'events', 'records', 'peers'],
     nat: ['local', 'events', 'peers'],
@@ -54,6 +55,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
       'status'
     ],
     networks: [
+      'exits',
       'dns',
       'slices',
       'local',
@@ -69,7 +71,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     devices: ['local', 'events', 'records', 'dns', 'doors', 'peers', 'runtime', 'status', 'violins'],
     trace: ['slices', 'local', 'records', 'peers', 'status', 'violins'],
     grading: ['slices', 'violins', 'trace'],
-    checks: ['slices', 'local', 'events', 'dns', 'doors', 'peers'],
+    checks: ['slices', 'local', 'events', 'dns', 'doors', 'exits', 'peers'],
     recovery: ['local', 'events', 'records', 'peers', 'membership', 'status', 'violins', 'networks']
   }
 }

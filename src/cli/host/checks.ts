@@ -1,7 +1,8 @@
 /** The checks that need a running daemon, and the output of checks, for `doctor` and `status`. */
-import type { HostRow } from '#api/results.ts'
+import type { ExitUse, HostRow } from '#api/results.ts'
 import type { Check } from '#api/tasks.ts'
 import { soleAdminWarning } from '#core/admission/sole-host.ts'
+import { unblockRemedy } from '#core/doors/exit-guard.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'
 import { columnsOf, emphasis, printLine, type Styled } from '#terminal/print.ts'
 import { wrap } from '#terminal/wrap.ts'
@@ -13,7 +14,8 @@ export async function daemonChecks(context: Context, rows: readonly HostRow[]): 
   return [
     ...meshChecks(rows),
     ...(await networkKeyChecks(context, rows)),
-    ...(await privateNetworkChecks(context))
+    ...(await privateNetworkChecks(context)),
+    ...(await exitChecks(context))
   ]
 }
 
@@ -56,6 +58,19 @@ async function privateNetworkChecks({ service }: Context): Promise<readonly Chec
       }
     ]
   })
+}
+
+async function exitChecks({ service }: Context): Promise<readonly Check[]> {
+  const { use } = await service.exit({}).catch(() => ({ use: null }))
+  if (use === null) return []
+  const ok = use.blocked === null
+  return [{ name: 'exit', ok, detail: describeExitUse(use), remedy: ok ? '' : unblockRemedy }]
+}
+
+export function describeExitUse({ network, through, blocked }: ExitUse): string {
+  return blocked === null
+    ? `this host reaches the Internet through ${through} of ${network}`
+    : `traffic to the Internet is blocked: ${blocked}`
 }
 
 /** Returns a failed check if members rejected the network key and no member is connected. */

@@ -1,5 +1,5 @@
 /** Collects the state of this host, its mesh and its VIOLINs, and what needs attention. */
-import type { HostRow, ListRow, NetworkRow, Show } from '#api/results.ts'
+import type { ExitUse, HostRow, ListRow, NetworkRow, Show } from '#api/results.ts'
 import type { Check } from '#api/tasks.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { errorData, errorFrom } from '#core/base/errors.ts'
@@ -29,6 +29,8 @@ export interface Status {
   readonly hosts: readonly HostRow[]
   readonly violins: readonly ListRow[]
   readonly networks: readonly NetworkRow[]
+  /** Absent: this host uses no exit, or no daemon answers. */
+  readonly exit?: ExitUse
   readonly attention: readonly Problem[]
 }
 
@@ -72,7 +74,9 @@ export async function readStatus(context: Context): Promise<Status> {
     })
   ]
   const daemon = { pid: about.pid, version: about.version, isService: isStartedBySystemd(dir) }
-  return { ...local, name: about.name, daemon, hosts, violins, networks, attention }
+  const { use: exit } = await service.exit({}).catch(() => ({ use: null }))
+  const state = { ...local, name: about.name, daemon, hosts, violins, networks, attention }
+  return exit === null ? state : { ...state, exit }
 }
 
 /** Returns failed checks, and the limitations that can end a membership or a mesh. */

@@ -12,6 +12,7 @@ import { readToken } from '../input/token.ts'
 import { device, portal, printDevices } from './network-device.ts'
 import { warningLines, announceFlag, type JsonFlag, jsonFlag, nameFlag, networkArgument } from './common.ts'
 import { explain, exportNetwork, rules } from './network-rules.ts'
+import { exitLines, networkExit, reportUnwatchedExit } from './network-exit.ts'
 
 /** Limits of the invite that `create` prints. */
 const inviteUses = 10
@@ -203,7 +204,10 @@ const show: Command<Context> = buildCommand<JsonFlag, [name: string], Context>({
   docs: { brief: 'Show the members of a private network and the paths to them' },
   parameters: { flags: jsonFlag, positional: { kind: 'tuple', parameters: [networkArgument] } },
   async func({ json }, name) {
-    const shown = await this.service.network({ name })
+    const shown = await this.service.network({ name }).catch(async (error: unknown) => {
+      await reportUnwatchedExit(this)
+      throw error
+    })
     if (json === true) return printJson(shown)
     print(textOf(shown))
     // A daemon of an older release has no devices.
@@ -226,7 +230,8 @@ export const network: RouteMap<Context> = buildRouteMap({
     portal,
     rules,
     explain,
-    export: exportNetwork
+    export: exportNetwork,
+    exit: networkExit
   },
   docs: { brief: 'Connect hosts by a permanent private network' }
 })
@@ -247,7 +252,9 @@ function textOf({
   members,
   acceptsRoutes,
   detached,
-  warnings = []
+  warnings = [],
+  exits = [],
+  exitUse
 }: NetworkShow): ReturnType<typeof styled> {
   const cells = members.map((member) => [
     member.name,
@@ -269,7 +276,8 @@ function textOf({
       ['member', 'address', ...(ipv6 === undefined ? [] : ['ipv6']), 'connection', 'rtt', 'routes'],
       cells
     ),
-    ...(isOffered && !acceptsRoutes ? [line(), line(hint)] : [])
+    ...(isOffered && !acceptsRoutes ? [line(), line(hint)] : []),
+    ...exitLines(name, exits, exitUse)
   )
 }
 

@@ -37,8 +37,9 @@ function daemonText({ daemon, slices }: Status): string {
   return `none answers; ${slices === 1 ? '1 VIOLIN keeps' : `${slices} VIOLINs keep`} running without it`
 }
 
-function printMesh({ hosts, violins, networks }: Status): void {
+function printMesh({ hosts, violins, networks, exit }: Status): void {
   printLine(`mesh    ${meshText(hosts.filter(({ state }) => state !== 'left'))}`)
+  if (exit !== undefined) printLine(`exit    ${exit.through ?? 'none works'}, in ${exit.network}`)
   printLine()
   const joined = networks.filter(({ address }) => address !== null)
   const others = violins.filter(({ id }) => !joined.some((network) => network.id === id))

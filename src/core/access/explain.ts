@@ -24,7 +24,7 @@ interface End {
 }
 
 /** Stands for the Internet. It is reserved for documentation (RFC 5737), so rules have no reason to name it. */
-const publicAddress = '203.0.113.255'
+export const publicAddress = '203.0.113.255'
 
 /** Returns the decision about a connection between today's members of these names or addresses. Throws ViolinError `usage`. */
 export function explain(spec: Spec, from: string, to: string, port: string): AccessDecision {

@@ -1,5 +1,5 @@
 /** Decides about connections by access rules. The filter, `explain` and the tests of rules all use this. */
-import { exitProbe } from '../layout/exits.ts'
+import { exitProbe, exitResolver } from '../layout/exits.ts'
 import { accessProtocols, type PortRange, portRangeOf } from '../spec/access/ports.ts'
 import { type Access, type AccessRule, allMembers, internet } from '../spec/access/words.ts'
 import { type AddressRange, includesAddress, isPublic, rangesOf } from './addresses.ts'
@@ -33,7 +33,8 @@ interface CompiledRule {
   readonly allows: boolean
 }
 
-const probeRanges = rangesOf([exitProbe.network])
+const exitRanges = rangesOf([exitProbe.network, exitResolver])
+const dnsPort = 53
 
 export class RuleSet {
   readonly #rules: readonly CompiledRule[]
@@ -49,7 +50,7 @@ export class RuleSet {
 
   /** Returns the index of the first rule that matches, {@link noRule} or {@link builtInRule}. */
   decide(connection: Connection): number {
-    if (isExitProbe(connection)) return builtInRule
+    if (isForExit(connection)) return builtInRule
     const { from, to, protocol, port } = connection
     const hasPort = (range: PortRange): boolean =>
       range.protocol === protocol && range.first <= port && port <= range.last
@@ -95,7 +96,11 @@ function matches(side: Side, end: string | bigint): boolean {
   return includesAddress(side.ranges, end) || (side.hasInternet && isPublic(end))
 }
 
-function isExitProbe({ to, protocol, port }: Connection): boolean {
-  const isProbePort = protocol === accessProtocols.tcp && port === exitProbe.port
-  return isProbePort && typeof to === 'bigint' && includesAddress(probeRanges, to)
+/** Returns whether a connection tests an exit, or asks its name server. */
+function isForExit({ to, protocol, port }: Connection): boolean {
+  const isTcp = protocol === accessProtocols.tcp
+  const isDns = port === dnsPort && (isTcp || protocol === accessProtocols.udp)
+  return (
+    (isDns || (isTcp && port === exitProbe.port)) && typeof to === 'bigint' && includesAddress(exitRanges, to)
+  )
 }

@@ -3,6 +3,7 @@
  * in two places. The first is its own network namespace, which the vLAN's addresses never leave. The second is the
  * host, which sees only one address of the jetway.
  */
+import { carriedMark } from './exit-rules.ts'
 
 /**
  * Networks that never count as outside, whatever the routes: this network, loopback, link-local (with the metadata
@@ -120,7 +121,8 @@ interface AttachedSide extends Pick<HostSide, 'table' | 'device' | 'reach'> {
 
 /**
  * Returns the rules for an attached host's interface: the vLAN can reach the host itself, and the host's other networks
- * that `reach` lists. Packets arrive there with the host's own address, so these networks need no route back.
+ * that `reach` lists. Packets arrive there with the host's own address, so these networks need no route back. On an
+ * exit, a further table marks the packets that pass, too (exit-rules.ts).
  * Trunks and daemons cannot use the interface: a tunnel through itself looks like a direct path, and floods.
  */
 export function attachedRules({ table, device, reach, subnet, ownPorts }: AttachedSide): string[] {
@@ -130,6 +132,9 @@ export function attachedRules({ table, device, reach, subnet, ownPorts }: Attach
     `add table inet ${table} { flags owner; }`,
     `add chain inet ${table} forward { type filter hook forward priority -10; policy accept; }`,
     ...permitted.map((packets) => `add rule inet ${table} forward iifname "${device}" ${packets} accept`),
+    ...['iifname', 'oifname'].map(
+      (side) => `add rule inet ${table} forward ${side} "${device}" meta mark ${carriedMark} accept`
+    ),
     `add rule inet ${table} forward iifname "${device}" drop`,
     ...(permitted.length === 0 ? [] : [answers]),
     `add rule inet ${table} forward oifname "${device}" drop`,

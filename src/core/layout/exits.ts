@@ -1,4 +1,5 @@
 /** Exits of a private network: members that carry the traffic of others to the Internet. */
+import { ViolinError } from '../base/errors.ts'
 import type { HostId } from '../base/ids.ts'
 import type { Spec } from '../spec/spec.ts'
 import { addressOf } from './addresses.ts'
@@ -28,9 +29,15 @@ export const notInternet = {
 
 /**
  * Members test an exit with a TCP connection to an address of this network (RFC 2544), which the exit resets instead of
- * forwarding it. Access rules must pass the test and its answer.
+ * forwarding it. Access rules pass the test and its answer.
  */
-export const exitProbe = { network: '198.19.255.0/24', port: 9 } as const
+export const exitProbe = { network: '198.19.128.0/17', port: 9 } as const
+
+/**
+ * Every exit answers DNS queries to this address and to those of {@link exitProbe}, with the name servers of its own host.
+ * Access rules pass them, and the exit decides who may ask (access/exit-users.ts).
+ */
+export const exitResolver = '198.19.0.53'
 
 export interface Exit {
   readonly name: string
@@ -52,4 +59,52 @@ export function exitsOf(
     return ipv4 === undefined ? [] : [{ name: entity.name, host, ipv4, ipv6: addressOf(nic, true) ?? null }]
   })
   return exits.slice(0, maxExits).toSorted((a, b) => Number(hasFailed(a.host)) - Number(hasFailed(b.host)))
+}
+
+/**
+ * Returns the address with which an exit is tested. Each exit has its own, because routes select the exit by it. Thus an
+ * exit that tests other exits has no route for its own address, and treats the test as traffic to the Internet.
+ */
+export function probeAddressOf(network: string, exit: HostId): string {
+  let hash = 0
+  for (const letter of `${network} ${exit}`) hash = (hash * 31 + letter.charCodeAt(0)) % 32_749
+  return `198.19.${128 + (hash >> 8)}.${hash & 0xff}`
+}
+
+/** Returns the exits among which a host chooses, in its own order. `wanted` is empty for any exit. */
+export function wantedExits(exits: readonly Exit[], wanted: readonly HostId[]): readonly Exit[] {
+  return wanted.length === 0 ? exits : wanted.flatMap((one) => exits.filter(({ host }) => host === one))
+}
+
+/**
+ * Returns the exit to use; undefined: there is none. The current one stays while it works, or while no other one does,
+ * because a change ends all connections.
+ */
+export function chooseExit(
+  exits: readonly Exit[],
+  current: string | null,
+  works: (exit: Exit) => boolean
+): Exit | undefined {
+  const kept = exits.find(({ ipv4 }) => ipv4 === current)
+  return kept !== undefined && works(kept) ? kept : (exits.find(works) ?? kept)
+}
+
+/** Returns a spec in which a member is an exit, or is none. Throws ViolinError `unknown-entity`, `too-large`. */
+export function withExit(spec: Spec, member: string, isExit: boolean): Spec {
+  const entity = spec.entities.find((one) => one.name === member && isAttached(one))
+  if (entity === undefined)
+    throw new ViolinError(
+      'unknown-entity',
+      `no host of ${spec.name} is named ${member}`,
+      `see \`violin network show ${spec.name}\``
+    )
+  const { exit, ...plain } = entity
+  if (isExit && exit === undefined && exitsOf(spec).length >= maxExits)
+    throw new ViolinError(
+      'too-large',
+      `${spec.name} already has ${maxExits} exits`,
+      `remove one: violin network exit allow ${spec.name} MEMBER --undo`
+    )
+  const changed = isExit ? { ...plain, exit: true as const } : plain
+  return { ...spec, entities: spec.entities.map((one) => (one === entity ? changed : one)) }
 }

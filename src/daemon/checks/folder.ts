@@ -12,6 +12,9 @@ import {
   loadRootSeed,
   rootKeyFile
 } from '../local/identity.ts'
+import { unblockRemedy } from '#core/doors/exit-guard.ts'
+import { doorLeaseMs } from '../doors/lease.ts'
+import { currentGateway, isGuarded } from '../exits/guard.ts'
 import { listenError } from '../local/listen-port.ts'
 import { readSettings } from '../local/settings-task.ts'
 import type { Settings } from '../local/settings.ts'
@@ -38,7 +41,7 @@ export async function checkFolder(dir: string): Promise<FolderChecks> {
   const [settings, settingsCheck] = await checkSettings(dir)
   const keys = identity === null ? [] : [await rootKey(dir), await secrets(dir)]
   const port = await meshPort(dir, identity?.listen ?? defaultListen)
-  const checks = [identityCheck, ...keys, settingsCheck, port, await disk(dir)]
+  const checks = [identityCheck, ...keys, settingsCheck, port, await disk(dir), ...(await unwatchedExit(dir))]
   return { name: identity?.name ?? null, checks, settings }
 }
 
@@ -118,6 +121,16 @@ async function meshPort(dir: string, listen: readonly string[]): Promise<Check> 
     return failed('mesh port', `${address} ${problem}`, remedy)
   }
   return passed('mesh port', `${listen[0] ?? ''} is free`)
+}
+
+/** Returns a failed check if this host uses an exit and no daemon runs. A daemon reports the exit itself. */
+async function unwatchedExit(dir: string): Promise<readonly Check[]> {
+  if (!isGuarded(dir) || (await isServing(dir))) return []
+  const detail =
+    (await currentGateway().catch(() => null)) === null
+      ? 'traffic to the Internet is blocked, because this host uses an exit and no daemon runs'
+      : `traffic to the Internet will be blocked within ${doorLeaseMs / 1_000} s, because this host uses an exit and no daemon runs`
+  return [failed('exit', detail, unblockRemedy)]
 }
 
 async function disk(dir: string): Promise<Check> {

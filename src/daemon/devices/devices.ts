@@ -251,7 +251,7 @@ function findExit(spec: Spec, name: string): NonNullable<Device['exit']> {
     'refused',
     exits.length === 0 ? `${spec.name} has no exit` : `${name} is no exit of ${spec.name}`,
     exits.length === 0
-      ? 'see docs/guides/exits.md'
+      ? 'see docs/guides/exit-nodes.md'
       : `choose one of ${[...exits.map((one) => one.name), anyExit].join(', ')}`
   )
 }

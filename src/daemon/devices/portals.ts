@@ -15,7 +15,7 @@ import { addressesOf } from '#core/layout/stated-entries.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { Store } from '#store/contract.ts'
-import type { Sources } from '../dns/answers.ts'
+import type { Forward, Sources } from '../dns/answers.ts'
 import { Forwarder, hostUpstreams } from '../dns/forwarder.ts'
 import type { DevicePorts, Door, DoorPlan } from '../doors/door.ts'
 import type { EventKind } from '../events/event-kinds.ts'
@@ -44,6 +44,10 @@ export interface PortalsParts {
   readonly peers: Peers
   readonly reconciler: Reconciler
   readonly eventLog: EventLog
+  readonly exits: () => {
+    hasFailed(violin: ViolinId, exit: HostId): boolean
+    forwardAt(violin: ViolinId, exit: HostId, client: string): Forward
+  }
 }
 
 interface Running {
@@ -227,7 +231,7 @@ export class Portals implements DevicePorts {
     try {
       await running.portal.setPeers(peers, permission.endpoints)
       for (const entity of devices)
-        await running.portal.setExit(entity.name, this.#exitOf(spec as Spec, entity))
+        await running.portal.setExit(entity.name, this.#exitOf(violin, spec as Spec, entity))
     } catch (error: unknown) {
       // It might still admit a device that was removed.
       await this.#stop(violin)
@@ -292,9 +296,8 @@ export class Portals implements DevicePorts {
       await this.permissions.set(violin, { ...permission, endpoints })
   }
 
-  #exitOf(spec: Spec, { device }: DeviceEntity): Exit | null {
-    const hasFailed = (host: HostId): boolean => this.#parts.peers.stateOf(host) === 'dead'
-    return exitOfDevice(spec, device, hasFailed)
+  #exitOf(violin: ViolinId, spec: Spec, { device }: DeviceEntity): Exit | null {
+    return exitOfDevice(spec, device, (host) => this.#parts.exits().hasFailed(violin, host))
   }
 
   /** A device with an exit has its other names resolved there, so that no query leaves this host. */
@@ -302,12 +305,10 @@ export class Portals implements DevicePorts {
     const spec = this.#specOf(violin)
     const entity = this.#devicesIn(spec).find((one) => addressesOf(one).includes(client))
     if (spec === null || entity === undefined) return null
-    const exit = this.#exitOf(spec, entity)
-    const upstreams = exit === null ? [] : [{ address: exit.ipv4, port: 53 }]
-    const via =
-      entity.device.exit === undefined
-        ? undefined
-        : new Forwarder(() => Promise.resolve(upstreams)).forClient(client)
+    const exit = this.#exitOf(violin, spec, entity)
+    const viaExit: Forward =
+      exit === null ? () => Promise.resolve(null) : this.#parts.exits().forwardAt(violin, exit.host, client)
+    const via = entity.device.exit === undefined ? undefined : viaExit
     const hasIpv6Off = (host: HostId): boolean => this.#parts.records.hasCapability(host, 'ipv6Off')
     const zone = this.#zones.get(violin) ?? zoneOf(spec, reachableNames(spec, hasIpv6Off))
     this.#zones.set(violin, zone)

@@ -5,6 +5,7 @@
 import { readFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
+import { bypassMark } from '#core/doors/exit-guard.ts'
 import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
 import { deleteInterface } from '../doors/attached.ts'
@@ -49,7 +50,7 @@ export class WireGuard {
   static async create(plan: WireGuardPlan): Promise<WireGuard> {
     const { name, namespace, port, privateKey } = plan
     // wg reads a key only from a file, and cannot open the socket that is its standard input.
-    const set = `cat | ${programPath('wg')} set ${name} listen-port ${port} private-key /dev/stdin`
+    const set = `cat | ${programPath('wg')} set ${name} listen-port ${port} fwmark ${bypassMark} private-key /dev/stdin`
     await deleteInterface(name)
     const isInKernel = await ip([`link add ${name} type wireguard`]).then(
       () => true,

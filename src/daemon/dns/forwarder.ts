@@ -4,6 +4,7 @@ import { createSocket } from 'node:dgram'
 import { readFile } from 'node:fs/promises'
 import { connect, isIP } from 'node:net'
 import { isIpv6 } from '#core/layout/addresses.ts'
+import { openMarkedSocket } from '#syscalls/sockets/socket.ts'
 import { type Forward, isResponseTo, type Transport } from './answers.ts'
 import { onMessages, writeMessage } from './stream.ts'
 
@@ -19,6 +20,8 @@ const dnsPort = 53
 export interface Upstream {
   readonly address: string
   readonly port: number
+  /** Firewall mark of queries over UDP. */
+  readonly mark?: number
 }
 
 export class Forwarder {
@@ -81,8 +84,12 @@ export function nameServersIn(text: string): readonly string[] {
 }
 
 /** Returns the response of one server; null: it is unreachable or too slow. */
-async function exchange(query: Buffer, transport: Transport, upstream: Upstream): Promise<Buffer | null> {
-  const { address, port } = upstream
+export async function exchange(
+  query: Buffer,
+  transport: Transport,
+  upstream: Upstream
+): Promise<Buffer | null> {
+  const { address, port, mark } = upstream
   const { promise, resolve } = Promise.withResolvers<Buffer | null>()
   const fail = (): void => resolve(null)
   const accept = (message: Buffer): void => void (isResponseTo(query, message) && resolve(message))
@@ -95,6 +102,7 @@ async function exchange(query: Buffer, transport: Transport, upstream: Upstream)
   }
   const socket = createSocket(isIpv6(address) ? 'udp6' : 'udp4')
   socket.on('error', fail).on('message', accept)
+  if (mark !== undefined) socket.bind({ fd: openMarkedSocket('udp', isIpv6(address), mark) })
   socket.once('connect', () => socket.send(query, (error) => error !== null && fail()))
   socket.connect(port, address)
   return await promise.finally(() => socket.close())

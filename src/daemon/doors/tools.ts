@@ -5,6 +5,7 @@ import { release } from 'node:os'
 import type { Readable, Writable } from 'node:stream'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
+import { exitTableOf } from '#core/doors/exit-rules.ts'
 import { lacksOwnedTables } from '#core/doors/jetway-rules.ts'
 import { programPath } from '#process/programs.ts'
 import { run as runTool, spawn } from '#process/spawn.ts'
@@ -21,8 +22,16 @@ export function namespacePath(namespace: number): string {
 }
 
 /** Runs `ip` with one command per line, in a network namespace (default: this host's). Throws ViolinError. */
-export async function ip(commands: readonly string[], namespace: number | null = null): Promise<void> {
-  await runBatch([programPath('ip'), '-batch', '-'], commands, namespace)
+export async function ip(
+  commands: readonly string[],
+  namespace: number | null = null,
+  family?: '-4' | '-6'
+): Promise<void> {
+  await runBatch(
+    [programPath('ip'), ...(family === undefined ? [] : [family]), '-batch', '-'],
+    commands,
+    namespace
+  )
 }
 
 /** Returns the output of `ip -json`. Throws ViolinError. */
@@ -31,9 +40,20 @@ export async function ipJson(...args: readonly string[]): Promise<unknown> {
   return text.trim() === '' ? [] : (JSON.parse(text) as unknown)
 }
 
-/** Loads rules that last as long as their namespace. Throws ViolinError. */
-export async function nft(commands: readonly string[], namespace: number): Promise<void> {
+/** Loads rules, all or none, that last as long as their namespace (default: this host's). Throws ViolinError. */
+export async function nft(commands: readonly string[], namespace: number | null = null): Promise<void> {
   await runBatch([programPath('nft'), '-f', '-'], commands, namespace)
+}
+
+/** Returns whether a chain of a table of the family `inet` exists and has a rule. */
+export async function hasRules(table: string, chain: string): Promise<boolean> {
+  const text = await run([programPath('nft'), '-j', 'list', 'chain', 'inet', table, chain]).catch(() => '')
+  return text.includes('"rule"')
+}
+
+/** Removes a table of the family `inet` if it exists. Throws ViolinError. */
+export function deleteTable(table: string): Promise<void> {
+  return nft([`add table inet ${table}`, `delete table inet ${table}`])
 }
 
 const counterRows = z.object({
@@ -120,8 +140,8 @@ function toolError(argv: readonly string[], error: ToolError): ViolinError {
 }
 
 /**
- * Script that runs nft, which owns a table. When nft exits, the script removes the interface and the tracked flows,
- * even if the daemon was killed. Its arguments are the interface and the addresses of the flows. conntrack can stop at a flow
+ * Script that runs nft, which owns a table. When nft exits, the script removes the interface, its table as an exit and the tracked
+ * flows, even if the daemon was killed. Its arguments are the interface and the addresses of the flows. conntrack can stop at a flow
  * that has just expired, so the script repeats it until none is left. The shell reports a killed nft on its output, which has no
  * reader after the daemon's end; so it ignores SIGPIPE.
  */
@@ -129,6 +149,7 @@ const keeperScript = (): string => `trap '' HUP INT PIPE TERM
 ${programPath('nft')} -i 2>&1
 exec >/dev/null 2>&1
 ${programPath('ip')} link del "$1"
+${programPath('nft')} delete table inet "${exitTableOf('${1}')}"
 shift
 for source; do
   for attempt in 1 2 3 4 5; do

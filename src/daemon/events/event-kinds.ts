@@ -44,6 +44,9 @@ export const eventKinds = {
     'Two hosts took one name or address in a private network without an owner, and this host has chosen another.',
   'network-failed':
     'The names or routes of a private network could not be set on this host; correct the cause in the text. The daemon tries again.',
+  'exit-changed': 'This host uses another exit or none, or it has begun or ceased to be an exit.',
+  'exit-blocked':
+    'No chosen exit works, so traffic to the Internet is blocked; `violin network exit off` ends the block.',
   // Images
   'image-fetched': 'An image was downloaded from other members.',
   'files-damaged': 'Files of a topology were damaged on this host, and are fetched again.',
@@ -122,6 +125,7 @@ export const faultKinds: ReadonlySet<EventKind> = new Set<EventKind>([
   'door-failed',
   'network-conflict',
   'network-failed',
+  'exit-blocked',
   'image-not-dropped',
   'files-damaged',
   'host-lost',

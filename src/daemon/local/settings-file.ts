@@ -37,6 +37,8 @@ export interface SettingsFile {
   readonly refuse?: readonly OwnerRef[]
   readonly relay?: boolean
   readonly mapPorts?: boolean
+  readonly exit?: boolean
+  readonly exitExcept?: readonly string[]
   readonly moveMemory?: boolean
   readonly adaptAfter?: string
   readonly hostsFile?: string | null
@@ -125,6 +127,20 @@ const fields = {
     description:
       'Whether this host asks the router of its network to forward its ports, by PCP, NAT-PMP or UPnP; default: false. Other members then reach it directly'
   }),
+  exit: z.boolean().exactOptional().meta({
+    description:
+      'Whether this host can be an exit, through which members of a private network reach the Internet with its address; default: false. `violin network exit offer` chooses the private network'
+  }),
+  exitExcept: z
+    .array(
+      z.string().refine((text) => parseNetwork(text) !== null, 'write a network such as 198.51.100.0/24')
+    )
+    .max(256)
+    .exactOptional()
+    .meta({
+      description:
+        'Public networks that members cannot reach through this exit, such as those of its site; default: none. Private networks and those to which this host has a route are always closed'
+    }),
   moveMemory: z.boolean().exactOptional().meta({
     description:
       'Whether programs of `netns` machines that move from this host continue on the new one, with the help of criu; default: false. Criu gets rights of the host for this (docs/design/threat-model.md)'

@@ -87,6 +87,8 @@ export class Settings {
       insecureRegistries,
       relay,
       mapPorts,
+      exit: this.#file.exit ?? false,
+      exitExcept: this.#file.exitExcept ?? [],
       moveMemory,
       adaptAfter: time,
       hostsFile,

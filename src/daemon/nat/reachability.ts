@@ -5,7 +5,6 @@
  */
 import { createSocket, type Socket } from 'node:dgram'
 import { randomBytes } from 'node:crypto'
-import { connect } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import * as z from 'zod'
 import { isPrivate } from '#core/admission/endpoint.ts'
@@ -14,6 +13,7 @@ import type { HostId } from '#core/base/ids.ts'
 import { describeReachability, type Endpoint, type Finding, type OutsideView } from '#core/run/nat.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
+import { meshSocketFor } from '../local/bypass.ts'
 import { defaultPorts } from '../local/identity.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -147,7 +147,7 @@ export class Reachability {
   async #canConnect(from: HostId, port: number): Promise<boolean> {
     const [, family, host = ''] = this.#parts.mesh.directAddressOf(from)?.split('/') ?? []
     if (family === undefined) return false
-    const socket = connect({ host, port, timeout: probeMs })
+    const socket = meshSocketFor(host).setTimeout(probeMs).connect(port, host)
     const { promise, resolve } = Promise.withResolvers<boolean>()
     socket.once('connect', () => resolve(true))
     socket.once('timeout', () => resolve(false))

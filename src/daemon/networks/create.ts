@@ -12,6 +12,7 @@ import type { Records } from '../records/records.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { Attachments } from './attachments.ts'
+import { Exits } from './exits.ts'
 import { JoinedNetworks } from './joined-networks.ts'
 import { NetworkAdmission } from './network-admission.ts'
 import { NetworkMemberships } from './network-memberships.ts'
@@ -43,6 +44,7 @@ export interface HostNetworks {
   readonly attachments: Attachments
   readonly networks: Networks
   readonly joined: JoinedNetworks
+  readonly exits: Exits
   readonly admission: NetworkAdmission
   readonly memberships: NetworkMemberships
   readonly upkeep: NetworkUpkeep
@@ -84,8 +86,12 @@ export function createNetworks(
   })
   cleanup.defer(() => nameService.close())
   const entries = cleanup.adopt(new OwnEntries(attaching), (one) => one.close())
-  const joined = new JoinedNetworks({ ...attaching, memberships, names, nameService, entries })
+  const joined = new JoinedNetworks({ ...attaching, dir, memberships, names, nameService, entries })
   cleanup.defer(() => joined.close())
+  const exits = cleanup.adopt(
+    new Exits({ ...attaching, dir, settings, memberships, changes, joined, admission }),
+    (one) => one.upkeep.close()
+  )
   const networks = new Networks({
     ...attaching,
     attachments,
@@ -96,5 +102,5 @@ export function createNetworks(
     entries,
     portals: needs.portals
   })
-  return { offers, attachments, networks, joined, admission, memberships, upkeep, entries }
+  return { offers, attachments, networks, joined, exits, admission, memberships, upkeep, entries }
 }

@@ -12,6 +12,7 @@ import type { Spec, SpecRoute } from '#core/spec/spec.ts'
 import type { NamedLink, NameService } from '../dns/name-service.ts'
 import { setAcceptedRoutes } from '../doors/accepted-routes.ts'
 import { ip } from '../doors/tools.ts'
+import { forwardThroughExit } from '../exits/client.ts'
 import type { AttachmentsParts } from './attachments.ts'
 import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
 import type { NetworkNames } from './network-names.ts'
@@ -25,6 +26,7 @@ interface Parts extends Pick<
   AttachmentsParts,
   'host' | 'records' | 'doors' | 'peers' | 'reconciler' | 'eventLog'
 > {
+  readonly dir: string
   readonly memberships: NetworkMemberships
   readonly names: NetworkNames
   readonly nameService: NameService
@@ -193,7 +195,12 @@ export class JoinedNetworks {
       const nic = entryOf(violin.spec, host.identity.id)?.nics[0]
       const address = nic === undefined ? undefined : addressOf(nic, false)
       if (device === null || address === undefined) return []
-      return { device, address, zone: zoneOf(violin.spec as Spec, this.#namesOf(violin)), forward: null }
+      return {
+        device,
+        address,
+        zone: zoneOf(violin.spec as Spec, this.#namesOf(violin)),
+        forward: forwardThroughExit(this.#parts.dir, violin.id)
+      }
     })
   }
 

@@ -14,7 +14,8 @@ const stored = z.object({
   version: z.int(),
   admits: z.enum(['members', 'offered']).nullable(),
   routes: z.array(z.string()),
-  acceptsRoutes: z.boolean()
+  acceptsRoutes: z.boolean(),
+  offersExit: z.boolean().exactOptional()
 })
 
 export interface NetworkMembership {
@@ -28,11 +29,14 @@ export interface NetworkMembership {
   readonly routes: readonly string[]
   /** Whether this host uses the routes that other members advertise. */
   readonly acceptsRoutes: boolean
+  /** Whether this host offers to be an exit; absent: it does not. */
+  readonly offersExit?: boolean
 }
 
 export class NetworkMemberships {
   readonly #store: Store
   readonly #rows = new Map<ViolinId, NetworkMembership>()
+  #beforeLeaving: (violin: ViolinId) => Promise<void> = () => Promise.resolve()
 
   constructor(store: Store) {
     this.#store = store
@@ -57,12 +61,19 @@ export class NetworkMemberships {
     return { ...spec, admit: admits === 'members' ? 'members' : 'approved' }
   }
 
+  /** Sets a step that must succeed before a membership ends. */
+  beforeLeaving(step: (violin: ViolinId) => Promise<void>): void {
+    this.#beforeLeaving = step
+  }
+
   async set(violin: ViolinId, row: NetworkMembership): Promise<void> {
+    if (row.entity === null) await this.#beforeLeaving(violin)
     this.#rows.set(violin, row)
     await this.#store.write([{ section, key: violin, value: encodeJson(row) }], { sync: true })
   }
 
   async delete(violin: ViolinId): Promise<void> {
+    await this.#beforeLeaving(violin)
     this.#rows.delete(violin)
     await this.#store.write([{ section, key: violin, value: null }], { sync: true })
   }

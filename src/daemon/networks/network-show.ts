@@ -19,6 +19,7 @@ import type { NetworkAdmission } from './network-admission.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
 import type { Host } from '../peers/host.ts'
 import type { Violins } from '../status/violins.ts'
+import type { Exits } from './exits.ts'
 import { knownNetworks } from './find-network.ts'
 import type { JoinedNetworks } from './joined-networks.ts'
 import { type Detours, findDetours } from '../status/detours.ts'
@@ -36,6 +37,7 @@ interface Parts {
   readonly admission: NetworkAdmission
   readonly slices: Slices
   readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'dnsFailure'>
+  readonly exits: Pick<Exits, 'show'>
 }
 
 /** Returns the networks of this host and of connected members. */
@@ -78,9 +80,10 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
   const hasTrunk = (host: HostId, { trunks }: SliceStatus): boolean =>
     trunks.some(({ peer, path }) => peer === host && path === 'direct')
   const detours = slice === null ? null : await findDetours(slice, parts.mesh.self, records.view, hasTrunk)
-  const members = await Promise.all(
-    attached.map((entity) => memberOf(parts, entity, detours, attached.length <= maxDirectHolders))
-  )
+  const [exits, ...members] = await Promise.all([
+    parts.exits.show(violin),
+    ...attached.map((entity) => memberOf(parts, entity, detours, attached.length <= maxDirectHolders))
+  ])
   const dnsFailure = parts.joined.dnsFailure(violin.id, memberships.get(violin.id)?.entity ?? '')
   const warnings = [...meshWarnings(parts, violin), ...(dnsFailure === null ? [] : [dnsFailure])]
   const ipv6 = violin.spec?.lans[0]?.ipv6
@@ -88,6 +91,7 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     ...rowOf(violin, parts),
     ...(warnings.length === 0 ? {} : { warnings }),
     ...(ipv6 === undefined ? {} : { ipv6 }),
+    ...exits,
     members,
     acceptsRoutes: memberships.get(violin.id)?.acceptsRoutes === true
   }

@@ -164,7 +164,7 @@ export class Networks {
       for await (const one of changes.delete(violin.id, timeoutMs)) if (one.kind === 'warning') yield one
       await memberships.delete(violin.id)
     } else {
-      await memberships.set(violin.id, { ...row, ...noOptions, entity: null })
+      await memberships.set(violin.id, { ...row, ...noOptions, offersExit: false, entity: null })
       const warning = row.entity === null ? null : await exitNetwork(this.#parts, violin, row.entity)
       if (warning !== null) yield { kind: 'warning', text: warning }
     }
@@ -232,7 +232,7 @@ export class Networks {
     const formerMembership = memberships.get(id)
     const { entity, version } = await enterNetwork(this.#parts, id, options.routes, owners)
     const admits = formerMembership?.admits ?? null
-    await memberships.set(id, { entity, version, admits, ...options })
+    await memberships.set(id, { ...formerMembership, entity, version, admits, ...options })
     doors.reserve(id, entity, { reach: options.routes, isLeased: true })
     reconciler.reconcile()
     await this.#parts.joined.repair(id)

@@ -32,21 +32,29 @@ export async function connect(
   return url.protocol === 'https:' ? secure(socket, host, tls, signal) : socket
 }
 
-/** Returns a connection through a proxy, which the signal closes. Throws Error with the reason. */
+/**
+ * Returns a connection through a proxy, which the signal closes. `opened`: the TCP connection to the proxy; default: a new
+ * one. Throws Error with the reason.
+ */
 export async function connectTunnel(
   proxy: Proxy,
   host: string,
   port: number,
-  signal: AbortSignal
+  signal: AbortSignal,
+  opened?: Promise<Socket>
 ): Promise<Socket> {
-  const socket = await connectProxy(proxy, signal)
+  const socket = await connectProxy(proxy, signal, opened)
   if (proxy.scheme.startsWith('socks')) await requestSocks(socket, proxy, host, port)
   else await requestTunnel(socket, proxy, authorityOf({ host, port }))
   return socket
 }
 
-async function connectProxy({ scheme, host, port }: Proxy, signal: AbortSignal): Promise<Socket> {
-  const socket = await open(host, port, signal)
+async function connectProxy(
+  { scheme, host, port }: Proxy,
+  signal: AbortSignal,
+  opened = open(host, port, signal)
+): Promise<Socket> {
+  const socket = await opened
   return scheme === 'https' ? secure(socket, host, {}, signal) : socket
 }
 

@@ -16,8 +16,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { AbortOptions, MessageStream } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import type { MeshOptions } from '../contract.ts'
-import { openTcp } from './tcp-dial.ts'
+import { type Dialers, openTcp } from './tcp-dial.ts'
 
 /** First bytes of a plain connection in an open network. They are as long as the first message of libp2p. */
 const greeting = fromString('\u0013violin plain tcp 1\n')
@@ -38,13 +37,13 @@ export class PlainSockets {
    */
   readonly protocol: 'plain' | 'plain-closed'
   readonly #isClosed: boolean
-  readonly #proxyTo: MeshOptions['proxyTo']
+  readonly #dialers: Dialers
   /** The last ticket of each member. */
   readonly #tickets = new Map<HostId, Ticket>()
   #accept: (socket: Socket, from: HostId) => void = (socket) => socket.destroy()
 
-  constructor(isClosedNetwork: boolean, proxyTo?: MeshOptions['proxyTo']) {
-    this.#proxyTo = proxyTo
+  constructor(isClosedNetwork: boolean, dialers: Dialers = {}) {
+    this.#dialers = dialers
     this.#isClosed = isClosedNetwork
     this.protocol = isClosedNetwork ? 'plain-closed' : 'plain'
   }
@@ -63,7 +62,7 @@ export class PlainSockets {
 
   /** Opens a connection with a ticket. Throws ViolinError `refused` if it would need TLS to a proxy. */
   async open(address: Multiaddr, ticket: Uint8Array, signal: AbortSignal): Promise<Socket> {
-    const socket = await openTcp(address, this.#proxyTo, signal)
+    const socket = await openTcp(address, this.#dialers, signal)
     try {
       if ('encrypted' in socket)
         throw new ViolinError(

@@ -11,34 +11,35 @@ import { firstSuccess } from './first-success.ts'
 const directHeadStartMs = 500
 const socketOptions = { noDelay: true, keepAlive: true } as const
 
-type Proxies = MeshOptions['proxyTo']
+export type Dialers = Pick<MeshOptions, 'proxyTo' | 'directTo'>
 type Connect = (address: Multiaddr, options: { readonly signal: AbortSignal }) => Promise<Socket>
 
-/** Returns libp2p's TCP transport, which opens the connections that have a proxy with {@link openTcp}. */
-export function tcpTransport(proxyTo: Proxies): ReturnType<typeof tcp> {
+/** Returns libp2p's TCP transport, which opens the connections that have a dialer with {@link openTcp}. */
+export function tcpTransport(dialers: Dialers): ReturnType<typeof tcp> {
   return (components) => {
     const transport = tcp({ dialOpts: socketOptions, listenOpts: socketOptions })(components)
     // libp2p has no option for the function that opens a socket.
     const inner = transport as unknown as { _connect: Connect }
     const connectDirectly = inner['_connect'].bind(inner)
     inner['_connect'] = (address, options) =>
-      proxyTo?.(...endpointOf(address)) == null
+      [dialers.proxyTo, dialers.directTo].every((dialer) => dialer?.(...endpointOf(address)) == null)
         ? connectDirectly(address, options)
-        : openTcp(address, proxyTo, options.signal)
+        : openTcp(address, dialers, options.signal)
     return transport
   }
 }
 
 /** Returns an open connection, which a later abort of the signal does not close. Throws Error with the reason. */
-export async function openTcp(address: Multiaddr, proxyTo: Proxies, signal: AbortSignal): Promise<Socket> {
+export async function openTcp(address: Multiaddr, dialers: Dialers, signal: AbortSignal): Promise<Socket> {
   const [host, port] = endpointOf(address)
-  const direct: OpenSocket = async (closing) => {
+  const plain: OpenSocket = async (closing) => {
     const socket = connect({ host, port, signal: closing })
     socket.on('error', () => undefined)
     await once(socket, 'connect')
     return socket
   }
-  const proxied = proxyTo?.(host, port) ?? null
+  const direct = dialers.directTo?.(host, port) ?? plain
+  const proxied = dialers.proxyTo?.(host, port) ?? null
   let hasWinner = false
   const attempt = async (open: OpenSocket, ended: AbortSignal): Promise<Socket> => {
     const closing = new AbortController()

@@ -6,6 +6,9 @@ const SOCK_NONBLOCK_CLOEXEC = 0o4000 | 0o2000000
 const SOL_SOCKET = 1
 const SO_REUSEADDR = 2
 const SO_BINDTODEVICE = 25
+const SO_MARK = 36
+const SO_PROTOCOL = 38
+const IPPROTO_TCP = 6
 const types = { tcp: 1, udp: 2 } as const
 
 const socketCall = libc.func('int socket(int domain, int type, int protocol)')
@@ -13,6 +16,7 @@ const bindCall = libc.func('int bind(int fd, const void *address, uint32_t lengt
 const optionCall = libc.func(
   'int setsockopt(int fd, int level, int name, const void *value, uint32_t length)'
 )
+const readOptionCall = libc.func('int getsockopt(int fd, int level, int name, void *value, void *length)')
 
 /** Returns the descriptor of a new socket, which the caller closes. Throws SyscallError. */
 export function openSocket(protocol: keyof typeof types, ipv6: boolean): number {
@@ -39,4 +43,23 @@ export function openBoundSocket(protocol: keyof typeof types, ip: Ip, port: numb
     close(fd)
     throw error
   }
+}
+
+/** As {@link openSocket}, with a firewall mark on all packets. */
+export function openMarkedSocket(protocol: keyof typeof types, ipv6: boolean, mark: number): number {
+  const fd = openSocket(protocol, ipv6)
+  try {
+    check(optionCall(fd, SOL_SOCKET, SO_MARK, Uint32Array.of(mark), 4) as number, 'setsockopt')
+    return fd
+  } catch (error: unknown) {
+    close(fd)
+    throw error
+  }
+}
+
+/** Gives a TCP socket a firewall mark. Ignores other descriptors, and closed ones. */
+export function markIfTcp(fd: number, mark: number): void {
+  const protocol = Int32Array.of(0)
+  readOptionCall(fd, SOL_SOCKET, SO_PROTOCOL, protocol, Uint32Array.of(4))
+  if (protocol[0] === IPPROTO_TCP) optionCall(fd, SOL_SOCKET, SO_MARK, Uint32Array.of(mark), 4)
 }

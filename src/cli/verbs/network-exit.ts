@@ -1,0 +1,121 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { buildCommand, buildRouteMap, type RouteMap } from '@stricli/core'
+import type { ExitRow, ExitUse, Progress } from '#api/results.ts'
+import { unblockRemedy } from '#core/doors/exit-guard.ts'
+import { line, reportLine } from '#terminal/print.ts'
+import type { Context } from '../base/context.ts'
+import { runDaemonTask } from '../base/program.ts'
+import { showProgress } from '../base/progress.ts'
+import { findDaemon } from '../base/setup.ts'
+import { describeExitUse } from '../host/checks.ts'
+import { type JsonFlag, jsonFlag, networkArgument } from './common.ts'
+
+/** Time for which `off` waits for a daemon to notice it. */
+const daemonTimeoutMs = 5_000
+
+interface UndoFlags extends JsonFlag {
+  readonly undo?: boolean
+}
+
+function undoFlags(brief: string) {
+  return { undo: { kind: 'boolean', optional: true, withNegated: false, brief }, ...jsonFlag } as const
+}
+
+const offer = buildCommand<UndoFlags, [name: string], Context>({
+  docs: {
+    brief: 'Let other members reach the Internet through this host',
+    fullDescription: 'Needs the setting `exit`, IP forwarding, and `violin network exit allow` of an owner.'
+  },
+  parameters: {
+    flags: undoFlags('Withdraw the offer'),
+    positional: { kind: 'tuple', parameters: [networkArgument] }
+  },
+  async func({ undo = false, json = false }, name) {
+    await showProgress(this.service.offerExit({ name, undo }), json, 'changing the exit')
+  }
+})
+
+const member = { parse: String, placeholder: 'MEMBER', brief: 'The member that offers to be an exit' }
+
+const allow = buildCommand<UndoFlags, [name: string, member: string], Context>({
+  docs: {
+    brief: 'Allow a member to be an exit of your private network',
+    fullDescription: 'An exit can read and change the unencrypted traffic of the members that use it.'
+  },
+  parameters: {
+    flags: undoFlags('Withdraw the permission'),
+    positional: { kind: 'tuple', parameters: [networkArgument, member] }
+  },
+  async func({ undo = false, json = false }, name, exit) {
+    await showProgress(this.service.allowExit({ name, member: exit, undo }), json, 'signing the change')
+  }
+})
+
+const use = buildCommand<JsonFlag, string[], Context>({
+  docs: {
+    brief: 'Send the Internet traffic of this host through an exit',
+    fullDescription:
+      'Uses the first of the named exits that works, or any exit. While none works, traffic to the Internet is blocked, also without a daemon and after a reboot. Outgoing connections end now. The LAN and incoming TCP connections, such as an SSH session, keep working.'
+  },
+  parameters: {
+    flags: jsonFlag,
+    positional: {
+      kind: 'array',
+      minimum: 1,
+      parameter: {
+        parse: String,
+        placeholder: 'NAME [EXIT]',
+        brief: 'A private network, then its exits in order of preference'
+      }
+    }
+  },
+  async func({ json = false }, name = '', ...exits) {
+    await showProgress(this.service.useExit({ name, exits }), json, 'testing the exit')
+  }
+})
+
+const off = buildCommand<JsonFlag, [], Context>({
+  docs: { brief: 'Reach the Internet directly again', fullDescription: 'Also works without a daemon.' },
+  parameters: { flags: jsonFlag },
+  async func({ json = false }) {
+    await showProgress(stopExit(this), json, 'removing the routes through the exit')
+  }
+})
+
+export const networkExit: RouteMap<Context> = buildRouteMap({
+  routes: { use, off, offer, allow },
+  docs: { brief: 'Reach the Internet through another member' }
+})
+
+/** Root needs no daemon, which may hang. Other users can only ask the daemon. */
+async function* stopExit({ dir, service }: Context): AsyncGenerator<Progress, void, void> {
+  if (process.getuid?.() !== 0) return yield* service.stopExit({})
+  const text = await runDaemonTask('exit-off', dir, {})
+  // A daemon may just have restored a rule. It removes that before it answers.
+  await Promise.race([service.exit({}).catch(() => null), pause(daemonTimeoutMs, null, { ref: false })])
+  yield { kind: 'done', text }
+}
+
+/** Reports the block of a host that uses an exit while no daemon runs. */
+export async function reportUnwatchedExit(context: Context): Promise<void> {
+  if ((await findDaemon(context).catch(() => undefined)) !== null) return
+  const { checks } = await runDaemonTask('folder', context.dir, {})
+  for (const { name, detail, remedy } of checks) if (name === 'exit') reportLine(`${detail}; ${remedy}`)
+}
+
+/** Returns the part of `violin network show` about exits. */
+export function exitLines(
+  network: string,
+  exits: readonly ExitRow[],
+  state: ExitUse | undefined
+): ReturnType<typeof line>[] {
+  const hint = exits.some(({ problem, self }) => problem === null && !self)
+    ? [`to use an exit: violin network exit use ${network}`]
+    : []
+  const texts = [
+    ...exits.map(({ name, problem }) => `exit ${name}: ${problem ?? 'works'}`),
+    ...(state === undefined ? hint : [describeExitUse(state)]),
+    ...(state?.blocked == null ? [] : [unblockRemedy])
+  ]
+  return texts.length === 0 ? [] : [line(), ...texts.map((text) => line(text))]
+}

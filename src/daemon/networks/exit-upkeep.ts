@@ -1,0 +1,297 @@
+/** Keeps the routes, rules and tests of exits on this host as its records, its settings and its user's choice say. */
+import { errorData } from '#core/base/errors.ts'
+import { mayUseExit, resolverClients } from '#core/access/exit-users.ts'
+import { devicesOf } from '#core/layout/devices.ts'
+import { reachableNames } from '#core/layout/network-ipv6.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { zoneOf } from '#core/doors/zone.ts'
+import { entryOf, withoutAttachedHosts } from '#core/layout/networks.ts'
+import { anyExit, type Exit, exitsOf, probeAddressOf, wantedExits } from '#core/layout/exits.ts'
+import { addressesOf } from '#core/layout/stated-entries.ts'
+import type { Spec } from '#core/spec/spec.ts'
+import type { ExitUse } from '#api/results.ts'
+import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
+import type { Forward } from '../dns/answers.ts'
+import { exchange } from '../dns/forwarder.ts'
+import { type ChosenNetwork, ExitClient } from '../exits/client.ts'
+import { Forwarding, isForwarding } from '../exits/forwarding.ts'
+import { type ExitChoice, isGuarded, readChoice, removeGuard, storeChoice } from '../exits/guard.ts'
+import { type Attachment, ExitMonitor, setProbeRoutes } from '../exits/probes.ts'
+import { portRanges } from '../local/identity.ts'
+import type { Settings } from '../local/settings.ts'
+import type { AttachmentsParts } from './attachments.ts'
+import { type JoinedNetworks, updateAgainMs } from './joined-networks.ts'
+import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
+
+export interface ExitParts extends Pick<
+  AttachmentsParts,
+  'host' | 'records' | 'doors' | 'peers' | 'reconciler' | 'eventLog'
+> {
+  readonly dir: string
+  readonly settings: Settings
+  readonly memberships: NetworkMemberships
+  readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'update'>
+}
+
+/** A private network of which this host is a member. */
+export interface ExitNetwork extends ChosenNetwork {
+  readonly id: ViolinId
+  readonly spec: Spec
+  readonly row: NetworkMembership
+  /** Name of this host in it. */
+  readonly member: string
+  /** Whether the owner allows this host to be an exit. */
+  readonly isAllowed: boolean
+}
+
+export class ExitUpkeep {
+  readonly #parts: ExitParts
+  readonly #monitor = new ExitMonitor(() => void this.update())
+  readonly #client: ExitClient
+  /** The interfaces on which this host is an exit. */
+  readonly #forwarding = new Map<string, Forwarding>()
+  /** The networks with routes for the tests of exits. */
+  readonly #probed = new Set<ViolinId>()
+  /** The networks whose interface is known to have no rules of an earlier daemon. */
+  readonly #checked = new Set<ViolinId>()
+  /** Why a step of the last update failed, by its subject. */
+  readonly #failures = new Map<ViolinId | 'use', string>()
+  readonly #stops: readonly (() => void)[]
+  /** The step that started last; never rejects. */
+  #lastTurn: Promise<unknown> = Promise.resolve()
+  #dueUpdate: Promise<void> | null = null
+  #isClosed = false
+
+  constructor(parts: ExitParts) {
+    this.#parts = parts
+    const { dir, records, reconciler, memberships, eventLog } = parts
+    this.#client = new ExitClient(dir, this.#monitor, eventLog)
+    memberships.beforeLeaving(async (id) => void (readChoice(dir)?.violin === id && (await this.stop())))
+    const update = (): void => void this.update()
+    // Other programs remove rules and routes, and the settings can change in their file.
+    const timer = setInterval(update, updateAgainMs)
+    this.#stops = [records.onChange(update), reconciler.violins.watch(update), () => clearInterval(timer)]
+  }
+
+  /** Leaves all rules and routes in force, for the next daemon. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const stop of this.#stops) stop()
+    await this.#lastTurn
+    this.#monitor.watch([])
+    for (const forwarding of this.#forwarding.values()) forwarding.release()
+  }
+
+  /** Returns a network of which this host is a member; null: it is none. */
+  network(id: ViolinId): ExitNetwork | null {
+    const { records, memberships, host, doors, joined, peers } = this.#parts
+    const [listed, row, self] = [
+      records.view.violins.get(id)?.spec ?? null,
+      memberships.get(id),
+      host.identity.id
+    ]
+    const entry = entryOf(listed, self)
+    if (listed === null || row?.entity == null || entry === undefined) return null
+    const exits = exitsOf(listed)
+      .filter((exit) => !peers.isFormerMember(exit.host))
+      .map((exit) => (records.hasCapability(exit.host, 'ipv6Off') ? { ...exit, ipv6: null } : exit))
+    const addresses = addressesOf(entry)
+    const device = doors.deviceOf(id, row.entity) ?? ''
+    return {
+      ...{ id, spec: listed, row, addresses, name: listed.name, member: entry.name },
+      subnets: listed.lans.slice(0, 1).flatMap(({ subnet, ipv6 }) => [subnet ?? [], ipv6 ?? []].flat()),
+      ownPorts: portRanges(host.identity),
+      attachment: joined.detachedReason(id, row.entity) ?? {
+        violin: id,
+        device,
+        address: addresses[0] ?? ''
+      },
+      exits: exits.filter((exit) => exit.host !== self),
+      mayUseExit: exits.length > 0 && mayUseExit(listed, self),
+      isAllowed: exits.some((exit) => exit.host === self)
+    }
+  }
+
+  /** Returns the use of an exit by this host, as it is now; null: it uses none. */
+  async use(): Promise<ExitUse | null> {
+    await this.update()
+    const [{ use }, failure] = [this.#client, this.#failures.get('use')]
+    if (failure === undefined) return use
+    return { network: readChoice(this.#parts.dir)?.name ?? '', through: null, blocked: failure }
+  }
+
+  /** Returns why this host cannot be an exit, whatever an owner allows; null: it can. */
+  refusal(): { readonly what: string; readonly remedy: string } | null {
+    if (this.#parts.settings.file.exit !== true)
+      return {
+        what: 'the settings of this host permit no exit',
+        remedy: 'permit it: violin settings set exit true'
+      }
+    if (isGuarded(this.#parts.dir))
+      return { what: 'this host uses an exit itself', remedy: 'end that first: violin network exit off' }
+    if (isForwarding('ipv4')) return null
+    return {
+      what: 'IP forwarding is disabled on this host',
+      remedy: 'enable it: echo net.ipv4.ip_forward=1 >/etc/sysctl.d/60-violin.conf; sysctl --system'
+    }
+  }
+
+  /** Returns why the last update of a network failed; null: it succeeded. */
+  failureOf(id: ViolinId): string | null {
+    return this.#failures.get(id) ?? null
+  }
+
+  /** Returns whether an exit that a device of this portal can use has failed its last test. */
+  hasFailed(id: ViolinId, host: HostId): boolean {
+    const network = this.network(id)
+    if (network === null || typeof network.attachment === 'string')
+      return this.#parts.peers.stateOf(host) === 'dead'
+    if (host === this.#parts.host.identity.id) return !this.#forwarding.has(network.attachment.device)
+    const exit = network.exits.find((one) => one.host === host)
+    return exit === undefined || this.#monitor.works(network.attachment, exit) === false
+  }
+
+  /** Returns how an exit resolves the names of a device of this portal. */
+  forwardAt(id: ViolinId, host: HostId, client: string): Forward {
+    return async (query, transport) => {
+      const attachment = this.network(id)?.attachment ?? ''
+      if (typeof attachment === 'string') return null
+      if (host === this.#parts.host.identity.id)
+        return (await this.#forwarding.get(attachment.device)?.forwardFor(client)(query, transport)) ?? null
+      // Without the route to this address, the query would take the default route.
+      const isRouted = this.#probed.has(id) && interfaceIndex(attachment.device) !== 0
+      return isRouted ? exchange(query, transport, { address: probeAddressOf(id, host), port: 53 }) : null
+    }
+  }
+
+  /** Uses an exit from now on. Throws ViolinError and errors of the file system; a first choice is then undone. */
+  choose(choice: ExitChoice): Promise<void> {
+    const { dir } = this.#parts
+    return this.#inTurn(async () => {
+      const isFirst = !isGuarded(dir)
+      await storeChoice(dir, choice)
+      this.#parts.joined.update()
+      try {
+        await this.#client.apply(choice, this.network(choice.violin), true)
+      } catch (error: unknown) {
+        if (isFirst) await this.#stopNow()
+        throw error
+      }
+    })
+  }
+
+  /** Lets this host reach the Internet directly again, and returns a line for the user. Throws ViolinError. */
+  stop(): Promise<string> {
+    return this.#inTurn(() => this.#stopNow())
+  }
+
+  /** Resolves when the current state is applied. Never rejects. */
+  update(): Promise<void> {
+    return (this.#dueUpdate ??= this.#inTurn(async () => {
+      this.#dueUpdate = null
+      if (!this.#isClosed) await this.#updateNow()
+    }))
+  }
+
+  async #stopNow(): Promise<string> {
+    const text = await removeGuard(this.#parts.dir)
+    if (this.#client.use !== null) this.#parts.eventLog.add('exit-changed', null, text)
+    this.#client.use = null
+    this.#failures.delete('use')
+    this.#parts.joined.update()
+    return text
+  }
+
+  async #updateNow(): Promise<void> {
+    const { dir, memberships, records, host } = this.#parts
+    const networks = memberships.all().flatMap(([id]) => this.network(id) ?? [])
+    for (const network of networks) await this.#attempt(network.id, () => this.#updateNetwork(network))
+    const devices = networks.map(({ attachment }) =>
+      typeof attachment === 'string' ? '' : attachment.device
+    )
+    for (const [device, forwarding] of this.#forwarding) {
+      if (devices.includes(device)) continue
+      this.#forwarding.delete(device)
+      // The keeper of the interface also removes the table.
+      await forwarding.close().catch(() => undefined)
+    }
+    const choice = readChoice(dir)
+    const chosen = networks.find(({ id }) => id === choice?.violin) ?? null
+    this.#monitor.watch(
+      networks.flatMap((network) => this.#targetsIn(network, network === chosen ? choice : null))
+    )
+    await this.#attempt('use', async () => {
+      const isWanted = isGuarded(dir) && !records.set.isRevoked(host.chain)
+      if (isWanted) await this.#client.apply(choice, chosen)
+      // `violin network exit off` may have removed the files without this daemon, while it restored a rule.
+      else if (isGuarded(dir) || this.#client.use !== null || this.#failures.has('use')) await this.#stopNow()
+    })
+  }
+
+  /** Returns the exits of a network that this host must test: for itself, and for the devices whose portal it is. */
+  #targetsIn(
+    { id, spec, attachment, exits }: ExitNetwork,
+    choice: ExitChoice | null
+  ): (readonly [Attachment, Exit])[] {
+    if (typeof attachment === 'string' || !this.#probed.has(id)) return []
+    const choices = devicesOf(spec).flatMap(({ hosts, device: { exit } }) =>
+      exit === undefined || !hosts.includes(this.#parts.host.identity.id)
+        ? []
+        : [exit === anyExit ? [] : [exit]]
+    )
+    return [...choices, ...(choice === null ? [] : [choice.hosts])]
+      .flatMap((hosts) => wantedExits(exits, hosts))
+      .map((exit) => [attachment, exit])
+  }
+
+  async #updateNetwork(network: ExitNetwork): Promise<void> {
+    const { id, attachment, exits } = network
+    if (typeof attachment === 'string') return void this.#probed.delete(id)
+    if (exits.length > 0 || this.#probed.has(id)) await setProbeRoutes(attachment, exits)
+    if (exits.length > 0) this.#probed.add(id)
+    else this.#probed.delete(id)
+    await this.#updateForwarding(network, attachment)
+  }
+
+  async #updateForwarding(network: ExitNetwork, { device, address }: Attachment): Promise<void> {
+    const { settings, eventLog, peers, records } = this.#parts
+    const { id, name, spec, row, subnets, isAllowed } = network
+    const wasExit = this.#forwarding.has(device)
+    const isExit = row.offersExit === true && isAllowed && this.refusal() === null
+    if (!isExit && !wasExit && this.#checked.has(id)) return
+    const forwarding = this.#forwarding.get(device) ?? new Forwarding(device, settings)
+    if (isExit) {
+      this.#forwarding.set(device, forwarding)
+      const members = withoutAttachedHosts(spec, (host) => peers.isFormerMember(host))
+      const zone = zoneOf(
+        spec,
+        reachableNames(members, (host) => records.hasCapability(host, 'ipv6Off'))
+      )
+      const [mayAsk, index] = [resolverClients(spec), interfaceIndex(device)]
+      await forwarding.apply({ subnets, address, routes: row.routes, zone, mayAsk, index })
+    } else {
+      await forwarding.close()
+      this.#forwarding.delete(device)
+    }
+    this.#checked.add(id)
+    if (isExit !== wasExit)
+      eventLog.add('exit-changed', { id, name }, `this host is ${isExit ? 'an' : 'no longer an'} exit`)
+  }
+
+  async #attempt(subject: ViolinId | 'use', step: () => Promise<void>): Promise<void> {
+    try {
+      await step()
+      this.#failures.delete(subject)
+    } catch (error: unknown) {
+      const { message } = errorData(error)
+      if (message !== this.#failures.get(subject)) this.#parts.eventLog.add('network-failed', null, message)
+      this.#failures.set(subject, message)
+    }
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const turn = this.#lastTurn.then(work)
+    this.#lastTurn = turn.catch(() => undefined)
+    return turn
+  }
+}
