@@ -6,6 +6,7 @@ import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { connectApi } from '#api/client.ts'
 import type { DeviceRow, DeviceSettings } from '#api/devices.ts'
 import { type LabHost, type Outcome, outcomeOf } from '#lab/host.ts'
@@ -85,6 +86,21 @@ function scan(output: string): string {
   writeFileSync(file, `P1\n${pixels[0]?.length} ${pixels.length}\n${pixels.join('\n')}\n`)
   return execFileSync('zbarimg', ['--quiet', '--raw', '--oneshot', '--nodbus', file], { encoding: 'utf8' })
 }
+
+/** Sends TCP clients their address, resolves every name to itself, and prints its clients. */
+const webServer = `
+const packets = require(${JSON.stringify(fileURLToPath(import.meta.resolve('dns-packet')))})
+const socket = dgram.createSocket('udp4').on('message', (message, { address, port }) => {
+  const { id, questions } = packets.decode(message)
+  console.log(address, questions[0].name)
+  const answers = questions.filter(({ type }) => type === 'A').map((one) => ({ ...one, data: process.argv[1] }))
+  socket.send(packets.encode({ type: 'response', id, questions, answers }), port, address)
+})
+net.createServer((client) => {
+  const address = client.remoteAddress.replace('::ffff:', '')
+  console.log(address)
+  client.on('error', () => {}).end(address)
+}).listen(80, () => socket.bind(53, () => console.error('listening')))`
 
 let phoneConfig = ''
 let laptopConfigs: Record<string, string> = {}
@@ -203,6 +219,52 @@ test('rules apply to devices as sources and destinations, also on one portal', a
   }
   await apply(office, `${exported}access: { default: allow }\n`)
   await reaches(laptop, 'nas')
+})
+
+test('a device reaches a server through its exit, and never through its portal', async () => {
+  const server = web.spawn([process.execPath, '-e', webServer, sites.outsideAddress(web)])
+  const served = outcomeOf(server, '')
+  await once(server.stderr as Readable, 'data')
+  const seenAs = async (target: string): Promise<string> =>
+    (await phone.run('timeout', '3', 'bash', '-c', `cat </dev/tcp/${target}/80`)).stdout
+  const appearsAs = (address: string, target: string): Promise<string> =>
+    until(
+      `the address ${address}`,
+      () => seenAs(target),
+      (seen) => seen === address
+    )
+  const asking = (): Promise<Outcome> => phone.run('timeout', '3', 'getent', 'ahostsv4', 'www.example.org')
+  assert.match(
+    (await until('a name of the Internet', asking, ({ status }) => status === 0)).stdout,
+    /^44\.1\.3\.2 /
+  )
+
+  refused(await device('set', 'home', 'phone', '--exit', 'cloud'), /home has no exit/)
+  // The host of the portal forwards, too, so only the portal keeps packets from leaving there.
+  for (const host of [office, cloud])
+    succeeded(await host.run(['sysctl', '-qw', 'net.ipv4.ip_forward=1', 'net.ipv6.conf.all.forwarding=1']))
+  await cloud.violin('settings', 'set', 'exit', 'true')
+  await cloud.violin('network', 'exit', 'offer', 'home')
+  await office.violin('network', 'exit', 'allow', 'home', 'cloud')
+  const { stdout } = succeeded(await device('set', 'home', 'phone', '--exit', 'cloud'))
+  await phone.up(stdout.replace('# PrivateKey =', /^PrivateKey.*/m.exec(phoneConfig)?.[0] ?? ''))
+  await appearsAs(sites.outsideAddress(cloud), 'exit.example.org')
+  await appearsAs('2a02:44:2::2', '2a02:44:3::2')
+
+  await cloud.violin('settings', 'set', 'exit', 'false')
+  await appearsAs('', sites.outsideAddress(web))
+  assert.equal(await seenAs('exit.example.org'), '')
+  await reaches(phone, 'nas')
+  server.kill()
+  const clients = new Set((await served).stdout.trim().split('\n'))
+  assert.deepEqual([...clients].toSorted(), [
+    '2a02:44:2::2',
+    '44.1.1.2 www.example.org',
+    '44.1.2.2',
+    '44.1.2.2 exit.example.org'
+  ])
+  succeeded(await device('set', 'home', 'phone', '--exit', 'none'))
+  await phone.up(phoneConfig)
 })
 
 test('a portal returns after its daemon, its slice or its WireGuard ended', async () => {
