@@ -1,4 +1,7 @@
-/** Names and IPv6 in a private network: h1 runs another name server, h2 systemd-resolved, and h3 has IPv6 disabled. */
+/**
+ * Names and IPv6 in a private network. h1 runs the name server of the LAN, h2 systemd-resolved, and h3 has IPv6 disabled.
+ * h4 runs no daemon: it is a device, and the name server of the exit h3.
+ */
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,20 +10,26 @@ import { isDeepStrictEqual } from 'node:util'
 import type { NetworkShow } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
+import { Device } from '../net/nat/device.ts'
 import { ResolvedHost, startExampleServer } from './resolved.ts'
 import { nearMs, refused, succeeded, until } from './world.ts'
 
-const lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
+const lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))
 after(() => lab[Symbol.asyncDispose]())
-const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
+const [h1, h2, h3, h4] = [lab.host('h1'), lab.host('h2'), lab.host('h3'), lab.host('h4')]
 const hostsFile = join(h1.folder, 'hosts')
 for (const host of lab.hosts) {
   mkdirSync(host.folder, { recursive: true, mode: 0o700 })
-  const settings = { hostsFile: host === h1 ? hostsFile : null }
+  const settings = {
+    hostsFile: host === h1 ? hostsFile : null,
+    dnsServers: [(host === h3 ? h4 : h1).address],
+    exit: true
+  }
   writeFileSync(join(host.folder, 'settings.json'), JSON.stringify(settings))
 }
 const lanServer = await startExampleServer(h1, '0.0.0.0', '192.0.2.1')
-after(() => lanServer.close())
+const exitServer = await startExampleServer(h4, h4.address, '192.0.2.2')
+after(() => [lanServer, exitServer].forEach((server) => server.close()))
 const system = await ResolvedHost.create(h2, h1.address)
 await system.startResolved()
 
@@ -131,6 +140,51 @@ test('the hosts file has the names while the daemon restarts; a busy port is rep
   assert.equal(await system.sh('dig +short h1.home.violin'), '10.84.3.1')
   assert.deepEqual(await system.addressesOf('www.example'), ['192.0.2.1'])
   await system.startDaemon()
+})
+
+test('a host with an exit sends no query to its LAN, also without a daemon', async () => {
+  await sh(h3, `sysctl -qw net.ipv4.ip_forward=1; ip route add default via ${h4.address}`)
+  await h3.violin('network', 'exit', 'offer', 'home')
+  await h1.violin('network', 'exit', 'allow', 'home', 'h3')
+  // As DHCP would.
+  await system.sh(`resolvectl dns eth0 ${h1.address}; resolvectl domain eth0 lan`)
+  await system.violin('network', 'exit', 'use', 'home')
+  const before = lanServer.asked.length
+  await finds('first.example', ['192.0.2.2'])
+  assert.equal(await sh(h2, `dig +short @${h1.address} direct.example`), '192.0.2.2')
+  assert.equal(await sh(h2, 'dig +short +tcp -p 253 @10.84.3.2 own.example'), '192.0.2.2')
+  assert.match(await sh(h3, 'dig -p 253 @10.84.3.2 other.example'), /status: REFUSED/)
+  await system.run('dig', '+tries=1', '+time=1', 'printer.lan')
+  await h2.killDaemon()
+  await finds('second.example', ['192.0.2.2'])
+  await system.startDaemon()
+  assert.deepEqual(lanServer.asked.slice(before), [])
+  await system.violin('network', 'exit', 'off')
+  await finds('third.example', ['192.0.2.1'])
+  await system.sh('resolvectl revert eth0')
+})
+
+test('members and devices find each other, and a portal or an exit resolves other names', async () => {
+  await using phone = new Device(h4)
+  await phone.up(await h1.violin('network', 'device', 'add', 'home', 'phone'))
+  const answers = (words: string, expected: string): Promise<unknown> =>
+    until(
+      `${expected} for ${words}`,
+      () => phone.run('dig', '+short', '+tries=1', ...words.split(' ')),
+      ({ stdout }) => stdout === `${expected}\n`
+    )
+  await answers('h2', '10.84.3.2')
+  await answers('+tcp h2.home.violin AAAA', `${prefix}2`)
+  await answers('h3.home.violin ANY', '10.84.3.3')
+  await answers('-x 10.84.3.4', 'phone.home.violin.')
+  await answers('www.example', '192.0.2.1')
+  await finds('phone', both(4))
+  assert.equal(await sh(h3, 'dig +short -p 253 @10.84.3.3 phone.home.violin'), '10.84.3.4')
+  await h1.violin('network', 'device', 'set', 'home', 'phone', '--exit', 'h3')
+  await answers('private.example', '192.0.2.2')
+  assert.ok(!lanServer.asked.includes('private.example'))
+  await h1.violin('network', 'device', 'remove', 'home', 'phone')
+  await finds('phone', [])
 })
 
 test('the owner gives IPv6 to a network without it, and the IPv4 addresses stay', async () => {

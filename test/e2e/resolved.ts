@@ -122,7 +122,7 @@ export async function startExampleServer(
   answer: string
 ): Promise<DnsServer & { readonly asked: readonly string[] }> {
   const asked: string[] = []
-  const zone = { domain: 'none.violin', addresses: new Map(), names: new Map(), networks: [] }
+  const zone = { domain: 'none.violin', addresses: new Map(), networks: [] }
   const forward = (message: Buffer): Promise<Buffer> => {
     const { id, questions = [] } = dns.decode(message)
     asked.push(...questions.map(({ name }) => name))

@@ -1,4 +1,6 @@
 /** The names of a VIOLIN in the DNS: `ENTITY.VIOLIN.violin`, and the reverse names of its addresses. Pure. */
+import { formatIpv4 } from '../ip/ipv4.ts'
+import { formatIpv6 } from '../ip/ipv6.ts'
 import { overlaps, type Network, parseNetwork } from '../ip/networks.ts'
 import { isIpv6, type namesOf } from '../layout/addresses.ts'
 import type { Spec } from '../spec/spec.ts'
@@ -11,8 +13,6 @@ export interface Zone {
   readonly domain: string
   /** The addresses of each short name. */
   readonly addresses: ReadonlyMap<string, readonly string[]>
-  /** The short name of each address, by its reverse name. */
-  readonly names: ReadonlyMap<string, string>
   /** Reverse names in these networks belong to the zone. */
   readonly networks: readonly Network[]
 }
@@ -45,7 +45,6 @@ export function zoneOf(spec: Spec, rows: ReturnType<typeof namesOf>): Zone {
     addresses: new Map(
       [...Map.groupBy(named, ({ name }) => name)].map(([name, all]) => [name, all.map(({ ip }) => ip)])
     ),
-    names: new Map(named.map(({ name, ip }) => [reverseName(ip), name])),
     networks: subnets.flatMap((subnet) => parseNetwork(subnet) ?? [])
   }
 }
@@ -69,19 +68,23 @@ export function lookUp(zone: Zone, asked: string, type: string): Lookup | null {
   if (!name.includes('.')) return type === 'A' || type === 'AAAA' ? ofType(addressesOf(name), '.') : null
   const address = addressOfReverse(name)
   if (address === null || !zone.networks.some((network) => overlaps(network, address))) return null
-  const short = zone.names.get(name)
+  const short = nameOf(zone, address)
   const pointers = short === undefined ? undefined : [{ type: 'PTR', data: `${short}.${domain}` } as const]
   return ofType(pointers, name.slice(name.indexOf('.') + 1))
 }
 
-/** Returns the name of an address in `in-addr.arpa` (RFC 1035) or `ip6.arpa` (RFC 3596). */
-function reverseName(address: string): string {
-  if (!isIpv6(address)) return `${address.split('.').toReversed().join('.')}.in-addr.arpa`
-  const digits = (parseNetwork(address)?.first ?? 0n).toString(16).padStart(32, '0')
-  return `${digits.split('').toReversed().join('.')}.ip6.arpa`
+/** Built at the first reverse question, because every change of a record creates a new zone. */
+const namesByAddress = new WeakMap<Zone, ReadonlyMap<string, string>>()
+
+function nameOf(zone: Zone, { isIpv6: ipv6, first }: Network): string | undefined {
+  const names =
+    namesByAddress.get(zone) ??
+    new Map([...zone.addresses].flatMap(([name, all]) => all.map((address) => [address, name] as const)))
+  namesByAddress.set(zone, names)
+  return names.get(ipv6 ? formatIpv6(first) : formatIpv4(Number(first)))
 }
 
-/** Reverses {@link reverseName}; null: the name is not that of one address. */
+/** Reads a name in `in-addr.arpa` (RFC 1035) or `ip6.arpa` (RFC 3596); null: it is not that of one address. */
 function addressOfReverse(name: string): Network | null {
   const labels = name.split('.').slice(0, -2).toReversed()
   if (/^(\d+\.){4}in-addr\.arpa$/.test(name)) return parseNetwork(labels.join('.'))

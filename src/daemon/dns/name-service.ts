@@ -2,9 +2,11 @@
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Zone } from '#core/doors/zone.ts'
 import { overlaps, parseNetwork } from '#core/ip/networks.ts'
+import { exitResolver } from '#core/layout/exits.ts'
 import { errno, SyscallError } from '#syscalls/libc.ts'
 import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
-import type { Forward, Sources } from './answers.ts'
+import type { Sources } from './answers.ts'
+import { Forwarder, hostUpstreams } from './forwarder.ts'
 import { isResolvedHere, type LinkDns, resolvedStamp, revertLinkDns, setLinkDns } from './resolved.ts'
 import { type DnsServer, startDnsServer } from './server.ts'
 
@@ -12,7 +14,7 @@ import { type DnsServer, startDnsServer } from './server.ts'
  * Not 53: a socket there would keep dnsmasq or Pi-hole from starting, which listen on all addresses. Below 1024, so that
  * no user can take the port while the daemon restarts.
  */
-export const memberDnsPort = 253
+const memberDnsPort = 253
 
 /** This host's interface in a private network. */
 export interface NamedLink {
@@ -20,8 +22,8 @@ export interface NamedLink {
   /** Its IPv4 address. */
   readonly address: string
   readonly zone: Zone
-  /** Resolves all other names for this host itself; null: its usual servers do. */
-  readonly forward: Forward | null
+  /** Whether this host uses an exit of the network, which then resolves all of its other names. */
+  readonly usesExit: boolean
 }
 
 interface Parts {
@@ -112,9 +114,10 @@ export class NameService {
     const { index, link } = served
     const settings: LinkDns | null = this.#parts.usesResolved()
       ? {
-          server: `${link.address}:${memberDnsPort}`,
+          // The exit also answers while this daemon is down.
+          servers: [`${link.address}:${memberDnsPort}`, ...(link.usesExit ? [exitResolver] : [])],
           domain: link.zone.domain,
-          isForAllNames: link.forward !== null
+          isForAllNames: link.usesExit
         }
       : null
     const state = (): string => `${JSON.stringify(settings)} ${resolvedStamp(index)}`
@@ -134,11 +137,12 @@ export class NameService {
 
 async function listen(served: Served): Promise<void> {
   const { address, device } = served.link
+  const toExit = new Forwarder(() => hostUpstreams([exitResolver])).forClient(address)
   const sourcesFor = (client: string): Sources | null => {
-    const { zone, forward } = served.link
+    const { zone, usesExit } = served.link
     const from = parseNetwork(client)
     if (from === null || !zone.networks.some((network) => overlaps(network, from))) return null
-    return { zone, forward: client === address ? forward : null }
+    return { zone, forward: usesExit && client === address ? toExit : null }
   }
   try {
     served.server = await startDnsServer({ address, port: memberDnsPort, device, sourcesFor })

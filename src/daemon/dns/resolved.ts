@@ -13,11 +13,11 @@ const socketPath = `${folder}/io.systemd.Resolve`
 const commandMs = 10_000
 
 export interface LinkDns {
-  /** Address and port. */
-  readonly server: string
+  /** Addresses, with a port unless it is 53. */
+  readonly servers: readonly string[]
   /** Also the search domain. */
   readonly domain: string
-  /** Whether the server also gets the queries for which no other interface has a domain. */
+  /** Whether the servers also get the queries for which no other interface has a domain. */
   readonly isForAllNames: boolean
 }
 
@@ -40,13 +40,13 @@ export function isResolvedHere(): boolean {
 }
 
 /** Throws ViolinError. */
-export async function setLinkDns(index: number, { server, domain, isForAllNames }: LinkDns): Promise<void> {
-  // The server comes last: until then, the interface would count as a default route for queries.
+export async function setLinkDns(index: number, { servers, domain, isForAllNames }: LinkDns): Promise<void> {
+  // The servers come last: until then, the interface would count as a default route for queries.
   await resolvectl('default-route', index, isForAllNames ? 'yes' : 'no')
   await resolvectl('domain', index, domain, ...(isForAllNames ? ['~.'] : []))
   // The zone is not signed, its server has no TLS, and no member may answer for the names of this host's LAN.
   for (const feature of ['dnssec', 'dnsovertls', 'llmnr', 'mdns']) await resolvectl(feature, index, 'no')
-  await resolvectl('dns', index, server)
+  await resolvectl('dns', index, ...servers)
 }
 
 /** Throws ViolinError. */

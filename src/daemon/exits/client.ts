@@ -1,19 +1,9 @@
 /** Leads the Internet traffic of this host through an exit that works, and keeps it blocked while none does. */
 import type { ExitUse } from '#api/results.ts'
-import type { ViolinId } from '#core/base/ids.ts'
 import type { GuardedHost } from '#core/doors/exit-guard.ts'
-import { chooseExit, type Exit, exitResolver, wantedExits } from '#core/layout/exits.ts'
-import type { Forward } from '../dns/answers.ts'
-import { exchange } from '../dns/forwarder.ts'
+import { chooseExit, type Exit, wantedExits } from '#core/layout/exits.ts'
 import type { EventLog } from '../events/event-log.ts'
-import {
-  currentGateway,
-  type ExitChoice,
-  installGuard,
-  readChoice,
-  resumeGuard,
-  routeThrough
-} from './guard.ts'
+import { currentGateway, type ExitChoice, installGuard, resumeGuard, routeThrough } from './guard.ts'
 import type { Attachment, ExitMonitor } from './probes.ts'
 
 /** The private network of the user's choice. */
@@ -88,12 +78,6 @@ export function silenceOf(network: string, exits: readonly Exit[]): string {
   if (exits.length === 0) return `${network} no longer has the chosen exit`
   const names = exits.map(({ name }) => name).join(', ')
   return exits.length === 1 ? `the exit ${names} does not answer` : `the exits ${names} do not answer`
-}
-
-/** Returns how this host resolves names through an exit of a network; null: it uses none there. */
-export function forwardThroughExit(dir: string, violin: ViolinId): Forward | null {
-  if (readChoice(dir)?.violin !== violin) return null
-  return (query, transport) => exchange(query, transport, { address: exitResolver, port: 53 })
 }
 
 export function noRuleIn(network: string): string {

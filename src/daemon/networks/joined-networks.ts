@@ -12,7 +12,7 @@ import type { Spec, SpecRoute } from '#core/spec/spec.ts'
 import type { NamedLink, NameService } from '../dns/name-service.ts'
 import { setAcceptedRoutes } from '../doors/accepted-routes.ts'
 import { ip } from '../doors/tools.ts'
-import { forwardThroughExit } from '../exits/client.ts'
+import { readChoice } from '../exits/guard.ts'
 import type { AttachmentsParts } from './attachments.ts'
 import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
 import type { NetworkNames } from './network-names.ts'
@@ -199,7 +199,7 @@ export class JoinedNetworks {
         device,
         address,
         zone: zoneOf(violin.spec as Spec, this.#namesOf(violin)),
-        forward: forwardThroughExit(this.#parts.dir, violin.id)
+        usesExit: readChoice(this.#parts.dir)?.violin === violin.id
       }
     })
   }
