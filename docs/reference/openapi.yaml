@@ -1653,6 +1653,86 @@ paths:
                     $ref: "#/components/schemas/NetworkShow"
         4XX:
           $ref: "#/components/responses/Failed"
+  /networkRules:
+    post:
+      operationId: networkRules
+      summary: Returns the access rules of a network, with the counters of this host
+      description: Returns the access rules of a network, with the counters of this host.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - name
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    $ref: "#/components/schemas/NetworkRules"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /explainAccess:
+    post:
+      operationId: explainAccess
+      summary: Returns the access rule that decides about a connection
+      description: Returns the access rule that decides about a connection.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                from:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                to:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                port:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - from
+                - to
+                - port
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    $ref: "#/components/schemas/AccessExplanation"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /createNetwork:
     post:
       operationId: createNetwork
@@ -1674,6 +1754,8 @@ paths:
                   minLength: 1
                   maxLength: 256
                 approve:
+                  type: boolean
+                ipv6:
                   type: boolean
                 routes:
                   maxItems: 64
@@ -1776,6 +1858,647 @@ paths:
                   maxLength: 256
               required:
                 - name
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /enableNetworkIpv6:
+    post:
+      operationId: enableNetworkIpv6
+      summary: Gives the members of a network without IPv6 addresses of a random unique local /64
+      description: Gives the members of a network without IPv6 addresses of a random unique local /64. Needs its owner.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - name
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /addDevice:
+    post:
+      operationId: addDevice
+      summary: Adds a device to a vLAN
+      description: Adds a device to a vLAN. Opens a portal on this host if the device is to use it.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                publicKey:
+                  type: string
+                  pattern: ^[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$
+                lan:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                ip:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                portals:
+                  maxItems: 256
+                  type: array
+                  items:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                exit:
+                  anyOf:
+                    - type: string
+                      minLength: 1
+                      maxLength: 256
+                    - type: "null"
+              required:
+                - violin
+                - name
+                - publicKey
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        anyOf:
+                          - $ref: "#/components/schemas/DeviceSettings"
+                          - type: object
+                            required:
+                              - kind
+                              - plan
+                            properties:
+                              kind:
+                                const: plan
+                              plan:
+                                $ref: "#/components/schemas/Plan"
+                          - type: object
+                            required:
+                              - kind
+                              - text
+                            properties:
+                              kind:
+                                const: step
+                              text:
+                                type: string
+                          - type: object
+                            required:
+                              - kind
+                              - text
+                            properties:
+                              kind:
+                                const: waiting
+                              text:
+                                type: string
+                          - type: object
+                            required:
+                              - kind
+                              - text
+                            properties:
+                              kind:
+                                const: warning
+                              text:
+                                type: string
+                          - type: object
+                            required:
+                              - kind
+                              - text
+                            properties:
+                              kind:
+                                const: done
+                              text:
+                                type: string
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /changeDevice:
+    post:
+      operationId: changeDevice
+      summary: Changes the portals or the exit of a device, and reports its settings
+      description: Changes the portals or the exit of a device, and reports its settings.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                portals:
+                  maxItems: 256
+                  type: array
+                  items:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                exit:
+                  anyOf:
+                    - type: string
+                      minLength: 1
+                      maxLength: 256
+                    - type: "null"
+              required:
+                - violin
+                - name
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        anyOf:
+                          - $ref: "#/components/schemas/DeviceSettings"
+                          - type: object
+                            required:
+                              - kind
+                              - plan
+                            properties:
+                              kind:
+                                const: plan
+                              plan:
+                                $ref: "#/components/schemas/Plan"
+                          - type: object
+                            required:
+                              - kind
+                              - text
+                            properties:
+                              kind:
+                                const: step
+                              text:
+                                type: string
+                          - type: object
+                            required:
+                              - kind
+                              - text
+                            properties:
+                              kind:
+                                const: waiting
+                              text:
+                                type: string
+                          - type: object
+                            required:
+                              - kind
+                              - text
+                            properties:
+                              kind:
+                                const: warning
+                              text:
+                                type: string
+                          - type: object
+                            required:
+                              - kind
+                              - text
+                            properties:
+                              kind:
+                                const: done
+                              text:
+                                type: string
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /removeDevice:
+    post:
+      operationId: removeDevice
+      summary: Removes a device, and checks that its portals reject it
+      description: Removes a device, and checks that its portals reject it.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - violin
+                - name
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /devices:
+    post:
+      operationId: devices
+      summary: Lists the devices of a VIOLIN with the answers of their portals
+      description: Lists the devices of a VIOLIN with the answers of their portals.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - violin
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/DeviceRow"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /openPortal:
+    post:
+      operationId: openPortal
+      summary: Lets the devices that the owner assigns to this host enter a VIOLIN here
+      description: Lets the devices that the owner assigns to this host enter a VIOLIN here.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                port:
+                  type: integer
+                  minimum: 1
+                  maximum: 65535
+                announce:
+                  type: string
+                  maxLength: 300
+              required:
+                - violin
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /closePortal:
+    post:
+      operationId: closePortal
+      description: ""
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - violin
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /exit:
+    post:
+      operationId: exit
+      summary: Returns the exit through which this host reaches the Internet
+      description: Returns the exit through which this host reaches the Internet.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties: {}
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: object
+                    required:
+                      - use
+                    properties:
+                      use:
+                        anyOf:
+                          - $ref: "#/components/schemas/ExitUse"
+                          - type: "null"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /useExit:
+    post:
+      operationId: useExit
+      summary: Sends the Internet traffic of this host through the first of these exits that works
+      description: "Sends the Internet traffic of this host through the first of these exits that works. Default:
+        any exit."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                exits:
+                  maxItems: 64
+                  type: array
+                  items:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+              required:
+                - name
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /stopExit:
+    post:
+      operationId: stopExit
+      summary: Lets this host reach the Internet directly again
+      description: Lets this host reach the Internet directly again.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties: {}
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /offerExit:
+    post:
+      operationId: offerExit
+      summary: Offers this host as an exit of a network, or withdraws the offer
+      description: Offers this host as an exit of a network, or withdraws the offer.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                undo:
+                  type: boolean
+              required:
+                - name
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /allowExit:
+    post:
+      operationId: allowExit
+      summary: Lists a member as an exit in the record of a network, or removes it from that list
+      description: Lists a member as an exit in the record of a network, or removes it from that list.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                member:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                undo:
+                  type: boolean
+              required:
+                - name
+                - member
               additionalProperties: false
       responses:
         "200":
@@ -4387,6 +5110,107 @@ components:
           enum:
             - members
             - approved
+        access:
+          type: object
+          properties:
+            default:
+              type: string
+              enum:
+                - allow
+            groups:
+              type: object
+              propertyNames:
+                type: string
+              additionalProperties:
+                maxItems: 2000
+                type: array
+                items:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+            rules:
+              maxItems: 1000
+              type: array
+              items:
+                type: object
+                properties:
+                  from:
+                    maxItems: 64
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  to:
+                    maxItems: 64
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  ports:
+                    maxItems: 64
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  action:
+                    type: string
+                    enum:
+                      - deny
+                required:
+                  - from
+                  - to
+                additionalProperties: false
+            tests:
+              maxItems: 1000
+              type: array
+              items:
+                type: object
+                properties:
+                  from:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                  to:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
+                  allow:
+                    maxItems: 64
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  deny:
+                    maxItems: 64
+                    type: array
+                    items:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                required:
+                  - from
+                  - to
+                additionalProperties: false
+            vswitch:
+              maxItems: 64
+              type: array
+              items:
+                type: string
+                minLength: 1
+                maxLength: 256
+            keys:
+              type: object
+              propertyNames:
+                type: string
+              additionalProperties:
+                type: string
+                minLength: 1
+                maxLength: 256
+          additionalProperties: false
       required:
         - name
         - lans
@@ -4689,6 +5513,39 @@ components:
           type: array
           items:
             type: string
+    AccessExplanation:
+      type: object
+      required:
+        - allowed
+        - rule
+        - reason
+        - name
+        - from
+        - to
+        - port
+      properties:
+        allowed:
+          type: boolean
+        rule:
+          description: "Number of the deciding rule, from 1; null: no rule of the owner decides."
+          anyOf:
+            - type: number
+            - type: "null"
+        reason:
+          description: The rule in one line, or the reason why none decides.
+          type: string
+        name:
+          description: "Default: the only private network of this host."
+          type: string
+        from:
+          description: Name or address of a member or a device.
+          type: string
+        to:
+          description: As `from`; also `internet`, or an address behind a router or an exit.
+          type: string
+        port:
+          description: Such as `22`, `53/udp` or `icmp`.
+          type: string
     AdminRow:
       type: object
       required:
@@ -4910,6 +5767,113 @@ components:
           type: number
         durationMs:
           type: number
+    DeviceRow:
+      type: object
+      required:
+        - name
+        - lan
+        - addresses
+        - publicKey
+        - exit
+        - portals
+      properties:
+        name:
+          type: string
+        lan:
+          type: string
+        addresses:
+          type: array
+          items:
+            type: string
+        publicKey:
+          type: string
+        exit:
+          description: "The name of its exit, or `any`; null: it uses none."
+          anyOf:
+            - type: string
+            - type: "null"
+        portals:
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - problem
+              - hasPort
+              - handshakeAgoMs
+            properties:
+              name:
+                type: string
+              problem:
+                description: "Why the device cannot enter there; null: it can."
+                anyOf:
+                  - type: string
+                  - type: "null"
+              hasPort:
+                description: Whether the device has its port there.
+                type: boolean
+              handshakeAgoMs:
+                description: "Time since the last handshake; null: there was none since the portal started."
+                anyOf:
+                  - type: number
+                  - type: "null"
+    DeviceSettings:
+      description: The WireGuard settings of a device, apart from its private key.
+      type: object
+      required:
+        - kind
+        - violin
+        - name
+        - publicKey
+        - addresses
+        - dns
+        - mtu
+        - allowedIps
+        - portals
+      properties:
+        kind:
+          const: device
+        violin:
+          type: string
+        name:
+          type: string
+        publicKey:
+          type: string
+        addresses:
+          description: With prefix lengths.
+          type: array
+          items:
+            type: string
+        dns:
+          description: The name server, then the search domain.
+          type: array
+          items:
+            type: string
+        mtu:
+          description: "Null: the default of WireGuard fits."
+          anyOf:
+            - type: number
+            - type: "null"
+        allowedIps:
+          type: array
+          items:
+            type: string
+        portals:
+          description: The device uses one of them at a time.
+          type: array
+          items:
+            type: object
+            required:
+              - name
+              - publicKey
+              - endpoint
+            properties:
+              name:
+                type: string
+              publicKey:
+                type: string
+              endpoint:
+                type: string
     Direction:
       enum:
         - reply
@@ -4978,6 +5942,45 @@ components:
         host:
           description: "Host of the event; absent: the host of this daemon."
           type: string
+    ExitRow:
+      description: An exit of a private network.
+      type: object
+      required:
+        - name
+        - self
+        - problem
+      properties:
+        name:
+          description: Name of the member.
+          type: string
+        self:
+          type: boolean
+        problem:
+          description: "Why it carries no traffic of this host, or as this host none of others; null: it works."
+          anyOf:
+            - type: string
+            - type: "null"
+    ExitUse:
+      description: The use of an exit by this host.
+      type: object
+      required:
+        - network
+        - through
+        - blocked
+      properties:
+        network:
+          description: Name of the private network.
+          type: string
+        through:
+          description: "The member that carries the traffic; null: traffic to the Internet is blocked."
+          anyOf:
+            - type: string
+            - type: "null"
+        blocked:
+          description: "Why traffic is blocked; null: it passes."
+          anyOf:
+            - type: string
+            - type: "null"
     Finding:
       type: object
       required:
@@ -5296,6 +6299,9 @@ components:
           anyOf:
             - type: string
             - type: "null"
+        ipv6:
+          description: "Its IPv6 address; absent: the network has no IPv6, or the host has disabled it."
+          type: string
         path:
           description: "Path of the frames to this member; null: it is this host, or was not probed in a large network."
           anyOf:
@@ -5366,6 +6372,78 @@ components:
         open:
           description: Whether this host can join by itself.
           type: boolean
+    NetworkRules:
+      type: object
+      required:
+        - name
+        - access
+      properties:
+        name:
+          type: string
+        access:
+          description: "Null: it has no rules, and everything passes."
+          anyOf:
+            - type: object
+              required:
+                - groups
+                - rules
+                - drops
+                - vswitch
+                - warnings
+              properties:
+                groups:
+                  type: object
+                  additionalProperties:
+                    type: array
+                    items:
+                      type: string
+                rules:
+                  description: "`frames`: those to this host and its devices that the rule allowed or denied; null: this host
+                    has no filter."
+                  type: array
+                  items:
+                    type: object
+                    required:
+                      - text
+                      - allows
+                      - frames
+                    properties:
+                      text:
+                        type: string
+                      allows:
+                        type: boolean
+                      frames:
+                        anyOf:
+                          - type: number
+                          - type: "null"
+                drops:
+                  description: "Frames that this host dropped for other reasons; null: it has no filter."
+                  anyOf:
+                    - type: object
+                      required:
+                        - unmatched
+                        - forged
+                        - unsupported
+                      properties:
+                        unmatched:
+                          type: number
+                        forged:
+                          type: number
+                        unsupported:
+                          type: number
+                    - type: "null"
+                vswitch:
+                  description: "The members that may run the vSwitch; null: all."
+                  anyOf:
+                    - type: array
+                      items:
+                        type: string
+                    - type: "null"
+                warnings:
+                  type: array
+                  items:
+                    type: string
+            - type: "null"
     NetworkShow:
       description: A private network with its members.
       type: object
@@ -5380,6 +6458,9 @@ components:
         - detached
         - open
       properties:
+        ipv6:
+          description: "Its IPv6 prefix; absent: it has none."
+          type: string
         members:
           type: array
           items:
@@ -5387,6 +6468,14 @@ components:
         acceptsRoutes:
           description: Whether this host uses the routes that other members offer.
           type: boolean
+        exits:
+          description: "Its exits, and this host if it offers to be one; absent: none."
+          type: array
+          items:
+            $ref: "#/components/schemas/ExitRow"
+        exitUse:
+          description: "Absent: this host uses no exit of this network."
+          $ref: "#/components/schemas/ExitUse"
         warnings:
           description: "What threatens it or this host's part in it, each with its remedy; absent: nothing."
           type: array
