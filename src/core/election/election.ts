@@ -169,7 +169,11 @@ export class Election {
 
   #configure(candidates: readonly HostKey[], members: readonly HostKey[]): void {
     const context = this.#context
+    const former = context.candidates
     context.candidates = candidates
+    // The beats of a former candidate are ignored, so its followers would never learn of a successor.
+    const current = new Set(candidates)
+    for (const key of former) if (!current.has(key)) this.#follower.peerRestarted(key)
     const hosts = new Set([...candidates, ...members])
     hosts.delete(context.self)
     for (const key of Array.from(context.peers.keys())) {

@@ -337,6 +337,23 @@ test('returns the switch to the first candidate about a minute after a failover,
   )
 })
 
+test('an active that is no longer a candidate loses its followers within a second, also against its will', () => {
+  fc.assert(
+    fc.property(seeds, fc.integer({ min: 2, max: 6 }), fc.boolean(), (seed, hosts, ignores) => {
+      const network = settledNetwork(hosts, seed)
+      const next = network.host(hosts - 1)
+      network.setCandidates([next.index], ignores ? [0] : [])
+      network.run(1_000)
+      for (const { election } of network.hosts.slice(1)) assert.equal(election?.view.active, next.key)
+      if (ignores) return
+      network.run(settleMs)
+      assert.equal(onlyActive(network), next)
+      assertConnected(network)
+    }),
+    { numRuns: 40 }
+  )
+})
+
 test('a switch that was moved on request stays there', () => {
   const network = settledNetwork(4, 7)
   network.handoff(2)

@@ -87,7 +87,7 @@ export class Network {
   readonly sent: Map<string, number> = new Map()
   now = 0
   readonly #options: NetworkOptions
-  readonly #candidates: readonly HostKey[]
+  #candidates: readonly HostKey[]
   #events: { readonly at: number; readonly order: number; readonly run: () => void }[] = []
   #order = 0
   #state: number
@@ -164,6 +164,13 @@ export class Network {
       owners,
       slowdown
     })
+  }
+
+  /** Changes the candidates on all hosts, except those that ignore the change. */
+  setCandidates(indexes: readonly number[], ignoring: readonly number[] = []): void {
+    this.#candidates = indexes.map((index) => this.host(index).key)
+    for (const { index } of this.living)
+      if (!ignoring.includes(index)) this.setOwners(index, this.#options.owners ?? null)
   }
 
   /** Replaces the ports of a host. */
