@@ -86,12 +86,8 @@ const usualRules = [
   '{ from: h3, to: 192.168.7.0/24, ports: 22 }'
 ]
 async function enforce(...rules: string[]): Promise<void> {
-  await apply(h1, fileWith(...rules))
-  await until(
-    'the rules',
-    () => rulesOn(h2),
-    (now) => now?.rules.findLastIndex(({ frames }) => frames !== null) === rules.length - 1
-  )
+  const { stdout, stderr } = succeeded(await h1.runViolin(['apply', '-'], { input: fileWith(...rules) }))
+  assert.match(stdout + stderr, /the access rules are in force on 3 of 3 hosts/)
 }
 
 async function changesNothing(input: string): Promise<void> {
@@ -116,6 +112,11 @@ test('rules pass what they allow with its answers, and keep members, routes and 
   await changesNothing(exported)
   await enforce(...usualRules)
   await Promise.all([reaches(h1, a2, 22), reaches(h3, a2, 80), reaches(h3, site, 22)])
+  await until(
+    'the direct way',
+    () => connect(h3, a2, 80).then(() => connectApi(h3.api).network({ name: 'home' })),
+    ({ members: [, member] }) => member?.path === 'direct' && member.vswitch == null
+  )
   await denied(h3, a2, 22)
   await denied(h3, site, 80)
   const ipv6 = (await connectApi(h1.api).network({ name: 'home' })).members[1]?.ipv6 ?? assert.fail('no IPv6')
@@ -225,7 +226,7 @@ test('rights stay with a renamed host, and do not pass to a host that takes its 
     () => h4.runViolin(['rename', 'h3']),
     ({ status }) => status === 0
   )
-  await h1.stopDaemon()
+  await h1.killAll()
   await h4.violin('network', 'join', 'home', '--accept-routes')
   await reaches(h4, a2, 80)
   await denied(h4, site, 22)

@@ -224,10 +224,23 @@ export class NetworkAdmission {
     return spec.admit === undefined ? null : spec
   }
 
+  /** The record of a host that has just joined the mesh may be missing, and signing a version does not check such a host. */
+  async #assertEnforces(host: HostId, network: string): Promise<void> {
+    const { records, peers } = this.#parts
+    if (!records.view.members.has(host)) await records.sync.runInBackground(host)
+    if (!records.hasCapability(host, 'networkAccess'))
+      throw new ViolinError(
+        'refused',
+        `${peers.nameOf(host)} would not enforce the access rules of ${network}`,
+        'upgrade violin there, and join again'
+      )
+  }
+
   async #admitMember(id: ViolinId, from: HostId, routes: readonly string[]): Promise<Admitted> {
     const { records, peers, self } = this.#parts
     const violin = records.view.violins.get(id)
     const spec = this.#ownNetwork(violin)
+    if (spec?.access !== undefined) await this.#assertEnforces(from, spec.name)
     if (spec !== null && mayJoin(spec, from)) return this.admit(id, from, checkOfferedRoutes(routes))
     throw needsOffer(violin?.name ?? 'the private network', peers.nameOf(self), peers.nameOf(from))
   }

@@ -1,4 +1,5 @@
 /** Waits until hosts have applied a VIOLIN's record, and reports the reasons for a delay. */
+import { listFirst } from '#core/base/list-first.ts'
 import { expectedEntities } from '#core/layout/doors.ts'
 import { startGroups, waitingIn, withoutWaiting } from '#core/layout/start-order.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
@@ -18,6 +19,8 @@ import { hostsOf, type Violins } from './violins.ts'
 
 /** Time for the hosts of a running VIOLIN to reach its vSwitches. A relayed trunk needs some seconds. */
 const uplinkTimeoutMs = 10_000
+/** Time for the connected members of a private network to load its access rules. */
+const accessTimeoutMs = 15_000
 /** Causes of a delay that a report names. */
 const maxNamed = 4
 
@@ -106,6 +109,33 @@ export class StateWaiter {
         ? `${scriptRemedy}; for a slow script: violin wait ${violin.name}`
         : `it continues to start in the background; see \`violin show ${violin.name}\``
     )
+  }
+
+  /** Reports on how many hosts the access rules of a version are in force, and names the others. */
+  async *waitUntilEnforced(violin: ViolinView, deadline: AbortSignal): AsyncGenerator<Progress, void, void> {
+    const { peers, statuses } = this.#parts
+    const all = hostsOf(violin)
+    const asked = all.filter((host) => peers.isConnected(host))
+    let missing = all
+    const ended = AbortSignal.any([deadline, answerTimeout(accessTimeoutMs)])
+    for await (const current of statuses.follow(asked, violin.id, ended)) {
+      missing = all.filter(
+        (host) => (current.get(host)?.runs ?? current.get(host)?.holds ?? 0) < violin.version
+      )
+      if (missing.length === all.length - asked.length) break
+    }
+    const count = all.length - missing.length
+    if (count > 0)
+      yield { kind: 'step', text: `the access rules are in force on ${count} of ${all.length} hosts` }
+    const names = listFirst(
+      missing.map((host) => peers.nameOf(host)),
+      maxNamed
+    )
+    if (missing.length > 0)
+      yield {
+        kind: 'warning',
+        text: `${names} did not confirm the access rules; until they arrive, the former ones apply there`
+      }
   }
 
   /** Reports the progress until no reachable host runs any part of a deleted VIOLIN. Throws ViolinError `timeout`. */

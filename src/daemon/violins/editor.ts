@@ -159,6 +159,8 @@ export class ViolinEditor {
       yield { kind: 'warning', text: `${name} ${why}: ${later}` }
     }
     if (wait) yield* this.#parts.waiting.waitUntilRunning(violin, away, deadline, timeoutMs)
+    if (wait && planned.spec.access !== undefined)
+      yield* this.#parts.waiting.waitUntilEnforced(violin, deadline)
     if (wait) yield* untilFilesArrive(this.#parts, violin, deadline)
     if (violin.sharing !== null) this.assertCurrent(violin)
     const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)

@@ -5,7 +5,8 @@
 import { createHash } from 'node:crypto'
 import { hostKeyOf, lanKeyOf } from '#core/base/derive.ts'
 import type { HostId, HostKey, LanKey, ViolinId } from '#core/base/ids.ts'
-import type { Report } from '#slice/forwarder/base/contract.ts'
+import type { AccessRule } from '#core/spec/access/words.ts'
+import type { Command, Report } from '#slice/forwarder/base/contract.ts'
 import { deriveTrunkSession, createKeyShare } from '#slice/trunk-keys.ts'
 import { type Forwarder, startForwarder } from '#slice/forwarder-client/forwarder.ts'
 import { close } from '#syscalls/libc.ts'
@@ -19,6 +20,8 @@ const hash = {
 }
 export const lan: LanKey = lanKeyOf(hash, 'lan1')
 const violin = 'ab'.repeat(32) as ViolinId
+
+type LanCommand = Extract<Command, { kind: 'lan' }>
 
 export interface TestHost extends Site {
   readonly id: HostId
@@ -97,10 +100,10 @@ export class World implements AsyncDisposable {
   }
 
   /** Configures the vLAN on every host, with all hosts as candidates in order, and its machine's port. */
-  configure(): void {
+  configure(settingsOf: (host: TestHost) => Partial<LanCommand> = () => ({})): void {
     const keys = this.hosts.map((host) => host.key)
     for (const host of this.hosts) {
-      host.forwarder.post({ kind: 'lan', lan, candidates: keys, members: keys })
+      host.forwarder.post({ kind: 'lan', lan, candidates: keys, members: keys, ...settingsOf(host) })
       const fd = this.#taps.get(host)
       if (fd === undefined) continue
       this.#taps.delete(host)
@@ -113,6 +116,27 @@ export class World implements AsyncDisposable {
         link: null
       })
     }
+  }
+
+  /** Returns rules for the machines, in which each has the name `m` and its number. */
+  access(rules: readonly AccessRule[]): NonNullable<LanCommand['access']> {
+    const keys = Object.fromEntries(this.hosts.map(({ number, id }) => [`m${number}`, id]))
+    const ports = this.hosts.map(({ id, key, mac, ip }) => ({
+      mac: Number.parseInt(mac.replaceAll(':', ''), 16),
+      key: id,
+      hosts: [key],
+      addresses: [ip],
+      routes: [],
+      isExit: false
+    }))
+    return { access: { rules, keys }, subnets: [`${this.hosts[0]?.ip}/24`], ports }
+  }
+
+  /** Resolves when these hosts have all reported this vSwitch. */
+  follow(vswitch: TestHost, hosts: readonly TestHost[]): Promise<void> {
+    const follows = ({ reports }: TestHost): boolean =>
+      reports.findLast((report) => report.kind === 'lan')?.report.active === vswitch.key
+    return this.until('the vSwitch', () => hosts.every(follows), 60_000)
   }
 
   /** Resolves when a report makes `done` true; throws after `timeoutMs`. */

@@ -1,0 +1,129 @@
+/** Access rules from the file to the record: their checks, the keys behind their names, and `explain`. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { accessWarnings, withBoundAccess } from '#core/access/bind.ts'
+import { describeDecision, explain } from '#core/access/explain.ts'
+import { boundPorts } from '#core/access/ports.ts'
+import { editableTopology } from '#core/layout/editable-topology.ts'
+import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
+import { recordVersionOf } from '#core/records/format/versions.ts'
+import { hostIdOf } from '#core/admission/host-id.ts'
+import type { HostId, PublicKey } from '#core/base/ids.ts'
+import { hostCapabilities } from '#core/spec/capabilities.ts'
+import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import { writeTopologyText } from '#topology/output/write.ts'
+import { parseTopology } from '#topology/parse.ts'
+import { specEntity } from './topologies.ts'
+
+const idOf = (number: number): HostId => hostIdOf(String(number).repeat(64) as PublicKey)
+const member = (name: string, number: number, more: Partial<SpecEntity> = {}): SpecEntity =>
+  specEntity(name, {
+    driver: 'tap',
+    pinned: true,
+    hosts: [idOf(number)],
+    nics: [{ name: 'eth0', lan: 'lan', ips: [`10.0.0.${number}/24`] }],
+    ...more
+  })
+const members = [
+  member('nas', 1, { routes: [{ to: '192.168.7.0/24', via: '10.0.0.1' }] }),
+  member('cafe', 2, { exit: true }),
+  member('phone', 3, { hosts: [idOf(1), idOf(2)], device: { key: 'ab'.repeat(32) } })
+]
+const parse = (text: string) =>
+  parseTopology(text, { file: 'home.yaml', readFile: () => assert.fail('no files') })
+
+function applied(access: string, former: Spec | null = null, entities = members): Spec {
+  const topology = parse(
+    `name: home\nlans: { lan: { subnet: 10.0.0.0/24 } }\n${access && `access: ${access}`}`
+  )
+  const lans = [{ name: 'lan', subnet: '10.0.0.0/24', hosts: [] }]
+  const written = topology.access === undefined ? {} : { access: topology.access }
+  return withBoundAccess({ name: 'home', admit: 'members', lans, entities, ...written }, former)
+}
+
+const rules = `{
+  groups: { constructor: [phone, cafe] },
+  rules: [
+    { from: cafe, to: nas, ports: 22, action: deny },
+    { from: constructor, to: [nas, internet, 192.168.7.9], ports: [22, 53/udp, 8000-8100], action: allow }
+  ],
+  tests: [{ from: phone, to: nas, allow: [22, 8100], deny: [53, icmp] }],
+  vswitch: nas }`
+
+test('rules pass unchanged through the record and the exported file, and need the new format', () => {
+  const spec = applied(rules)
+  assert.deepEqual(specFromWire(specToWire(spec)).access, spec.access)
+  assert.deepEqual(parse(writeTopologyText(editableTopology(spec, String), '').yaml).access, spec.access)
+  assert.deepEqual(specFromWire(specToWire(applied('{}'))).access, {})
+  assert.equal(recordVersionOf(applied('{}', null, [])).version, hostCapabilities.networkAccess.version)
+})
+
+test('each port has its addresses, and only routers and exits have more', () => {
+  assert.deepEqual(
+    boundPorts(applied('')).map(({ hosts, addresses, routes, isExit }) => [
+      hosts.length,
+      addresses,
+      routes,
+      isExit
+    ]),
+    [
+      [1, ['10.0.0.1'], ['192.168.7.0/24'], false],
+      [1, ['10.0.0.2'], [], true],
+      [2, ['10.0.0.3'], [], false]
+    ]
+  )
+})
+
+test('explain names the first rule that matches', () => {
+  const decision = (from: string, to: string, port: string, spec = applied(rules)): string =>
+    describeDecision(explain(spec, from, to, port))
+  assert.equal(decision('cafe', '10.0.0.1', '22'), 'denied by rule 1 (deny cafe to nas: 22)')
+  for (const to of ['nas', 'internet', '2001:db8::1', '192.168.7.9'])
+    assert.match(decision('phone', to, '53/udp'), /^allowed by rule 2 /)
+  for (const to of ['cafe', '192.168.7.8'])
+    assert.equal(decision('phone', to, '22'), 'denied because no rule matches')
+  assert.equal(decision('nas', 'cafe', 'icmp', applied('')), 'allowed because home has no access rules')
+  assert.throws(() => decision('phone', 'nsa', '22'), /"nsa" is no member or device/)
+  assert.throws(() => decision('phone', '10.0.0.9', '22'), /is no member or device/)
+  assert.throws(() => decision('phone', 'nas', '1-2'), /is not a port/)
+})
+
+test('a name keeps its key until the file gives it another', () => {
+  const former = applied(rules)
+  const replaced = members.with(2, member('phone', 3, { device: { key: 'cd'.repeat(32) } }))
+  assert.equal(explain({ ...former, entities: replaced }, 'phone', 'nas', '22').allowed, false)
+  assert.throws(() => applied(rules, former, replaced), /phone now has another key/)
+  const kept = applied('', former, replaced)
+  assert.deepEqual(kept.access, former.access)
+  assert.match(
+    accessWarnings(kept).join(),
+    /^phone in the access rules stands for a key that is not in home; /
+  )
+  const given = applied(rules.replace('{', `{ keys: { phone: device-${'cd'.repeat(32)} },`), former, replaced)
+  assert.equal(explain(given, 'phone', 'nas', '22').allowed, true)
+  assert.deepEqual(accessWarnings(given), [])
+  assert.equal(applied('{ default: allow }', former).access, undefined)
+})
+
+test('a mistake in the rules is refused with its place', () => {
+  for (const [access, error] of [
+    ['{ rules: [{ from: nsa, to: nas }] }', /name nsa, which is no member/],
+    ['{ rules: [{ from: cafe, to: nas, ports: 70000 }] }', /home.yaml:3:\d+.*is not a port/],
+    ['{ rules: [{ from: cafe, to: nas, ports: [22, 90-80] }] }', /home.yaml:3:\d+.*is not a port/],
+    ['{ rules: [{ from: cafe, to: nas, port: 22 }] }', /home.yaml:3:\d+.*port/],
+    ['{ rules: [{ from: 10.0.0.2, to: nas }] }', /is not a name/],
+    ['{ rules: [{ from: internet, to: nas }] }', /rule 1: only members and devices open/],
+    ['{ rules: [{ from: cafe, to: 10.0.0.1 }] }', /rule 1: 10.0.0.1 is inside home/],
+    ['{ groups: { Admins: nas } }', /home.yaml:3:\d+.*"Admins" is not a valid name/],
+    ['{ groups: { members: nas } }', /cannot be named members/],
+    ['{ groups: { a: nas, b: a } }', /the group b contains a/],
+    ['{ tests: [{ from: cafe, to: nas }] }', /test 1 has no ports/],
+    [
+      '{ tests: [{ from: members, to: nas, allow: 22 }] }',
+      /test 1 fails: cafe to nas, 22, is denied because no rule/
+    ],
+    ['{ vswitch: phone }', /names no host/],
+    ['{ default: allow, vswitch: nas }', /removes all access rules/]
+  ] as const)
+    assert.throws(() => applied(access), error, access)
+})
