@@ -8,6 +8,7 @@ import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { connectParts, type DaemonParts } from './connect-parts.ts'
 import { createHostMesh } from './control-plane.ts'
+import { isGuarded, removeGuard } from './exits/guard.ts'
 import { deleteIdentity, type Identity } from './local/identity.ts'
 import { startMaintenance } from './maintenance.ts'
 import { PortMappings } from './nat/port-mappings.ts'
@@ -64,6 +65,7 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
   const hasLeft = Promise.withResolvers<void>()
   const onLeft = async (): Promise<void> => {
     await running.disposeAsync()
+    if (isGuarded(dir)) await removeGuard(dir)
     await deleteIdentity(dir)
     await parts.slices.removeGroups()
   }

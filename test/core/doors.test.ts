@@ -401,7 +401,7 @@ test('the firewall of a jetway admits traffic to the outside, and to own network
   assert.equal(bridgeRules({ table: 't', device: 'd', reach: ['host'] }).length, 3)
   assert.equal(
     attachedRules({ table: 't', device: 'd', reach: [], subnet: '10.0.0.0/24', ownPorts: ['4780'] }).length,
-    7
+    9
   )
 })
 

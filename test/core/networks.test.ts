@@ -86,7 +86,7 @@ test('a record cannot redirect public traffic, or that of the network itself', (
   assert.deepEqual(acceptableRoutes(spec, 'b'), [])
 })
 
-test('an attached host forwards to the networks that it offers, and nowhere else', () => {
+test('an attached host forwards to the networks that it offers, what it marks as an exit, and nothing else', () => {
   const rules = attachedRules({
     table: 't',
     device: 'd',
@@ -99,6 +99,8 @@ test('an attached host forwards to the networks that it offers, and nowhere else
     forward.map((rule) => rule.slice('add rule inet t forward '.length)),
     [
       'iifname "d" ip saddr 10.84.3.0/24 ip daddr 192.168.7.0/24 accept',
+      'iifname "d" meta mark 119 accept',
+      'oifname "d" meta mark 119 accept',
       'iifname "d" drop',
       'oifname "d" ct state established,related accept',
       'oifname "d" drop'

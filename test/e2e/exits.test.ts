@@ -1,58 +1,30 @@
 /** A host reaches the Internet through an exit of its private network, and never past it. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import type { Status } from '#cli/host/status.ts'
-import type { LabHost } from '#lab/host.ts'
-import { Lab } from '#lab/lab.ts'
-import { end, Internet, keepSending, notPublic, seenAs, server, sh } from './exit-world.ts'
+import {
+  appearsAs,
+  createNetwork,
+  exit,
+  home,
+  internet,
+  laptop,
+  office,
+  reports,
+  wan,
+  withoutLeak
+} from './exit-lab.ts'
+import { end, notPublic, seenAs, server, sh } from './exit-world.ts'
 import { serverPort } from './outside.ts'
-import { killSlices, nearMs, refused, succeeded, until } from './world.ts'
+import { killSlices, refused, until } from './world.ts'
 
-const lab = await Lab.create(['home', 'office', 'laptop'].map((name) => ({ name, delayMs: nearMs })))
-const internet = await Internet.create()
-after(async () => {
-  await lab[Symbol.asyncDispose]()
-  await internet[Symbol.asyncDispose]()
-})
-const [home, office, laptop] = [lab.host('home'), lab.host('office'), lab.host('laptop')]
-const wan = {
-  home: await internet.connect(home, '198.51.100'),
-  office: await internet.connect(office, '192.0.2'),
-  laptop: await internet.connect(laptop, '192.168.5')
-}
-await internet.serveNames(wan.laptop.gateway)
-await internet.serveNames(notPublic[0])
-await internet.countLeaks(wan.laptop, [wan.home, wan.office])
-// As behind a NAT, so the mesh works only if the laptop's own connections bypass the exit.
-await internet.sh(`nft add table inet site
-nft add chain inet site forward '{ type filter hook forward priority 0; }'
-nft add rule inet site forward oifname to2 'tcp flags & (syn | ack) == syn' drop`)
-for (const host of lab.hosts) {
-  mkdirSync(host.folder, { recursive: true, mode: 0o700 })
-  writeFileSync(
-    join(host.folder, 'settings.json'),
-    JSON.stringify({ hostsFile: null, dnsServers: [notPublic[0]] })
-  )
-}
 const routing = 'ip rule; ip -6 rule; ip route show table all; ip -6 route show table all; nft list ruleset'
 const untouched = await sh(laptop, routing)
-const created = await home.violin('network', 'create', 'net', '--name', 'home', '--subnet', '10.84.3.0/24')
-const [, token = ''] = /^violin network join (\S+)$/m.exec(created) ?? []
-for (const host of [office, laptop])
-  await host.violin('network', 'join', token, '--name', host.name, '--via', wan.home.ipv4)
+await createNetwork()
 
-const exit = (...args: readonly string[]): string[] => ['network', 'exit', ...args]
-const reports = async (host: LabHost, args: readonly string[]): Promise<string> =>
-  succeeded(await host.runViolin(args)).stderr
-const appearsAs = (address: string, to: string = server.ipv4): Promise<string> =>
-  until(
-    `the address ${address}`,
-    () => seenAs(laptop, to),
-    (seen) => seen === address
-  )
 const shows = (text: RegExp): Promise<string> =>
   until(
     `${text}`,
@@ -64,16 +36,6 @@ const exitProblem = async (): Promise<string> => {
   return attention
     .flatMap(({ name, detail, remedy }) => (name === 'exit' ? `${detail}; ${remedy}` : []))
     .join()
-}
-
-/** Checks that no packet leaves the laptop past an exit during `work`, while it sends in every way. */
-async function withoutLeak(work: () => Promise<unknown>): Promise<void> {
-  const before = await internet.leaks()
-  {
-    await using _sender = await keepSending(laptop, wan.laptop)
-    await work()
-  }
-  assert.equal((await internet.leaks()) - before, 0)
 }
 
 test('the count of leaks sees a host without an exit', async () => {

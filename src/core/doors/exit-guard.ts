@@ -69,6 +69,7 @@ export function guardRules({ subnets, addresses, ownPorts }: GuardedHost): strin
     ...chain(table, 'forward', 'filter hook forward priority -10', [
       `oifname ${inside} accept`,
       'ct direction reply ct status dnat accept',
+      `iifname != ${inside} ct status ! dnat ${query} { 53, 853 } reject with icmpx admin-prohibited`,
       ...local,
       ...refuse
     ]),

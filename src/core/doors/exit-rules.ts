@@ -60,6 +60,8 @@ export function exitRules({ device, subnets, address, routes, closed, forwardsIp
       `iifname != "${device}" accept`,
       ...toSite,
       ...[attachedPrefix, jetwayPrefix].map((prefix) => `oifname "${prefix}*" ${refuse}`),
+      // Such a packet would leave with its private source address.
+      'ct state invalid drop',
       // Another program has redirected the packet, as Docker does for the published ports of this host.
       `ct status dnat ${refuse}`,
       ...matching('daddr', allClosed).map((packets) => `${packets} ${refuse}`),

@@ -43,7 +43,7 @@ const storedChoice = z.object({ violin: z.string(), name: z.string(), hosts: z.a
 const routeRows = z.array(z.object({ gateway: z.string().optional() }))
 const ruleRows = z.array(z.object({ protocol: z.string().optional() }))
 /** The metric of the routes that reject packets while there is no route through an exit. */
-const lastMetric = 2 ** 32 - 1
+const lastMetric = 1_024
 
 const folderOf = (dir: string): string => join(dir, 'exit')
 const choicePath = (dir: string): string => join(folderOf(dir), 'choice.json')

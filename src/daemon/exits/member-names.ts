@@ -4,6 +4,7 @@ import { lookup } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import * as dns from 'dns-packet'
 import { bypassMark } from '#core/doors/exit-guard.ts'
+import { exitResolver } from '#core/layout/exits.ts'
 import { firstSuccess } from '#mesh/connections/first-success.ts'
 import { exchange, nameServersIn } from '../dns/forwarder.ts'
 
@@ -22,7 +23,7 @@ export function resolveMemberName(name: string): Promise<readonly string[]> {
 
 async function askDirectly(name: string): Promise<string[]> {
   const texts = await Promise.all(serverFiles.map((path) => readFile(path, 'latin1').catch(() => '')))
-  for (const address of nameServersIn(texts.join('\n'))) {
+  for (const address of nameServersIn(texts.join('\n')).filter((one) => one !== exitResolver)) {
     const found = await Promise.all([ask(address, name, 'A'), ask(address, name, 'AAAA')])
     if (found.flat().length > 0) return found.flat()
   }
