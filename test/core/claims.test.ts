@@ -63,10 +63,15 @@ test('the first host of the list claims an entity, and the others wait', () => {
 })
 
 test('the portal at which a device arrives claims it above the former one, and only once', () => {
-  const device = claimInput({ restart: 'on-failure', claims: claimsOf([A, 4, 'running']) })
+  const device = claimInput({
+    restart: 'on-failure',
+    claims: claimsOf([A, 4, 'running']),
+    device: { hasArrived: false }
+  })
   assert.equal(claimOf(decide(device, viewOf(B))), null)
   assert.equal(claimOf(decide(device, viewOf(B, { lostForMs: lost(A) }))), null)
-  const arrived = { ...device, hasArrived: true } as const
+  assert.equal(claimOf(decide(device, viewOf(B, { isDraining: (host) => host === A }))), null)
+  const arrived = { ...device, device: { hasArrived: true } }
   assert.equal(claimOf(decide(arrived, viewOf(B))), 5)
   assert.equal(claimOf(decide(arrived, viewOf(Z))), null)
   assert.equal(

@@ -53,8 +53,8 @@ export interface ClaimInput {
   readonly supersededForMs: number
   /** Records were synchronised since this host's start, or no peer was in reach for {@link hostLossTimeoutMs}. */
   readonly isCaughtUp: boolean
-  /** The entity is a device that has just sent to this host's portal. */
-  readonly hasArrived?: true
+  /** For a device: whether it has just sent to this host's portal. */
+  readonly device?: { readonly hasArrived: boolean }
 }
 
 /** What a host knows of its peers. */
@@ -99,7 +99,9 @@ export function decideAll(inputs: readonly ClaimInput[], view: HostView): Decisi
 }
 
 /** Decides for one entity. */
-export function decide(input: ClaimInput, view: HostView): Decision {
+export function decide(input: ClaimInput, hostView: HostView): Decision {
+  // A device keeps sending to a portal that drains, so no other host can replace that.
+  const view = input.device === undefined ? hostView : { ...hostView, isDraining: () => false }
   const { hosts, local } = input
   const { self } = view
   if (!hosts.includes(self)) return standDown('its record lists other hosts')
@@ -249,7 +251,7 @@ function decideStart(input: ClaimInput, view: HostView, rival: EntityClaim | nul
   if (local?.state === 'failed' && generationOf(local.claim) === generation)
     return standDown('it failed here')
   // Only the device knows which portal it can reach, so its choice outranks every other host.
-  if (input.hasArrived === true && !view.isDraining(self)) return claimNew(input)
+  if (input.device?.hasArrived === true) return claimNew(input)
   if (hosts.length > 1 && !isCaughtUp)
     return standDown('waiting for the first synchronisation of records', hostLossTimeoutMs)
   if (view.isDraining(self)) return standDown('this host is draining')

@@ -226,11 +226,12 @@ export class Claims {
       syncedAt: (host) => this.#records.sync.lastStartedAt(host, violin.id),
       isConnected: (host) => this.#liveness.isConnected(host)
     })
-    return inputs.map((input, index) => ({
-      violin,
-      entity: listed[index] as SpecEntity,
-      input: this.#doors.hasArrived(violin.id, input.name) ? { ...input, hasArrived: true } : input
-    }))
+    return inputs.map((input, index) => {
+      const entity = listed[index] as SpecEntity
+      if (entity.device === undefined) return { violin, entity, input }
+      const device = { hasArrived: this.#doors.hasArrived(violin.id, entity.name) }
+      return { violin, entity, input: { ...input, device } }
+    })
   }
 
   /**

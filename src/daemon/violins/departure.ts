@@ -113,6 +113,7 @@ export class Departure {
   #objectionToMove(violin: ViolinId, name: string): string | null {
     const { view } = this.#parts.records
     const entity = view.violins.get(violin)?.spec?.entities.find((one) => one.name === name)
+    if (entity?.device !== undefined) return 'a device chooses its portal itself'
     const others = (entity?.hosts ?? []).filter((host) => host !== this.#parts.host.identity.id)
     if (others.length === 0)
       return entity?.pinned === true ? 'the topology file pins it to this host' : 'no other host may run it'
