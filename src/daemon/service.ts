@@ -152,10 +152,7 @@ export function createService(parts: ServiceParts): Service {
     offer: ({ violin, lan, to, withdraw = false }) => parts.offers.offer(violin, lan, to, withdraw),
     share: (request) => parts.sharing.share(request),
     roles: ({ name }) => Promise.resolve(violins.roles(violins.find(name))),
-    networks: () => listNetworks(parts),
-    network: ({ name }) => showNetwork(parts, name),
-    networkRules: ({ name }) => showRules(parts, name),
-    explainAccess: (question) => Promise.resolve().then(() => explainAccess(parts, question)),
+    ...networkReports(parts),
     ...exitMethods(parts.exits),
     createNetwork: (request) => parts.networks.create(request),
     joinNetwork: (request) => parts.networks.join(request),
@@ -173,6 +170,17 @@ export function createService(parts: ServiceParts): Service {
     ...parts.deviceService,
     captureHosts: ({ violin, what }) => captureHosts(parts, violin, what),
     session: (request) => ('capture' in request ? capture(parts, request) : session(parts, request))
+  }
+}
+
+function networkReports(
+  parts: ServiceParts
+): Pick<Service, 'networks' | 'network' | 'networkRules' | 'explainAccess'> {
+  return {
+    networks: () => listNetworks(parts),
+    network: ({ name }) => showNetwork(parts, name),
+    networkRules: ({ name }) => showRules(parts, name),
+    explainAccess: (question) => Promise.resolve().then(() => explainAccess(parts, question))
   }
 }
 

@@ -4,20 +4,19 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { connectApi } from '#api/client.ts'
-import { portalAddress } from '#core/doors/portal-rules.ts'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
-import { apply, nearMs, succeeded, until } from './world.ts'
+import { Device } from '../net/nat/device.ts'
+import { apply, nearMs, until } from './world.ts'
 
 const lab = await Lab.create(['h1', 'phone', 'tablet'].map((name) => ({ name, delayMs: nearMs })))
 const [h1, phone, tablet] = lab.hosts as [LabHost, LabHost, LabHost]
-/** The control sockets of wireguard-go are in one folder for all namespaces. */
-const configOf = ({ folder, name }: LabHost): string => join(folder, `${name}${process.pid}.conf`)
+const devices = [new Device(phone), new Device(tablet)] as const
 after(async () => {
-  for (const device of [phone, tablet]) await device.run(['wg-quick', 'down', configOf(device)])
+  for (const device of devices) await device.down()
   await lab[Symbol.asyncDispose]()
 })
-for (const { folder } of lab.hosts) mkdirSync(folder, { recursive: true, mode: 0o700 })
+mkdirSync(h1.folder, { recursive: true, mode: 0o700 })
 writeFileSync(join(h1.folder, 'settings.json'), JSON.stringify({ hostsFile: null }))
 
 const answers = async (from: LabHost, address: string): Promise<boolean> =>
@@ -27,12 +26,8 @@ const reaches = (from: LabHost, address: string): Promise<boolean> =>
 
 test('a portal enforces the rules for its devices, also between two of them, and still answers their DNS', async () => {
   await h1.violin('network', 'create', 'home', '--name', 'h1', '--subnet', '10.84.3.0/24')
-  for (const device of [phone, tablet]) {
-    const config = await h1.violin('network', 'device', 'add', 'home', device.name)
-    // The name servers of this computer must stay.
-    writeFileSync(configOf(device), config.replace(/^DNS.*\n/m, ''), { mode: 0o600 })
-    succeeded(await device.run(['wg-quick', 'up', configOf(device)]))
-  }
+  for (const device of devices)
+    await device.up(await h1.violin('network', 'device', 'add', 'home', device.host.name))
   await reaches(tablet, '10.84.3.2')
   const rules = 'access: { rules: [{ from: phone, to: [h1, tablet], ports: icmp }] }'
   await apply(h1, (await h1.violin('network', 'export', 'home')) + rules)
@@ -46,6 +41,6 @@ test('a portal enforces the rules for its devices, also between two of them, and
   assert.deepEqual(await Promise.all(denied), [false, false, false, false])
   const { drops } = (await api.networkRules({ name: 'home' })).access ?? {}
   assert.deepEqual([drops?.unmatched, drops?.forged], [4, 0])
-  const { stdout } = await tablet.run(['dig', '+short', `@${portalAddress}`, 'h1.home.violin'])
+  const { stdout } = await devices[1].run('dig', '+short', 'h1.home.violin')
   assert.equal(stdout, '10.84.3.1\n')
 })
