@@ -129,7 +129,9 @@ test('does not respond to a stranger', async () => {
   const socket = createSocket('udp4').bind(0, stranger)
   const received: Buffer[] = []
   socket.on('message', (message) => received.push(message))
-  await new Promise((resolve) => void socket.send(queryFor('purdue'), port, address, resolve))
+  await new Promise((resolve) => {
+    socket.send(queryFor('purdue'), port, address, resolve)
+  })
   // The server handles datagrams in order.
   await dig(member, 'purdue')
   socket.close()
