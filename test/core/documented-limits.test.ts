@@ -9,6 +9,7 @@ const units: Readonly<Record<string, number>> = {
   KiB: 2 ** 10,
   MiB: 2 ** 20,
   GiB: 2 ** 30,
+  ms: 1,
   s: 1_000,
   min: 60_000,
   h: 3_600_000,

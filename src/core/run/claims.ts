@@ -14,7 +14,7 @@ import type { RestartPolicy } from '../spec/words.ts'
 /**
  * Claims of one generation. A claim is generation · 2¹⁶ + counter, so a later generation outranks every earlier one.
  */
-const claimsPerGeneration = 0x1_0000
+const claimsPerGeneration = 2 ** 16
 /** A host is lost after this much silence, which is longer than a restart of its daemon. */
 export const hostLossTimeoutMs = 10_000
 /** The target of a move has just answered its owner. Hosts that have lost it get this time to reach it again. */
