@@ -105,6 +105,8 @@ const failed = new Set<string>()
 const times = new Map<string, number>()
 // Each test process would otherwise strip the types of the same sources again.
 process.env['NODE_COMPILE_CACHE'] = resolve('.scratch/compile-cache')
+// Tests behave the same on computers with and without KVM.
+process.env['VIOLIN_ACCEL'] = 'tcg'
 const report = Readable.from(events(phases(chosen), counts, failed)).compose(spec)
 for await (const chunk of report) process.stdout.write(chunk)
 mkdirSync('.scratch', { recursive: true })

@@ -3,6 +3,7 @@ import type { DriverName } from '#core/spec/drivers.ts'
 import { runProgram } from '#process/program.ts'
 import type { StartMachine } from './machines/contract.ts'
 import { startNetns } from './machines/netns/netns.ts'
+import { startQemu } from './machines/qemu/qemu.ts'
 import { startTap } from './machines/tap.ts'
 import { startUml } from './machines/uml/uml.ts'
 import { runSlice } from './run.ts'
@@ -10,6 +11,7 @@ import { runSlice } from './run.ts'
 const machines: Readonly<Record<DriverName, StartMachine>> = {
   uml: startUml,
   netns: startNetns,
+  qemu: startQemu,
   tap: startTap
 }
 

@@ -14,7 +14,8 @@ import {
   type TopologyEntity,
   type TopologyNic
 } from '#core/spec/spec.ts'
-import { type ContainerSettings, containerWords, placementWords } from '#core/spec/words.ts'
+import { wordList } from '#core/spec/word-types.ts'
+import { type ContainerSettings, containerWords, entityWords, placementWords } from '#core/spec/words.ts'
 import type { LocalFiles } from './files.ts'
 import type { LinkReader } from './links/reader.ts'
 import { checkLan, checkName, reserveName } from './names.ts'
@@ -70,6 +71,7 @@ function readEntity(
     env: { ...file.defaults?.env, ...entity.env }
   }
   const driver = entity.driver ?? file.defaults?.driver ?? file.driver ?? defaultDriver
+  checkDriverWords(source, path, entity, driver)
   checkFailover(source, path, entity, settings)
   const snapshot = snapshotOf(source, path, entity, settings)
   const words = {
@@ -114,6 +116,17 @@ function readEntity(
       nicPaths
     }
   })
+}
+
+function checkDriverWords(source: Source, path: Path, entity: FileEntity, driver: DriverName): void {
+  const word = wordList(entityWords).find((one) => (one.driver ?? driver) !== driver && one.key in entity)
+  if (word === undefined) return
+  throw source.errorAt(
+    [...path, word.key],
+    `\`${word.key}:\` works only with \`driver: ${word.driver}\``,
+    'add that driver, or omit the word',
+    'key'
+  )
 }
 
 /** Images whose entities run no program of their own. */
@@ -283,13 +296,14 @@ function readMemory(
     filesMiB
   }: { readonly image: string; readonly driver: DriverName; readonly filesMiB: number }
 ): number {
-  const memoryMiB = text === undefined ? standardMemory(image) + filesMiB : (parseMemoryMiB(text) as number)
+  const memoryMiB =
+    text === undefined ? standardMemory(image, driver) + filesMiB : (parseMemoryMiB(text) as number)
   const at = [...path, 'memory']
   if (memoryMiB <= filesMiB)
     throw source.errorAt(
       at,
       `${text} is not enough for its files, which can fill half of the memory`,
-      `use ${filesMiB + standardMemory(image)}M, or omit \`memory:\``
+      `use ${filesMiB + standardMemory(image, driver)}M, or omit \`memory:\``
     )
   const { minMemoryMiB } = driverTraits[driver]
   if (memoryMiB < minMemoryMiB)

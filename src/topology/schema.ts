@@ -110,7 +110,7 @@ const nic = z.strictObject({
 /** The fields of a part of a file that are not declared as words. */
 type OwnFields<T> = Omit<
   T,
-  keyof (ViolinWords & EntityWords & PlacementWords & ContainerSettings) | 'snapshot'
+  keyof (ViolinWords & EntityWords & PlacementWords & ContainerSettings) | 'snapshot' | 'nic'
 >
 
 const hasDefault = (word: Word): boolean => word.hasDefault === true
@@ -118,7 +118,7 @@ const hasDefault = (word: Word): boolean => word.hasDefault === true
 const settings = {
   driver: z.enum(machineDrivers).exactOptional().meta({
     description:
-      'How machines run: `uml` as User-Mode Linux virtual machines, `netns` in network namespaces (default: uml)'
+      'How machines run: `uml` as User-Mode Linux virtual machines, `netns` in network namespaces, `qemu` as virtual machines of QEMU, which also boot disk images (default: uml)'
   }),
   image: text.exactOptional().meta({
     description:
@@ -296,6 +296,7 @@ export interface FileSettings extends Written<ContainerSettings & EntityWords & 
   readonly run?: string
   readonly env?: Readonly<Record<string, string | number | boolean>>
   readonly snapshot?: unknown
+  readonly nic?: unknown
 }
 
 export interface FileNic {

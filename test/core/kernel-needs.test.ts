@@ -38,7 +38,7 @@ test('configurations of FRR and script files count, and other files do not', () 
 })
 
 function warnings(
-  driver: MachineDriver,
+  driver: Exclude<MachineDriver, 'qemu'>,
   image: string,
   feature: string,
   gaps: Partial<KernelGaps>

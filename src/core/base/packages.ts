@@ -31,6 +31,8 @@ export type HostProgram =
   | 'nsenter'
   | 'openssl'
   | 'resolvectl'
+  | 'qemu-img'
+  | 'qemu-system-x86_64'
   | 'setarch'
   | 'setpriv'
   | 'sh'
@@ -60,6 +62,8 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   nsenter: utilLinux,
   openssl: { name: 'openssl' },
   resolvectl: { name: 'systemd-resolved', pacman: 'systemd', apk: null },
+  'qemu-img': { name: 'qemu-img', 'apt-get': 'qemu-utils', zypper: 'qemu-tools' },
+  'qemu-system-x86_64': { name: 'qemu-system-x86', zypper: 'qemu-x86', apk: 'qemu-system-x86_64' },
   setarch: utilLinux,
   setpriv: { name: 'util-linux', apk: 'setpriv' },
   sh: { name: 'bash', 'apt-get': 'dash', apk: 'busybox-binsh' },

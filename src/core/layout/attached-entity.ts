@@ -39,7 +39,7 @@ export function attachedEntity(spec: Spec, attaching: AttachedHost): SpecEntity 
   const { name, host, driver = 'tap', by, lan, ip, ipv6: ip6 } = attaching
   if (ip === byDhcp) checkDhcp(spec, lan, driver)
   const image = attachedImage(spec, attaching)
-  const memoryMiB = standardMemory(image.name)
+  const memoryMiB = standardMemory(image.name, driver)
   const entity: TopologyEntity = {
     name,
     kind: 'host',

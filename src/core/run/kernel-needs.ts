@@ -16,7 +16,7 @@ const maxNames = 3
 type Scripted = Pick<SpecEntity, 'run' | 'files'>
 
 /** The names of the features that the kernels of a host lack. */
-export interface KernelGaps extends Readonly<Record<MachineDriver, readonly string[]>> {
+export interface KernelGaps extends Readonly<Record<Exclude<MachineDriver, 'qemu'>, readonly string[]>> {
   /** Its virtual machines have the kernel of `violin kernel build`, which needs no modules. */
   readonly hasBuiltKernel: boolean
 }
@@ -100,6 +100,8 @@ function describeGap(name: string, { entity: { driver, image }, host, gaps }: Pl
   const { label, module, isLoadedByHand } = kernelFeatures[name] as KernelFeature
   const build = `run \`violin kernel build\` on ${host}`
   const lacksModules = image.name === tinyImage.name && !gaps.hasBuiltKernel
+  // It has all modules of its kernel, or the unknown kernel of a disk image.
+  if (driver === 'qemu') return null
   if (driver === 'uml') {
     if (gaps.uml.includes(name)) return `the default kernel of virtual machines lacks ${label}; ${build}`
     return lacksModules ? `the image tiny has no kernel module for ${label}; use \`image: router\`` : null

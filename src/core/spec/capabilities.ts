@@ -30,6 +30,8 @@ export const hostCapabilities = {
   linkModels: { release: '0.3.0', name: 'record', version: 12 },
   /** Older hosts would ignore the access rules, devices and exits of a private network. */
   networkAccess: { release: '0.3.0', name: 'record', version: 13 },
+  /** Older hosts reject a record with `driver: qemu`, and blame its sender. */
+  qemuMachines: { release: '0.3.0', name: 'record', version: 14 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Images have hard links, times and capabilities of files. */
@@ -74,6 +76,7 @@ export const sliceCapabilities = {
   linkModels: { release: '0.3.0', flag: 'hasLinkModels' },
   /** Its forwarder enforces access rules. */
   accessRules: { release: '0.3.0', flag: 'enforcesAccess' },
+  qemuMachines: { release: '0.3.0', flag: 'runsQemu' },
   probes: { release: '0.3.0', flag: 'watchesProbes' },
   /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */
   storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' }

@@ -5,13 +5,14 @@ import { type DriverName, isMachine } from './drivers.ts'
 const programGaps = ['bwrap', 'setpriv', 'nsenter', 'nice', 'setarch'] as const
 /** A program of the host that a driver needs. */
 export type ProgramGap = (typeof programGaps)[number]
-export type DriverGap = 'root' | 'tun' | 'processor' | 'nested' | 'kernel' | ProgramGap
+export type DriverGap = 'root' | 'tun' | 'processor' | 'nested' | 'kernel' | 'qemu' | ProgramGap
 export const driverGaps: readonly DriverGap[] = [
   'root',
   'tun',
   'processor',
   'nested',
   'kernel',
+  'qemu',
   ...programGaps
 ]
 
@@ -30,6 +31,7 @@ const texts: Readonly<Record<Exclude<DriverGap, ProgramGap>, GapText>> = {
   },
   processor: { cause: 'there is no User-Mode Linux for its processor', remedy: useNetns },
   nested: { cause: 'User-Mode Linux does not run inside itself', remedy: useNetns },
+  qemu: { cause: 'QEMU is not installed', remedy: 'install qemu-system-x86 and qemu-utils' },
   kernel: {
     cause: 'the kernel of virtual machines is missing',
     remedy: 'install VIOLIN again (in a checkout: npm run setup), and restart the daemon'

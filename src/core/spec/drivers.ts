@@ -4,7 +4,7 @@
  */
 
 /** Drivers that run a machine, which topology files may name. */
-export const machineDrivers = ['uml', 'netns'] as const
+export const machineDrivers = ['uml', 'netns', 'qemu'] as const
 export type MachineDriver = (typeof machineDrivers)[number]
 
 /** `tap`: no machine, but a network device of the host itself or of its jetway. */
@@ -14,6 +14,12 @@ export const defaultDriver: MachineDriver = 'uml'
 
 /** User-Mode Linux has 64 interrupts. Each vNIC needs one, and the kernel and its consoles need up to 24. */
 const maxUmlNics = 40
+
+/** QEMU's PCI bus has 32 slots, and the chipset, the disks and the console need up to 8. */
+const maxQemuNics = 24
+
+/** How QEMU runs a guest: with the host's processor, or by software emulation. */
+export type Acceleration = 'kvm' | 'tcg'
 
 export interface DriverTraits {
   /** Its own limit of vNICs, if that is below the one of all entities. */
@@ -52,6 +58,16 @@ export const driverTraits: Readonly<Record<DriverName, DriverTraits>> = {
     sharesHostKernel: false,
     forwardsIpv6Multicast: false,
     loadsIpv6FromImage: true
+  },
+  /** Debian's kernel for PCs, or that of a disk image. */
+  qemu: {
+    maxNics: maxQemuNics,
+    reservesMemory: true,
+    minMemoryMiB: 32,
+    packetFilter: 'nftables',
+    sharesHostKernel: false,
+    forwardsIpv6Multicast: true,
+    loadsIpv6FromImage: false
   },
   netns: hostKernel,
   tap: hostKernel

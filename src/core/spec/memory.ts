@@ -1,4 +1,5 @@
 /** The memory of machines: its defaults, and when it limits programs. */
+import type { DriverName } from './drivers.ts'
 import { type ImageRef, tinyImage } from './image.ts'
 import type { SpecEntity, TopologyEntity } from './spec.ts'
 import { sizeOfFile } from './stored-files.ts'
@@ -9,9 +10,14 @@ const defaultMemoryMiB = 64
 const imageMemoryMiB = 96
 /** Default memory with the image `host`, MiB. A daemon and a slice need 95 MiB, and files can use half of the rest. */
 const hostMemoryMiB = 256
+/** Default memory under QEMU, MiB: for the kernel of PCs, and for an image that can be a whole operating system. */
+const qemuMemoryMiB = 192
+const systemMemoryMiB = 512
 
 /** Returns the memory of a machine whose file does not set it, MiB. Stored records rely on these values. */
-export function standardMemory(image: string): number {
+export function standardMemory(image: string, driver: DriverName): number {
+  if (driver === 'qemu')
+    return image === tinyImage.name || image === 'router' ? qemuMemoryMiB : systemMemoryMiB
   if (image === tinyImage.name) return defaultMemoryMiB
   return image === 'host' ? hostMemoryMiB : imageMemoryMiB
 }
@@ -33,7 +39,7 @@ type SizedEntity = Pick<SpecEntity, 'driver' | 'memoryMiB' | 'limitsPrograms'> &
 /** Returns whether the memory of a `netns` entity limits its programs, and not only its files. */
 export function limitsPrograms(entity: SizedEntity): boolean {
   const image = typeof entity.image === 'string' ? entity.image : entity.image.name
-  return entity.limitsPrograms ?? entity.memoryMiB !== standardMemory(image)
+  return entity.limitsPrograms ?? entity.memoryMiB !== standardMemory(image, entity.driver)
 }
 
 /** Returns the field `limitsPrograms` of an entity; undefined if its size implies the value, so that most records lack it. */

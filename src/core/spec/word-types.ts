@@ -52,6 +52,8 @@ export interface Word<Type = WordType> {
   readonly hasDefault?: true
   /** For entities: the only kind that can have it. */
   readonly only?: 'host' | 'router'
+  /** For entities: the only driver that can have it. */
+  readonly driver?: 'qemu'
 }
 
 export type WordTable = Readonly<Record<string, Word>>

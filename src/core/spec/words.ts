@@ -25,6 +25,9 @@ const maxNames = 64
 /** Maximum number of anycast addresses of a vHost. */
 const maxAnycast = 8
 
+/** Maximum number of processors of a `qemu` machine. */
+const maxCpus = 64
+
 const text = (...forms: ((text: string) => boolean)[]) =>
   ({ kind: 'text', isValid: (value: string) => forms.some((isValid) => isValid(value)) }) as const
 const choice = <const T extends string>(choices: readonly T[]) => ({ kind: 'choice', choices }) as const
@@ -149,6 +152,10 @@ export const ruleWords: Words<RoutingRule> = {
 export const routingModes = ['none', 'static', 'ospf', 'bgp', 'rip', 'isis'] as const
 export type RoutingMode = (typeof routingModes)[number]
 
+/** The network cards that QEMU can give a machine. */
+export const nicModels = ['virtio', 'e1000'] as const
+export type NicModel = (typeof nicModels)[number]
+
 export interface EntityWords {
   readonly snapshotSeconds?: number
   /** Absent: static. */
@@ -159,12 +166,20 @@ export interface EntityWords {
   readonly anycast?: readonly string[]
   /** Each as `eth0=10.0.0.1/24`. */
   readonly assigns?: readonly string[]
+  /** Absent: BIOS. */
+  readonly firmware?: 'uefi'
+  /** Absent: virtio. */
+  readonly nicModel?: Exclude<NicModel, 'virtio'>
+  /** Absent: 1. */
+  readonly cpus?: number
 }
 
 function isAssignment(text: string): boolean {
   const [nic = '', address = '', rest] = text.split('=')
   return isName(nic) && isPrefix(address) && rest === undefined
 }
+
+const qemuWord = { driver: 'qemu', restarts: true, format: hostCapabilities.qemuMachines.version } as const
 
 export const entityWords: Words<EntityWords> = {
   snapshotSeconds: {
@@ -220,6 +235,25 @@ export const entityWords: Words<EntityWords> = {
       'Addresses that the machine sets itself, such as eth0=10.0.0.1/24: shown, listed in /etc/hosts, and not chosen for others',
     // Hosts of release 0.2.0 ignore it.
     format: 2
+  },
+  firmware: {
+    type: choice(['uefi']),
+    usual: 'bios',
+    brief: 'Firmware that boots the disk image of a `qemu` machine (default: bios)',
+    ...qemuWord
+  },
+  nicModel: {
+    key: 'nic',
+    type: choice(['e1000']),
+    usual: 'virtio',
+    brief: 'Network cards of a `qemu` machine: e1000 for a system without virtio drivers (default: virtio)',
+    ...qemuWord
+  },
+  cpus: {
+    type: integer(2, maxCpus),
+    usual: 1,
+    brief: 'Processors of a `qemu` machine (default: 1)',
+    ...qemuWord
   }
 }
 

@@ -23,6 +23,8 @@ import type { Check } from '#api/tasks.ts'
 import { runInMachine } from './run-in-machine.ts'
 import { TrialHost } from './trial-host.ts'
 
+/** An emulated boot of QEMU would take longer than all other checks. */
+const triedDrivers = machineDrivers.filter((driver) => driver !== 'qemu')
 /** Time without progress after which the trial ends. The drivers report a machine that hangs earlier. */
 const trialTimeoutMs = 120_000
 const machineMemoryMiB = 64
@@ -47,8 +49,8 @@ export interface TrialOptions {
 
 /** Returns the checks of the slice, of each driver and of the limits. Leaves no process, file or group behind. */
 export async function runTrial({ dir, missing, limits, signal }: TrialOptions): Promise<readonly Check[]> {
-  const drivers = machineDrivers.filter((driver) => !missing.has(driver))
-  const gaps = machineDrivers.flatMap((driver) => gapCheck(driver, missing.get(driver)))
+  const drivers = triedDrivers.filter((driver) => !missing.has(driver))
+  const gaps = triedDrivers.flatMap((driver) => gapCheck(driver, missing.get(driver)))
   await using stack = new AsyncDisposableStack()
   const reports = new Reports()
   let host: TrialHost

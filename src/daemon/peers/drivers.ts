@@ -14,6 +14,7 @@ import {
 import { type DriverName, drivers } from '#core/spec/drivers.ts'
 import { findGuestSystem } from '#images/system.ts'
 import { findProgram, installRemedy } from '#process/programs.ts'
+import { qemuProgram } from '#process/qemu.ts'
 
 /** The drivers that a host lacks, each with the cause. */
 export type MissingDrivers = ReadonlyMap<DriverName, DriverGap>
@@ -21,6 +22,7 @@ export type MissingDrivers = ReadonlyMap<DriverName, DriverGap>
 const findGap: Readonly<Record<DriverName, () => DriverGap | null>> = {
   uml: () => kernelGap() ?? programGap('nice', 'setarch'),
   netns: () => deviceGap() ?? programGap('nsenter'),
+  qemu: () => qemuGap() ?? programGap('nice'),
   tap: () => deviceGap() ?? programGap()
 }
 
@@ -90,6 +92,10 @@ function kernelGap(): DriverGap | null {
   if (process.arch !== 'x64') return 'processor'
   if (/^vendor_id\s*: User Mode Linux$/m.test(readFileSync('/proc/cpuinfo', 'utf8'))) return 'nested'
   return findGuestSystem().kernel === null ? 'kernel' : null
+}
+
+function qemuGap(): DriverGap | null {
+  return findProgram(qemuProgram) === null || findProgram('qemu-img') === null ? 'qemu' : null
 }
 
 function deviceGap(): DriverGap | null {

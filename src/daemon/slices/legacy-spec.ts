@@ -25,10 +25,10 @@ export function legacySpec(spec: SliceSpec): SliceSpec {
 
 /** Describes a setting of the desired state that the release of a slice cannot run; empty: there is none. */
 export function describeSliceGap(
-  slice: { supports(capability: 'labWiring' | 'linkModels'): boolean | null },
+  slice: { supports(capability: 'labWiring' | 'linkModels' | 'qemuMachines'): boolean | null },
   spec: SliceSpec
 ): string {
-  const [word] = (['labWiring', 'linkModels'] as const).flatMap((capability) =>
+  const [word] = (['labWiring', 'linkModels', 'qemuMachines'] as const).flatMap((capability) =>
     wordsNeeding(capability, spec).filter(() => slice.supports(capability) === false)
   )
   return word === undefined ? '' : olderSliceProblem(spec.name, word)

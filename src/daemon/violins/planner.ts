@@ -41,6 +41,7 @@ import type { Violins } from '../status/violins.ts'
  */
 const fileChecks: Readonly<Record<DriverName, typeof checkFile | null>> = {
   uml: checkFile,
+  qemu: checkFile,
   netns: null,
   tap: null
 }

@@ -73,6 +73,9 @@ function needsOfEntity(entity: SpecEntity): Need[] {
       ? []
       : [{ version: hostCapabilities[capability].version, word: `\`${key}:\` of ${name}` }]
   return [
+    ...(entity.driver === 'qemu'
+      ? [{ version: hostCapabilities.qemuMachines.version, word: `\`driver: qemu\` of ${name}` }]
+      : []),
     ...needsOfWords(entityWords, entity, ` of ${name}`),
     ...needsOfWords(containerWords, container, ` of ${name}`),
     ...need('extensibleRecords', 'memory', limitsPrograms),
