@@ -170,6 +170,12 @@ export class Entities {
     else this.#options.onChange(this.#status(entry))
   }
 
+  /** Passes the carrier of a port to a driver whose ports cannot show it. */
+  handleCarrier(port: number, up: boolean): void {
+    const run = this.#entryOf(port)?.run
+    for (const [nic, nicPort] of run?.ports ?? []) if (nicPort === port) run?.machine.setCarrier?.(nic, up)
+  }
+
   /** Restarts the machine of a port that the forwarder has lost, even if the restart policy is `never`. */
   handlePortLoss(port: number, reason: string): void {
     const entry = this.#entryOf(port)

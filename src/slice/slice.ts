@@ -159,6 +159,7 @@ export class Slice {
           if (peer !== undefined) this.#shortcutPeers.keep(peer)
         },
         port: (port, up, reason) => this.#entities.handlePortState(port, up, reason),
+        carrier: (port, up) => this.#entities.handleCarrier(port, up),
         superseded: (port, claim, key) => {
           const by = this.#hosts.get(key)
           if (by !== undefined) this.#entities.handleHigherClaim(port, { claim, by })

@@ -29,6 +29,7 @@ function startThreads(count: number, program?: URL): { client: ForwarderClient; 
       trunk: add('trunk'),
       shortcutWanted: () => undefined,
       sessionNeeded: add('session needed'),
+      carrier: add('carrier'),
       superseded: add('superseded'),
       portLost: add('port lost'),
       sessionsLost: add('sessions lost'),

@@ -42,6 +42,7 @@ export interface ForwarderClientEvents {
   sessionNeeded(peer: HostKey): void
   shortcutWanted(peer: HostKey): void
   port(port: number, up: boolean, reason: string): void
+  carrier(port: number, up: boolean): void
   /** The port was closed: another host runs its machine under a higher claim. */
   superseded(port: number, claim: number, by: HostKey): void
   /** The worker was replaced, and the machine of this port cannot connect to the new one. */
@@ -330,6 +331,8 @@ export class ForwarderClient {
         return events.shortcutWanted(report.peer)
       case 'port':
         return events.port(report.port, report.up, report.reason)
+      case 'carrier':
+        return events.carrier(report.port, report.up)
       case 'superseded':
         return this.#superseded(report)
       case 'captured':

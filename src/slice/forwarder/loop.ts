@@ -118,6 +118,7 @@ export class ForwarderLoop implements DescriptorWatcher {
       probes: this.#probes,
       frame: (entry, at, length) => this.#fromPort(entry, at, length),
       state: (entry, up, reason) => this.#portState(entry, up, reason),
+      carrier: ({ id }, up) => env.report({ kind: 'carrier', port: id, up }),
       captured: (entry, direction, at, length) =>
         this.#captures.copy(entry.captures.machine, direction, at, length)
     })

@@ -73,6 +73,11 @@ export interface Machine {
    * with `exit` or `failed`.
    */
   session(request: SessionRequest, stream: Duplex): void
+  /**
+   * Shows the machine the carrier of a vNIC, which is up at first. Called from `attach` on, also during the boot.
+   * Absent: its ports do that.
+   */
+  setCarrier?(nic: string, up: boolean): void
   /** Replaces /etc/hosts. */
   updateNames(names: SliceSpec['names']): Promise<void>
   /**

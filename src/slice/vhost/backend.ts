@@ -3,11 +3,13 @@
  * shares its memory and rings until it disconnects. The device's own code uses the rings (net-port.ts,
  * console-device.ts).
  *
- * Invariant: a ring runs only while it is enabled and has memory, an address, a size, and descriptors for kick and
+ * Invariant: a ring starts only when it is enabled and has memory, an address, a size, and descriptors for kick and
  * call.
  */
+import { fstatSync } from 'node:fs'
 import { unreachable } from '#core/base/ids.ts'
 import { epollEvents } from '#syscalls/epoll.ts'
+import { signalEventfd } from '#syscalls/eventfd.ts'
 import { close, SyscallError } from '#syscalls/libc.ts'
 import type { CopyList } from '#syscalls/shared-memory.ts'
 import {
@@ -25,6 +27,7 @@ import {
   encodeNumber,
   encodeReply,
   encodeRingState,
+  type FrontEnd,
   type Header,
   headerBytes,
   type Message,
@@ -47,6 +50,7 @@ export interface VhostDevice {
   /** Feature bits, besides those of every device. */
   readonly features: bigint
   readonly rings: number
+  readonly frontEnd: FrontEnd
   /** The current configuration space. */
   readonly config: Uint8Array
   started(index: number, ring: Ring): void
@@ -63,6 +67,8 @@ interface RingState {
   enabled: boolean
   kickFd: number
   callFd: number
+  /** Interrupts the guest through `callFd`: a socket of UML, or an eventfd of QEMU. */
+  signal: (fd: number) => void
   ring: Ring | null
 }
 
@@ -97,6 +103,7 @@ export class Backend {
       enabled: false,
       kickFd: -1,
       callFd: -1,
+      signal: signalSocket,
       ring: null
     }))
     watcher.watch(listenFd, epollEvents.in, () => this.#accept())
@@ -112,10 +119,10 @@ export class Backend {
     return (this.#features & driverFeatures) === driverFeatures
   }
 
-  /** Interrupts the guest for a ring. */
+  /** Interrupts the guest for a ring. Throws SyscallError. */
   interrupt(index: number): void {
-    const fd = this.#rings[index]?.callFd ?? -1
-    if (fd >= 0) signalSocket(fd)
+    const state = this.#rings[index]
+    if (state !== undefined && state.callFd >= 0) state.signal(state.callFd)
   }
 
   /** Tells the driver to read the configuration again. */
@@ -218,7 +225,7 @@ export class Backend {
       case 'get-features':
         return encodeNumber(this.#offered)
       case 'get-protocol-features':
-        return encodeNumber(protocolFeatures)
+        return encodeNumber(protocolFeatures[this.#device.frontEnd])
       case 'get-config':
         return this.#answerConfig(message, payload)
       case 'get-ring-base':
@@ -229,7 +236,7 @@ export class Backend {
         this.#features = subset(message.features, this.#offered)
         return null
       case 'set-protocol-features':
-        subset(message.features, protocolFeatures)
+        subset(message.features, protocolFeatures[this.#device.frontEnd])
         return null
       case 'channel':
         if (this.#channelFd >= 0) close(this.#channelFd)
@@ -266,8 +273,7 @@ export class Backend {
     const state = this.#state(message.ring)
     switch (message.kind) {
       case 'call':
-        if (state.callFd >= 0) close(state.callFd)
-        state.callFd = message.withDescriptor ? this.#takeDescriptor() : -1
+        this.#setCall(message.ring, state, message.withDescriptor)
         return
       case 'kick':
         this.#setKick(message.ring, state, message.withDescriptor)
@@ -283,6 +289,16 @@ export class Backend {
       default:
         unreachable(message)
     }
+  }
+
+  #setCall(index: number, state: RingState, withDescriptor: boolean): void {
+    this.#dropCall(state)
+    if (!withDescriptor) return
+    state.callFd = this.#takeDescriptor()
+    state.signal = fstatSync(state.callFd).isSocket() ? signalSocket : signalEventfd
+    // The front end may no longer have read the last interrupt from the former descriptor.
+    if (state.ring === null) this.#start(index)
+    else this.interrupt(index)
   }
 
   #setKick(index: number, state: RingState, withDescriptor: boolean): void {
@@ -321,18 +337,21 @@ export class Backend {
     state.ring = null
   }
 
+  /** Stops a ring until it has a new kick descriptor. QEMU does so when the guest resets the device or reboots. */
   #stopFor(index: number): Uint8Array {
     this.#stop(index)
+    this.#dropKick(this.#state(index))
     return encodeRingState(index, this.#state(index).base)
   }
 
-  #map(message: Extract<Message, { kind: 'memory' }>): void {
-    if (this.#rings.some((state) => state.ring !== null))
-      throw new VhostProtocolError('new memory under running rings')
-    if (this.#descriptors.length !== 1) throw new VhostProtocolError('memory without its file')
+  /** Replaces the memory. Running rings continue in the new one: QEMU sends it whenever the guest's memory map changes. */
+  #map({ regions }: Extract<Message, { kind: 'memory' }>): void {
+    if (this.#descriptors.length !== regions.length) throw new VhostProtocolError('memory without its file')
+    for (let i = 0; i < this.#rings.length; i++) this.#stop(i)
     this.#memory?.close()
     this.#memory = null
-    this.#memory = new GuestMemory(this.#descriptors[0] as number, message.region)
+    this.#memory = new GuestMemory(this.#descriptors, regions)
+    for (let i = 0; i < this.#rings.length; i++) this.#start(i)
   }
 
   /** Answers with the request's header, followed by the configuration. */
@@ -362,12 +381,16 @@ export class Backend {
     state.kickFd = -1
   }
 
+  #dropCall(state: RingState): void {
+    if (state.callFd >= 0) close(state.callFd)
+    state.callFd = -1
+  }
+
   #releaseRing(index: number): void {
     this.#stop(index)
     const state = this.#state(index)
     this.#dropKick(state)
-    if (state.callFd >= 0) close(state.callFd)
-    state.callFd = -1
+    this.#dropCall(state)
   }
 
   #closeDescriptors(): void {

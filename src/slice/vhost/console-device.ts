@@ -43,6 +43,7 @@ interface Control {
 
 export class ConsoleDevice implements VhostDevice, ConsolePortHost {
   readonly features: bigint = multiport
+  readonly frontEnd = 'uml'
   readonly rings: number
   readonly config: Uint8Array = new Uint8Array(configBytes)
 

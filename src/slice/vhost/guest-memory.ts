@@ -3,34 +3,47 @@ import { type CopyList, mapShared, type SharedMemory, unmapShared } from '#sysca
 import { VhostProtocolError } from './fault.ts'
 import type { MemoryRegion } from './protocol.ts'
 
-export class GuestMemory {
-  readonly #region: MemoryRegion
-  readonly #mapping: SharedMemory
+interface MappedRegion extends MemoryRegion {
+  readonly mapping: SharedMemory
+}
 
-  /** Maps a region of the file `fd`, which the caller closes. Throws SyscallError. */
-  constructor(fd: number, region: MemoryRegion) {
-    this.#region = region
-    this.#mapping = mapShared(fd, region.offset, region.size)
+export class GuestMemory {
+  readonly #regions: MappedRegion[] = []
+
+  /** Maps each region from its file in `descriptors`, which the caller closes. Throws SyscallError. */
+  constructor(descriptors: readonly number[], regions: readonly MemoryRegion[]) {
+    try {
+      for (const [i, region] of regions.entries()) {
+        const mapping = mapShared(descriptors[i] as number, region.offset, region.size)
+        this.#regions.push({ ...region, mapping })
+      }
+    } catch (error: unknown) {
+      this.close()
+      throw error
+    }
+    // Most buffers are in the largest region.
+    this.#regions.sort((a, b) => b.size - a.size)
   }
 
-  /** Translates a physical address of the guest. Throws {@link VhostProtocolError} if `length` bytes there are out of range. */
+  /**
+   * Translates a physical address of the guest. Throws {@link VhostProtocolError} unless `length` bytes there are in
+   * one region.
+   */
   physical(address: number, length: number): number {
-    return this.#locate(address - this.#region.guest, length)
+    for (const { guest, size, mapping } of this.#regions)
+      if (address >= guest && address + length <= guest + size) return mapping.address + (address - guest)
+    throw new VhostProtocolError('address out of range')
   }
 
   /** Translates an address of the front end's process in the same way. */
   user(address: number, length: number): number {
-    return this.#locate(address - this.#region.user, length)
+    for (const { user, size, mapping } of this.#regions)
+      if (address >= user && address + length <= user + size) return mapping.address + (address - user)
+    throw new VhostProtocolError('address out of range')
   }
 
   close(): void {
-    unmapShared(this.#mapping)
-  }
-
-  #locate(offset: number, length: number): number {
-    if (offset < 0 || offset + length > this.#region.size)
-      throw new VhostProtocolError('address out of range')
-    return this.#mapping.address + offset
+    for (const { mapping } of this.#regions.splice(0)) unmapShared(mapping)
   }
 }
 

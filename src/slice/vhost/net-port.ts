@@ -1,5 +1,5 @@
 /**
- * The vNIC of a User-Mode Linux machine as a port of the forwarder: virtio-net over vhost-user (virtio 1.2, 5.1).
+ * The vNIC of a virtual machine as a port of the forwarder: virtio-net over vhost-user (virtio 1.2, 5.1).
  * virtio-net and the forwarder use the same header before each frame (frame/offload.ts).
  *
  * To the machine: `send` copies a frame to the port's queue. `flush` writes the queued frames to the guest's buffers
@@ -7,7 +7,7 @@
  * `receive` copies frames to the arena, also in one call.
  *
  * While much data passes the port, the machine does not kick for its frames, and the loop polls the port instead. So
- * fewer processes have to wake up, and each of them handles several frames at a time. The machine also keeps to one
+ * fewer processes have to wake up, and each of them handles several frames at a time. A UML machine also keeps to one
  * processor (machine-placement.ts).
  */
 import { type DropIndex, dropReason } from '#frame/drops.ts'
@@ -22,6 +22,7 @@ import { Backend, type VhostDevice } from './backend.ts'
 import { VhostProtocolError } from './fault.ts'
 import { readAll } from './guest-memory.ts'
 import { MachinePlacement } from './machine-placement.ts'
+import { type FrontEnd, version1Bit } from './protocol.ts'
 import { maxSegments, type Ring } from './ring.ts'
 import { TrafficRate } from './traffic-rate.ts'
 
@@ -51,6 +52,8 @@ const features = {
   mergeBuffers: 1n << 15n,
   status: 1n << 16n
 } as const
+/** The part of `sendsOffload` that every driver with offload accepts. */
+const sendsChecksums = 1n << 0n
 /** struct virtio_net_config: MAC 6, status 2, queue pairs 2, MTU 2. */
 const configBytes = 12
 const statusAt = 6
@@ -73,6 +76,8 @@ export interface VhostPortOptions {
   /** MAC of the machine's interface. */
   readonly mac: Mac
   readonly mtu: number
+  /** Default: `uml`. */
+  readonly frontEnd?: FrontEnd
 }
 
 export interface VhostPort extends Port {
@@ -93,6 +98,7 @@ class NetPort implements VhostPort, VhostDevice {
   isPolled = false
   readonly features: bigint = Object.values(features).reduce((all, bits) => all | bits, 0n)
   readonly rings = 2
+  readonly frontEnd: FrontEnd
   readonly config: Uint8Array
 
   readonly #backend: Backend
@@ -113,6 +119,7 @@ class NetPort implements VhostPort, VhostDevice {
   #transmitUsed = false
 
   constructor(options: VhostPortOptions, watcher: DescriptorWatcher, events: PortEvents) {
+    this.frontEnd = options.frontEnd ?? 'uml'
     this.config = configuration(options)
     this.#maxBytes = offloadHeaderBytes + ethernetHeaderBytes + tagBytes + options.mtu
     const memory = allocate(queueBytes)
@@ -123,6 +130,7 @@ class NetPort implements VhostPort, VhostDevice {
   }
 
   setCarrier(up: boolean): void {
+    if (this.frontEnd === 'qemu') return this.#events.carrier(up)
     this.config[statusAt] = up ? linkUp : 0
     this.#backend.configChanged()
   }
@@ -161,6 +169,7 @@ class NetPort implements VhostPort, VhostDevice {
       if (this.#transmit === null) return
     }
     if (nowMs - this.#lastBusyMs >= settleMs) this.#endPolling()
+    else if (this.frontEnd === 'qemu') this.isPolled = true
     else if (this.isPolled) placement.check(this.#backend.peerPid, nowMs)
     else this.#beginPolling(nowMs)
   }
@@ -171,7 +180,7 @@ class NetPort implements VhostPort, VhostDevice {
   }
 
   #endPolling(): void {
-    if (this.isPolled) placement.end(this.#backend.peerPid)
+    if (this.isPolled && this.frontEnd === 'uml') placement.end(this.#backend.peerPid)
     this.isPolled = false
   }
 
@@ -201,6 +210,9 @@ class NetPort implements VhostPort, VhostDevice {
   // VhostDevice, for the back end.
 
   started(index: number, ring: Ring): void {
+    // With neither feature, the header before each frame is two bytes shorter.
+    if (!this.#backend.accepted(version1Bit) && !this.#backend.accepted(features.mergeBuffers))
+      throw new VhostProtocolError('its virtio driver is too old; choose the model e1000')
     if (index === receiveRing) {
       this.#receive = ring
     } else {
@@ -243,7 +255,7 @@ class NetPort implements VhostPort, VhostDevice {
   /** Copies frames of the guest to the arena. */
   #readFrames(ring: Ring, arena: Arena, max: number): void {
     ring.fetch()
-    const hasOffload = this.#backend.accepted(features.sendsOffload)
+    const hasOffload = this.#backend.accepted(sendsChecksums)
     const longest = hasOffload ? offloadHeaderBytes + maxFrameBytes : this.#maxBytes
     const first = arena.count
     const end = arena.end

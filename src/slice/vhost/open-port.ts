@@ -1,6 +1,7 @@
 import type { Mac } from '#core/base/ids.ts'
 import type { PortSource } from '../forwarder/base/contract.ts'
 import type { Port, PortEvents, DescriptorWatcher } from '../forwarder/base/port.ts'
+import { openStreamPort } from '../forwarder/ports/stream-port.ts'
 import { openTapPort } from '../forwarder/ports/tap-port.ts'
 import { openVhostPort } from './net-port.ts'
 
@@ -15,6 +16,8 @@ export function openMachinePort(
     case 'tap':
       return openTapPort(source.fd, watcher, events)
     case 'vhost-user':
-      return openVhostPort({ listenFd: source.listenFd, mac, mtu: source.mtu }, watcher, events)
+      return openVhostPort({ ...source, mac }, watcher, events)
+    case 'stream':
+      return openStreamPort(source, watcher, events)
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Messages of vhost-user as used by Linux's virtio_uml (QEMU, docs/interop/vhost-user.rst;
+ * Messages of vhost-user as used by QEMU and by Linux's virtio_uml (QEMU, docs/interop/vhost-user.rst;
  * arch/um/drivers/virtio_uml.c): a 12-byte header (request, flags, size) and a payload, little endian. The sender may
  * be a compromised machine, so every field is checked here before it is used.
  */
@@ -14,6 +14,9 @@ export const maxPayloadBytes = 4096
 export const maxRingSize = 1024
 /** Largest memory of a guest, bytes. */
 export const maxMemoryBytes: number = 64 * 2 ** 30
+/** Maximum number of regions of a guest's memory, that of the specification. */
+const maxRegions = 8
+const regionBytes = 32
 
 /** Requests of the front end. */
 export const request = {
@@ -54,10 +57,15 @@ const replyAck = 1n << 3n
 const backendChannel = 1n << 5n
 const configSpace = 1n << 9n
 /**
- * Protocol features that the driver needs. Without the back end's channel, the driver would request interrupt 0, which
- * belongs to the timer.
+ * Protocol features for each front end. Without the back end's channel, UML's driver would request interrupt 0, which
+ * belongs to the timer. QEMU has the configuration space of a vNIC itself.
  */
-export const protocolFeatures: bigint = replyAck | backendChannel | configSpace
+export const protocolFeatures: Readonly<Record<FrontEnd, bigint>> = {
+  uml: replyAck | backendChannel | configSpace,
+  qemu: replyAck
+}
+
+export type FrontEnd = 'uml' | 'qemu'
 
 export interface Header {
   readonly request: number
@@ -69,7 +77,7 @@ export interface Header {
 export type Message =
   | { readonly kind: 'get-features' | 'get-protocol-features' | 'ignored' }
   | { readonly kind: 'set-features' | 'set-protocol-features'; readonly features: bigint }
-  | { readonly kind: 'memory'; readonly region: MemoryRegion }
+  | { readonly kind: 'memory'; readonly regions: readonly MemoryRegion[] }
   | { readonly kind: 'ring-size' | 'ring-base'; readonly ring: number; readonly value: number }
   | { readonly kind: 'get-ring-base'; readonly ring: number }
   | { readonly kind: 'ring-address'; readonly ring: number; readonly address: RingAddress }
@@ -78,7 +86,7 @@ export type Message =
   | { readonly kind: 'channel' }
   | { readonly kind: 'get-config'; readonly offset: number; readonly size: number }
 
-/** The memory region of a machine, which has exactly one. */
+/** A region of a machine's memory. UML has one; QEMU leaves gaps for devices. */
 export interface MemoryRegion {
   /** Physical address in the guest, used by descriptors. */
   readonly guest: number
@@ -132,8 +140,8 @@ export function parseMessage(header: Header, payload: Uint8Array): Message {
       return { kind, features: view.getBigUint64(0, true) }
     }
     case request.setMemoryTable:
-      need(40)
-      return { kind: 'memory', region: parseRegion(view) }
+      need(8)
+      return { kind: 'memory', regions: parseRegions(view, need) }
     case request.getConfig:
       need(12)
       return { kind: 'get-config', ...parseConfigRange(view, payload.length) }
@@ -177,17 +185,24 @@ function parseDescriptorRing(word: number): { ring: number; withDescriptor: bool
   return { ring: word & 0xff, withDescriptor: (word & 0x100) === 0 }
 }
 
-function parseRegion(view: DataView): MemoryRegion {
-  const regions = view.getUint32(0, true)
-  if (regions !== 1) throw new VhostProtocolError(`${regions} regions of memory`)
+function parseRegions(view: DataView, need: (bytes: number) => void): MemoryRegion[] {
+  const count = view.getUint32(0, true)
+  if (count < 1 || count > maxRegions) throw new VhostProtocolError(`${count} regions of memory`)
+  need(8 + count * regionBytes)
+  const regions = Array.from({ length: count }, (_, i) => parseRegion(view, 8 + i * regionBytes))
+  const bytes = regions.reduce((sum, { size }) => sum + size, 0)
+  if (bytes > maxMemoryBytes) throw new VhostProtocolError(`memory of ${bytes} bytes`)
+  return regions
+}
+
+function parseRegion(view: DataView, at: number): MemoryRegion {
   const region = {
-    guest: address(view, 8),
-    size: address(view, 16),
-    user: address(view, 24),
-    offset: address(view, 32)
+    guest: address(view, at),
+    size: address(view, at + 8),
+    user: address(view, at + 16),
+    offset: address(view, at + 24)
   }
-  if (region.size < 1 || region.size > maxMemoryBytes)
-    throw new VhostProtocolError(`memory of ${region.size} bytes`)
+  if (region.size < 1) throw new VhostProtocolError('memory of 0 bytes')
   if (region.offset % 4096 !== 0 || region.offset > maxMemoryBytes)
     throw new VhostProtocolError(`memory at ${region.offset} of its file`)
   return region

@@ -110,10 +110,15 @@ export function sendBytes(fd: number, bytes: Uint8Array, descriptors: readonly n
   throw new SyscallError('sendmsg', error)
 }
 
+/** Sends from native memory, as much as fits; negative on failure, see {@link lastErrno}. */
+export function sendFrom(fd: number, address: number, length: number): number {
+  return sendCall(fd, address, length, MSG_DONTWAIT | MSG_NOSIGNAL) as number
+}
+
 /**
  * Interrupts UML's virtio driver by writing eight bytes to a socket. Errors are ignored: a full socket has an
  * interrupt pending, and a descriptor that is not a socket harms only the machine that sent it.
  */
 export function signalSocket(fd: number): void {
-  sendCall(fd, one.address, 8, MSG_DONTWAIT | MSG_NOSIGNAL)
+  sendFrom(fd, one.address, 8)
 }

@@ -126,6 +126,7 @@ function netWorld() {
     readable: () => {},
     dropped: () => {},
     up: () => {},
+    carrier: () => undefined,
     down: () => downs++
   })
   const guest = new Guest(path, loop)

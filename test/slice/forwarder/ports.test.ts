@@ -67,6 +67,7 @@ test('counts the frames of a closed port', () => {
     frame: unused,
     state: unused,
     probes: noProbes,
+    carrier: unused,
     captured: unused
   })
   const before = buffers.drops.of('port-closed')
@@ -88,6 +89,7 @@ test('delays each frame by exactly the sum of both links', () => {
     frame: (entry, at, length) => ports.send(1 - entry.index, at, length, nowMs),
     state: () => undefined,
     probes: noProbes,
+    carrier: unused,
     captured: unused
   })
   for (const [port, delayMs] of [10, 5].entries()) {
@@ -134,7 +136,7 @@ function portsOfMachines(frame: MachinePortsEvents['frame']): { ports: MachinePo
     machines.push(machine)
     return machine
   }
-  const events = { frame, state: () => undefined, captured: unused, probes: noProbes }
+  const events = { frame, state: () => undefined, carrier: unused, captured: unused, probes: noProbes }
   return { ports: new MachinePorts(buffers, watcher, open, unused, events), machines }
 }
 

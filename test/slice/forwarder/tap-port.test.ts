@@ -48,6 +48,7 @@ test(
       frame: (entry, at, length) => ports.send(1 - entry.index, at, length, 0),
       state: () => undefined,
       probes: noProbes,
+      carrier: () => undefined,
       captured: () => undefined
     })
     for (const [port, fd] of [from.tap, to.tap].entries()) {

@@ -87,6 +87,7 @@ export class ThreadedHosts implements AsyncDisposable {
         shortcutWanted: () => undefined,
         sessionNeeded: ignore,
         port: ignore,
+        carrier: ignore,
         superseded: ignore,
         portLost: ignore,
         sessionsLost: ignore,

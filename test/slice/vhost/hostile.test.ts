@@ -64,6 +64,7 @@ function withPort(work: (world: World) => void): void {
     readable: () => reports.push('readable'),
     dropped: (index, count) => drops.add(index, count),
     up: () => reports.push('up'),
+    carrier: (up) => reports.push(`carrier: ${up}`),
     down: (reason) => reports.push(`down: ${reason}`)
   })
   const guest = new Guest(path, loop)
@@ -292,6 +293,47 @@ test('the guest reads MAC, MTU and carrier, and is notified of changes', () => {
   })
 })
 
+test('a ring that was stopped starts again only with a new kick, where it was told to', () => {
+  withPort(({ guest, reports, frames }) => {
+    guest.start(2, mergeBuffers)
+    transmit(guest, 0, frameOf(0, 64))
+    assert.equal(frames().length, 1)
+    assert.deepEqual(guest.ask(request.getRingBase, words32(transmitRing, 0)), words32(transmitRing, 1))
+    // QEMU enables rings before it has set them up.
+    guest.ask(request.enableRing, words32(transmitRing, 1))
+    guest.setAvailable(transmitRing, 0)
+    guest.ask(request.setRingBase, words32(transmitRing, 0))
+    guest.startLast(transmitRing)
+    transmit(guest, 0, frameOf(1, 64))
+    assert.deepEqual(frames(), [Buffer.from(frameOf(1, 64))])
+    assert.ok(!reports.some((event) => event.startsWith('down')))
+  })
+})
+
+test('running rings continue in memory of several regions, and no buffer spans a gap', () => {
+  withPort(({ guest, reports, frames }) => {
+    guest.start(2, mergeBuffers)
+    const [low, high] = [BigInt(buffersAt), 2n ** 32n]
+    const regions = [BigInt(guestBase), low, BigInt(userBase), 0n, high, 8192n, BigInt(userBase) + low, low]
+    guest.ask(request.setMemoryTable, words64(2n, ...regions), [guest.memoryFd, guest.memoryFd])
+    guest.write(buffersAt + 12, frameOf(0, 64))
+    offerOne(guest, high, 76, 0)
+    assert.deepEqual(frames(), [Buffer.from(frameOf(0, 64))])
+    offerOne(guest, guestBase + buffersAt - 10, 76, 0)
+    assert.deepEqual([frames(), reports.at(-1)], [[], 'down: address out of range'])
+  })
+})
+
+test('keeps the offload header of a driver that leaves only checksums to the device', () => {
+  withPort(({ guest, port }) => {
+    guest.start(2, 1n)
+    transmit(guest, 0, frameOf(0, 64))
+    guest.write(buffersAt, Uint8Array.of(1))
+    assert.equal(port.receive(emptyArena(), 64), 1)
+    assert.equal(memory.bytes[0], 1)
+  })
+})
+
 const faults: Record<string, (guest: Guest) => void> = {
   'an index further ahead than the ring is long': (guest) => {
     guest.describe(transmitRing, 0, { address: guestBase, length: 64, flags: 0, next: 0 })
@@ -357,7 +399,7 @@ const badRequests: Record<string, (guest: Guest) => void> = {
       words64(1n, BigInt(guestBase), BigInt(memoryBytes + 4096), BigInt(userBase), 0n),
       [guest.memoryFd]
     ),
-  'new memory under running rings': (guest) => {
+  'new memory without the running rings': (guest) => {
     guest.start(2, 0n)
     const region = words64(1n, BigInt(guestBase), 8192n, BigInt(userBase), 0n)
     guest.ask(request.setMemoryTable, region, [guest.memoryFd])
@@ -368,6 +410,16 @@ const badRequests: Record<string, (guest: Guest) => void> = {
   },
   'a kick descriptor that epoll rejects': (guest) =>
     guest.ask(request.setKick, words32(0, 0), [guest.memoryFd]),
+  'a call descriptor that is neither a socket nor an eventfd': (guest) => {
+    guest.start(2, 0n)
+    guest.ask(request.setCall, words32(0, 0), [guest.memoryFd])
+  },
+  'a legacy driver with a short header': (guest) => {
+    guest.start(1, 0n)
+    guest.ask(request.getRingBase, words32(0, 0))
+    guest.ask(request.setFeatures, words64(0n))
+    guest.startLast(0)
+  },
   'a kick without a descriptor': (guest) => guest.ask(request.setKick, words32(0, 0)),
   'an unknown request': (guest) => guest.ask(99, new Uint8Array(8)),
   'more descriptors than any request has': (guest) =>

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
 import type { Report } from '#slice/forwarder/base/contract.ts'
 import { type Forwarder, startForwarder } from '#slice/forwarder-client/forwarder.ts'
+import { nicSource, type QemuNic } from '#slice/machines/qemu/nics.ts'
 import { listenUnix } from '#syscalls/sockets/unix-socket.ts'
 
 const self = '0011223344556677' as HostKey
@@ -44,6 +45,14 @@ export class Network implements AsyncDisposable {
       link: null
     })
     return `${path}:1`
+  }
+
+  /** Adds a port for a vNIC of QEMU. */
+  qemuPort(folder: string, number: number, place: Pick<QemuNic, 'model' | 'slot'>): QemuNic {
+    const nic = { ...place, mac: macOf(number), mtu: lanMtu, socket: join(folder, `port${number}`) }
+    const source = nicSource(nic, listenUnix(nic.socket, 0o600))
+    this.forwarder.post({ kind: 'port', port: number, lan, mac: nic.mac, source, link: null })
+    return nic
   }
 
   /** Resolves with the first matching report; throws after a minute. */

@@ -52,9 +52,11 @@ test('rejects a random payload or returns values within limits', () => {
       } else if (message.kind === 'ring-base') assert.ok(message.value <= 0xffff)
       else if (message.kind === 'get-config') assert.ok(message.size <= bytes.length - 12)
       else if (message.kind === 'memory') {
-        assert.ok(message.region.size >= 1 && message.region.size <= maxMemoryBytes)
-        assert.equal(message.region.offset % 4096, 0)
-        for (const number of Object.values(message.region)) assert.ok(Number.isSafeInteger(number))
+        for (const region of message.regions) {
+          assert.ok(region.size >= 1 && region.size <= maxMemoryBytes)
+          assert.equal(region.offset % 4096, 0)
+          for (const number of Object.values(region)) assert.ok(Number.isSafeInteger(number))
+        }
       } else if (message.kind === 'ring-address')
         for (const number of Object.values(message.address)) assert.ok(Number.isSafeInteger(number))
     }),

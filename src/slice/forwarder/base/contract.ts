@@ -43,8 +43,15 @@ export interface ThreadDescriptors {
 export type PortSource =
   /** An open TAP descriptor (IFF_TAP | IFF_NO_PI, non-blocking). The worker closes it with the port. */
   | { readonly kind: 'tap'; readonly fd: number }
-  /** A listening AF_UNIX stream socket: one vhost-user front end (UML's virtio_uml) connects. */
-  | { readonly kind: 'vhost-user'; readonly listenFd: number; readonly mtu: number }
+  /** A listening AF_UNIX stream socket: one vhost-user front end connects, by default UML's virtio_uml. */
+  | {
+      readonly kind: 'vhost-user'
+      readonly listenFd: number
+      readonly mtu: number
+      readonly frontEnd?: 'qemu'
+    }
+  /** A listening AF_UNIX stream socket: the `-netdev stream` of one QEMU connects. */
+  | { readonly kind: 'stream'; readonly listenFd: number; readonly mtu: number }
 
 /** Missing impairments are off. A trace is encoded (core/spec/link/trace.ts). */
 export type DirectionImpairment = Partial<Omit<LinkImpairment, 'trace'>> & { readonly trace?: string }
@@ -222,6 +229,8 @@ export type Report =
   | { readonly kind: 'shortcut-wanted'; readonly peer: HostKey }
   /** The machine of a port connected or disconnected. */
   | { readonly kind: 'port'; readonly port: number; readonly up: boolean; readonly reason: string }
+  /** The carrier of a port has changed, and only the driver of its machine can show that. */
+  | { readonly kind: 'carrier'; readonly port: number; readonly up: boolean }
   /** A port was closed: another host runs its machine under a higher claim. */
   | ({ readonly kind: 'superseded'; readonly port: number } & SupersededPort)
   /**

@@ -1,6 +1,6 @@
 /**
  * The interface of a port: the connection of a machine to the forwarding worker. Implementations are a TAP
- * (tap-port.ts) and a vhost-user vNIC (vhost/net-port.ts).
+ * (tap-port.ts), a vhost-user vNIC (vhost/net-port.ts), and an emulated NIC of QEMU (stream-port.ts).
  *
  * In the arena, each frame has an offload header (frame/offload.ts), followed by the Ethernet frame without FCS. The
  * loop owns the arena; guest memory is accessed only inside a port.
@@ -60,6 +60,8 @@ export interface PortEvents {
   /** Frames were dropped. */
   dropped(reason: DropIndex, frames?: number): void
   up(): void
+  /** The port cannot show its machine this carrier, so the machine's driver has to. */
+  carrier(up: boolean): void
   /** The machine disconnected or violated the protocol: the loop closes the port. */
   down(reason: string): void
 }

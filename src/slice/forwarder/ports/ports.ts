@@ -82,6 +82,7 @@ export interface MachinePortsEvents {
   /** Handles a frame from a machine: Ethernet at `at`, after its offload header. */
   frame(entry: PortEntry, at: number, length: number): void
   state(entry: PortEntry, up: boolean, reason: string): void
+  carrier(entry: PortEntry, up: boolean): void
   /** Handles a frame at a port with captures. */
   captured(entry: PortEntry, direction: 'outbound' | 'inbound', at: number, length: number): void
 }
@@ -185,6 +186,7 @@ export class MachinePorts {
       readable: () => this.#setReadable(entry),
       dropped: (reason, frames) => drops.add(reason, frames),
       up: () => this.#events.state(entry, true, ''),
+      carrier: (up) => this.#events.carrier(entry, up),
       down: (reason) => this.#events.state(entry, false, reason)
     })
     this.#entries[index] = entry
