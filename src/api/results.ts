@@ -500,6 +500,8 @@ export interface ImageRow {
   /** Size of its files; null: not downloaded yet. */
   readonly bytes: number | null
   readonly files: number | null
+  /** Format of a disk image; absent: a tree of files. */
+  readonly disk?: 'qcow2' | 'raw'
   /** Memory that a `netns` entity needs, because it has files of this container image in its memory; absent: other images. */
   readonly neededMiB?: number
   /** VIOLINs known to this host with entities that use the image. */

@@ -1,7 +1,7 @@
 /** The tasks that the daemon's program does without a running daemon: their options and their results. */
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
-import type { ImageHash } from '#core/spec/image.ts'
+import type { DiskFormat, ImageHash } from '#core/spec/image.ts'
 import type { BackupResult, Recovery, RecoverySummary, StoredState } from './recovery.ts'
 
 export interface Tasks {
@@ -13,7 +13,7 @@ export interface Tasks {
   rejoin: [JoinOptions & { readonly token: string }, Rejoined]
   build: [{ readonly image: string; readonly own: object | null }, BuiltImage]
   kernel: [object, BuiltKernel]
-  import: [{ readonly file: string; readonly path: string; readonly name: string | null }, ImportedContainer]
+  import: [{ readonly file: string; readonly path: string; readonly name: string | null }, ImportResult]
   /** Returns a line for the user. */
   pull: [{ readonly image: string }, string]
   /** Returns the images that cannot be pulled, with the reasons. */
@@ -100,7 +100,7 @@ export interface BuiltKernel extends BuiltImage {
   readonly release: string
 }
 
-export interface ImportedContainer {
+export interface ImportResult {
   readonly name: string
   readonly hash: ImageHash
   readonly env: Readonly<Record<string, string>>
@@ -109,6 +109,8 @@ export interface ImportedContainer {
   readonly user: string
   readonly command: readonly string[]
   readonly ports: readonly string[]
+  /** Format of a disk image, whose other fields are empty. */
+  readonly disk?: DiskFormat
 }
 
 export interface HostSettings {

@@ -13,7 +13,7 @@ import { runProgram } from '#process/program.ts'
 import { printable } from '#core/base/printable.ts'
 import { startDaemon } from './daemon.ts'
 import { builtInImages } from '#images/container/import.ts'
-import { buildImage, buildKernelImage, importContainer, pullContainer, pullLabImages } from './local/build.ts'
+import { buildImage, buildKernelImage, importFromFile, pullContainer, pullLabImages } from './local/build.ts'
 import { settingsTask } from './local/settings-task.ts'
 import { removeGuard, resumeGuard } from './exits/guard.ts'
 import { folderState } from './checks/folder.ts'
@@ -67,7 +67,7 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
   },
   build: (dir) => options(building).then(({ image, own }) => buildImage(dir, image, own)),
   kernel: buildKernelImage,
-  import: async (dir) => importContainer(dir, await options(importing)),
+  import: async (dir) => importFromFile(dir, await options(importing)),
   pull: async (dir) => pullContainer(dir, await options(pulling)),
   'pull-lab': async (dir) => pullLabImages(dir, await options(pullingLab)),
   backup: async (dir) => writeBackup(dir, await options(backingUp)),

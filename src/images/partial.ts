@@ -19,6 +19,8 @@ export interface PartialImage {
   readonly hash: ImageHash
   /** Fetched bytes of the contents. */
   readonly bytes: number
+  /** The space that they take, without the holes of a disk. */
+  readonly storedBytes: number
   /** Null before its manifest is fetched. */
   readonly totalBytes: number | null
 }
@@ -39,6 +41,7 @@ export async function listPartials(store: ImageStore): Promise<PartialImage[]> {
       return {
         hash,
         bytes: content?.size ?? 0,
+        storedBytes: content === null ? 0 : Math.min(content.size, content.blocks * 512),
         totalBytes: manifest === null ? null : totalBytesOf(manifest)
       }
     })

@@ -3,18 +3,22 @@
  * verified, also that of an interrupted pull (partial.ts).
  */
 import { createHash } from 'node:crypto'
-import { link, lutimes, mkdir, open, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
+import { chmod, link, lutimes, mkdir, open, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import {
   contentBytesOf,
   decodeManifest,
+  diskFormatIn,
+  diskPath,
   type ImageHash,
   imageHashOf,
   type ImageManifest,
   pieceBytes
 } from '#core/spec/image.ts'
 import { sameBytes } from '#core/base/cbor.ts'
+import { checkDiskHeader, diskHeaderBytes } from './disk/header.ts'
+import { hashOfPiece, isHole, storedBytesOf } from './disk/holes.ts'
 import { partialFolder, removePartial } from './partial.ts'
 import type { ImageStore } from './store.ts'
 import { fileMode } from './tree.ts'
@@ -52,13 +56,19 @@ export async function pullImage(store: ImageStore, image: ImageHash, options: Pu
   if (store.has(image)) return
   const folder = await partialFolder(store, image)
   const { bytes, manifest } = await fetchManifest(folder, image, fetch, signal)
-  await accept?.(contentBytesOf(manifest.entries))
+  await accept?.(storedBytesOf(manifest))
+  const disk = diskFormatIn(manifest)
+  // The header is checked first, so that a refused disk is not transferred.
+  if (disk !== null) {
+    const first = await fetchPiece(manifest, 0, fetch, signal)
+    checkDiskHeader(disk, Buffer.from(first.subarray(0, diskHeaderBytes)))
+  }
   await fetchContent(join(folder, 'content'), manifest, options)
   const staging = await store.staging()
   try {
-    await createTree(join(staging, 'root'), manifest, join(folder, 'content'), signal)
-    await writeFile(join(staging, 'manifest'), bytes, { mode: 0o444 })
-    await store.place(staging, image)
+    if (disk === null) await createTree(join(staging, 'root'), manifest, join(folder, 'content'), signal)
+    else await moveDisk(join(folder, 'content'), join(staging, 'root', diskPath(disk)))
+    await store.add(staging, bytes)
   } finally {
     await rm(staging, { recursive: true, force: true })
   }
@@ -93,18 +103,21 @@ async function fetchContent(
   await file.truncate(Math.min(valid * pieceBytes, totalBytes))
   const stop = new AbortController()
   const both = AbortSignal.any([signal, stop.signal])
-  const pieces: Promise<Uint8Array>[] = []
+  const pieces: Promise<Uint8Array | null>[] = []
+  const hasHoles = diskFormatIn(manifest) !== null
   const count = manifest.pieces.length
   try {
     for (let piece = valid; piece < count; piece++) {
       for (let next = piece + pieces.length; next < Math.min(count, piece + maxParallelPieces); next++) {
-        const hash = manifest.pieces[next] as Uint8Array
-        const request = fetch(next, (bytes) => sameBytes(sha256(bytes), hash), both)
+        const isSkipped = hasHoles && next < count - 1 && isHole(manifest.pieces[next] as Uint8Array)
+        const request = isSkipped ? Promise.resolve(null) : fetchPiece(manifest, next, fetch, both)
         // The error is handled when this piece is awaited below.
         request.catch(() => undefined)
         pieces.push(request)
       }
-      await file.appendFile(await (pieces.shift() as Promise<Uint8Array>))
+      const bytes = await (pieces.shift() as Promise<Uint8Array | null>)
+      signal.throwIfAborted()
+      await (bytes === null ? file.truncate((piece + 1) * pieceBytes) : file.appendFile(bytes))
       onProgress?.({ bytes: Math.min((piece + 1) * pieceBytes, totalBytes), totalBytes })
     }
   } finally {
@@ -112,14 +125,31 @@ async function fetchContent(
   }
 }
 
+function fetchPiece(
+  manifest: ImageManifest,
+  piece: number,
+  fetch: FetchPart,
+  signal: AbortSignal
+): Promise<Uint8Array> {
+  return fetch(piece, (bytes) => sameBytes(sha256(bytes), manifest.pieces[piece] as Uint8Array), signal)
+}
+
 /** Returns the number of valid pieces at the start of the file. */
 async function countValidPieces(file: FileHandle, manifest: ImageManifest): Promise<number> {
   const buffer = Buffer.alloc(pieceBytes)
   for (let piece = 0; piece < manifest.pieces.length; piece++) {
     const { bytesRead } = await file.read(buffer, 0, pieceBytes, piece * pieceBytes)
-    if (!sameBytes(sha256(buffer.subarray(0, bytesRead)), manifest.pieces[piece] as Uint8Array)) return piece
+    if (!sameBytes(hashOfPiece(buffer.subarray(0, bytesRead)), manifest.pieces[piece] as Uint8Array))
+      return piece
   }
   return manifest.pieces.length
+}
+
+/** Moves the contents into the image, because a copy would need their space twice. */
+async function moveDisk(content: string, path: string): Promise<void> {
+  await mkdir(dirname(path))
+  await rename(content, path)
+  await chmod(path, fileMode(false))
 }
 
 /**

@@ -4,7 +4,7 @@
  *     FOLDER/tiny/current/…    the image `tiny`, with the kernel and busybox (tiny.ts)
  *     FOLDER/names/NAME        the hash of the image with this name
  *     FOLDER/HASH/manifest     the image's files and the hashes of its contents
- *     FOLDER/HASH/root/…       its root file system, read-only for slices and machines
+ *     FOLDER/HASH/root/…       its root file system or its disk, read-only for slices and machines
  *     FOLDER/.new-…            an image during its build
  *     FOLDER/.pull-HASH/…      an image during a pull (partial.ts)
  */
@@ -14,8 +14,9 @@ import { chmod, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import {
-  contentBytesOf,
   decodeManifest,
+  type DiskFormat,
+  diskFormatIn,
   type ImageFormat,
   type ImageHash,
   imageHashOf,
@@ -27,6 +28,7 @@ import { isName } from '#core/base/name.ts'
 import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
 import type { ImageNeeds } from '#core/layout/placement/image-needs.ts'
 import { imageArchitecture } from './architecture.ts'
+import { storedBytesOf } from './disk/holes.ts'
 import { shareFiles } from './share.ts'
 import { sealTree } from './tree.ts'
 
@@ -39,9 +41,11 @@ export interface StoredImage {
   readonly hash: ImageHash
   /** Its names on this host. */
   readonly names: readonly string[]
-  /** Size of its files. */
+  /** Size of its files, without the holes of a disk. */
   readonly bytes: number
   readonly files: number
+  /** Absent: it is a tree of files. */
+  readonly disk?: DiskFormat
 }
 
 /** An image found by its name or the start of its hash. */
@@ -54,7 +58,7 @@ export interface ImageMatch {
 export class ImageStore {
   readonly folder: string
   /** Sizes of images, which never change. Reading a manifest with 100,000 files takes 0.2 s. */
-  readonly #sizes = new Map<ImageHash, Pick<StoredImage, 'bytes' | 'files'>>()
+  readonly #sizes = new Map<ImageHash, Omit<StoredImage, 'hash' | 'names'>>()
   readonly #needs = new Map<ImageHash, ImageNeeds>()
 
   constructor(folder: string) {
@@ -127,14 +131,15 @@ export class ImageStore {
   }
 
   /** Returns the size of an image; null if the store does not have it. Throws `store-damaged`. */
-  async #sizeOf(image: ImageHash): Promise<Pick<StoredImage, 'bytes' | 'files'> | null> {
+  async #sizeOf(image: ImageHash): Promise<Omit<StoredImage, 'hash' | 'names'> | null> {
     const known = this.#sizes.get(image)
     if (known !== undefined && this.has(image)) return known
     const read = await this.manifest(image)
     if (read === null) return null
     const { entries } = read.manifest
     const files = entries.filter(({ kind }) => kind === 'file' || kind === 'hard-link').length
-    const size = { bytes: contentBytesOf(entries), files }
+    const disk = diskFormatIn(read.manifest)
+    const size = { bytes: storedBytesOf(read.manifest), files, ...(disk === null ? {} : { disk }) }
     this.#sizes.set(image, size)
     return size
   }
@@ -175,6 +180,13 @@ export class ImageStore {
       Array.from(named, (one) => this.rootOf(one as ImageHash)),
       format > 1
     )
+    return this.add(staging, manifest)
+  }
+
+  /** Atomically adds the image whose root `STAGING/root` matches this manifest. Returns its hash. */
+  async add(staging: string, manifest: Uint8Array): Promise<ImageHash> {
+    const image = imageHashOf(manifest, hash)
+    await chmod(join(staging, 'root'), 0o755)
     await writeFile(join(staging, 'manifest'), manifest, { mode: 0o444 })
     await this.place(staging, image)
     return image

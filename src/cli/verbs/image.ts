@@ -91,10 +91,11 @@ interface ImportFlags extends JsonFlag {
 
 const importCommand: Command<Context> = buildCommand<ImportFlags, [file: string], Context>({
   docs: {
-    brief: 'Import a container image from a file',
+    brief: 'Import a container image or a disk image from a file',
     fullDescription:
       'Takes what docker save, podman save and buildah push write: a docker archive, an OCI archive, or an OCI folder. ' +
       'Entities with this image start its program, as containers do. ' +
+      'Also takes a disk image for `driver: qemu`: qcow2 or raw, plain or compressed with gzip or zstd. ' +
       'Reads standard input for `-`: `docker save web:1.2 | violin image import -`.'
   },
   parameters: {
@@ -110,7 +111,7 @@ const importCommand: Command<Context> = buildCommand<ImportFlags, [file: string]
     },
     positional: {
       kind: 'tuple',
-      parameters: [{ parse: String, placeholder: 'FILE', brief: 'The archive or folder, or -' }]
+      parameters: [{ parse: String, placeholder: 'FILE', brief: 'The archive, folder or disk, or -' }]
     }
   },
   async func({ as: name = null, json }, file) {
@@ -118,11 +119,11 @@ const importCommand: Command<Context> = buildCommand<ImportFlags, [file: string]
       file === '-' ? { file: 'standard input', path: `/proc/${process.pid}/fd/0` } : { file, path: file }
     const imported = await runDaemonTask('import', this.dir, { ...source, name })
     if (json === true) return printJson(imported)
-    const { name: image, hash, command, ports } = imported
+    const { name: image, hash, command, ports, disk } = imported
     printLine(`imported ${image} (${hash.slice(0, 12)})`)
     if (command.length > 0) printLine(`entities start its program: ${command.join(' ')}`)
     if (ports.length > 0) printLine(`ports: ${ports.join(', ')}`)
-    printLine(`use it in a topology file: image: ${image}`)
+    printLine(`use it in a topology file: image: ${image}${disk === undefined ? '' : ', driver: qemu'}`)
   }
 })
 
@@ -132,11 +133,11 @@ const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
   async func({ json }) {
     const images = await this.service.images({})
     if (json === true) return printJson(images)
-    const rows = images.map(({ names, hash, bytes, files, usedBy, reason }) => [
+    const rows = images.map(({ names, hash, bytes, files, disk, usedBy, reason }) => [
       names.join(', ') || null,
       hash.slice(0, 12),
       bytes === null ? null : `${Math.ceil(bytes / 2 ** 20)} MiB`,
-      files === null ? null : String(files),
+      disk === undefined ? (files?.toString() ?? null) : `${disk} disk`,
       usedBy.join(', ') || null,
       reason || null
     ])

@@ -36,6 +36,7 @@ export const hostCapabilities = {
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Images have hard links, times and capabilities of files. */
   linkedImages: { release: '0.3.0', name: 'image', version: 2 },
+  diskImages: { release: '0.3.0', name: 'image', version: 3 },
   /** It sends the files of a machine that moves. */
   movedFiles: { release: '0.2.0', name: 'moved-files', version: 1 },
   /** It sends the programs of a machine that moves. Only hosts with criu announce this. */

@@ -6,7 +6,6 @@
 import { hex256, type Brand, type Crypto } from '../base/ids.ts'
 import { hex } from '../base/derive.ts'
 import {
-  concatBytes,
   decodeCbor,
   encodeCbor,
   MalformedDataError,
@@ -50,9 +49,14 @@ export type ImageEntry = (
  *
  * 1. Folders, files and symbolic links.
  * 2. Also hard links, and the time of each entry. Container images have this format.
+ * 3. A disk image: one file, whose name states its format.
  */
-export const imageFormats = [1, 2] as const
+export const imageFormats = [1, 2, 3] as const
 export type ImageFormat = (typeof imageFormats)[number]
+export const diskImageFormat = 3
+
+export const diskFormats = ['qcow2', 'raw'] as const
+export type DiskFormat = (typeof diskFormats)[number]
 
 export interface ImageManifest {
   readonly format: ImageFormat
@@ -70,6 +74,7 @@ export const imageLimits: {
   readonly entries: number
   readonly path: number
   readonly contentBytes: number
+  readonly diskBytes: number
   readonly modified: number
 } = {
   /** Limit of an encoded manifest: 200 bytes for each entry, and the hashes of the contents. */
@@ -79,6 +84,8 @@ export const imageLimits: {
   path: 1024,
   /** Contents of all files. */
   contentBytes: 8 * 2 ** 30,
+  /** The file of a disk image, with its holes. The hashes of its pieces take 8 MiB. */
+  diskBytes: 64 * 2 ** 30,
   /** Latest time of an entry, in the year 2242: the largest that a header of tar has in octal digits. */
   modified: 2 ** 33 - 1
 }
@@ -104,6 +111,26 @@ export function contentBytesOf(entries: readonly ImageEntry[]): number {
   return entries.reduce((sum, entry) => sum + (entry.kind === 'file' ? entry.bytes : 0), 0)
 }
 
+/** Returns the path of the disk in a disk image. */
+export function diskPath(format: DiskFormat): string {
+  return `disk.${format}`
+}
+
+/** Returns the format of an image's disk; null: the image is a tree of files. */
+export function diskFormatIn({
+  format,
+  entries
+}: Pick<ImageManifest, 'format' | 'entries'>): DiskFormat | null {
+  const [entry] = entries
+  if (format !== diskImageFormat || entries.length !== 1 || entry?.kind !== 'file' || entry.bytes === 0)
+    return null
+  return diskFormats.find((disk) => entry.path === diskPath(disk)) ?? null
+}
+
+function maxContentBytes(format: ImageFormat): number {
+  return format === diskImageFormat ? imageLimits.diskBytes : imageLimits.contentBytes
+}
+
 /** Encodes a manifest. Throws RangeError above {@link imageLimits}; the message names the limit. */
 export function encodeManifest({ format, entries, pieces }: ImageManifest): Uint8Array {
   const contentBytes = contentBytesOf(entries)
@@ -111,12 +138,12 @@ export function encodeManifest({ format, entries, pieces }: ImageManifest): Uint
     throw new RangeError(
       `${entries.length} files, folders and links are over the limit of ${imageLimits.entries}`
     )
-  if (contentBytes > imageLimits.contentBytes)
+  if (contentBytes > maxContentBytes(format))
     throw new RangeError(
-      `${Math.ceil(contentBytes / 2 ** 20)} MiB of files are over the limit of ${imageLimits.contentBytes / 2 ** 20} MiB`
+      `${Math.ceil(contentBytes / 2 ** 20)} MiB of files are over the limit of ${maxContentBytes(format) / 2 ** 20} MiB`
     )
-  const times = format === 1 ? [] : [entries.map(({ modified = 0 }) => modified)]
-  const bytes = encodeCbor([format, entries.map(entryToWire), concatBytes(...pieces), ...times])
+  const times = format !== 2 ? [] : [entries.map(({ modified = 0 }) => modified)]
+  const bytes = encodeCbor([format, entries.map(entryToWire), joinHashes(pieces), ...times])
   if (bytes.length > imageLimits.manifestBytes)
     throw new RangeError(`the paths of its ${entries.length} files, folders and links are too long`)
   return bytes
@@ -127,12 +154,14 @@ export function decodeManifest(bytes: Uint8Array): ImageManifest {
   const wire = readList(decodeCbor(bytes, imageLimits.manifestBytes), 'image', 3, 4)
   const format = readInteger(wire[0], 'format', 1, imageFormats.length) as ImageFormat
   const plain = readList(wire[1], 'entries', 0, imageLimits.entries).map(entryFromWire)
-  if (format === 1 && (wire.length > 3 || plain.some(({ kind }) => kind === 'hard-link')))
-    throw new MalformedDataError('format 1 has no hard links and times')
-  const entries = format === 1 ? plain : withTimes(plain, wire[3])
+  if (format !== 2 && (wire.length > 3 || plain.some(({ kind }) => kind === 'hard-link')))
+    throw new MalformedDataError(`format ${format} has no hard links and times`)
+  const entries = format === 2 ? withTimes(plain, wire[3]) : plain
+  if (format === diskImageFormat && diskFormatIn({ format, entries }) === null)
+    throw new MalformedDataError('a disk image has other entries than its disk')
   checkOrder(entries)
   const contentBytes = contentBytesOf(entries)
-  if (contentBytes > imageLimits.contentBytes) throw new MalformedDataError('the files are too large')
+  if (contentBytes > maxContentBytes(format)) throw new MalformedDataError('the files are too large')
   const count = Math.ceil(contentBytes / pieceBytes)
   const hashes = readBytes(wire[2], 'pieces', count * hashBytes, count * hashBytes)
   return {
@@ -202,6 +231,17 @@ export class Extents {
   }
 }
 
+/** A disk has more pieces than a call can have arguments. */
+function joinHashes(pieces: readonly Uint8Array[]): Uint8Array {
+  const bytes = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0))
+  let at = 0
+  for (const piece of pieces) {
+    bytes.set(piece, at)
+    at += piece.length
+  }
+  return bytes
+}
+
 function entryToWire(entry: ImageEntry): unknown {
   switch (entry.kind) {
     case 'folder':
@@ -222,7 +262,7 @@ function entryFromWire(value: unknown): ImageEntry {
     case `${folder} 2`:
       return { kind: 'folder', path }
     case `${file} 4`: {
-      const bytes = readInteger(wire[3], 'length of a file', 0, imageLimits.contentBytes)
+      const bytes = readInteger(wire[3], 'length of a file', 0, imageLimits.diskBytes)
       return { kind: 'file', path, executable: readBoolean(wire[2], 'executable'), bytes }
     }
     case `${link} 3`:

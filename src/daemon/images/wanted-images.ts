@@ -147,10 +147,10 @@ export class WantedImages {
   /** Throws ViolinError `too-large` if an image would exceed the disk space that the operator permits for images. */
   async checkDiskLimit(image: ImageHash | null, totalBytes: number): Promise<void> {
     const partials = (await listPartials(this.#parts.store)).filter(({ hash }) => hash !== image)
-    const totalOfAll = [...(await this.#parts.store.list()), ...partials].reduce(
-      (sum, { bytes }) => sum + bytes,
-      totalBytes
-    )
+    const totalOfAll = [
+      ...(await this.#parts.store.list()).map(({ bytes }) => bytes),
+      ...partials.map(({ storedBytes }) => storedBytes)
+    ].reduce((sum, bytes) => sum + bytes, totalBytes)
     const { imagesMiB } = this.#parts.limits()
     if (mib(totalOfAll) <= imagesMiB) return
     throw new ViolinError(

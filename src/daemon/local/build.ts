@@ -1,14 +1,15 @@
 /** Builds a guest image in a host's folder, where a running daemon finds it. */
 import { join } from 'node:path'
-import type { BuiltImage, BuiltKernel, ImportedContainer } from '#api/tasks.ts'
+import type { BuiltImage, BuiltKernel, ImportResult } from '#api/tasks.ts'
 import { errorData } from '#core/base/errors.ts'
 import { kernelImageName } from '#core/spec/image.ts'
 import { parseReference } from '#core/spec/image-reference.ts'
 import { buildDebian } from '#images/debian/build.ts'
 import { hostImage } from '#images/host.ts'
 import { type CustomImage, customImage } from '#images/debian/custom.ts'
-import { builtInImages, importImage } from '#images/container/import.ts'
+import { builtInImages } from '#images/container/import.ts'
 import { pullFromRegistry, type RegistryPull } from '#images/container/pull.ts'
+import { importFile } from '#images/import-file.ts'
 import { kernelProgram } from '#images/find-kernel.ts'
 import { buildKernel } from '#images/kernel.ts'
 import { routerImage } from '#images/debian/router.ts'
@@ -55,14 +56,15 @@ export async function buildKernelImage(dir: string): Promise<BuiltKernel> {
   return { name: kernelImageName, hash, folder, seconds, release }
 }
 
-/** Imports a container image, and prints its progress on standard error. Throws as {@link importImage} does. */
-export async function importContainer(
+/** Imports an image, and prints its progress on standard error. Throws as {@link importFile} does. */
+export async function importFromFile(
   dir: string,
   { file, name, path }: { readonly file: string; readonly name: string | null; readonly path: string }
-): Promise<ImportedContainer> {
+): Promise<ImportResult> {
   using progress = new ProgressLine()
   const store = new ImageStore(imageFolder(dir))
-  const imported = await importImage(file, name, store, (text) => progress.show(text), path)
+  const imported = await importFile(file, name, store, (text) => progress.show(text), path)
+  if ('disk' in imported) return { ...imported, env: {}, run: '', user: '', command: [], ports: [] }
   const { env, user, argv, ports } = imported.program
   return { name: imported.name, hash: imported.hash, env, run: '', user, command: argv, ports }
 }

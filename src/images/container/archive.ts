@@ -37,20 +37,28 @@ export interface ContainerImage {
 /** Returns the path on this machine of a file of the archive; null if it has none. */
 type Find = (name: string) => string | null
 
-/** Opens an archive or a folder. Throws ViolinError `usage`, `refused`, `too-large`. */
-export async function openImage(path: string, unpacked: Unpacked): Promise<ContainerImage> {
+/** Opens an archive or a folder by its path, or the uncompressed content of an archive. Throws ViolinError `usage`, `refused`, `too-large`. */
+export async function openImage(
+  source: string | AsyncIterable<Uint8Array>,
+  unpacked: Unpacked
+): Promise<ContainerImage> {
+  const isInFolder = typeof source === 'string' && (await isFolder(source))
+  const find = isInFolder ? findIn(source) : await unpack(source, unpacked)
+  // Docker writes this file beside the OCI index. Only this file names the image that was saved.
+  const manifest = isInFolder ? null : find('manifest.json')
+  const image = manifest === null ? await openOci(find) : await openDocker(manifest, find)
+  if (image.config.rootfs.diff_ids.length !== image.layers.length)
+    throw imageError(`it has ${image.layers.length} layers, and names ${image.config.rootfs.diff_ids.length}`)
+  return image
+}
+
+async function isFolder(path: string): Promise<boolean> {
   const info = await stat(path).catch((error: unknown) => {
     throw new ViolinError('usage', `${path} cannot be read`, 'name an existing file or folder', {
       cause: error
     })
   })
-  const find = info.isDirectory() ? findIn(path) : await unpack(path, unpacked)
-  // Docker writes this file beside the OCI index. Only this file names the image that was saved.
-  const manifest = info.isDirectory() ? null : find('manifest.json')
-  const image = manifest === null ? await openOci(find) : await openDocker(manifest, find)
-  if (image.config.rootfs.diff_ids.length !== image.layers.length)
-    throw imageError(`it has ${image.layers.length} layers, and names ${image.config.rootfs.diff_ids.length}`)
-  return image
+  return info.isDirectory()
 }
 
 function findIn(folder: string): Find {
@@ -60,9 +68,9 @@ function findIn(folder: string): Find {
   }
 }
 
-async function unpack(path: string, unpacked: Unpacked): Promise<Find> {
+async function unpack(source: string | AsyncIterable<Uint8Array>, unpacked: Unpacked): Promise<Find> {
   const tree = new FileTree()
-  await applyLayer(await openArchive(path), tree, unpacked)
+  await applyLayer(typeof source === 'string' ? await openArchive(source) : source, tree, unpacked)
   return (name) => tree.findFile(name)?.source ?? null
 }
 

@@ -27,7 +27,7 @@ export interface ImportedImage {
 
 /**
  * Imports an image from a file or folder. If `name` is null, the image gets its name in the archive, or else the name
- * of the file. `path` is where to read the file, if that differs from its name. Throws ViolinError `usage`, `refused`,
+ * of the file. `input` is the path of the file, if that differs from its name, or its content. Throws ViolinError `usage`, `refused`,
  * `too-large`, `tool-missing`, and then leaves no files behind.
  */
 export async function importImage(
@@ -35,7 +35,7 @@ export async function importImage(
   name: string | null,
   store: ImageStore,
   report: (text: string) => void,
-  path: string = file
+  input: string | AsyncIterable<Uint8Array> = file
 ): Promise<ImportedImage> {
   if (name !== null) checkName(name)
   const staging = await store.staging()
@@ -43,7 +43,7 @@ export async function importImage(
     const unpacked = new Unpacked(join(staging, 'files'))
     await mkdir(unpacked.folder)
     report('reading the archive')
-    const { config, layers, reference } = await openImage(path, unpacked)
+    const { config, layers, reference } = await openImage(input, unpacked)
     const chosen = name ?? checkName(nameOf(reference ?? file))
     const tree = new FileTree()
     for (const [index, layer] of layers.entries()) {
@@ -79,19 +79,24 @@ export async function importImage(
     for (const text of referencesOf(reference)) await store.name(imageNameOf(text), hash)
     return { name: chosen, hash, program }
   } catch (error: unknown) {
-    const { code, message, remedy } = errorData(error)
-    if (code !== 'refused' && code !== 'too-large') throw error
-    throw new ViolinError(code, `${file} cannot be imported: ${message}`, remedy, { cause: error })
+    throw importError(file, error)
   } finally {
     await rm(staging, { recursive: true, force: true })
   }
+}
+
+/** Adds the name of the file to a refusal. */
+export function importError(file: string, error: unknown): unknown {
+  const { code, message, remedy } = errorData(error)
+  if (code !== 'refused' && code !== 'too-large') return error
+  return new ViolinError(code, `${file} cannot be imported: ${message}`, remedy, { cause: error })
 }
 
 /**
  * Returns the last part of a reference such as `docker.io/library/nginx:1.25`, or of a file's name such as
  * `nginx.tar.gz`.
  */
-function nameOf(reference: string): string {
+export function nameOf(reference: string): string {
   return (/([^/]*)\/*$/.exec(reference)?.[1] ?? '')
     .replace(/[.:@].*$/, '')
     .replaceAll('_', '-')
@@ -104,7 +109,8 @@ function referencesOf(reference: string | null): string[] {
   return [reference, reference.replace(/^localhost\//, '')].filter((text) => parseReference(text) !== null)
 }
 
-function checkName(name: string): string {
+/** Returns the name of an imported image. Throws ViolinError `usage` if it cannot have this one. */
+export function checkName(name: string): string {
   const isBuiltIn = [...builtInImages, kernelImageName].some((one) => one === name)
   if (isName(name) && !isBuiltIn) return name
   const why = isBuiltIn ? 'is a built-in image' : 'is not a valid name for an image'

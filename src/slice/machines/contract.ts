@@ -10,6 +10,9 @@ import type { Mac, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { type ImageProgram, parseProgram, programPath, withSettings } from '#images/container/program.ts'
+import { findDisk, type StoredDisk } from '#images/disk/find.ts'
+import { assertDriverBoots } from '#core/layout/placement/image-needs.ts'
+import { diskImageFormat } from '#core/spec/image.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 import type { EntityState } from '#slice/status.ts'
@@ -121,10 +124,22 @@ export function imageFolder({
   )
 }
 
-/** Returns the program of the image with the settings of the entity; null if it has none. Throws ViolinError `boot-failed`, `image-missing`. */
+/** Returns the disk of an entity's image; null: it is no disk image. Throws ViolinError `image-missing`, `refused`. */
+export function imageDisk(
+  setup: Pick<MachineSetup, 'entity' | 'images'>
+): (StoredDisk & { readonly hash: string }) | null {
+  const { entity } = setup
+  const root = imageFolder(setup)
+  const disk = root === null ? null : findDisk(root)
+  if (disk === null || entity.image.hash === null) return null
+  assertDriverBoots(entity, entity.image.name, diskImageFormat)
+  return { ...disk, hash: entity.image.hash }
+}
+
+/** Returns the program of the image with the settings of the entity; null if it has none. Throws ViolinError `boot-failed`, `image-missing`, `refused`. */
 export function imageProgram(setup: Pick<MachineSetup, 'entity' | 'images'>): ImageProgram | null {
   const root = imageFolder(setup)
-  if (root === null || !existsSync(join(root, programPath))) return null
+  if (root === null || imageDisk(setup) !== null || !existsSync(join(root, programPath))) return null
   try {
     const program = parseProgram(readFileSync(join(root, programPath), 'utf8'))
     return withSettings(program, setup.entity.container)

@@ -1,6 +1,8 @@
 /** Decides whether a host can run an image, by the architecture and the formats that its record announces. */
+import { ViolinError } from '../../base/errors.ts'
 import { type Announcements, announces, readsFormat } from '../../spec/capabilities.ts'
-import { type ImageFormat, imageFormats } from '../../spec/image.ts'
+import type { DriverName } from '../../spec/drivers.ts'
+import { diskImageFormat, type ImageFormat, imageFormats } from '../../spec/image.ts'
 
 /** The properties of an image that limit its hosts. */
 export interface ImageNeeds {
@@ -30,6 +32,20 @@ export function imageSupportOf(host: { readonly protocols: Announcements }): Ima
     architecture: named?.name.slice(architecturePrefix.length) ?? implied,
     formats: imageFormats.filter((format) => readsFormat(host, 'image', format))
   }
+}
+
+/** Throws ViolinError `refused` if an entity has a disk image, and a driver that cannot boot one. */
+export function assertDriverBoots(
+  entity: { readonly name: string; readonly driver: DriverName },
+  image: string,
+  format: ImageFormat | undefined
+): void {
+  if (format !== diskImageFormat || entity.driver === 'qemu') return
+  throw new ViolinError(
+    'refused',
+    `${entity.name} has the disk image ${image}, which the driver ${entity.driver} cannot boot`,
+    `give ${entity.name} \`driver: qemu\``
+  )
 }
 
 /** Returns why a host cannot run an image, as the end of a sentence that begins with the host's name; null: it can. */

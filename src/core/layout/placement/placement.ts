@@ -8,7 +8,13 @@ import { findBestPlaces, type Quality } from './best-places.ts'
 import { isGuest } from '../doors.ts'
 import { ViolinError } from '../../base/errors.ts'
 import type { HostId } from '../../base/ids.ts'
-import { type ImageNeeds, imageObjection, imageRemedy, type ImageSupport } from './image-needs.ts'
+import {
+  assertDriverBoots,
+  type ImageNeeds,
+  imageObjection,
+  imageRemedy,
+  type ImageSupport
+} from './image-needs.ts'
 import { fullMeshHosts, memoryOf, type EntitySize } from '../limits.ts'
 import { closestMatch } from '../../base/suggest.ts'
 import type { Placement } from '../resolve.ts'
@@ -94,6 +100,7 @@ export function placeEntities(
     ...entity,
     needs: needsByImage.get(entity.imageHash ?? entity.image)
   }))
+  for (const entity of all) assertDriverBoots(entity, entity.image, entity.needs?.format)
   for (const entity of all.toSorted((a, b) => priority(a) - priority(b)))
     entities.set(entity.name, placeEntity(entity, rooms, formerHosts.get(entity.name) ?? [], rank))
   const roundTrip = roundTripsBetween(hosts)

@@ -1,0 +1,147 @@
+/** Disk images, made by qemu-img: their import, and their way to another host. */
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { gzipSync } from 'node:zlib'
+import {
+  decodeManifest,
+  encodeManifest,
+  Extents,
+  type ImageHash,
+  imageLimits,
+  pieceBytes
+} from '#core/spec/image.ts'
+import { findDisk } from '#images/disk/find.ts'
+import { hashOfPiece } from '#images/disk/holes.ts'
+import { importFile } from '#images/import-file.ts'
+import { pullImage } from '#images/pull.ts'
+import { ImageStore } from '#images/store.ts'
+import { readExtents } from '#images/tree.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'violin-disk-'))
+after(() => rmSync(folder, { recursive: true, force: true }))
+
+const newStore = (): ImageStore => new ImageStore(mkdtempSync(join(folder, 'store-')))
+const qemuImg = (...words: string[]): unknown => execFileSync('qemu-img', words, { cwd: folder })
+const add = (store: ImageStore, file: string) => importFile(join(folder, file), null, store, () => undefined)
+const usedBytes = (path: string): number => statSync(path).blocks * 512
+
+/** A disk with a boot sector, data in its middle, and holes. */
+const raw = Buffer.alloc(40 * pieceBytes + 512)
+raw.writeUInt16BE(0x55aa, 510)
+randomBytes(1000).copy(raw, 20 * pieceBytes - 500)
+writeFileSync(join(folder, 'system.img'), raw)
+qemuImg('convert', '-f', 'raw', '-O', 'qcow2', 'system.img', 'system.qcow2')
+
+/** Pulls an image as another host does; returns the pieces that it asked for. */
+async function pull(from: ImageStore, image: ImageHash, to: ImageStore, failAt = -1): Promise<Set<number>> {
+  const { bytes, manifest } = (await from.manifest(image)) ?? assert.fail()
+  const asked = new Set<number>()
+  const fetch = async (piece: number | null): Promise<Uint8Array> => {
+    if (piece === null) return bytes
+    if (piece === failAt) throw new Error('interrupted')
+    asked.add(piece)
+    return readExtents(from.rootOf(image), new Extents(manifest.entries).ofPiece(piece))
+  }
+  await pullImage(to, image, { fetch, signal: new AbortController().signal })
+  return asked
+}
+
+test('imports qcow2 and raw under the name of the file, and records the format', async () => {
+  for (const [file, format] of [
+    ['system.qcow2', 'qcow2'],
+    ['system.img', 'raw']
+  ] as const) {
+    const store = newStore()
+    const { hash } = await add(store, file)
+    const disk = findDisk(store.rootOf(hash)) ?? assert.fail()
+    assert.equal(disk.format, format)
+    qemuImg('compare', '-f', 'raw', '-F', format, 'system.img', disk.path)
+    assert.deepEqual(
+      (await store.list()).map(({ names, disk: listed }) => [names, listed]),
+      [[['system'], format]]
+    )
+  }
+})
+
+test('a compressed disk is the same image, and a truncated one is refused', async () => {
+  const store = newStore()
+  const packed = gzipSync(raw)
+  writeFileSync(join(folder, 'packed.img.gz'), packed)
+  assert.equal((await add(store, 'packed.img.gz')).hash, (await add(store, 'system.img')).hash)
+  writeFileSync(join(folder, 'cut.img.gz'), packed.subarray(0, -100))
+  await assert.rejects(add(store, 'cut.img.gz'), { message: /cut.img.gz cannot be imported: it is damaged/ })
+})
+
+test('holes are neither stored nor transferred, also after an interruption', async () => {
+  const [first, second] = [newStore(), newStore()]
+  const { hash } = await add(first, 'system.img')
+  await assert.rejects(pull(first, hash, second, 20), /interrupted/)
+  assert.deepEqual(await pull(first, hash, second), new Set([0, 20, 40]))
+  for (const store of [first, second]) {
+    const { path } = findDisk(store.rootOf(hash)) ?? assert.fail()
+    assert.ok(readFileSync(path).equals(raw))
+    assert.ok(usedBytes(path) < 4 * pieceBytes)
+    assert.equal(statSync(path).mode & 0o777, 0o444)
+    assert.equal((await store.list())[0]?.bytes, 3 * pieceBytes + 512)
+  }
+})
+
+test('the manifest of the largest disk can be read, and no larger one', () => {
+  const manifest = (bytes: number): Uint8Array =>
+    encodeManifest({
+      format: 3,
+      entries: [{ kind: 'file', path: 'disk.raw', executable: false, bytes }],
+      pieces: Array.from<Uint8Array>({ length: Math.ceil(bytes / pieceBytes) }).fill(new Uint8Array(32))
+    })
+  assert.equal(decodeManifest(manifest(imageLimits.diskBytes)).pieces.length, 262_144)
+  assert.throws(() => manifest(imageLimits.diskBytes + 1), RangeError)
+})
+
+const otherFiles = {
+  backing: ['-F', 'raw', '-b', 'system.img'],
+  data: ['-o', 'data_file=external.raw']
+}
+for (const [kind, options] of Object.entries(otherFiles))
+  test(`refuses a disk that names a ${kind} file, also from another host`, async () => {
+    const refusal = { code: 'refused', message: new RegExp(`the disk names a ${kind} file`) }
+    qemuImg('create', '-f', 'qcow2', ...options, `${kind}.qcow2`, '1M')
+    const [hostile, store] = [newStore(), newStore()]
+    await assert.rejects(add(store, `${kind}.qcow2`), refusal)
+    assert.deepEqual(readdirSync(store.folder), [])
+
+    const bytes = readFileSync(join(folder, `${kind}.qcow2`)).subarray(0, pieceBytes)
+    const staging = await hostile.staging()
+    await mkdir(join(staging, 'root'))
+    await writeFile(join(staging, 'root/disk.qcow2'), bytes)
+    const entries = [{ kind: 'file', path: 'disk.qcow2', executable: false, bytes: bytes.length }] as const
+    const hash = await hostile.add(
+      staging,
+      encodeManifest({ format: 3, entries, pieces: [hashOfPiece(bytes)] })
+    )
+    await assert.rejects(pull(hostile, hash, store), refusal)
+    assert.ok(!store.has(hash))
+    assert.throws(() => findDisk(hostile.rootOf(hash)), refusal)
+  })
+
+test('a tree with a file of that name is no disk image, and a disk image has no other entries', async () => {
+  const store = newStore()
+  const staging = await store.staging()
+  await mkdir(join(staging, 'root'))
+  await writeFile(join(staging, 'root/disk.raw'), 'text')
+  assert.equal(findDisk(store.rootOf(await store.seal(staging))), null)
+  const entries = [{ kind: 'link', path: 'disk.raw', target: '/etc/passwd' }] as const
+  assert.throws(() => decodeManifest(encodeManifest({ format: 3, entries, pieces: [] })), /other entries/)
+})
+
+test('says how to convert the disks of other programs', async () => {
+  for (const format of ['vmdk', 'vdi', 'vhdx', 'vpc']) {
+    qemuImg('create', '-f', format, `other.${format}`, '1M')
+    await assert.rejects(add(newStore(), `other.${format}`), { remedy: /qemu-img convert -O qcow2/ })
+  }
+})
