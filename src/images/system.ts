@@ -1,7 +1,7 @@
 /** Chooses the files that machines are made of: this installation's guest system, or else the host's Debian packages. */
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { busyboxPath, systemFiles, systemFolder } from '#process/guest-system.ts'
+import { busyboxPath, pcFiles, systemFiles, systemFolder } from '#process/guest-system.ts'
 
 /** Paths of the files that virtual machines need besides busybox. */
 export type KernelFiles = Readonly<Record<Exclude<keyof typeof systemFiles, 'busybox'>, string>>
@@ -10,6 +10,8 @@ export interface GuestSystem {
   readonly busybox: string
   /** Null: this host cannot run virtual machines. */
   readonly kernel: KernelFiles | null
+  /** The folder of the kernel for QEMU; absent: QEMU boots only disk images. */
+  readonly pc?: string
 }
 
 /** Remedy for missing files of the guest system. */
@@ -25,7 +27,9 @@ export const debianKernel: KernelFiles = {
 
 export function findGuestSystem(): GuestSystem {
   const isComplete = (files: KernelFiles): boolean => Object.values(files).every((path) => existsSync(path))
+  const pc = join(systemFolder, pcFiles.folder)
   return {
+    ...(existsSync(pc) ? { pc } : {}),
     busybox: busyboxPath,
     kernel: [kernelFilesIn(systemFolder), debianKernel].find(isComplete) ?? null
   }

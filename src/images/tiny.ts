@@ -25,7 +25,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { ViolinError } from '#core/base/errors.ts'
-import { systemFiles } from '#process/guest-system.ts'
+import { pcFiles, systemFiles } from '#process/guest-system.ts'
 import { tinyNames } from './layout.ts'
 import { findGuestSystem, type GuestSystem, systemRemedy } from './system.ts'
 import { tinyArchive } from './tiny-archive.ts'
@@ -105,11 +105,12 @@ function linkFolder(source: string, target: string): void {
   }
 }
 
-function partsOf({ busybox, kernel }: GuestSystem): Part[] {
+function partsOf({ busybox, kernel, pc }: GuestSystem): Part[] {
   if (!existsSync(busybox)) throw new ViolinError('tool-missing', `${busybox} is missing`, systemRemedy)
   if (kernel === null) return partsAt(systemFiles.busybox, busybox)
   return [
     ...partsAt(systemFiles.busybox, busybox),
+    ...(pc === undefined ? [] : partsAt(pcFiles.folder, pc)),
     ...partsAt(tinyNames.preload, fileURLToPath(new URL(tinyNames.preload, import.meta.url))),
     ...(['kernel', 'loader', 'libc', 'modules'] as const).flatMap((part) =>
       partsAt(systemFiles[part], realpathSync(kernel[part]))
@@ -131,7 +132,9 @@ function partsAt(path: string, source: string): Part[] {
 /** Links a file, so that the hosts of a lab share it, or else copies it. */
 function addPart({ path, source, stats }: Part, target: string): void {
   if (!existsSync(dirname(target))) makeFolder(dirname(target))
-  const mode = path.startsWith(`${systemFiles.modules}/`) ? 0o644 : 0o755
+  const mode = [systemFiles.modules, pcFiles.folder].some((folder) => path.startsWith(`${folder}/`))
+    ? 0o644
+    : 0o755
   // Root runs the installed busybox and C library, whose owner must not change with that of a host's folder.
   const isShared = mode === 0o644 || path === systemFiles.kernel
   try {

@@ -15,6 +15,9 @@ export const systemFiles = {
   libc: 'libc.so.6'
 } as const
 
+/** The kernel with which QEMU boots images that have none, in the folder of a guest system. */
+export const pcFiles = { folder: 'pc', kernel: 'pc/vmlinuz', modules: 'pc/modules' } as const
+
 /** Folder of this installation's guest system, which may be missing. */
 export const systemFolder: string = fileURLToPath(
   new URL(`${import.meta.url.endsWith('.ts') ? '../..' : '..'}/guest-system/${process.arch}`, import.meta.url)

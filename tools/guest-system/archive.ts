@@ -28,7 +28,7 @@ export interface DebianPackage {
   readonly folder: string
 }
 
-/** Time for one download; the largest has 36 MB. */
+/** Time for one download; the largest has 110 MB. */
 const downloadTimeoutMs = 900_000
 const maxUnpackedBytes: number = 2 ** 30
 const retryRemedy = 'try again, or name another mirror in VIOLIN_DEBIAN_MIRROR'
@@ -61,8 +61,10 @@ export async function fetchPackages(
   for (const name of names) {
     const folder = join(work, name)
     mkdirSync(folder)
-    await untar(name, ['--no-same-owner', '-C', folder])
-    const field = fieldsOf(index, name)
+    // The package of a kernel has its version in its name, and an empty package without it depends on that.
+    const real = /^linux-image-[^ ]+/.exec(fieldsOf(index, name)('Depends'))?.[0] ?? name
+    await untar(real, ['--no-same-owner', '-C', folder])
+    const field = fieldsOf(index, real)
     packages.push({ name, version: field('Version'), sources: sourcesOf(field), folder })
   }
   return packages

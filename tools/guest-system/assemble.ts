@@ -13,6 +13,7 @@ import {
 import { join } from 'node:path'
 import { systemFiles } from '#process/guest-system.ts'
 import { type DebianPackage, fetchPackages, type Suite } from './archive.ts'
+import { addPcKernel, pcKernelPackage } from './pc-kernel.ts'
 import { stripModule } from './strip.ts'
 
 /** Node's names of processors. */
@@ -48,7 +49,8 @@ const contents: Readonly<Record<Processor, Readonly<Record<string, Readonly<Reco
     libc6: {
       'usr/lib/x86_64-linux-gnu/ld-linux-x86-64.so.2': systemFiles.loader,
       'usr/lib/x86_64-linux-gnu/libc.so.6': systemFiles.libc
-    }
+    },
+    [pcKernelPackage]: {}
   },
   arm64: busybox
 }
@@ -64,7 +66,11 @@ export async function assembleSystem(suite: Suite, processor: Processor, work: s
   for (const { name, folder } of packages) {
     for (const [path, target] of Object.entries(contents[processor][name] ?? {}))
       renameSync(join(folder, path), join(system, target))
-    copyFileSync(join(folder, 'usr/share/doc', name, 'copyright'), join(system, 'licences', name))
+    if (name === pcKernelPackage) addPcKernel(folder, system)
+    const [copyright = ''] = globSync(`usr/share/doc/${name === pcKernelPackage ? '*' : name}/copyright`, {
+      cwd: folder
+    })
+    copyFileSync(join(folder, copyright), join(system, 'licences', name))
   }
   for (const name of ['GPL-2', 'LGPL-2.1'])
     cpSync(
@@ -73,7 +79,9 @@ export async function assembleSystem(suite: Suite, processor: Processor, work: s
     )
   writeFileSync(join(system, 'NOTICE'), notice(suite, packages))
   for (const path of ['.', ...globSync('**', { cwd: system })].map((one) => join(system, one))) {
-    if (path.endsWith('.ko')) writeFileSync(path, stripModule(readFileSync(path)))
+    // The modules for PCs are signed, and have no such data.
+    if (path.startsWith(join(system, systemFiles.modules)) && path.endsWith('.ko'))
+      writeFileSync(path, stripModule(readFileSync(path)))
     // The users of slices must read the files, whatever the umask.
     chmodSync(path, (statSync(path).mode & 0o100) === 0 ? 0o644 : 0o755)
   }

@@ -18,7 +18,11 @@ import { assembleSystem, debian, type Processor } from './assemble.ts'
 /** File with the hash of the code that made a guest system. */
 const recipeName = 'recipe'
 const recipe = createHash('sha256')
-  .update(['assemble.ts', 'strip.ts'].map((name) => readFileSync(join(import.meta.dirname, name))).join())
+  .update(
+    ['assemble.ts', 'pc-kernel.ts', 'strip.ts']
+      .map((name) => readFileSync(join(import.meta.dirname, name)))
+      .join()
+  )
   .digest('hex')
   .slice(0, 16)
 

@@ -1,0 +1,52 @@
+/** Takes the kernel with which QEMU boots VIOLIN's own images from Debian's package, without drivers of real hardware. */
+import { execFileSync } from 'node:child_process'
+import { globSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { pcFiles, systemFiles } from '#process/guest-system.ts'
+import { programPath } from '#process/programs.ts'
+
+/** The package that depends on the present kernel. */
+export const pcKernelPackage = 'linux-image-amd64'
+
+/** Modules that machines get, besides those that these need. */
+const wanted = [
+  'net/{802,8021q,bridge,core,ipv4,ipv6,key,l2tp,llc,mpls,netfilter,openvswitch,sched,sctp,xfrm}/**/*',
+  'net/9p/9pnet_virtio.*',
+  'drivers/net/{bonding,ipvlan,vxlan,wireguard}/*',
+  'drivers/net/{dummy,geneve,ifb,macsec,macvlan,tun,veth,virtio_net,vrf}.*',
+  'drivers/net/ethernet/intel/e1000/*',
+  'drivers/{block/loop,block/virtio_blk,char/virtio_console,virtio/virtio_pci}.*',
+  'fs/{9p,ext4,overlayfs}/*',
+  'crypto/{authenc,cbc,cmac,crc32c_generic,ctr,echainiv,gcm,ghash-generic,seqiv}.*'
+]
+const maxModuleBytes: number = 64 * 2 ** 20
+
+/** Moves the kernel from the unpacked package into a guest system that has busybox. */
+export function addPcKernel(unpacked: string, system: string): void {
+  const [version = ''] = readdirSync(join(unpacked, 'usr/lib/modules'))
+  const source = join(unpacked, 'usr/lib/modules', version)
+  // depmod expects this path below its base.
+  const target = join(unpacked, 'chosen/lib/modules', version)
+  const paths = new Map(globSync('kernel/**/*.ko.xz', { cwd: source }).map((one) => [moduleName(one), one]))
+  const patterns = wanted.map((pattern) => `kernel/${pattern}`)
+  const names = new Set(globSync(patterns, { cwd: source }).map(moduleName))
+  // Iteration reaches the names that are added meanwhile.
+  for (const name of names) {
+    const path = paths.get(name)
+    if (path === undefined) continue
+    const module = execFileSync(programPath('xz'), ['-dc', join(source, path)], { maxBuffer: maxModuleBytes })
+    mkdirSync(dirname(join(target, path)), { recursive: true })
+    writeFileSync(join(target, path.replace(/\.xz$/, '')), module)
+    const [, needs = ''] = /\0depends=([^\0]*)/.exec(module.toString('latin1')) ?? []
+    for (const need of needs.split(',')) names.add(moduleName(need))
+  }
+  writeFileSync(join(target, 'modules.builtin'), readFileSync(join(source, 'modules.builtin')))
+  execFileSync(join(system, systemFiles.busybox), ['depmod', '-b', join(unpacked, 'chosen'), version])
+  mkdirSync(join(system, pcFiles.folder))
+  renameSync(dirname(target), join(system, pcFiles.modules))
+  renameSync(join(unpacked, 'boot', `vmlinuz-${version}`), join(system, pcFiles.kernel))
+}
+
+function moduleName(path: string): string {
+  return basename(path, '.ko.xz').replaceAll('-', '_')
+}
