@@ -30,8 +30,8 @@ const alone =
   /^test\/(e2e\/(entities|failover|restart|revocation|ring|sites)\.|net\/nat\.|ui\/)|\/failover\.test\.ts$/
 /** Attacks and chaos on whole hosts. */
 const net = /^test\/net\//
-/** Tests that need the image `host`, or a build of an earlier release. */
-const byName = /^test\/(recursion|upgrade)\//
+/** Tests that need the image `host`, many emulated boots, or a build of an earlier release. */
+const byName = /^test\/(qemu|recursion|upgrade)\//
 const endToEnd = /^test\/(e2e|lab)\//
 /** List of the files that failed in the last run. */
 const failedPath = '.scratch/failed-tests'

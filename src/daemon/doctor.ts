@@ -5,7 +5,8 @@ import {
   checkDoors,
   checkKernel,
   checkOptionalFeatures,
-  checkPrograms
+  checkPrograms,
+  checkQemu
 } from './checks/features.ts'
 import { checkFolder } from './checks/folder.ts'
 import { runTrial } from './checks/trial.ts'
@@ -26,6 +27,7 @@ export async function doctor(dir: string): Promise<Check[]> {
   signal.throwIfAborted()
   const doors = await checkDoors(missing.get('tap'), (settings?.limits.jetways.length ?? 0) > 0)
   const optional = [
+    checkQemu(missing.get('qemu')),
     ...(missing.has('netns') ? [] : [await checkKernel()]),
     ...(await checkOptionalFeatures())
   ]

@@ -33,7 +33,9 @@ export async function tinyArchive(busybox: string, modules: string): Promise<Uin
     link('init', 'bin/busybox'),
     link('etc/mtab', '/proc/mounts'),
     ...textEntries(),
-    ...(await Promise.all(versions.toSorted().map((version) => moduleEntries(modules, version)))).flat(),
+    ...(
+      await Promise.all(versions.toSorted().map((version) => moduleEntries(modules, version, wantedModules)))
+    ).flat(),
     ...(await guestEntries())
   ])
 }
@@ -42,11 +44,16 @@ function link(path: string, target: string): ArchiveEntry {
   return { kind: 'link', path, target }
 }
 
-async function guestEntries(): Promise<ArchiveEntry[]> {
+/** Returns a file of src/guest. */
+export function readGuestFile(name: string): Promise<Uint8Array> {
   const folder = import.meta.url.endsWith('.ts') ? '../guest' : './guest'
+  return readFile(new URL(`${folder}/${name}`, import.meta.url))
+}
+
+async function guestEntries(): Promise<ArchiveEntry[]> {
   return Promise.all(
     guestFiles.map(async ({ name, path, mode }): Promise<ArchiveEntry> => {
-      return { kind: 'file', path, mode, data: await readFile(new URL(`${folder}/${name}`, import.meta.url)) }
+      return { kind: 'file', path, mode, data: await readGuestFile(name) }
     })
   )
 }
@@ -65,13 +72,18 @@ function textEntries(): ArchiveEntry[] {
   })
 }
 
-async function moduleEntries(modules: string, version: string): Promise<ArchiveEntry[]> {
+/** Returns the entries of some modules of a kernel, and of those that they need. */
+export async function moduleEntries(
+  modules: string,
+  version: string,
+  wanted: ReadonlySet<string>
+): Promise<ArchiveEntry[]> {
   // Each row has a module and all that it needs, also indirectly (modules.dep(5)).
   const table = await readFile(join(modules, version, 'modules.dep'), 'utf8')
   const rows = table
     .split('\n')
     .map((row) => row.split(/:? /).map((path) => path.replace(/:$/, '')) as [string, ...string[]])
-  const paths = new Set(rows.filter(([path]) => wantedModules.has(basename(path))).flat())
+  const paths = new Set(rows.filter(([path]) => wanted.has(basename(path))).flat())
   const root = `lib/modules/${version}`
   const files = await Promise.all(
     Array.from(paths, async (path): Promise<ArchiveEntry> => {

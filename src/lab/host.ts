@@ -22,11 +22,12 @@ const daemonTimeoutMs = 60_000
 /** Maximum output of a command, for stdout and stderr each. */
 const maxOutputBytes = 8 * 2 ** 20
 
-const compileCache = process.env['NODE_COMPILE_CACHE']
-/** Programs of a lab share Node's cache of compiled code with their caller, if that has one. */
+const { NODE_COMPILE_CACHE: compileCache, VIOLIN_ACCEL: acceleration } = process.env
+/** Programs of a lab share Node's cache of compiled code with their caller, and its choice of acceleration. */
 const environment = {
   ...systemEnvironment,
-  ...(compileCache === undefined ? {} : { NODE_COMPILE_CACHE: compileCache })
+  ...(compileCache === undefined ? {} : { NODE_COMPILE_CACHE: compileCache }),
+  ...(acceleration === undefined ? {} : { VIOLIN_ACCEL: acceleration })
 }
 
 export interface Outcome {

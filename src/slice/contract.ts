@@ -10,6 +10,7 @@ import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { SliceSessionRequest } from '#core/base/session.ts'
+import type { Acceleration } from '#core/spec/drivers.ts'
 import type { SpecLan } from '#core/spec/spec.ts'
 import type { KeyShare, SliceCounters, SliceEvent, SliceStatus, TrunkPathKind } from './status.ts'
 
@@ -62,6 +63,8 @@ export interface SliceStart {
   readonly kept?: string
   /** Folder of guest images, read-only. The image `tiny` is `tiny/current/…`; other images are in `HASH/root`. */
   readonly images: string
+  /** With `kvm`, the jail has that device. Absent: a daemon of an older release. */
+  readonly acceleration?: Acceleration
 }
 
 /** Descriptors of the UDP sockets of one forwarding thread. */

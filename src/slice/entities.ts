@@ -50,6 +50,7 @@ export interface EntitiesOptions {
   readonly violin: ViolinId
   readonly folder: string
   readonly images: string
+  readonly acceleration?: MachineSetup['acceleration']
   /** Folder with the files of machines that move here; null: none. */
   readonly moved: string | null
   /** Folder with the files of machines with `keep:`; null: none. */
@@ -315,7 +316,16 @@ export class Entities {
         this.#handleFailure(entry, run, problem, 'never')
     }
     for (const { problem } of folders) void problem.then(stop)
-    if (kept !== null) void watchUsage(kept, () => entry.run === run, options.log).then(stop)
+    // The overlay of a disk image is in the machine's folder, unless it is kept.
+    const own = {
+      folder: options.folder,
+      name: entry.name,
+      path: folder,
+      limitMiB: this.#keptMiB,
+      atStartMiB: 0
+    }
+    const watched = kept ?? (spec.driver === 'qemu' ? own : null)
+    if (watched !== null) void watchUsage(watched, () => entry.run === run, options.log).then(stop)
   }
 
   /** Returns the kept files of a machine; null: it keeps none. Throws if it must not start with them. */
@@ -345,9 +355,9 @@ export class Entities {
     let up = false
     const movedFiles = movedArchive(options.moved, entry.name)
     const identity = newRun(movedFiles, spec)
-    const { violin, images } = options
+    const { violin, images, acceleration } = options
     const machine = start({
-      ...{ violin, images, entity: spec, macs: this.#macsOf(spec), names: this.#names },
+      ...{ violin, images, acceleration, entity: spec, macs: this.#macsOf(spec), names: this.#names },
       movedFiles,
       movedMemory: movedArchive(options.moved, movedMemoryName(entry.name)),
       attach: (nic, source) => {
@@ -459,9 +469,10 @@ export class Entities {
       case 'failed':
         return this.#handleFailure(entry, run, reason)
       case 'running':
+        run.warnings = warnings
+        if (run.runningSince !== null) return this.#options.onChange(this.#status(entry))
         run.runningSince = performance.now()
         entry.bootMs = Math.round(run.runningSince - run.startedAt)
-        run.warnings = warnings
         this.#setState(entry, 'running', '')
         // The names may have changed during the boot.
         this.#updateNames(entry, run)

@@ -180,6 +180,7 @@ export class Slice {
       violin: start.violin,
       folder: join(start.folder, sliceFiles.entities),
       images: start.images,
+      acceleration: start.acceleration,
       moved: start.moved ?? null,
       kept: start.kept ?? null,
       contents: start.contents ?? '',

@@ -83,6 +83,12 @@ function readEntity(
   const container = readContainer(source, path, settings, image)
   const names = expandNames(source, path, entity.count, nics)
   const ownFiles = files.readFor(entity, path, file.defaults, names)
+  if (words.seed === 'none' && (ownFiles.files.length > 0 || (ownFiles.run ?? '') !== ''))
+    throw source.errorAt(
+      [...path, 'seed'],
+      'without a seed, no files and no script reach the machine',
+      'omit `seed:`, or `files:` and `run:`'
+    )
   const filesMiB = filesMemory({ ...ownFiles, ...words })
   const memoryMiB = readMemory(source, path, settings.memory, { image, driver, filesMiB })
   return names.map((entityName) => {

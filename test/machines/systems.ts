@@ -11,7 +11,7 @@ export interface System {
   readonly emulator: 'qemu' | 'uml'
 }
 
-const cacheFolder = '/var/cache/violin-machines'
+const cacheFolder = process.env['VIOLIN_TEST_CACHE'] ?? '/var/cache/violin-machines'
 const maxCacheAgeMs = 7 * 24 * 3600_000
 const archive = 'http://deb.debian.org/debian'
 const mirrorSettings = ['Acquire::http', 'Acquire::Check-Valid-Until', 'Acquire::Check-Date']
@@ -109,7 +109,7 @@ async function configure(root: string, files: Readonly<Record<string, string>>):
   for (const unit of maskedUnits) await symlink('/dev/null', join(units, unit))
 }
 
-async function bootstrap(
+export async function bootstrap(
   variant: string,
   suite: string,
   packages: readonly string[],
@@ -125,7 +125,11 @@ async function bootstrap(
 }
 
 /** Returns a folder of the cache, which `build` fills unless it was recently built from the same recipe. */
-function cached(name: string, recipe: unknown, build: (folder: string) => Promise<void>): Promise<string> {
+export function cached(
+  name: string,
+  recipe: unknown,
+  build: (folder: string) => Promise<void>
+): Promise<string> {
   const hash = createHash('sha256').update(JSON.stringify(recipe)).digest('hex').slice(0, 8)
   const folder = join(cacheFolder, `${name}.${hash}`)
   const fill = async (): Promise<string> => {

@@ -33,6 +33,8 @@ export interface SessionRequest {
   readonly argv: readonly string[]
   /** Starts a terminal of this size, which combines stdout and stderr. */
   readonly terminal?: { readonly rows: number; readonly columns: number }
+  /** The program packs the changed files. A machine with a disk image sends its overlay instead. */
+  readonly changedFiles?: true
 }
 
 /**

@@ -86,7 +86,7 @@ export function withKeptPlaces(
   return { ...spec, entities }
 }
 
-/** Returns the name of the folder (`netns`) or disk (`uml`) with the files of a machine. */
+/** Returns the name of the folder (`netns`) or disk (`uml`, `qemu`) with the files of a machine. */
 export function keptName(entity: string, since: number): string {
   return `${entity}.${since}`
 }

@@ -169,6 +169,10 @@ export interface EntityWords {
   /** Absent: BIOS. */
   readonly firmware?: 'uefi'
   /** Absent: virtio. */
+  readonly disk?: 'ide'
+  /** Absent: cloud-init configures the machine. */
+  readonly seed?: 'none'
+  /** Absent: virtio. */
   readonly nicModel?: Exclude<NicModel, 'virtio'>
   /** Absent: 1. */
   readonly cpus?: number
@@ -240,6 +244,18 @@ export const entityWords: Words<EntityWords> = {
     type: choice(['uefi']),
     usual: 'bios',
     brief: 'Firmware that boots the disk image of a `qemu` machine (default: bios)',
+    ...qemuWord
+  },
+  disk: {
+    type: choice(['ide']),
+    usual: 'virtio',
+    brief: 'Controller of a disk image: ide for a system without virtio drivers (default: virtio)',
+    ...qemuWord
+  },
+  seed: {
+    type: choice(['none']),
+    usual: 'cloud-init',
+    brief: 'none: its disk image has no cloud-init, so the machine configures itself and runs at once',
     ...qemuWord
   },
   nicModel: {

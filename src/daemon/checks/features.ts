@@ -5,6 +5,7 @@ import { attachedRules } from '#core/doors/jetway-rules.ts'
 import { describeGap, type DriverGap } from '#core/spec/driver-gaps.ts'
 import { kernelFeatures } from '#core/spec/kernel-features.ts'
 import { findProgram, installRemedy } from '#process/programs.ts'
+import { findAcceleration, findUefi, kvmDevice } from '#process/qemu.ts'
 import { isResolvedHere } from '../dns/resolved.ts'
 import { testNat } from '../doors/nat.ts'
 import { OwnedTable } from '../doors/tools.ts'
@@ -48,6 +49,17 @@ export async function checkOptionalFeatures(): Promise<readonly Check[]> {
     portals(),
     names()
   ]
+}
+
+/** Never fails: only machines with `driver: qemu` need it. No machine is booted, because emulation takes long. */
+export function checkQemu(gap: DriverGap | undefined): Check {
+  const name = 'qemu driver'
+  if (gap !== undefined) return limited(name, describeGap(gap).cause, describeGap(gap).remedy)
+  const uefi = findUefi() === null ? '; no UEFI without the package ovmf' : ''
+  if (findAcceleration() === 'kvm')
+    return passed(name, `QEMU is installed, and ${kvmDevice} can be opened${uefi}`)
+  const why = process.env['VIOLIN_ACCEL'] === 'tcg' ? 'VIOLIN_ACCEL=tcg' : `no access to ${kvmDevice}`
+  return limited(name, `slow software emulation (${why})${uefi}`)
 }
 
 /** Never fails: virtual machines have a kernel of their own. */

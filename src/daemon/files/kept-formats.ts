@@ -1,6 +1,6 @@
 /**
  * Creates, packs and unpacks the files of a machine with `keep:`. A `netns` machine has a folder, which only programs in
- * a jail read or write. A `uml` machine has a sparse disk, whose content only the guest's kernel interprets.
+ * a jail read or write. A virtual machine has a sparse disk, whose content only its own jail interprets.
  */
 import { once } from 'node:events'
 import { constants } from 'node:fs'
@@ -10,7 +10,7 @@ import type { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
-import type { DriverName } from '#core/spec/drivers.ts'
+import { type DriverName, driverTraits } from '#core/spec/drivers.ts'
 import { renameDurably, syncFileSystem, syncPath } from '#process/durable.ts'
 import { inFolder } from '#process/folder-jail.ts'
 import { programPath } from '#process/programs.ts'
@@ -32,7 +32,7 @@ export interface KeptFormat {
 }
 
 export function keptFormatOf(driver: DriverName): KeptFormat {
-  return driver === 'uml' ? diskFormat : folderFormat
+  return driverTraits[driver].sharesHostKernel ? folderFormat : diskFormat
 }
 
 /**

@@ -18,11 +18,12 @@ import type { KeptState } from '#core/run/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { usedBytes } from '#process/folder-jail.ts'
+import { sendOutput } from '#process/send-output.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import { keptFormatOf } from './kept-formats.ts'
 import { hostIdText, type KeptId, type KeptStore, keyOf } from './kept-store.ts'
-import { openMachineStream, sendOutput, serveMachineStream, sessionOutput } from './machine-files.ts'
+import { openMachineStream, serveMachineStream, sessionOutput } from './machine-files.ts'
 
 /** Time for an answer, for which a host may have to measure or delete many files. */
 const answerTimeoutMs = 60_000

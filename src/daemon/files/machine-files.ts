@@ -12,12 +12,7 @@ import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
-import {
-  encodeSessionFrame,
-  maxSessionPayload,
-  SessionDecoder,
-  sessionFrameType
-} from '#core/base/session.ts'
+import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { printable } from '#core/base/printable.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { livePaths, servicePaths } from '#core/routing/config-paths.ts'
@@ -162,7 +157,7 @@ export class MachineFiles {
     const runOf = async (): Promise<EntityRun | undefined> =>
       findByName((await slice.call('status', {})).entities, name)?.run
     const run = await runOf()
-    const session = await slice.session({ violin, entity: name, argv })
+    const session = await slice.session({ violin, entity: name, argv, changedFiles: true })
     if ((await runOf().catch(() => null))?.id !== run?.id) {
       session.destroy()
       throw new ViolinError('refused', `${name} has just restarted`, 'it is retried')
@@ -201,17 +196,6 @@ export function serveMachineStream<Q>(
     }
   }
   mesh.serveStream(name, (stream, from) => void serve(stream, from))
-}
-
-/** Sends bytes as the standard output of a session that succeeds. If `output` throws, the stream stays open. */
-export async function sendOutput(stream: Duplex, output: AsyncIterable<Uint8Array>): Promise<void> {
-  const frames = async function* (): AsyncGenerator<Uint8Array> {
-    for await (const chunk of output)
-      for (let at = 0; at < chunk.length; at += maxSessionPayload)
-        yield encodeSessionFrame(sessionFrameType.stdout, chunk.subarray(at, at + maxSessionPayload))
-  }
-  await pipeline(frames, stream, { end: false })
-  stream.end(encodeSessionFrame(sessionFrameType.exit, new Uint8Array(4)))
 }
 
 /**

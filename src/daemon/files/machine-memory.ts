@@ -17,6 +17,7 @@ import { toolsOf } from '../slices/guest-tools.ts'
 import { ConcurrencyLimit } from '#mesh/limits/concurrency-limit.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { spawn } from '#process/spawn.ts'
+import { sendOutput } from '#process/send-output.ts'
 import {
   archiveNames,
   maxMemoryAgeMs,
@@ -26,13 +27,7 @@ import {
 import type { Records } from '../records/records.ts'
 import { freezeMachine } from '../slices/frozen-machine.ts'
 import type { Slices } from '../slices/slices.ts'
-import {
-  machineRequest,
-  openMachineStream,
-  receive,
-  sendOutput,
-  serveMachineStream
-} from './machine-files.ts'
+import { machineRequest, openMachineStream, receive, serveMachineStream } from './machine-files.ts'
 
 const protocol = 'machine-memory'
 /** Maximum size of the saved programs of a machine that moves. */

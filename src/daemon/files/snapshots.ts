@@ -16,6 +16,7 @@ import { descendsFrom, type FileHistory, newestCopy } from '#core/run/file-histo
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { readHistory } from '#slice/archive-history.ts'
+import { sendOutput } from '#process/send-output.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
@@ -27,7 +28,6 @@ import {
   openMachineStream,
   openTimeoutMs,
   receiveArchive,
-  sendOutput,
   serveMachineStream
 } from './machine-files.ts'
 

@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { tinyNames } from '#images/layout.ts'
 import { busyboxPath, systemFiles, usualBusyboxPath } from '#process/guest-system.ts'
 import { findProgram } from '#process/programs.ts'
+import { firmwareFolders, kvmDevice, kvmGroup, qemuProgram } from '#process/qemu.ts'
 import { moduleFolders } from '#process/native-modules.ts'
 import { readOnlyView, type SliceStart } from '#slice/contract.ts'
 import { groupsFolder } from '#slice/machines/control-groups.ts'
@@ -16,7 +17,16 @@ import { jailNode, libraryFolders, nodeArguments } from './node-runtime.ts'
 import { systemCallFilter } from './seccomp.ts'
 
 /** Programs of the host that a slice and the jails of its machines need. The jail has them in /usr/bin. */
-const hostPrograms = ['bwrap', 'criu', 'nice', 'nsenter', 'setarch', 'setpriv'] as const
+const hostPrograms = [
+  'bwrap',
+  'criu',
+  'nice',
+  'nsenter',
+  'qemu-img',
+  qemuProgram,
+  'setarch',
+  'setpriv'
+] as const
 /** Heap sizes of a slice, MiB: its state is small, and the default young generation would triple its memory. */
 const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=256'] as const
 
@@ -84,6 +94,7 @@ export function defaultProgram(): SliceProgram {
 export function jailArguments(options: SliceJailOptions): string[] {
   const { folder, daemon, images, kept, tiny, groups, start, user, program } = options
   const run = [jailNode, ...nodeFlags, join(inside.program, program.main)]
+  const hasKvm = start.acceleration === 'kvm'
   return [
     user === null ? ['--unshare-user', '--cap-drop', 'ALL'] : [],
     ['--unshare-net', '--unshare-pid', '--unshare-ipc', '--unshare-uts', '--new-session'],
@@ -100,9 +111,11 @@ export function jailArguments(options: SliceJailOptions): string[] {
     ],
     hostPrograms.flatMap(programMount),
     nodeArguments(),
+    firmwareFolders.flatMap((path) => ['--ro-bind-try', path, path]),
     program.parts.flatMap((part) => ['--ro-bind-try', join(program.root, part), join(inside.program, part)]),
     [...program.modules].flatMap(([name, path]) => ['--ro-bind', path, join(inside.program, moduleAt(name))]),
     ['--dev', '/dev', '--perms', '1777', '--tmpfs', '/tmp'],
+    hasKvm ? ['--dev-bind', kvmDevice, kvmDevice] : [],
     ['--bind', folder, inside.folder, '--ro-bind', daemon, inside.daemon],
     ['--dir', readOnlyView, '--ro-bind', folder, join(readOnlyView, inside.folder)],
     kept === null ? [] : ['--bind', kept, inside.kept],
@@ -110,7 +123,9 @@ export function jailArguments(options: SliceJailOptions): string[] {
     [...groups].flatMap(([name, path]) => ['--bind', path, join(groupsFolder, name)]),
     ['--ro-bind-try', images, inside.images, '--chdir', '/'],
     tiny === null ? [] : ['--ro-bind', tiny, join(inside.images, 'tiny')],
-    user === null ? ['--proc', '/proc', '--', ...run] : ['--dir', '/proc', '--', ...dropToUser(user, run)]
+    user === null
+      ? ['--proc', '/proc', '--', ...run]
+      : ['--dir', '/proc', '--', ...dropToUser(user, run, hasKvm ? kvmGroup() : null)]
   ].flat()
 }
 
@@ -146,7 +161,7 @@ function systemFolder(path: string): string[] {
  * Drops from root to a user without capabilities. Root mounts /proc because bubblewrap covers parts of the /proc that
  * it mounts itself, and the kernel then permits no /proc in nested jails (mount_too_revealing).
  */
-export function dropToUser(user: number, run: readonly string[]): string[] {
+export function dropToUser(user: number, run: readonly string[], group: number | null = null): string[] {
   const drop = ['--inh-caps=-all', '--ambient-caps=-all', '--bounding-set=-all', '--no-new-privs']
   const become = [
     '/usr/bin/setpriv',
@@ -154,7 +169,7 @@ export function dropToUser(user: number, run: readonly string[]): string[] {
     String(user),
     '--regid',
     String(user),
-    '--clear-groups',
+    group === null ? '--clear-groups' : `--groups=${group}`,
     ...drop
   ]
   const script = `${usualBusyboxPath} mount -t proc proc /proc && exec "$@"`

@@ -4,7 +4,7 @@
  *
  *     FOLDER/VIOLIN/            for the daemon only
  *       ENTITY.SINCE.json       whether this host has the files (runtime/kept-store.ts)
- *       files/ENTITY.SINCE      for the slice: a folder (`netns`) or a disk (`uml`)
+ *       files/ENTITY.SINCE      for the slice: a folder (`netns`) or a disk (`uml`, `qemu`)
  */
 import { chownSync, existsSync, mkdirSync, readdirSync, rmdirSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'

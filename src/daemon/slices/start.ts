@@ -13,7 +13,8 @@ import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { linkTiny } from '#images/tiny.ts'
 import { replaceFile } from '#process/durable.ts'
-import { programPath } from '#process/programs.ts'
+import { findProgram, programPath } from '#process/programs.ts'
+import { findAcceleration, qemuProgram } from '#process/qemu.ts'
 import { spawn } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
 import { close } from '#syscalls/libc.ts'
@@ -141,6 +142,7 @@ export async function spawnJail(
       ...(threads === 1 ? {} : { threadSockets: inheritedSockets(threads) }),
       candidates: localCandidates(port),
       images: inside.images,
+      acceleration: findProgram(qemuProgram) === null ? 'tcg' : findAcceleration(),
       moved: join(inside.daemon, movedFolder),
       contents: join(inside.daemon, contentsFolder),
       ...(kept === null ? {} : { kept: inside.kept }),

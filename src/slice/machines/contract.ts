@@ -1,5 +1,5 @@
 /**
- * The interface between a slice and the driver of an entity (`uml/`, `netns/`, `tap.ts`). The slice starts, changes
+ * The interface between a slice and the driver of an entity (`uml/`, `qemu/`, `netns/`, `tap.ts`). The slice starts, changes
  * and stops the machine on its main thread. Drivers do not depend on vLANs, trunks or the daemon.
  */
 import { existsSync, readFileSync } from 'node:fs'
@@ -13,6 +13,7 @@ import { type ImageProgram, parseProgram, programPath, withSettings } from '#ima
 import { findDisk, type StoredDisk } from '#images/disk/find.ts'
 import { assertDriverBoots } from '#core/layout/placement/image-needs.ts'
 import { diskImageFormat } from '#core/spec/image.ts'
+import type { Acceleration } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 import type { EntityState } from '#slice/status.ts'
@@ -34,8 +35,10 @@ export interface MachineSetup {
   readonly movedFiles: string | null
   /** Archive of the programs that ran in the machine on its former host, with their memory; null: none. */
   readonly movedMemory: string | null
-  /** The folder (`netns`) or disk (`uml`) for its changed files; absent: they are in memory. */
+  /** The folder (`netns`) or disk (`uml`, `qemu`) for its changed files; absent: they are in memory. */
   readonly kept?: string | undefined
+  /** How QEMU runs guests on this host; absent: by software emulation. */
+  readonly acceleration?: Acceleration | undefined
   /** Folder with the contents of its stored files, by hash. */
   readonly contents?: string
   /** The folder for each of the entity's `shared`. */

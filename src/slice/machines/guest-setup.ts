@@ -1,5 +1,5 @@
 /**
- * Generates the scripts and files that configure a machine from inside, for both drivers. Pure.
+ * Generates the scripts and files that configure a machine from inside, for all drivers. Pure.
  */
 import { quote } from '#core/base/shell.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'

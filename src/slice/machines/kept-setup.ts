@@ -1,5 +1,5 @@
 /**
- * Puts the topology's files into a machine with `keep:`, for both drivers. The user's edits of such a file stay until the
+ * Puts the topology's files into a machine with `keep:`, for all drivers. The user's edits of such a file stay until the
  * topology changes or removes that file. Files that the host generates are written at every start.
  */
 import { createHash } from 'node:crypto'

@@ -1,5 +1,5 @@
 /**
- * Generates the script that starts and stops the program of a container image in a machine, for both drivers. Pure.
+ * Generates the script that starts and stops the program of a container image in a machine, for all drivers. Pure.
  */
 import { quote } from '#core/base/shell.ts'
 import { programLogPath as logPath } from '#core/routing/config-paths.ts'

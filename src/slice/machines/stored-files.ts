@@ -1,4 +1,4 @@
-/** Installs the files that a machine reads from the disk of its host, and mounts its shared folders, for both drivers. */
+/** Installs the files that a machine reads from the disk of its host, and mounts its shared folders, for all drivers. */
 import { dirname } from 'node:path'
 import { quote } from '#core/base/shell.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'

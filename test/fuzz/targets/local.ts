@@ -20,8 +20,8 @@ import { maxLineBytes } from '#slice/contract.ts'
 import { parseLease } from '#daemon/doors/dhcp-client.ts'
 import { decodeEnvelope, decodeRecovery, encodeRecoveryFile } from '#daemon/recovery/file.ts'
 import { LineSplitter, decodeLine, encodeLine } from '#slice/json-lines.ts'
-import { Agent } from '#slice/machines/uml/agent.ts'
-import { TelnetDecoder, encodeSize, encodeTelnet } from '#slice/machines/uml/telnet.ts'
+import { Agent } from '#slice/machines/virtual/agent.ts'
+import { TelnetDecoder, encodeSize, encodeTelnet } from '#slice/machines/virtual/telnet.ts'
 import { VhostProtocolError } from '#slice/vhost/fault.ts'
 import { headerBytes, parseHeader, parseMessage, request } from '#slice/vhost/protocol.ts'
 import { formatIp, parseIp } from '#syscalls/sockets/socket-address.ts'
@@ -151,7 +151,7 @@ const lines: Target = {
 
 const agents: Target = {
   name: "guest's agent",
-  enters: ['slice/machines/uml/agent.ts Agent'],
+  enters: ['slice/machines/virtual/agent.ts Agent'],
   form: 'text',
   samples: ['up\nready\n', 'failed no|such|file\n', 'started 3\nexit 3 0\nhosts 0\n', 'exit 1 256\n'].map(
     bytesOf
@@ -186,7 +186,7 @@ const agents: Target = {
 
 const terminals: Target = {
   name: 'terminal by telnet',
-  enters: ['slice/machines/uml/telnet.ts TelnetDecoder'],
+  enters: ['slice/machines/virtual/telnet.ts TelnetDecoder'],
   form: 'bytes',
   samples: [
     encodeTelnet(Uint8Array.from([104, 255, 13, 10])),

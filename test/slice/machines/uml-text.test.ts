@@ -5,9 +5,9 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
-import { Agent } from '#slice/machines/uml/agent.ts'
-import { entityArchive } from '#slice/machines/uml/archive.ts'
-import { encodeSize, encodeTelnet, TelnetDecoder } from '#slice/machines/uml/telnet.ts'
+import { Agent } from '#slice/machines/virtual/agent.ts'
+import { entityArchive } from '#slice/machines/virtual/archive.ts'
+import { encodeSize, encodeTelnet, TelnetDecoder } from '#slice/machines/virtual/telnet.ts'
 import { specEntity } from '../../core/topologies.ts'
 
 function listing(change: Partial<SpecEntity>): string[] {

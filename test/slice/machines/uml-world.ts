@@ -2,7 +2,7 @@
  * Starts real virtual machines in a temporary folder, with the default kernel. To test another one, set UML_KERNEL to its
  * path.
  */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { copyFile, mkdir } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -17,6 +17,7 @@ import { buildTiny } from '#images/tiny.ts'
 import type { SliceEntity } from '#slice/contract.ts'
 import type { PortSource } from '#slice/forwarder/base/contract.ts'
 import type { Machine, StartMachine } from '#slice/machines/contract.ts'
+import { startQemu } from '#slice/machines/qemu/qemu.ts'
 import { startUml } from '#slice/machines/uml/uml.ts'
 import { specEntity } from '../../core/topologies.ts'
 
@@ -45,7 +46,7 @@ export interface World extends Disposable {
 }
 
 /** Creates a folder with the image `tiny`, in which machines can start. */
-export async function makeWorld(): Promise<World> {
+export async function makeWorld(driver: 'uml' | 'qemu' = 'uml'): Promise<World> {
   const folder = mkdtempSync(join(tmpdir(), 'violin-uml-'))
   const images = join(folder, 'images')
   await buildTiny(join(images, 'tiny'))
@@ -54,10 +55,10 @@ export async function makeWorld(): Promise<World> {
   return {
     folder,
     start: async (change, attach) => {
-      const entity = specEntity('h1', { driver: 'uml', ...change })
+      const entity = specEntity('h1', { driver, ...change })
       const own = join(folder, entity.name)
       await mkdir(own, { mode: 0o700 })
-      return startGuest(startUml, entity, own, images, attach)
+      return startGuest(driver === 'uml' ? startUml : startQemu, entity, own, images, attach)
     },
     [Symbol.dispose]: () => rmSync(folder, { recursive: true, force: true })
   }
@@ -224,4 +225,16 @@ export async function run(
   await caller.stdin(input)
   caller.end()
   return caller.done
+}
+
+/** Returns the ids of processes with the folder in their command line, outermost first. */
+export function processIdsOf(folder: string): number[] {
+  const ids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
+  return ids.map(Number).filter((pid) => {
+    try {
+      return readFileSync(`/proc/${pid}/cmdline`, 'latin1').includes(folder)
+    } catch {
+      return false
+    }
+  })
 }

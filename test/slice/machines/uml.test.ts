@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
 import { execFileSync } from 'node:child_process'
-import { closeSync, existsSync, readdirSync, readFileSync } from 'node:fs'
+import { closeSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { after, before, test } from 'node:test'
 import { commandKernel } from '#slice/machines/uml/mconsole.ts'
-import { call, type Guest, makeWorld, run, type World } from './uml-world.ts'
+import { testedEntity, testSessions } from './session-tests.ts'
+import { call, type Guest, makeWorld, processIdsOf, run, type World } from './uml-world.ts'
 
 /** Much longer than any boot, so that only a hang fails. */
 const patience = { timeout: 60_000 }
@@ -16,15 +16,7 @@ let guest: Guest
 
 before(async () => {
   world = await makeWorld()
-  guest = await world.start({
-    // Some variables have the names of those in the guest's own scripts.
-    env: { GREETING: `it's "a" $test`, id: 'mine', out: '/tmp/mine', state: '/tmp/mine', script: 'mine' },
-    files: [
-      { path: '/etc/deep/er/file', mode: 0o600, data: Buffer.from([0, 255, 10, 13]) },
-      { path: '/usr/bin/hello', mode: 0o755, data: Buffer.from('#!/bin/sh\necho "$GREETING"\n') }
-    ],
-    run: 'hello >/tmp/from-run; echo ran as $USER in $PWD'
-  })
+  guest = await world.start(testedEntity)
   await guest.until('running')
 }, patience)
 
@@ -33,171 +25,7 @@ after(async () => {
   world[Symbol.dispose]()
 }, patience)
 
-/** Returns the ids of processes with the folder in their command line, outermost first. */
-function processIdsOf(folder: string): number[] {
-  const ids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
-  return ids.map(Number).filter((pid) => {
-    try {
-      return readFileSync(`/proc/${pid}/cmdline`, 'latin1').includes(folder)
-    } catch {
-      return false
-    }
-  })
-}
-
-function processesOf(folder: string): string[] {
-  return readdirSync('/proc')
-    .filter((name) => /^\d+$/.test(name))
-    .map((pid) => {
-      try {
-        return readFileSync(`/proc/${pid}/cmdline`, 'latin1')
-      } catch {
-        return ''
-      }
-    })
-    .filter((line) => line.includes(folder))
-}
-
-test('returns standard output, standard error and the exit status separately', patience, async () => {
-  const { stdout, stderr, status } = await run(guest.machine, ['sh', '-c', 'echo out; echo err >&2; exit 7'])
-  assert.deepEqual([stdout.toString(), stderr.toString(), status], ['out\n', 'err\n', 7])
-})
-
-test(
-  'returns 127 for a missing program, 126 for a non-executable one, 128 and the signal for a killed one',
-  patience,
-  async () => {
-    const statuses = []
-    const killed = ['KILL', 'TERM', 'INT', 'SEGV'].map((signal) => ['sh', '-c', `kill -${signal} $$`])
-    for (const argv of [['nosuch'], ['/etc/hosts'], ['true'], ['cd', '/'], ...killed])
-      statuses.push((await run(guest.machine, argv)).status)
-    assert.deepEqual(statuses, [127, 126, 0, 127, 137, 143, 130, 139])
-  }
-)
-
-test("TCP's buffers can grow as in a machine with much memory", patience, async () => {
-  const { stdout } = await run(guest.machine, ['cat', '/proc/sys/net/ipv4/tcp_rmem'])
-  assert.match(stdout.toString(), /\t6291456\n/)
-})
-
-test('a program can open its standard streams by name, and has no other descriptors', patience, async () => {
-  const script = 'cat > /dev/stdout; echo aside > /dev/stderr; ls /proc/$$/fd; true'
-  const { stdout, stderr } = await run(guest.machine, ['sh', '-c', script], 'typed\n')
-  assert.deepEqual([stdout.toString(), stderr.toString()], ['typed\n0\n1\n2\n', 'aside\n'])
-})
-
-test('passes arguments unchanged', patience, async () => {
-  const words = ['a b', `it's`, '"', '$HOME', '', '\n', 'ü\t*', '-n', '\\n', '`reboot`', 'x\ny']
-  const { stdout } = await run(guest.machine, [
-    'sh',
-    '-c',
-    'for word; do printf "%s\\0" "$word"; done',
-    'sh',
-    ...words
-  ])
-  assert.deepEqual(stdout.toString().split('\0'), [...words, ''])
-})
-
-test('a session transfers a megabyte unchanged, and closes standard input', patience, async () => {
-  const bytes = randomBytes(2 ** 20)
-  const { stdout, status } = await run(guest.machine, ['cat'], bytes)
-  assert.ok(stdout.equals(bytes))
-  assert.equal(status, 0)
-})
-
-test('files exist before the `run` script starts with its environment', patience, async () => {
-  const script = 'cat /tmp/from-run /var/log/run.log; stat -c %a /etc/deep/er/file; xxd -p /etc/deep/er/file'
-  const { stdout } = await run(guest.machine, ['sh', '-c', script])
-  assert.equal(stdout.toString(), `it's "a" $test\nran as root in /root\n600\n00ff0a0d\n`)
-})
-
-test('host names resolve, and can be replaced while the machine runs', patience, async () => {
-  assert.match((await run(guest.machine, ['cat', '/etc/hosts'])).stdout.toString(), /^10\.0\.0\.9\tother$/m)
-  const names = Array.from({ length: 300 }, (_, i) => ({
-    name: `name-${i}`,
-    ip: `10.1.${i >> 8}.${i & 255}`
-  }))
-  await Promise.all([guest.machine.updateNames(names.slice(1)), guest.machine.updateNames(names)])
-  const { stdout } = await run(guest.machine, ['sh', '-c', 'cat /etc/hosts; hostname'])
-  assert.match(stdout.toString(), /^10\.1\.0\.0\tname-0$[^]*^10\.1\.1\.43\tname-299$[^]*^h1$/m)
-})
-
-test('a terminal has its window size, can be resized, and has job control', patience, async () => {
-  const shell = call(guest.machine, [], { rows: 33, columns: 99 })
-  await shell.untilOutput(/h1:.*# /)
-  await shell.stdin('tty; stty size\r')
-  await shell.untilOutput(/\/dev\/pts\/\d+\r\n33 99\r\n/)
-  shell.resize(50, 255)
-  await shell.stdin('stty size\r')
-  await shell.untilOutput(/50 255\r\n/)
-  await shell.stdin('sh -c "echo begun; exec cat"\r')
-  await shell.untilOutput(/^begun\r\n/m)
-  await shell.stdin('once\r')
-  await shell.untilOutput(/once\r\nonce\r\n/)
-  await shell.stdin('\x1a')
-  await shell.untilOutput(/Stopped/)
-  await shell.stdin('fg\r')
-  await shell.untilOutput(/fg\r\nsh -c .*\r\n/)
-  await shell.stdin('again\r')
-  await shell.untilOutput(/again\r\nagain\r\n/)
-  await shell.stdin('\x03')
-  await shell.untilOutput(/\^C[^]*# /)
-  await shell.stdin('echo status $?\r')
-  await shell.untilOutput(/status 130\r\n/)
-  await shell.stdin('exit 9\r')
-  const { status } = await shell.done
-  assert.equal(status, 9)
-})
-
-test('a terminal transfers every byte until the program ends', patience, async () => {
-  const shell = call(
-    guest.machine,
-    ['sh', '-c', 'stty -opost; head -c 5000 /dev/zero | tr "\\0" "\\377"; echo; echo end'],
-    {
-      rows: 24,
-      columns: 80
-    }
-  )
-  const { stdout, status } = await shell.done
-  assert.equal(status, 0)
-  assert.equal(stdout.toString('latin1'), `${'\xff'.repeat(5_000)}\nend\n`)
-})
-
-test('a program ends when its caller disconnects, even if it ignores SIGHUP', patience, async () => {
-  for (const terminal of [undefined, { rows: 24, columns: 80 }]) {
-    const gone = call(
-      guest.machine,
-      ['sh', '-c', 'trap "" HUP; echo begun; while :; do sleep 1234; done'],
-      terminal
-    )
-    await gone.untilOutput(/begun/)
-    gone.leave()
-    const script = 'while ps -o args | grep -q "[s]leep 1234"; do usleep 100000; done; echo none'
-    assert.equal((await run(guest.machine, ['sh', '-c', script])).stdout.toString(), 'none\n')
-  }
-})
-
-test('a machine runs eight sessions at once, and rejects more until one ends', patience, async () => {
-  const many = Array.from({ length: 8 }, () => call(guest.machine, ['cat']))
-  await Promise.all(
-    many.map(async (one, i) => one.stdin(`${i}\n`).then(() => one.untilOutput(new RegExp(`${i}`))))
-  )
-  const refused = await run(guest.machine, ['true'])
-  assert.match(refused.failed ?? '', /already has 8 sessions/)
-  for (const one of many) one.end()
-  for (const one of many) assert.equal((await one.done).status, 0)
-  assert.equal((await run(guest.machine, ['true'])).status, 0)
-})
-
-test('a session without program and terminal is a shell that reads standard input', patience, async () => {
-  const { stdout, status } = await run(guest.machine, [], 'echo hello; exit 3\n')
-  assert.deepEqual([stdout.toString(), status], ['hello\n', 3])
-})
-
-test('a session ends while its background programs continue', patience, async () => {
-  const { stdout, status } = await run(guest.machine, ['sh', '-c', 'sleep 30 & echo left'])
-  assert.deepEqual([stdout.toString(), status], ['left\n', 0])
-})
+testSessions(() => guest.machine, patience)
 
 test('root in a guest sees only the jail of the host, and cannot write to it', patience, async () => {
   const script = [
@@ -286,7 +114,7 @@ test('stopping a machine leaves only its folder, at any stage of its life', pati
     const stopping = await world.start({ name: `stop-${state}` })
     await stopping.until(state)
     await stopping.machine.stop()
-    assert.deepEqual(processesOf(stopping.folder), [])
+    assert.deepEqual(processIdsOf(stopping.folder), [])
     assert.ok(!readFileSync('/proc/self/mounts', 'utf8').includes(stopping.folder))
     assert.ok(existsSync(join(stopping.folder, 'initrd.img')) || state === 'booting')
     assert.ok(!stopping.states.some(([state]) => state === 'failed'))

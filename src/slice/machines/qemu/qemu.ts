@@ -1,7 +1,214 @@
-/** The `qemu` driver runs an entity as a virtual machine of QEMU. */
-import { ViolinError } from '#core/base/errors.ts'
-import type { StartMachine } from '../contract.ts'
+/**
+ * The `qemu` driver runs an entity as a virtual machine of QEMU, in one jailed process. The forwarding worker serves its
+ * vNICs. Its system is one of VIOLIN's images (image-guest.ts), or a disk image (disk-guest.ts).
+ */
+import type { ChildProcess } from 'node:child_process'
+import { closeSync } from 'node:fs'
+import type { Duplex, Readable } from 'node:stream'
+import { errorData } from '#core/base/errors.ts'
+import type { Mac } from '#core/base/ids.ts'
+import { printable } from '#core/base/printable.ts'
+import type { SessionRequest } from '#core/base/session.ts'
+import { nicChanges } from '#core/run/machine-change.ts'
+import type { Acceleration } from '#core/spec/drivers.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import { failSession } from '#process/fail-session.ts'
+import { kvmDevice, qemuProgram } from '#process/qemu.ts'
+import type { SliceSpec } from '#slice/contract.ts'
+import { imageDisk, type Machine, type MachineSetup, type StartMachine } from '../contract.ts'
+import { changeScript } from '../guest-setup.ts'
+import { cableScript, namingScript } from '../virtual/archive.ts'
+import { Lifecycle } from '../virtual/lifecycle.ts'
+import { untilEnded, watchConsole } from '../virtual/process.ts'
+import { listenAll, socketsFolder } from '../virtual/sockets.ts'
+import { channels, commonArguments, firstChannelFd, sessionPorts } from './command-line.ts'
+import { Commands } from './commands.ts'
+import { prepareDisk } from './disk.ts'
+import type { Guest, LiveState, PreparedGuest } from './guest.ts'
+import { prepareImage } from './image-guest.ts'
+import { jailStarter, killJail } from './jail.ts'
+import { jailSockets, NicSlots } from './nic-slots.ts'
+import { portName, SessionPorts } from './session-ports.ts'
 
-export const startQemu: StartMachine = () => {
-  throw new ViolinError('boot-failed', 'this build cannot start QEMU', 'use `driver: uml`')
+/** The factor for the time-outs of sessions and halts. */
+const slowness: Readonly<Record<Acceleration, number>> = { kvm: 1, tcg: 3 }
+/** Time for QEMU to write its disks and end, after which it is killed. */
+const quitTimeoutMs = 5_000
+
+/** Starts an entity of driver `qemu`. The machine dies with the calling thread, which must be the main one. */
+export const startQemu: StartMachine = (setup) => new QemuMachine(setup)
+
+interface Running {
+  readonly child: ChildProcess
+  readonly ended: Promise<string>
+  readonly monitor: Commands
+  readonly ports: SessionPorts
+  readonly guest: Guest
+}
+
+class QemuMachine implements Machine {
+  readonly #setup: MachineSetup
+  readonly #lifecycle: Lifecycle
+  readonly #started: Promise<void>
+  #running: Running | null = null
+  #nics: NicSlots | null = null
+  #state: LiveState
+  /** The guest handles one change at a time. */
+  #lastRequest: Promise<void> = Promise.resolve()
+
+  constructor(setup: MachineSetup) {
+    this.#setup = setup
+    this.#state = { entity: setup.entity, macs: setup.macs, names: setup.names }
+    this.#lifecycle = new Lifecycle(setup, {
+      pid: () => this.#running?.child.pid,
+      kill: (reason) => {
+        if (this.#running === null) return
+        killJail(this.#running.child)
+        this.#running.guest.end(reason)
+      }
+    })
+    this.#started = this.#start().catch((error: unknown) => this.#lifecycle.fail(errorData(error).message))
+  }
+
+  session(request: SessionRequest, stream: Duplex): void {
+    if (this.#lifecycle.isRunning) this.#running?.guest.session(request, stream)
+    else failSession(stream, this.#lifecycle.notRunning())
+  }
+
+  setCarrier(nic: string, up: boolean): void {
+    this.#nics?.setCarrier(nic, up)
+  }
+
+  updateNames(names: SliceSpec['names']): Promise<void> {
+    return this.#enqueue(async () => {
+      if (!this.#lifecycle.isRunning || isDeepEqual(names, this.#state.names)) return
+      const state = { ...this.#state, names }
+      await this.#running?.guest.hosts(state)
+      this.#state = state
+    })
+  }
+
+  change(entity: SpecEntity, macs: ReadonlyMap<string, Mac>): Promise<void> {
+    return this.#enqueue(() => this.#change({ ...this.#state, entity, macs }))
+  }
+
+  async stop(): Promise<void> {
+    const canHalt = this.#lifecycle.stop()
+    await this.#started
+    if (this.#running === null) return
+    const { child, ended, monitor, ports, guest } = this.#running
+    guest.end(`${this.#setup.entity.name} is being stopped`)
+    const haltMs = canHalt ? guest.halt() : 0
+    const quit = setTimeout(() => void monitor.run('quit').catch(() => null), haltMs)
+    const kill = setTimeout(() => killJail(child), haltMs + quitTimeoutMs)
+    await ended
+    clearTimeout(quit)
+    clearTimeout(kill)
+    ports.close()
+  }
+
+  async #start(): Promise<void> {
+    const setup = this.#setup
+    setup.events.state('booting', '')
+    const disk = imageDisk(setup)
+    const prepared = await (disk === null ? prepareImage(setup) : prepareDisk(setup, disk))
+    const acceleration = setup.acceleration ?? 'tcg'
+    const nics = (this.#nics = new NicSlots(setup, acceleration))
+    const spawn = await jailStarter({
+      program: qemuProgram,
+      argv: [...commonArguments(setup.entity, acceleration), ...prepared.argv, ...nics.bootArguments()],
+      mounts: [
+        ...prepared.mounts,
+        { source: socketsFolder(setup.folder), target: jailSockets, isWritable: false }
+      ],
+      options: [
+        ...(prepared.jailOptions ?? []),
+        ...(acceleration === 'kvm' ? ['--dev-bind', kvmDevice, kvmDevice] : [])
+      ]
+    })
+    if (!this.#lifecycle.isBooting) return
+    const { folder, descriptors } = listenAll(setup.folder, sessionPorts.map(portName))
+    try {
+      nics.listen(folder)
+      const child = spawn([
+        'ignore',
+        'ignore',
+        'pipe',
+        ...channels.map(() => 'pipe' as const),
+        ...descriptors
+      ])
+      this.#running = this.#connect(child, prepared, folder, slowness[acceleration])
+      nics.connect(this.#running.monitor)
+    } finally {
+      for (const descriptor of descriptors) closeSync(descriptor)
+    }
+  }
+
+  #connect(child: ChildProcess, prepared: PreparedGuest, sockets: string, factor: number): Running {
+    const { entity, events } = this.#setup
+    const streams = (child.stdio as readonly unknown[]).slice(firstChannelFd) as [
+      Duplex,
+      Duplex,
+      Duplex,
+      Duplex
+    ]
+    const [qmp, serial, control, guestAgent] = streams
+    serial.on('error', () => serial.destroy())
+    let killed = 0
+    const lastLines = watchConsole([serial, child.stderr as Readable], (programs) =>
+      events.killed((killed += programs), entity.memoryMiB)
+    )
+    const ended = untilEnded(child)
+    void ended.then((outcome) => this.#lifecycle.fail(`${outcome}: ${lastLines() || 'no console output'}`))
+    const monitor = new Commands(qmp, 'QEMU')
+    // If this fails, QEMU has ended, and its messages have the reason.
+    monitor.run('qmp_capabilities').catch(() => null)
+    monitor.onEvent((event, { reason, action }) => {
+      // QEMU pauses a machine whose disk cannot be written.
+      if (event === 'BLOCK_IO_ERROR' && action === 'stop')
+        this.#lifecycle.fail(`its disk failed: ${printable(String(reason), 100)}`)
+    })
+    const ports = new SessionPorts(monitor, sockets)
+    const connections = {
+      pid: child.pid,
+      monitor,
+      serial,
+      control,
+      guestAgent,
+      ports,
+      lastLines,
+      slowness: factor
+    }
+    return { child, ended, monitor, ports, guest: prepared.connect(connections, this.#lifecycle) }
+  }
+
+  async #change(state: LiveState): Promise<void> {
+    const [guest, nics] = [this.#running?.guest, this.#nics]
+    if (guest === undefined || nics === null || !this.#lifecycle.isRunning) throw this.#lifecycle.notRunning()
+    const { entity, macs } = state
+    const former = this.#state.entity
+    const { removed, added } = nicChanges(former, entity)
+    for (const { name } of removed)
+      await nics.remove(name).catch((error: unknown) => guest.handleStuckNic(error))
+    for (const nic of added) await nics.add(nic, macs.get(nic.name) as Mac)
+    const before = { ...former, nics: former.nics.filter((nic) => !removed.includes(nic)) }
+    const arrivals = added.map(({ name }) => arrivalScript(macs.get(name) as Mac)).join('')
+    const naming = namingScript({ entity: { ...entity, nics: added }, macs })
+    await guest.change(arrivals + naming + changeScript(before, entity) + cableScript(entity), state)
+    this.#state = state
+  }
+
+  #enqueue(work: () => Promise<void>): Promise<void> {
+    const request = this.#lastRequest.then(work)
+    this.#lastRequest = request.catch(() => undefined)
+    return request
+  }
+}
+
+/** Returns a script that waits until the guest's kernel has found a new vNIC, and udev has named it. */
+function arrivalScript(mac: Mac): string {
+  return `for _ in $(seq 200); do grep -qsx ${mac} /sys/class/net/*/address && break; sleep 0.1; done
+udevadm settle 2>/dev/null || :
+`
 }

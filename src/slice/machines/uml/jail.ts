@@ -4,7 +4,6 @@
  * devices, all read-only, and a size-limited tmpfs for the guest's memory. A machine with `keep:` can also write its disk,
  * and one with `shared:` these folders.
  */
-import type { ChildProcess } from 'node:child_process'
 import { dirname } from 'node:path'
 import type { Readable } from 'node:stream'
 import type { MachineKernel } from '#images/find-kernel.ts'
@@ -14,6 +13,7 @@ import { spawnInGroups } from '#process/spawn.ts'
 import { processorGroups } from '../control-groups.ts'
 import type { HostFolder } from '../stored-files.ts'
 import { commandKernel } from './mconsole.ts'
+import { machineNiceness, untilEnded, watchConsole } from '../virtual/process.ts'
 
 export interface JailOptions {
   readonly kernel: MachineKernel
@@ -48,13 +48,9 @@ export interface Jail {
 /** Folder of the devices' sockets inside the jail. */
 export const jailSockets = '/s'
 
-/** The kernel prints this as an error, so also with `quiet` (mm/oom_kill.c). */
-const memoryKillMessage = 'Out of memory: Killed process'
 const initrdInside = '/initrd'
 const diskInside = '/kept/disk'
 const preloadInside = '/lib64/preload.so'
-/** Niceness of virtual machines, so that the forwarder and the host's own programs get the processor first. */
-const niceness = 10
 /**
  * Initialisation functions of Debian's kernel that are skipped, because guests without disks do not need them. Of a
  * boot of 1.1 s, measuring RAID algorithms takes 0.9 s, and the file systems that use them take another 0.1 s.
@@ -63,18 +59,12 @@ const skippedInit =
   'raid6_init raid6_select_algo calibrate_xor_blocks init_btrfs_fs init_xfs_fs init_jfs_fs'.split(' ')
 /** Size of the jail's tmpfs beyond the guest's memory: UML's stub pages, its pid file and mconsole. */
 const tmpfsSlackMiB = 32
-/** Maximum number of characters kept of the console: enough for a kernel panic with its trace. */
-const keptConsoleLength = 8_192
-/** Number and length of the console's lines in a reason. */
-const reasonLines = 4
-const longestLine = 160
-
 /** Starts a machine. It dies with the calling thread, which must be the main one. */
 export function startJail(options: JailOptions): Jail {
   const start = [
     programPath('nice'),
     '-n',
-    String(niceness),
+    String(machineNiceness),
     programPath('setarch'),
     '-R',
     programPath('bwrap')
@@ -84,35 +74,16 @@ export function startJail(options: JailOptions): Jail {
     stdio: ['ignore', 'pipe', 'pipe'],
     cwd: '/'
   })
-  let console = ''
-  // Always read the output, because a full pipe would block the guest's kernel.
-  for (const output of [child.stdout, child.stderr] as Readable[])
-    output.on('data', (chunk: Buffer) => {
-      // A chunk can end inside the message.
-      const unsearched = console.slice(1 - memoryKillMessage.length) + chunk.toString('latin1')
-      if (unsearched.includes(memoryKillMessage))
-        options.onMemoryKill(unsearched.split(memoryKillMessage).length - 1)
-      console = (console + chunk.toString('latin1')).slice(-keptConsoleLength)
-    })
+  const lastLines = watchConsole([child.stdout, child.stderr] as Readable[], options.onMemoryKill)
   return {
     pid: child.pid,
     ended: untilEnded(child),
-    lastLines: () => lastLines(console),
+    lastLines,
     command: (text) => child.pid !== undefined && commandKernel(child.pid, text),
     // When bubblewrap is killed, the first process of the PID namespace dies too, and with it all other processes of
     // the jail.
     kill: () => void child.kill('SIGKILL')
   }
-}
-
-/** Waits for `close` instead of `exit`: all processes that hold the console must have ended, not only bubblewrap. */
-function untilEnded(child: ChildProcess): Promise<string> {
-  const { promise, resolve } = Promise.withResolvers<string>()
-  child.once('error', (error) => resolve(`it could not be started: ${error.message}`))
-  child.once('close', (status, signal) =>
-    resolve(signal === null ? `it ended with status ${status}` : `it ended by ${signal}`)
-  )
-  return promise
 }
 
 function jailArguments({
@@ -158,18 +129,4 @@ function jailArguments({
     mountsRoot ? ['rdinit=/lib/violin/root'] : [],
     kernelArguments
   ].flat()
-}
-
-/** Removes register dumps, traces and control characters from a console's output. */
-function lastLines(console: string): string {
-  const lines = console
-    .split('\n')
-    .map((line) => line.replaceAll(/[^\x20-\x7e]/g, '').trim())
-    .filter((line) => line !== '' && !/^(\[?<?[0-9a-f]{8}|Stack:|Call Trace:|CPU: )/.test(line))
-  const panic = lines.findIndex((line) => line.includes('Kernel panic'))
-  const from = panic === -1 ? Math.max(0, lines.length - reasonLines) : Math.max(0, panic - 1)
-  return lines
-    .slice(from, from + reasonLines)
-    .map((line) => line.slice(0, longestLine))
-    .join(' | ')
 }

@@ -14,40 +14,33 @@ import type { SessionRequest } from '#core/base/session.ts'
 import { driverTraits } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { lanMtu } from '#core/spec/words.ts'
-import { type StallTimer, stallTimer } from '#process/stall.ts'
 import type { SliceSpec } from '#slice/contract.ts'
 import type { ConsoleDevice } from '../../vhost/consoles.ts'
 import { nicChanges } from '#core/run/machine-change.ts'
 import { imageFolder, imageProgram, type Machine, type MachineSetup, type StartMachine } from '../contract.ts'
 import { changeScript, hostsFile } from '../guest-setup.ts'
 import { programStopMs } from '../program-script.ts'
-import { Agent, type AgentEvents } from './agent.ts'
-import { cableScript, entityArchive, namingScript } from './archive.ts'
+import { Agent } from '../virtual/agent.ts'
+import { cableScript, entityArchive, namingScript } from '../virtual/archive.ts'
 import { hostFolders } from '../stored-files.ts'
 import { useConsoles, type ConsoleWorkerRef } from './consoles.ts'
-import { writeInitrd } from './initrd.ts'
+import { writeInitrd } from '../virtual/initrd.ts'
 import { type Jail, jailSockets, startJail } from './jail.ts'
-import { consolePorts, Sessions } from './sessions.ts'
+import { Lifecycle } from '../virtual/lifecycle.ts'
+import { consolePorts, Sessions } from '../virtual/sessions.ts'
 import { failSession } from '#process/fail-session.ts'
-import { listenAll, replaceSocket } from './sockets.ts'
+import { listenAll, replaceSocket } from '../virtual/sockets.ts'
 
 /** Minimum memory for Debian's kernel with vNICs and sessions. */
 export const minMemoryMiB = 64
 /** Time for a boot. It usually takes 1.5 s. */
 const bootTimeoutMs = 90_000
-/** Time for the entity's own `run` script. */
-const runTimeoutMs = 300_000
 /** Time for a guest to halt before it is killed. */
 const haltTimeoutMs = 3_000
 /** Further time for a guest to write its disk. */
 const diskSyncMs = 20_000
 /** Devices for vNICs that are added later: a running machine cannot get new devices. */
 const spareNics = 4
-/**
- * When a machine dies, its control port closes first. If the machine still runs after this time, only the port has
- * failed.
- */
-const consoleLossGraceMs = 1_000
 
 /** Virtio device types (virtio 1.2, section 5). */
 const netDevice = 1
@@ -59,7 +52,7 @@ export const startUml: StartMachine = (setup) => new UmlMachine(setup)
 class UmlMachine implements Machine {
   readonly #setup: MachineSetup
   readonly #started: Promise<void>
-  #phase: 'booting' | 'up' | 'running' | 'stopping' | 'failed' = 'booting'
+  readonly #lifecycle: Lifecycle
   #jail: Jail | null = null
   #consoles: ConsoleWorkerRef | null = null
   #device: ConsoleDevice | null = null
@@ -74,7 +67,6 @@ class UmlMachine implements Machine {
   #sockets = ''
   /** The agent handles one upload at a time. */
   #lastRequest: Promise<void> = Promise.resolve()
-  #deadline: StallTimer | undefined
   /** Longer with an image whose program must end first. */
   #haltTimeoutMs = haltTimeoutMs
 
@@ -82,16 +74,19 @@ class UmlMachine implements Machine {
     this.#setup = setup
     this.#entity = setup.entity
     this.#names = setup.names
-    this.#started = this.#start().catch((error: unknown) => this.#fail(errorData(error).message))
+    this.#lifecycle = new Lifecycle(setup, {
+      pid: () => this.#jail?.pid,
+      kill: (reason) => {
+        this.#jail?.kill()
+        this.#sessions?.end(reason)
+      }
+    })
+    this.#started = this.#start().catch((error: unknown) => this.#lifecycle.fail(errorData(error).message))
   }
 
   session(request: SessionRequest, stream: Duplex): void {
-    if (this.#phase === 'running' && this.#sessions !== null) return this.#sessions.serve(request, stream)
-    const { name } = this.#setup.entity
-    failSession(
-      stream,
-      new ViolinError('not-running-here', `${name} is not running`, 'wait for it: violin wait')
-    )
+    if (this.#lifecycle.isRunning && this.#sessions !== null) return this.#sessions.serve(request, stream)
+    failSession(stream, this.#lifecycle.notRunning())
   }
 
   updateNames(names: SliceSpec['names']): Promise<void> {
@@ -103,9 +98,7 @@ class UmlMachine implements Machine {
   }
 
   async stop(): Promise<void> {
-    const halting = this.#phase === 'up' || this.#phase === 'running'
-    if (this.#phase !== 'failed') this.#phase = 'stopping'
-    this.#deadline?.cancel()
+    const halting = this.#lifecycle.stop()
     this.#sessions?.end(`${this.#setup.entity.name} is being stopped`)
     if (halting) this.#agent?.halt()
     else this.#jail?.kill()
@@ -141,7 +134,7 @@ class UmlMachine implements Machine {
       initrd
     )
     this.#consoles = useConsoles()
-    if (this.#phase !== 'booting') return
+    if (!this.#lifecycle.isBooting) return
     const sockets = this.#createSockets(this.#consoles)
     this.#jail = this.#boot(initrd, sockets)
   }
@@ -155,8 +148,12 @@ class UmlMachine implements Machine {
     const [console, ...nics] = descriptors as [number, ...number[]]
     const device = consoles.attach(console, { maxPorts: consolePorts })
     this.#device = device
-    device.once('disconnected', (reason) => this.#failSoon(`its console ended: ${reason}`))
-    const agent = new Agent(device.openPort(0), this.#agentEvents())
+    device.once('disconnected', (reason) => this.#lifecycle.failSoon(`its console ended: ${reason}`))
+    const agent = new Agent(device.openPort(0), {
+      ...this.#lifecycle.agentEvents(),
+      started: (session) => this.#sessions?.started(session),
+      exit: (session, status) => this.#sessions?.exited(session, status)
+    })
     this.#agent = agent
     this.#sessions = new Sessions(agent, (port) => device.openPort(port))
     for (const [index, { name, mtu = lanMtu }] of entity.nics.entries()) {
@@ -189,61 +186,22 @@ class UmlMachine implements Machine {
       onMemoryKill,
       kernelArguments
     })
-    void jail.ended.then((outcome) => this.#fail(`${outcome}: ${jail.lastLines() || 'no console output'}`))
-    this.#failAfter(bootTimeoutMs, (ms) => `it did not boot in ${ms} ms: ${jail.lastLines()}`)
+    void jail.ended.then((outcome) =>
+      this.#lifecycle.fail(`${outcome}: ${jail.lastLines() || 'no console output'}`)
+    )
+    this.#lifecycle.failAfter(bootTimeoutMs, (ms) => `it did not boot in ${ms} ms: ${jail.lastLines()}`)
     return jail
   }
 
-  #agentEvents(): AgentEvents {
-    return {
-      up: () => {
-        if (this.#phase !== 'booting') return
-        this.#phase = 'up'
-        this.#setup.events.up()
-        this.#failAfter(runTimeoutMs, (ms) => `its run script did not end in ${ms} ms`)
-      },
-      ready: (warnings) => {
-        if (this.#phase !== 'up') return
-        this.#deadline?.cancel()
-        this.#phase = 'running'
-        this.#setup.events.state('running', '', warnings)
-      },
-      failed: (reason) => this.#fail(reason),
-      started: (session) => this.#sessions?.started(session),
-      exit: (session, status) => this.#sessions?.exited(session, status),
-      down: (nics) => this.#setup.interfacesDown?.(nics),
-      disconnected: (reason) => this.#failSoon(reason)
-    }
-  }
-
-  /** Sets the time-out of the current phase, which is extended while the machine works. */
-  #failAfter(timeMs: number, reason: (waitedMs: number) => string): void {
-    this.#deadline?.cancel()
-    this.#deadline = stallTimer(
-      timeMs,
-      () => [this.#jail?.pid],
-      (ms) => this.#fail(reason(ms))
-    )
-  }
-
-  /**
-   * Handles the loss of the agent. Waits first, because if the whole machine has died, its console shows a better
-   * reason.
-   */
-  #failSoon(reason: string): void {
-    if (this.#jail === null) return this.#fail(reason)
-    this.#failAfter(consoleLossGraceMs, () => reason)
-  }
-
   async #replaceHosts(names: SliceSpec['names']): Promise<void> {
-    if (this.#agent === null || this.#phase !== 'running' || isDeepEqual(names, this.#names)) return
+    if (this.#agent === null || !this.#lifecycle.isRunning || isDeepEqual(names, this.#names)) return
     await this.#agent.hosts(hostsFile(this.#setup.entity.name, names))
     this.#names = names
   }
 
   /** Unbinds the devices of removed vNICs from the kernel's driver, and binds devices of added ones to new sockets. */
   async #change(entity: SpecEntity, macs: ReadonlyMap<string, Mac>): Promise<void> {
-    if (this.#agent === null || this.#phase !== 'running') throw new Error('the machine is not running')
+    if (this.#agent === null || !this.#lifecycle.isRunning) throw new Error('the machine is not running')
     const { removed, added } = nicChanges(this.#entity, entity)
     if (added.length > this.#freeDevices.length + removed.length)
       throw new ViolinError(
@@ -276,15 +234,6 @@ class UmlMachine implements Machine {
     const request = this.#lastRequest.then(work)
     this.#lastRequest = request.catch(() => undefined)
     return request
-  }
-
-  #fail(reason: string): void {
-    if (this.#phase === 'stopping' || this.#phase === 'failed') return
-    this.#phase = 'failed'
-    this.#deadline?.cancel()
-    this.#jail?.kill()
-    this.#sessions?.end(reason)
-    this.#setup.events.state('failed', reason)
   }
 }
 

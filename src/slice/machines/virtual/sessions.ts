@@ -61,6 +61,7 @@ interface Session {
 export class Sessions {
   readonly #agent: SessionAgent
   readonly #openPort: OpenPort
+  readonly #slowness: number
   readonly #sessions = new Map<string, Session>()
   /** Slots of which the guest may still have a port open. */
   readonly #usedSlots = new Set<number>()
@@ -68,7 +69,9 @@ export class Sessions {
   #activeCallers = 0
   #count = 0
 
-  constructor(agent: SessionAgent, openPort: OpenPort) {
+  /** `slowness` multiplies the time-outs, for a guest that is emulated. */
+  constructor(agent: SessionAgent, openPort: OpenPort, slowness = 1) {
+    this.#slowness = slowness
     this.#agent = agent
     this.#openPort = openPort
   }
@@ -105,6 +108,10 @@ export class Sessions {
 
   exited(id: string, status: number): void {
     this.#sessions.get(id)?.exit(status)
+  }
+
+  failed(id: string, error: unknown): void {
+    this.#sessions.get(id)?.fail(error)
   }
 
   /** Ends all sessions, because the machine has ended. */
@@ -207,14 +214,14 @@ export class Sessions {
       fail(
         new ViolinError(
           'timeout',
-          `the machine did not start the program in ${startTimeoutMs} ms`,
+          `the machine did not start the program in ${startTimeoutMs * this.#slowness} ms`,
           'try again, or restart the machine'
         )
       )
-    }, startTimeoutMs)
+    }, startTimeoutMs * this.#slowness)
     const exit = (status: number): void => {
       clearTimeout(startTimer)
-      void Promise.all(outputs.map((output) => output.drained(drainMs))).then(() => {
+      void Promise.all(outputs.map((output) => output.drained(drainMs * this.#slowness))).then(() => {
         if (hasEnded) return
         finish()
         return endSession(stream, status)
@@ -225,7 +232,7 @@ export class Sessions {
       if (hasEnded) return
       statusTimer = setTimeout(
         () => fail(new ViolinError('internal', 'the session was killed', 'try again')),
-        statusTimeoutMs
+        statusTimeoutMs * this.#slowness
       )
     })
     for (const port of ports) port.on('error', fail)
@@ -286,10 +293,15 @@ class Output {
 }
 
 /** Passes the caller's frames to `handleFrame`, which returns whether it accepts more. */
-function readFrames(stream: Duplex, target: Duplex, handleFrame: (frame: SessionFrame) => boolean): void {
+export function readFrames(
+  stream: Duplex,
+  target: Duplex,
+  handleFrame: (frame: SessionFrame) => boolean
+): void {
   const decoder = new SessionDecoder()
-  target.on('drain', () => stream.resume())
-  target.once('close', () => stream.resume())
+  const resume = (): void => void stream.resume()
+  target.on('drain', resume).once('close', resume)
+  stream.once('close', () => target.off('drain', resume).off('close', resume))
   stream.on('data', (chunk: Uint8Array) => {
     try {
       let hasRoom = true

@@ -29,6 +29,8 @@ export interface ArchiveInput {
   /** As in `MachineSetup`. */
   readonly contents?: string
   readonly folders?: readonly HostFolder[]
+  /** The script that mounts these folders; absent: that for User-Mode Linux. */
+  readonly mountScript?: string
 }
 
 /** Mount points in the guest, which would hide files there. */
@@ -64,7 +66,10 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   const kept = entity.keptSince === undefined ? null : keptSetup(entity, input.contents)
   const { folders = [] } = input
   if (folders.length > 0)
-    scripts.push(text('violin/mount', mountScript(folders)), text('violin/stored', storedFilesScript(entity)))
+    scripts.push(
+      text('violin/mount', input.mountScript ?? mountScript(folders)),
+      text('violin/stored', storedFilesScript(entity))
+    )
   const loaded = (kept ?? entity).files.filter(({ stored }) => stored === undefined)
   if (kept !== null) scripts.push(text('violin/keep', kept.script))
   if (entity.image.hash === null && kept !== null) scripts.push(text('violin/tiny', ''))
@@ -103,6 +108,9 @@ export function namingScript({ entity, macs }: Pick<ArchiveInput, 'entity' | 'ma
   ]
   for (const [index, { name }] of entity.nics.entries())
     lines.push(`name ${quote(macs.get(name) ?? '')} ${quote(name)} aside${index}`)
+  // An emulated card cannot announce its MTU.
+  for (const { name, mtu } of entity.nicModel === undefined ? [] : entity.nics)
+    if (mtu !== undefined) lines.push(`ip link set ${quote(name)} mtu ${mtu}`)
   return `${lines.join('\n')}\n`
 }
 

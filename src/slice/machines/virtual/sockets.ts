@@ -1,9 +1,9 @@
-/** The sockets to which UML's virtio devices connect. They exist before the boot and are read-only in the jail. */
+/** The sockets to which the devices of a virtual machine connect. They exist before the boot and are read-only in the jail. */
 import { closeSync, constants, mkdirSync, openSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { listenUnix } from '#syscalls/sockets/unix-socket.ts'
+import { connectUnix, listenUnix } from '#syscalls/sockets/unix-socket.ts'
 
-/** UML runs as the same user as this process. No other user may connect. */
+/** The machine runs as the same user as this process. No other user may connect. */
 const socketMode = 0o600
 
 export interface Sockets {
@@ -13,11 +13,15 @@ export interface Sockets {
   readonly descriptors: readonly number[]
 }
 
+export function socketsFolder(parent: string): string {
+  return join(parent, 'sockets')
+}
+
 /**
  * Listens on one socket for each name in a new folder below `parent`. Throws SyscallError and closes all if one fails.
  */
 export function listenAll(parent: string, names: readonly string[]): Sockets {
-  const folder = join(parent, 'sockets')
+  const folder = socketsFolder(parent)
   mkdirSync(folder, { mode: 0o700 })
   const folderFd = openSync(folder, constants.O_RDONLY | constants.O_DIRECTORY)
   const descriptors: number[] = []
@@ -37,9 +41,18 @@ export function listenAll(parent: string, names: readonly string[]): Sockets {
 /** Listens on a socket in the folder, replacing one of the same name. Throws SyscallError. */
 export function replaceSocket(folder: string, name: string): number {
   rmSync(join(folder, name), { force: true })
+  return withShortPath(folder, name, (path) => listenUnix(path, socketMode))
+}
+
+/** Returns a connection to a socket in the folder. Throws SyscallError. */
+export function connectSocket(folder: string, name: string): number {
+  return withShortPath(folder, name, connectUnix)
+}
+
+function withShortPath(folder: string, name: string, open: (path: string) => number): number {
   const folderFd = openSync(folder, constants.O_RDONLY | constants.O_DIRECTORY)
   try {
-    return listenUnix(`/proc/self/fd/${folderFd}/${name}`, socketMode)
+    return open(`/proc/self/fd/${folderFd}/${name}`)
   } finally {
     closeSync(folderFd)
   }

@@ -1,0 +1,53 @@
+/** The arguments of QEMU that all machines have. Pure. */
+import type { Acceleration } from '#core/spec/drivers.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import { consolePorts } from '../virtual/sessions.ts'
+import { portName } from './session-ports.ts'
+
+/** Slots on the PCI bus. The console is the first virtio device, so that its ports are /dev/vport0pN. */
+export const slots = { display: 2, console: 3, disk: 4, image: 5, files: 6, firstNic: 8 } as const
+
+/** QEMU reserves the port 0, so the control port follows those of sessions. */
+export const controlPort: number = consolePorts
+export const sessionPorts: readonly number[] = Array.from(
+  { length: consolePorts - 1 },
+  (_, index) => index + 1
+)
+
+/** The character devices that QEMU inherits as connected sockets. The listening sockets of sessions follow them. */
+export const channels = ['monitor', 'serial', 'control', 'agent'] as const
+export const firstChannelFd = 3
+
+/** Size of the cache of translated code. QEMU's default would let it grow to 1 GiB. */
+const translationCacheMiB = 96
+
+const processors: Readonly<Record<Acceleration, readonly string[]>> = {
+  kvm: ['-accel', 'kvm', '-cpu', 'host'],
+  // The oldest model that present distributions accept. Later vector instructions are slow to emulate.
+  tcg: ['-accel', `tcg,tb-size=${translationCacheMiB}`, '-cpu', 'Nehalem,+rdrand']
+}
+
+export function commonArguments({ memoryMiB, cpus = 1 }: SpecEntity, acceleration: Acceleration): string[] {
+  const port = (number: number, device: string, name?: string): string[] => [
+    '-device',
+    `virtserialport,nr=${number},chardev=${device}${name === undefined ? '' : `,name=${name}`}`
+  ]
+  return [
+    ['-nodefaults', '-no-user-config', '-display', 'none'],
+    ['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],
+    // The PCI bus of this chipset accepts devices while the machine runs. The forwarder maps the memory.
+    ['-machine', 'pc,memory-backend=ram', ...processors[acceleration], '-smp', String(cpus)],
+    ['-m', String(memoryMiB), '-object', `memory-backend-memfd,id=ram,size=${memoryMiB}M,share=on`],
+    channels.flatMap((name, index) => ['-chardev', `socket,id=${name},fd=${firstChannelFd + index}`]),
+    ['-mon', 'chardev=monitor,mode=control', '-serial', 'chardev:serial'],
+    ['-device', `virtio-serial-pci,max_ports=${controlPort + 2},addr=${slots.console}`],
+    sessionPorts.flatMap((number, index) => [
+      '-chardev',
+      `socket,id=${portName(number)},fd=${firstChannelFd + channels.length + index},server=on,wait=off`,
+      ...port(number, portName(number))
+    ]),
+    // Last, because the announcements of all ports fill the guest's queue, and QEMU drops the names of the first ones.
+    port(controlPort, 'control', 'org.violin.control'),
+    port(controlPort + 1, 'agent', 'org.qemu.guest_agent.0')
+  ].flat()
+}

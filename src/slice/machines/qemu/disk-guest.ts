@@ -1,0 +1,205 @@
+/**
+ * The system of a disk image. It is unknown, and may lack cloud-init and the guest agent. A restart would discard its overlay,
+ * so whatever cannot be applied to the running machine becomes a warning.
+ */
+import { copyFile, rm, stat } from 'node:fs/promises'
+import { randomUUID } from 'node:crypto'
+import { join } from 'node:path'
+import type { Duplex } from 'node:stream'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import type { SessionRequest } from '#core/base/session.ts'
+import { quote } from '#core/base/shell.ts'
+import { toolsFolder } from '#images/layout.ts'
+import { failSession } from '#process/fail-session.ts'
+import { sendOutput } from '#process/send-output.ts'
+import { stallTimer } from '#process/stall.ts'
+import { type MachineSetup, maxWarnings } from '../contract.ts'
+import { guestPath, hostsFile, hostsPath } from '../guest-setup.ts'
+import { Agent } from '../virtual/agent.ts'
+import type { Lifecycle } from '../virtual/lifecycle.ts'
+import { Sessions } from '../virtual/sessions.ts'
+import { GuestAgent, sessionScript } from './guest-agent.ts'
+import type { Connections, Guest, LiveState } from './guest.ts'
+import { maxMovedOverlayMiB, packOverlay } from './overlay.ts'
+import type { Seed } from './seed.ts'
+import { SerialConsole } from './serial-console.ts'
+
+/** Time after which an idle guest is taken to lack cloud-init. */
+const seedTimeoutMs = 60_000
+/** Time for a system with `keep:` to shut down. */
+const shutdownMs = 45_000
+/** Time after which an idle system is taken to ignore its power button. */
+const ignoredButtonMs = 5_000
+const noSeedWarning =
+  'cloud-init has not answered, so addresses, files and `run:` are not applied; for an image without it, set `seed: none`'
+
+export interface DiskGuestParts {
+  readonly setup: MachineSetup
+  readonly overlay: string
+  readonly seed: Seed | null
+  readonly connections: Connections
+  readonly lifecycle: Lifecycle
+}
+
+export class DiskGuest implements Guest {
+  readonly #parts: DiskGuestParts
+  readonly #agent: GuestAgent
+  readonly #console: SerialConsole
+  readonly #sessions: Sessions
+  /** The process of each session, which leads its group. */
+  readonly #processes = new Map<string, Promise<unknown>>()
+  #warnings: readonly string[] = []
+
+  constructor(parts: DiskGuestParts) {
+    const { connections, setup } = parts
+    this.#parts = parts
+    this.#agent = new GuestAgent(connections, setup.entity.name)
+    this.#console = new SerialConsole(connections.serial)
+    this.#sessions = new Sessions(
+      {
+        exec: (id, ports) => void this.#runSession(id, ports),
+        terminal: () => undefined,
+        signal: (id, signal) => void this.#signal(id, signal).catch(() => undefined)
+      },
+      (number) => connections.ports.open(number),
+      connections.slowness
+    )
+    connections.monitor.onEvent((event) => {
+      if (event === 'RESET') this.#agent.reset('the machine has rebooted')
+    })
+    this.#awaitBoot()
+  }
+
+  session(request: SessionRequest, stream: Duplex): void {
+    if (request.terminal !== undefined && request.argv.length === 0) return this.#console.serve(stream)
+    stream.on('error', () => stream.destroy())
+    const serve = async (): Promise<void> => {
+      if (request.changedFiles === true) return this.#sendOverlay(stream)
+      // The caller's input waits until the session reads it.
+      stream.pause()
+      await this.#agent.assertPresent()
+      if (!stream.destroyed) this.#sessions.serve(withoutTerminal(request), stream)
+    }
+    void serve()
+      .catch((error: unknown) => failSession(stream, error))
+      .finally(() => stream.resume())
+  }
+
+  hosts(state: LiveState): Promise<void> {
+    const text = hostsFile(state.entity.name, state.names)
+    return this.change(`printf %s ${quote(text)} >${hostsPath}\nkillall -q -HUP dnsmasq || :\n`, state)
+  }
+
+  async change(script: string, state: LiveState): Promise<void> {
+    const { seed } = this.#parts
+    if (seed === null) return
+    const store = 'mkdir -p "${1%/*}" && cat >"$1.new" && mv "$1.new" "$1"'
+    const run = `PATH=/${toolsFolder}:${guestPath}; cat >/run/violin/change; exec sh -e /run/violin/change >&2`
+    try {
+      await this.#agent.run(['sh', '-c', store, 'sh', seed.laterArchive], seed.archiveOf(state))
+      await this.#agent.run(['sh', '-c', run], script)
+    } catch (error: unknown) {
+      this.#warn(`a change of its addresses, routes or names is not applied: ${errorData(error).message}`)
+    }
+  }
+
+  handleStuckNic(error: unknown): void {
+    this.#warn(`${errorData(error).message}; it stays without a carrier`)
+  }
+
+  halt(): number {
+    const { setup, connections } = this.#parts
+    if (setup.kept === undefined) return 0
+    const run = (command: string): void => void connections.monitor.run(command).catch(() => null)
+    // A system that ignores the power button stays idle, and at least has its files on the disk.
+    const idle = stallTimer(
+      ignoredButtonMs,
+      () => [connections.pid],
+      () => run('quit')
+    )
+    connections.serial.once('close', () => idle.cancel())
+    void this.#sync().then(() => run('system_powerdown'))
+    return shutdownMs
+  }
+
+  end(reason: string): void {
+    this.#sessions.end(reason)
+    this.#console.end(reason)
+    this.#agent.reset(reason)
+  }
+
+  #awaitBoot(): void {
+    const { lifecycle, connections, seed } = this.#parts
+    const report = (warnings: readonly string[]): void => {
+      this.#warnings = warnings
+      lifecycle.up()
+      lifecycle.ready(warnings)
+    }
+    if (seed === null)
+      return void connections.monitor.run('query-status').then(
+        () => report([]),
+        () => undefined
+      )
+    const failed = (reason: string): void =>
+      lifecycle.isRunning ? this.#warn(reason) : lifecycle.fail(reason)
+    const ignore = (): void => undefined
+    const events = { ready: report, failed, started: ignore, exit: ignore, disconnected: ignore }
+    void new Agent(connections.control, { ...lifecycle.agentEvents(), ...events })
+    lifecycle.after(seedTimeoutMs, () => report([noSeedWarning]))
+  }
+
+  #warn(text: string): void {
+    this.#warnings = [...this.#warnings.filter((other) => other !== text), text].slice(-maxWarnings)
+    this.#parts.lifecycle.ready(this.#warnings)
+  }
+
+  async #runSession(id: string, ports: readonly number[]): Promise<void> {
+    const watchEnd = this.#parts.connections.ports.watcher(ports)
+    const started = this.#agent.start(['setsid', 'sh', '-c', sessionScript, 'sh', ...ports.map(String)])
+    this.#processes.set(id, started)
+    try {
+      const pid = await started
+      this.#sessions.started(id)
+      this.#sessions.exited(id, (await this.#agent.wait(pid)).status)
+    } catch (error: unknown) {
+      this.#sessions.failed(id, error)
+    } finally {
+      this.#processes.delete(id)
+      watchEnd()
+    }
+  }
+
+  async #signal(id: string, signal: string): Promise<void> {
+    const pid = await this.#processes.get(id)
+    if (typeof pid === 'number') await this.#agent.run(['sh', '-c', `kill -s ${signal} -- -${pid}`])
+  }
+
+  /** Makes the guest write its files, if it has an agent. */
+  #sync(): Promise<void> {
+    return this.#agent.run(['sync']).catch(() => undefined)
+  }
+
+  /** Sends the overlay as it would be after a power cut. The machine pauses only while it is copied. */
+  async #sendOverlay(stream: Duplex): Promise<void> {
+    const { overlay, setup, connections } = this.#parts
+    const copy = join(setup.folder, randomUUID())
+    stream.resume()
+    await this.#sync()
+    if ((await stat(overlay)).size > maxMovedOverlayMiB * 2 ** 20)
+      throw new ViolinError('too-large', `they have more than ${maxMovedOverlayMiB} MiB`, 'use `keep:`')
+    try {
+      await connections.monitor.run('stop')
+      await copyFile(overlay, copy).finally(() => connections.monitor.run('cont'))
+      await sendOutput(stream, packOverlay(copy))
+    } finally {
+      await rm(copy, { force: true })
+    }
+  }
+}
+
+/** The guest agent has no terminals, so `script` of util-linux creates one. Its size cannot change. */
+function withoutTerminal({ terminal, ...request }: SessionRequest): SessionRequest {
+  if (terminal === undefined) return request
+  const command = `stty rows ${Number(terminal.rows)} cols ${Number(terminal.columns)}; exec ${request.argv.map((word) => quote(word)).join(' ')}`
+  return { ...request, argv: ['script', '-qefc', command, '/dev/null'] }
+}

@@ -1,0 +1,59 @@
+/** Prepares the boot of a disk image: its overlay, seed and firmware. */
+import { findUefi } from '#process/qemu.ts'
+import type { MachineSetup } from '../contract.ts'
+import { slots } from './command-line.ts'
+import { DiskGuest } from './disk-guest.ts'
+import { type PreparedGuest, refuse } from './guest.ts'
+import { type BaseDisk, baseMount, keptOverlay, ownOverlay } from './overlay.ts'
+import { seedInJail, seedLabel, writeSeed } from './seed.ts'
+
+/** Throws ViolinError `boot-failed`. */
+export async function prepareDisk(setup: MachineSetup, base: BaseDisk): Promise<PreparedGuest> {
+  const { entity, folder, kept, movedFiles } = setup
+  if ((entity.shared ?? []).length > 0) refuse('a disk image cannot have `shared:`', 'use `files:`')
+  const firmware = entity.firmware === 'uefi' ? uefiArguments() : []
+  const overlay = await (kept === undefined
+    ? ownOverlay(base, folder, movedFiles)
+    : keptOverlay(base, folder, kept))
+  const seed = entity.seed === 'none' ? null : await writeSeed(setup)
+  const file = (filename: string): object => ({ driver: 'file', filename, locking: 'off' })
+  // Every format is stated, and the names in the files are ignored.
+  const backing = {
+    driver: base.format,
+    file: file(baseMount(base).target),
+    ...(base.format === 'qcow2' ? { backing: null } : {})
+  }
+  const disk = { 'node-name': 'disk', driver: 'qcow2', discard: 'unmap', file: file('/overlay'), backing }
+  const seedDisk = {
+    'node-name': 'seed',
+    driver: 'vvfat',
+    dir: seedInJail,
+    label: seedLabel,
+    'read-only': true
+  }
+  const controller = entity.disk === 'ide' ? 'ide-hd' : `virtio-blk-pci,addr=${slots.disk}`
+  return {
+    mounts: [
+      baseMount(base),
+      { source: overlay, target: '/overlay', isWritable: true },
+      ...(seed?.mounts ?? [])
+    ],
+    argv: [
+      firmware,
+      // Some boot loaders restart without a display.
+      ['-device', `VGA,addr=${slots.display}`],
+      ['-blockdev', JSON.stringify(disk), '-device', `${controller},drive=disk,bootindex=0`],
+      seed === null ? [] : ['-blockdev', JSON.stringify(seedDisk)],
+      seed === null ? [] : ['-device', `virtio-blk-pci,drive=seed,addr=${slots.files}`]
+    ].flat(),
+    connect: (connections, lifecycle) => new DiskGuest({ setup, overlay, seed, connections, lifecycle })
+  }
+}
+
+function uefiArguments(): string[] {
+  const { code, variables } = findUefi() ?? refuse('this host has no UEFI firmware', 'install ovmf')
+  return [
+    ...['-drive', `if=pflash,format=raw,readonly=on,file=${code},file.locking=off`],
+    ...['-drive', `if=pflash,format=raw,snapshot=on,file=${variables},file.locking=off`]
+  ]
+}

@@ -1,0 +1,189 @@
+/**
+ * Boots one of VIOLIN's images in QEMU, with the kernel of the guest system and the same agent as in User-Mode Linux. The
+ * guest mounts the image by 9P.
+ */
+import { existsSync } from 'node:fs'
+import { readdir, readFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import type { Duplex } from 'node:stream'
+import type { SessionRequest } from '#core/base/session.ts'
+import { tinyNames } from '#images/layout.ts'
+import { newcArchive } from '#images/newc.ts'
+import { systemRemedy } from '#images/system.ts'
+import { moduleEntries } from '#images/tiny-archive.ts'
+import { pcFiles } from '#process/guest-system.ts'
+import { imageFolder, imageProgram, type MachineSetup } from '../contract.ts'
+import { hostsFile } from '../guest-setup.ts'
+import { programStopMs } from '../program-script.ts'
+import { type HostFolder, hostFolders } from '../stored-files.ts'
+import { Agent } from '../virtual/agent.ts'
+import { entityArchive } from '../virtual/archive.ts'
+import { writeInitrd } from '../virtual/initrd.ts'
+import type { Lifecycle } from '../virtual/lifecycle.ts'
+import { Sessions } from '../virtual/sessions.ts'
+import { controlPort, slots } from './command-line.ts'
+import { type Connections, type Guest, type LiveState, type PreparedGuest, refuse } from './guest.ts'
+
+/** Minimum memory for Debian's kernel for PCs, which unpacks itself. */
+const minImageMemoryMiB = 160
+const bootTimeoutMs = 90_000
+/** Time for a guest to halt before it is killed, and further time to write its disk. */
+const haltTimeoutMs = 3_000
+const diskSyncMs = 20_000
+/** The modules with which the guest mounts all others. */
+const bootModules: ReadonlySet<string> = new Set(['9p.ko', '9pnet_virtio.ko'])
+/** Roots of the two exports in the jail. The guest caches the first, and sees changes of others in the second. */
+const [imageExport, foldersExport] = ['/export/image', '/export/folders']
+
+/** Writes the initrd of a machine. Throws ViolinError. */
+export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> {
+  const { folder, images, movedFiles, kept } = setup
+  const system = join(images, 'tiny', tinyNames.current)
+  check(setup, system)
+  const [program, folders, root] = [imageProgram(setup), hostFolders(setup), imageFolder(setup)]
+  const modules = join(system, pcFiles.modules)
+  const [version = ''] = await readdir(modules)
+  const moved = movedFiles === null ? null : await readFile(movedFiles)
+  const archives = [
+    newcArchive(await moduleEntries(modules, version, bootModules)),
+    entityArchive({ ...setup, program, moved, folders, mountScript: mountScript(folders) })
+  ]
+  await writeInitrd(images, Buffer.concat(archives), join(folder, 'initrd.img'))
+  const readOnly = (source: string, target: string): HostFolder => ({ source, target, isWritable: false })
+  const haltMs =
+    haltTimeoutMs + (program === null ? 0 : programStopMs) + (kept === undefined ? 0 : diskSyncMs)
+  return {
+    mounts: [
+      readOnly(join(system, pcFiles.kernel), '/kernel'),
+      readOnly(join(folder, 'initrd.img'), '/initrd'),
+      readOnly(modules, `${imageExport}/modules`),
+      ...(root === null ? [] : [readOnly(dirname(root), `${imageExport}/image`)]),
+      ...folders.map((one) => ({ ...one, target: foldersExport + one.target })),
+      ...(kept === undefined ? [] : [{ source: kept, target: '/kept', isWritable: true }])
+    ],
+    // QEMU changes the modes of files through /proc/self/fd.
+    jailOptions: folders.some(({ isWritable }) => isWritable)
+      ? ['--proc', '/proc', '--remount-ro', '/proc']
+      : [],
+    argv: hardware(setup, folders.length > 0),
+    connect: (connections, lifecycle) => new ImageGuest(connections, lifecycle, haltMs)
+  }
+}
+
+function check({ entity }: MachineSetup, system: string): void {
+  if (!existsSync(join(system, pcFiles.kernel))) refuse('this host lacks the kernel for QEMU', systemRemedy)
+  const word = (['firmware', 'disk', 'seed'] as const).find((one) => entity[one] !== undefined)
+  if (word !== undefined) refuse(`${entity.image.name} is not a disk image`, `omit \`${word}:\``)
+  if (entity.memoryMiB < minImageMemoryMiB)
+    refuse(
+      `${entity.memoryMiB} MiB of memory are not enough`,
+      `set \`memory: ${minImageMemoryMiB}M\` or more`
+    )
+}
+
+function hardware({ entity, kept }: MachineSetup, hasFolders: boolean): string[] {
+  const hasDisk = kept !== undefined
+  const share = (tag: string, path: string, slot: number): string[] => [
+    ...['-fsdev', `local,id=${tag},path=${path},security_model=none,multidevs=remap`],
+    ...['-device', `virtio-9p-pci,fsdev=${tag},mount_tag=${tag},addr=${slot}`]
+  ]
+  const kernelArguments = [
+    ...['console=ttyS0', 'quiet', 'panic=-1', 'rdinit=/lib/violin/root'],
+    // The kernel passes these to the guest's scripts as variables.
+    ...[`control=${controlPort}`, `nic_driver=${entity.nicModel ?? 'virtio_net'}`],
+    // The check of the timer fails at random on a busy host, and the tests of ciphers take seconds.
+    ...['no_timer_check', 'cryptomgr.notests']
+  ]
+  return [
+    ['-no-reboot', '-kernel', '/kernel', '-initrd', '/initrd', '-append', kernelArguments.join(' ')],
+    share('image', imageExport, slots.image),
+    hasFolders ? share('folders', foldersExport, slots.files) : [],
+    hasDisk ? ['-drive', 'if=none,id=disk,format=raw,file=/kept,file.locking=off'] : [],
+    hasDisk ? ['-device', `virtio-blk-pci,drive=disk,addr=${slots.disk}`] : []
+  ].flat()
+}
+
+/** Returns a script that mounts folders of the jail at their paths. An export can be mounted only once. */
+function mountScript(folders: readonly HostFolder[]): string {
+  const all = '/run/violin/folders'
+  const lines = [
+    `mkdir -p ${all}`,
+    `mount -t 9p -o trans=virtio,msize=512000,cache=mmap,noxattr,access=any folders ${all}`,
+    ...folders.map(({ target }) => `mkdir -p ${target}\nmount -o bind ${all}${target} ${target}`),
+    `umount ${all}`
+  ]
+  return `${lines.join('\n')}\n`
+}
+
+class ImageGuest implements Guest {
+  readonly #agent: Agent
+  readonly #sessions: Sessions
+  readonly #haltMs: number
+  /** For each session, the function that watches for the end of its ports. */
+  readonly #watchers = new Map<string, () => void>()
+
+  constructor({ control, ports, slowness, lastLines }: Connections, lifecycle: Lifecycle, haltMs: number) {
+    this.#haltMs = haltMs * slowness
+    const agent = new Agent(control, {
+      ...lifecycle.agentEvents(),
+      started: (id) => {
+        this.#watchers.get(id)?.()
+        this.#sessions.started(id)
+      },
+      exit: (id, status) => {
+        this.#watchEnd(id)
+        this.#sessions.exited(id, status)
+      }
+    })
+    this.#agent = agent
+    this.#sessions = new Sessions(
+      {
+        exec: (id, numbers) => {
+          this.#watchers.set(id, ports.watcher(numbers))
+          agent.exec(id, numbers)
+        },
+        terminal: (id, number) => {
+          this.#watchers.set(id, ports.watcher([number]))
+          agent.terminal(id, number)
+        },
+        signal: (id, signal) => {
+          agent.signal(id, signal)
+          if (signal === 'KILL') this.#watchEnd(id)
+        }
+      },
+      (number) => ports.open(number),
+      slowness
+    )
+    lifecycle.failAfter(bootTimeoutMs, (ms) => `it did not boot in ${ms} ms: ${lastLines()}`)
+  }
+
+  session(request: SessionRequest, stream: Duplex): void {
+    this.#sessions.serve(request, stream)
+  }
+
+  hosts({ entity, names }: LiveState): Promise<void> {
+    return this.#agent.hosts(hostsFile(entity.name, names))
+  }
+
+  change(script: string): Promise<void> {
+    return this.#agent.change(script)
+  }
+
+  handleStuckNic(error: unknown): void {
+    throw error
+  }
+
+  halt(): number {
+    this.#agent.halt()
+    return this.#haltMs
+  }
+
+  end(reason: string): void {
+    this.#sessions.end(reason)
+  }
+
+  #watchEnd(id: string): void {
+    this.#watchers.get(id)?.()
+    this.#watchers.delete(id)
+  }
+}

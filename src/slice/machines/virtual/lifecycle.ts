@@ -1,0 +1,108 @@
+/** The phases of a virtual machine from its boot to its end, with their time-outs. Reports them to the slice. */
+import { ViolinError } from '#core/base/errors.ts'
+import { type StallTimer, stallTimer } from '#process/stall.ts'
+import type { MachineSetup } from '../contract.ts'
+import type { AgentEvents } from './agent.ts'
+
+/** Time for the entity's own `run` script. */
+const runTimeoutMs = 300_000
+/**
+ * When a machine dies, its control port closes first. If the machine still runs after this time, only the port has
+ * failed.
+ */
+const consoleLossGraceMs = 1_000
+
+export interface LifecycleHost {
+  /** Returns the process of the jail; undefined: there is none yet. */
+  pid(): number | undefined
+  /** Kills the machine and ends its sessions. */
+  kill(reason: string): void
+}
+
+export class Lifecycle {
+  readonly #setup: MachineSetup
+  readonly #host: LifecycleHost
+  #phase: 'booting' | 'up' | 'running' | 'stopping' | 'failed' = 'booting'
+  #deadline: StallTimer | undefined
+
+  constructor(setup: MachineSetup, host: LifecycleHost) {
+    this.#setup = setup
+    this.#host = host
+  }
+
+  get isBooting(): boolean {
+    return this.#phase === 'booting'
+  }
+
+  get isRunning(): boolean {
+    return this.#phase === 'running'
+  }
+
+  /** Returns the error for a request that needs a running machine. */
+  notRunning(): ViolinError {
+    const { name } = this.#setup.entity
+    return new ViolinError('not-running-here', `${name} is not running`, 'wait for it: violin wait')
+  }
+
+  /** Returns the handlers of the agent's messages about the machine itself. */
+  agentEvents(): Omit<AgentEvents, 'started' | 'exit'> {
+    return {
+      up: () => this.up(),
+      ready: (warnings) => this.ready(warnings),
+      failed: (reason) => this.fail(reason),
+      down: (nics) => this.#setup.interfacesDown?.(nics),
+      disconnected: (reason) => this.failSoon(reason)
+    }
+  }
+
+  up(): void {
+    if (this.#phase !== 'booting') return
+    this.#phase = 'up'
+    this.#setup.events.up()
+    this.failAfter(runTimeoutMs, (ms) => `its run script did not end in ${ms} ms`)
+  }
+
+  /** Reports that the machine runs, or new warnings of a machine that does. */
+  ready(warnings: readonly string[]): void {
+    if (this.#phase !== 'up' && this.#phase !== 'running') return
+    this.#deadline?.cancel()
+    this.#phase = 'running'
+    this.#setup.events.state('running', '', warnings)
+  }
+
+  /** Sets the time-out of the current phase, which is extended while the machine works. */
+  after(timeMs: number, onStall: (waitedMs: number) => void): void {
+    this.#deadline?.cancel()
+    if (this.#phase === 'stopping' || this.#phase === 'failed') return
+    this.#deadline = stallTimer(timeMs, () => [this.#host.pid()], onStall)
+  }
+
+  failAfter(timeMs: number, reason: (waitedMs: number) => string): void {
+    this.after(timeMs, (ms) => this.fail(reason(ms)))
+  }
+
+  /**
+   * Handles the loss of the agent. Waits first, because if the whole machine has died, its console shows a better
+   * reason.
+   */
+  failSoon(reason: string): void {
+    if (this.#host.pid() === undefined) return this.fail(reason)
+    this.failAfter(consoleLossGraceMs, () => reason)
+  }
+
+  fail(reason: string): void {
+    if (this.#phase === 'stopping' || this.#phase === 'failed') return
+    this.#phase = 'failed'
+    this.#deadline?.cancel()
+    this.#host.kill(reason)
+    this.#setup.events.state('failed', reason)
+  }
+
+  /** Ends all reports. Returns whether the guest has booted, so that it can be asked to halt. */
+  stop(): boolean {
+    const canHalt = this.#phase === 'up' || this.#phase === 'running'
+    if (this.#phase !== 'failed') this.#phase = 'stopping'
+    this.#deadline?.cancel()
+    return canHalt
+  }
+}

@@ -1,0 +1,49 @@
+/** Builds a disk image of Debian with systemd, cloud-init, the guest agent and FRR, which boots by BIOS and by UEFI. */
+import { join } from 'node:path'
+import { execute } from '../machines/execute.ts'
+import { bootstrap, cached } from '../machines/systems.ts'
+
+const packages = [
+  ...['systemd-sysv', 'udev', 'dbus', 'kmod', 'procps', 'login', 'passwd', 'iproute2', 'iputils-ping'],
+  ...['cloud-init', 'qemu-guest-agent', 'frr', 'initramfs-tools', 'zstd', 'linux-image-cloud-amd64'],
+  ...['grub-pc-bin', 'grub-efi-amd64-bin', 'dosfstools', 'mtools', 'fdisk']
+]
+
+/** Runs in the new system, and leaves the start of the disk in /head: the boot loaders and the table of partitions. */
+const makeHead = String.raw`set -e
+echo 'LABEL=root / ext4 defaults 0 0' >/etc/fstab
+: >/etc/machine-id
+: >/etc/resolv.conf
+# Its keys take long to generate in an emulated machine, and there is no SSH server.
+echo 'ssh_genkeytypes: []' >/etc/cloud/cloud.cfg.d/no-keys.cfg
+cat >/tmp/grub.cfg <<END
+search.fs_label root root
+linux /vmlinuz root=LABEL=root rw console=ttyS0 quiet mitigations=off
+initrd /initrd.img
+boot
+END
+modules='part_msdos ext2 search_label linux boot'
+grub-mkimage -O i386-pc -p / -c /tmp/grub.cfg -o /tmp/core.img biosdisk $modules
+grub-mkimage -O x86_64-efi -p / -c /tmp/grub.cfg -o /tmp/BOOTX64.EFI $modules
+truncate -s 2G /head
+printf 'start=1MiB,size=15MiB,type=ef\nstart=16MiB,type=83,bootable\n' | sfdisk -q /head
+dd if=/usr/lib/grub/i386-pc/boot.img of=/head bs=440 count=1 conv=notrunc
+dd if=/tmp/core.img of=/head bs=512 seek=1 conv=notrunc
+mkfs.vfat -F 16 -s 1 --offset 2048 /head 15360
+mmd -i /head@@1M ::/EFI ::/EFI/BOOT
+mcopy -i /head@@1M /tmp/BOOTX64.EFI ::/EFI/BOOT/`
+
+/** Returns the path of the image, a qcow2 file. */
+export async function debianDisk(): Promise<string> {
+  const build = async (folder: string): Promise<void> => {
+    const [root, raw] = [join(folder, 'root'), join(folder, 'disk.raw')]
+    await bootstrap('apt', 'bookworm', packages, root)
+    await execute('chroot', [root, 'sh', '-c', makeHead])
+    await execute('mv', [join(root, 'head'), raw])
+    const partition = ['-E', `offset=${16 * 2 ** 20}`, raw, '2032M']
+    await execute('mke2fs', ['-q', '-F', '-t', 'ext4', '-L', 'root', '-d', root, ...partition])
+    await execute('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', raw, join(folder, 'disk.qcow2')])
+    await execute('rm', ['-r', '--one-file-system', root, raw])
+  }
+  return join(await cached('cloud', [packages, makeHead], build), 'disk.qcow2')
+}
