@@ -51,10 +51,15 @@ async function bootsOf(name: string): Promise<number> {
   return Number(/#(\d)/.exec(text)?.[1])
 }
 
+async function move(name: string): Promise<void> {
+  const [vm] = (await show(home, name)).entities
+  await home.violin('migrate', `${name}/vm`, '--to', vm?.host === 'p1' ? 'p2' : 'p1')
+}
+
 test('a disk moves with its machine, and a restart discards its changes', async () => {
-  await apply(home, topology('plain', 'image: counter, disk: ide, nic: e1000, on: p1'))
+  await apply(home, topology('plain', 'image: counter, disk: ide, nic: e1000'))
   assert.equal(await bootsOf('plain'), 1)
-  await home.violin('migrate', 'plain/vm', '--to', 'p2')
+  await move('plain')
   assert.equal(await bootsOf('plain'), 2)
   await home.violin('restart', 'plain/vm')
   assert.equal(await bootsOf('plain'), 1)
@@ -68,13 +73,13 @@ test('exec says that the guest agent is missing', async () => {
 })
 
 test('a kept disk survives a move, and is never put over another image', async () => {
-  await apply(home, topology('kept', 'image: counter, keep: true, on: p1'))
+  await apply(home, topology('kept', 'image: counter, keep: true'))
   assert.equal(await bootsOf('kept'), 1)
-  await home.violin('migrate', 'kept/vm', '--to', 'p2')
+  await move('kept')
   assert.equal(await bootsOf('kept'), 2)
-  const input = topology('kept', 'image: other, keep: true, on: p2')
+  const input = topology('kept', 'image: other, keep: true')
   assert.notEqual((await home.runViolin(['apply', '-', '--yes'], { input })).status, 0)
   assert.match(JSON.stringify(await show(home, 'kept')), /its kept files belong to another image/)
-  await apply(home, topology('kept', 'image: counter, keep: true, on: p2'))
+  await apply(home, topology('kept', 'image: counter, keep: true'))
   assert.equal(await bootsOf('kept'), 3)
 })

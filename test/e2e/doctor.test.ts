@@ -74,6 +74,7 @@ test('boots a machine of each driver beside a running VIOLIN', async () => {
   const [status, check] = await doctor('true')
   for (const name of ['identity', 'settings', 'slice', 'uml driver', 'netns driver', 'vLAN', 'networks'])
     assert.match(check(name), /^ok: /, name)
+  assert.match(check('qemu driver'), /software emulation \(VIOLIN_ACCEL=tcg\)/)
   assert.equal(status, 0)
   assert.deepEqual(readdirSync(h1.folder), files)
   await inside(h1, 'on-h1/a', 'test', '-e', '/tmp/mark')

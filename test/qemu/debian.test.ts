@@ -1,8 +1,9 @@
 /** Tests a disk image of Debian with systemd and cloud-init, between machines of the other drivers on two hosts. */
 import assert from 'node:assert/strict'
-import { randomBytes } from 'node:crypto'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { createHash, randomBytes } from 'node:crypto'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { exec, inside, meshOf, show, succeeded, until } from '../e2e/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
@@ -30,11 +31,20 @@ routers:
   n: { nics: [c, d], routing: ospf, driver: netns, on: p2 }
   vm:
     { nics: [b, c${moreNics}], routing: ospf, driver: qemu, image: debian, keep: true, ${words},
+      files: { /srv/data: data },
       env: { GREETING: "it's me" }, run: 'echo "$GREETING" >>/root/boots' }
 `
 
-async function start(text: string): Promise<void> {
-  succeeded(await home.runViolin(['apply', '-', '--yes', '--timeout', '1800s'], { input: text, timeoutMs }))
+const folder = join(home.folder, 'topology')
+/** Too large for the record, so it is a file of its own on the seed. */
+const data = randomBytes(2 * 2 ** 20)
+mkdirSync(folder)
+writeFileSync(join(folder, 'data'), data)
+
+async function start(content: string): Promise<void> {
+  const path = join(folder, 'os.yaml')
+  writeFileSync(path, content)
+  succeeded(await home.runViolin(['apply', path, '--yes', '--timeout', '1800s'], { timeoutMs }))
 }
 
 async function reaches(from: string, address: string): Promise<void> {
@@ -68,6 +78,17 @@ test('exec keeps the streams and the status apart, and cp copies in both directi
   await home.violin('cp', sent, 'os/vm:/root/file')
   await home.violin('cp', 'os/vm:/root/file', received)
   assert.ok(readFileSync(received).equals(readFileSync(sent)))
+})
+
+test('it has the files of the topology', async () => {
+  const digest = createHash('md5').update(data).digest('hex')
+  assert.equal(await inside(home, 'os/vm', 'md5sum', '/srv/data'), `${digest}  /srv/data`)
+})
+
+test('exec -t has a terminal', async () => {
+  const command = home.violinArgv('exec', '-t', 'os/vm', '--', 'tty').join(' ')
+  const child = home.spawn(['script', '-qefc', command, '/dev/null'])
+  assert.match(await text(child.stdout ?? assert.fail()), /\/dev\/pts\/\d/)
 })
 
 test('a vNIC is added without a restart', async () => {

@@ -1,8 +1,8 @@
 /** Takes the kernel with which QEMU boots VIOLIN's own images from Debian's package, without drivers of real hardware. */
 import { execFileSync } from 'node:child_process'
-import { globSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { pcFiles, systemFiles } from '#process/guest-system.ts'
+import { pcFiles } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
 
 /** The package that depends on the present kernel. */
@@ -21,7 +21,7 @@ const wanted = [
 ]
 const maxModuleBytes: number = 64 * 2 ** 20
 
-/** Moves the kernel from the unpacked package into a guest system that has busybox. */
+/** Moves the kernel from the unpacked package into a guest system. */
 export function addPcKernel(unpacked: string, system: string): void {
   const [version = ''] = readdirSync(join(unpacked, 'usr/lib/modules'))
   const source = join(unpacked, 'usr/lib/modules', version)
@@ -40,8 +40,10 @@ export function addPcKernel(unpacked: string, system: string): void {
     const [, needs = ''] = /\0depends=([^\0]*)/.exec(module.toString('latin1')) ?? []
     for (const need of needs.split(',')) names.add(moduleName(need))
   }
-  writeFileSync(join(target, 'modules.builtin'), readFileSync(join(source, 'modules.builtin')))
-  execFileSync(join(system, systemFiles.busybox), ['depmod', '-b', join(unpacked, 'chosen'), version])
+  for (const name of ['modules.builtin', 'modules.builtin.modinfo', 'modules.order'])
+    renameSync(join(source, name), join(target, name))
+  // That of busybox does not write the indexes which the images' own modprobe reads.
+  execFileSync(programPath('depmod'), ['-b', join(unpacked, 'chosen'), version])
   mkdirSync(join(system, pcFiles.folder))
   renameSync(dirname(target), join(system, pcFiles.modules))
   renameSync(join(unpacked, 'boot', `vmlinuz-${version}`), join(system, pcFiles.kernel))

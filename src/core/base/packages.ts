@@ -21,6 +21,7 @@ export type HostProgram =
   | 'bwrap'
   | 'conntrack'
   | 'criu'
+  | 'depmod'
   | 'gpgv'
   | 'ip'
   | 'journalctl'
@@ -52,6 +53,7 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   bwrap: { name: 'bubblewrap' },
   conntrack: { name: 'conntrack-tools', 'apt-get': 'conntrack' },
   criu: { name: 'criu', apk: null },
+  depmod: { name: 'kmod' },
   gpgv: { name: 'gpgv', dnf: 'gnupg2', pacman: 'gnupg', zypper: 'gpg2' },
   ip: { name: 'iproute2', dnf: 'iproute' },
   journalctl: systemd,

@@ -49,6 +49,9 @@ export class DiskGuest implements Guest {
   /** The process of each session, which leads its group. */
   readonly #processes = new Map<string, Promise<unknown>>()
   #warnings: readonly string[] = []
+  /** The guest reports once for each boot, so that it cannot flood the records of its host. */
+  #hasReported = false
+  #lastCopy: Promise<void> = Promise.resolve()
 
   constructor(parts: DiskGuestParts) {
     const { connections, setup } = parts
@@ -65,24 +68,18 @@ export class DiskGuest implements Guest {
       connections.slowness
     )
     connections.monitor.onEvent((event) => {
-      if (event === 'RESET') this.#agent.reset('the machine has rebooted')
+      if (event !== 'RESET') return
+      this.#agent.reset('the machine has rebooted')
+      this.#hasReported = false
     })
     this.#awaitBoot()
   }
 
   session(request: SessionRequest, stream: Duplex): void {
     if (request.terminal !== undefined && request.argv.length === 0) return this.#console.serve(stream)
-    stream.on('error', () => stream.destroy())
-    const serve = async (): Promise<void> => {
-      if (request.changedFiles === true) return this.#sendOverlay(stream)
-      // The caller's input waits until the session reads it.
-      stream.pause()
-      await this.#agent.assertPresent()
-      if (!stream.destroyed) this.#sessions.serve(withoutTerminal(request), stream)
-    }
-    void serve()
-      .catch((error: unknown) => failSession(stream, error))
-      .finally(() => stream.resume())
+    if (request.changedFiles !== true) return this.#sessions.serve(withoutTerminal(request), stream)
+    stream.on('error', () => stream.destroy()).resume()
+    this.#sendOverlay(stream).catch((error: unknown) => failSession(stream, error))
   }
 
   hosts(state: LiveState): Promise<void> {
@@ -133,7 +130,8 @@ export class DiskGuest implements Guest {
     const report = (warnings: readonly string[]): void => {
       this.#warnings = warnings
       lifecycle.up()
-      lifecycle.ready(warnings)
+      if (lifecycle.isRunning) lifecycle.warn(warnings)
+      else lifecycle.ready(warnings)
     }
     if (seed === null)
       return void connections.monitor.run('query-status').then(
@@ -143,19 +141,32 @@ export class DiskGuest implements Guest {
     const failed = (reason: string): void =>
       lifecycle.isRunning ? this.#warn(reason) : lifecycle.fail(reason)
     const ignore = (): void => undefined
-    const events = { ready: report, failed, started: ignore, exit: ignore, disconnected: ignore }
+    const once =
+      <T>(handle: (value: T) => void) =>
+      (value: T): void => {
+        if (!this.#hasReported) handle(value)
+        this.#hasReported = true
+      }
+    const events = {
+      ready: once(report),
+      failed: once(failed),
+      started: ignore,
+      exit: ignore,
+      disconnected: ignore
+    }
     void new Agent(connections.control, { ...lifecycle.agentEvents(), ...events })
     lifecycle.after(seedTimeoutMs, () => report([noSeedWarning]))
   }
 
   #warn(text: string): void {
     this.#warnings = [...this.#warnings.filter((other) => other !== text), text].slice(-maxWarnings)
-    this.#parts.lifecycle.ready(this.#warnings)
+    this.#parts.lifecycle.warn(this.#warnings)
   }
 
   async #runSession(id: string, ports: readonly number[]): Promise<void> {
     const watchEnd = this.#parts.connections.ports.watcher(ports)
-    const started = this.#agent.start(['setsid', 'sh', '-c', sessionScript, 'sh', ...ports.map(String)])
+    const argv = ['setsid', 'sh', '-c', sessionScript, 'sh', ...ports.map(String)]
+    const started = this.#agent.start(argv)
     this.#processes.set(id, started)
     try {
       const pid = await started
@@ -183,13 +194,17 @@ export class DiskGuest implements Guest {
   async #sendOverlay(stream: Duplex): Promise<void> {
     const { overlay, setup, connections } = this.#parts
     const copy = join(setup.folder, randomUUID())
-    stream.resume()
     await this.#sync()
     if ((await stat(overlay)).size > maxMovedOverlayMiB * 2 ** 20)
       throw new ViolinError('too-large', `they have more than ${maxMovedOverlayMiB} MiB`, 'use `keep:`')
     try {
-      await connections.monitor.run('stop')
-      await copyFile(overlay, copy).finally(() => connections.monitor.run('cont'))
+      // One copy at a time, because its end lets the machine continue.
+      const copied = this.#lastCopy.then(async () => {
+        await connections.monitor.run('stop')
+        await copyFile(overlay, copy).finally(() => connections.monitor.run('cont'))
+      })
+      this.#lastCopy = copied.catch(() => undefined)
+      await copied
       await sendOutput(stream, packOverlay(copy))
     } finally {
       await rm(copy, { force: true })

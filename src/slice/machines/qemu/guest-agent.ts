@@ -51,7 +51,7 @@ export class GuestAgent {
   }
 
   /** Throws ViolinError `refused` if no agent runs in the guest. */
-  async assertPresent(): Promise<void> {
+  async #assertPresent(): Promise<void> {
     if ((await openInGuest(this.#monitor)).has('agent')) return
     throw new ViolinError(
       'refused',
@@ -62,6 +62,7 @@ export class GuestAgent {
 
   /** Starts a program, and returns its process id. Throws ViolinError. */
   async start([path, ...arg]: readonly string[], more: object = {}): Promise<unknown> {
+    await this.#assertPresent()
     return fieldsOf(await this.#commands.run('guest-exec', { path, arg, ...more }))['pid']
   }
 
@@ -78,7 +79,6 @@ export class GuestAgent {
 
   /** Runs a program to its end. Throws ViolinError if it fails. */
   async run(argv: readonly string[], input: Uint8Array | string = ''): Promise<void> {
-    await this.assertPresent()
     const more = { 'capture-output': true, 'input-data': Buffer.from(input).toString('base64') }
     const { status, errors } = await this.wait(await this.start(argv, more))
     if (status !== 0) throw new ViolinError('refused', errors || `status ${status}`, 'try again')

@@ -62,12 +62,16 @@ export class Lifecycle {
     this.failAfter(runTimeoutMs, (ms) => `its run script did not end in ${ms} ms`)
   }
 
-  /** Reports that the machine runs, or new warnings of a machine that does. */
   ready(warnings: readonly string[]): void {
-    if (this.#phase !== 'up' && this.#phase !== 'running') return
+    if (this.#phase !== 'up') return
     this.#deadline?.cancel()
     this.#phase = 'running'
     this.#setup.events.state('running', '', warnings)
+  }
+
+  /** Replaces the warnings of a running machine. */
+  warn(warnings: readonly string[]): void {
+    if (this.isRunning) this.#setup.events.state('running', '', warnings)
   }
 
   /** Sets the time-out of the current phase, which is extended while the machine works. */
