@@ -1565,6 +1565,7 @@ paths:
                   enum:
                     - uml
                     - netns
+                    - qemu
               required:
                 - violin
                 - lan
@@ -3635,6 +3636,7 @@ components:
                 enum:
                   - uml
                   - netns
+                  - qemu
                   - tap
               image:
                 type: string
@@ -3746,6 +3748,26 @@ components:
                   type: string
                   minLength: 1
                   maxLength: 256
+              firmware:
+                type: string
+                enum:
+                  - uefi
+              disk:
+                type: string
+                enum:
+                  - ide
+              seed:
+                type: string
+                enum:
+                  - none
+              nicModel:
+                type: string
+                enum:
+                  - e1000
+              cpus:
+                type: integer
+                minimum: 2
+                maximum: 64
               nics:
                 maxItems: 64
                 type: array
@@ -4412,6 +4434,7 @@ components:
                     enum:
                       - uml
                       - netns
+                      - qemu
                       - tap
                   image:
                     type: string
@@ -4523,6 +4546,26 @@ components:
                       type: string
                       minLength: 1
                       maxLength: 256
+                  firmware:
+                    type: string
+                    enum:
+                      - uefi
+                  disk:
+                    type: string
+                    enum:
+                      - ide
+                  seed:
+                    type: string
+                    enum:
+                      - none
+                  nicModel:
+                    type: string
+                    enum:
+                      - e1000
+                  cpus:
+                    type: integer
+                    minimum: 2
+                    maximum: 64
                   nics:
                     maxItems: 64
                     type: array
@@ -5882,6 +5925,7 @@ components:
       description: "`tap`: no machine, but a network device of the host itself or of its jetway."
       enum:
         - netns
+        - qemu
         - tap
         - uml
     DroppedFrames:
@@ -6203,6 +6247,11 @@ components:
           anyOf:
             - type: number
             - type: "null"
+        disk:
+          description: "Format of a disk image; absent: a tree of files."
+          enum:
+            - qcow2
+            - raw
         neededMiB:
           description: "Memory that a `netns` entity needs, because it has files of this container image in its memory;
             absent: other images."

@@ -103,7 +103,8 @@ export type EntitySize = Pick<SpecEntity, 'driver' | 'memoryMiB'> & { readonly i
 
 /** Returns the memory that an entity takes on its host, MiB. */
 export function memoryOf({ driver, image, memoryMiB }: EntitySize): number {
-  if (driverTraits[driver].reservesMemory) return memoryMiB
+  const { reservesMemory, overheadMiB = 0 } = driverTraits[driver]
+  if (reservesMemory) return memoryMiB + overheadMiB
   const name = typeof image === 'string' ? image : image.name
   return name === tinyImage.name ? namespaceMiB : routerNamespaceMiB
 }

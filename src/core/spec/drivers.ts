@@ -26,6 +26,8 @@ export interface DriverTraits {
   readonly maxNics?: number
   /** The whole memory of an entity counts against its host's limits; false: only the little that its processes use. */
   readonly reservesMemory: boolean
+  /** Memory that its own process needs besides that. */
+  readonly overheadMiB?: number
   /** Smallest memory with which a machine boots. */
   readonly minMemoryMiB: number
   /** Program that configures packet filters and address translation in its kernel. */
@@ -63,6 +65,7 @@ export const driverTraits: Readonly<Record<DriverName, DriverTraits>> = {
   qemu: {
     maxNics: maxQemuNics,
     reservesMemory: true,
+    overheadMiB: 128,
     minMemoryMiB: 32,
     packetFilter: 'nftables',
     sharesHostKernel: false,

@@ -32,6 +32,7 @@ const shutdownMs = 45_000
 const ignoredButtonMs = 5_000
 const noSeedWarning =
   'cloud-init has not answered, so addresses, files and `run:` are not applied; for an image without it, set `seed: none`'
+const noServicesWarning = 'with `seed: none`, the services that the topology gives it are not started'
 
 export interface DiskGuestParts {
   readonly setup: MachineSetup
@@ -100,8 +101,8 @@ export class DiskGuest implements Guest {
     }
   }
 
-  handleStuckNic(error: unknown): void {
-    this.#warn(`${errorData(error).message}; it stays without a carrier`)
+  handleNicFailure(error: unknown): void {
+    this.#warn(`a change of its vNICs is incomplete: ${errorData(error).message}`)
   }
 
   halt(): number {
@@ -126,7 +127,7 @@ export class DiskGuest implements Guest {
   }
 
   #awaitBoot(): void {
-    const { lifecycle, connections, seed } = this.#parts
+    const { setup, lifecycle, connections, seed } = this.#parts
     const report = (warnings: readonly string[]): void => {
       this.#warnings = warnings
       lifecycle.up()
@@ -135,7 +136,7 @@ export class DiskGuest implements Guest {
     }
     if (seed === null)
       return void connections.monitor.run('query-status').then(
-        () => report([]),
+        () => report(setup.entity.start === undefined ? [] : [noServicesWarning]),
         () => undefined
       )
     const failed = (reason: string): void =>

@@ -49,8 +49,8 @@ export interface Guest {
   hosts(state: LiveState): Promise<void>
   /** Runs a script (`sh -e`) of a live change. Throws if the machine must restart. */
   change(script: string, state: LiveState): Promise<void>
-  /** Handles that a vNIC could not be removed. Throws if the machine must restart. */
-  handleStuckNic(error: unknown): void
+  /** Handles that a vNIC could not be added or removed. Throws if the machine must restart. */
+  handleNicFailure(error: unknown): void
   /** Asks the system to power off. Returns the time that it may take, ms. */
   halt(): number
   /** Ends all sessions, because the machine has ended. */

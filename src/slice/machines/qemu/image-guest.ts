@@ -169,7 +169,7 @@ class ImageGuest implements Guest {
     return this.#agent.change(script)
   }
 
-  handleStuckNic(error: unknown): void {
+  handleNicFailure(error: unknown): void {
     throw error
   }
 

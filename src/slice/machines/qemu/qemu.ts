@@ -190,8 +190,9 @@ class QemuMachine implements Machine {
     const former = this.#state.entity
     const { removed, added } = nicChanges(former, entity)
     for (const { name } of removed)
-      await nics.remove(name).catch((error: unknown) => guest.handleStuckNic(error))
-    for (const nic of added) await nics.add(nic, macs.get(nic.name) as Mac)
+      await nics.remove(name).catch((error: unknown) => guest.handleNicFailure(error))
+    for (const nic of added)
+      await nics.add(nic, macs.get(nic.name) as Mac).catch((error: unknown) => guest.handleNicFailure(error))
     const before = { ...former, nics: former.nics.filter((nic) => !removed.includes(nic)) }
     const arrivals = added.map(({ name }) => arrivalScript(macs.get(name) as Mac)).join('')
     const naming = namingScript({ entity: { ...entity, nics: added }, macs })
