@@ -34,6 +34,10 @@ export interface HostRow {
   readonly memoryMiB: number | null
   readonly entities: number | null
   readonly version: string | null
+  /** Such as `amd64`; null: its release does not say. Absent in output of older daemons. */
+  readonly architecture?: string | null
+  /** How it runs `qemu` machines: with KVM, or emulated; null: it has no QEMU. Absent in output of older daemons. */
+  readonly acceleration?: 'kvm' | 'tcg' | null
   /** The host accepts no new entities and moves its own to other hosts (`violin drain`). */
   readonly draining: boolean
   /**

@@ -1,5 +1,6 @@
 /** Implements the local API with the daemon's parts. */
 import { defaultDriver } from '#core/spec/drivers.ts'
+import { imageSupportOf } from '#core/layout/placement/image-needs.ts'
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -23,6 +24,7 @@ import type { Jetways } from './violins/jetways.ts'
 import type { ViolinEvents } from './status/violin-events.ts'
 import { type Host, type HostState, hostBody, localMembership, softwareVersion } from './peers/host.ts'
 import type { DeviceService } from '#api/devices.ts'
+import { accelerationOf } from './peers/drivers.ts'
 import type { Departure } from './violins/departure.ts'
 import type { Images } from './images/images.ts'
 import type { Loads } from './peers/loads.ts'
@@ -337,6 +339,8 @@ export async function hosts({
       memoryMiB: body.capacity.memoryMiB,
       entities: load?.entities ?? null,
       version: body.software,
+      architecture: imageSupportOf(body).architecture,
+      acceleration: accelerationOf(body),
       draining: body.draining && !body.left,
       clockAheadMs: isSelf ? (records.clockAheadMs ?? 0) : body.clockAheadMs,
       role: chain.role,

@@ -1,5 +1,5 @@
 /** Finds this host's QEMU and its firmware, and whether it can use KVM. */
-import { closeSync, existsSync, openSync, statSync } from 'node:fs'
+import { accessSync, constants, existsSync, statSync } from 'node:fs'
 import type { Acceleration } from '#core/spec/drivers.ts'
 
 /** The program that runs machines of this host's own architecture. */
@@ -32,11 +32,13 @@ export function kvmGroup(): number | null {
   return gid !== 0 && (mode & 0o066) === 0o060 ? gid : null
 }
 
-/** Returns `kvm` if the slices of this process may open the device. With VIOLIN_ACCEL=tcg, the device is never opened. */
+/** Returns `kvm` if the slices of this process may open the device. With VIOLIN_ACCEL=tcg, none does. */
 export function findAcceleration(): Acceleration {
-  if (process.env['VIOLIN_ACCEL'] === 'tcg') return 'tcg'
+  if (process.env['VIOLIN_ACCEL'] === 'tcg' || process.arch !== 'x64') return 'tcg'
+  // The device also exists where its module cannot be loaded.
+  if (!existsSync('/sys/class/misc/kvm')) return 'tcg'
   try {
-    closeSync(openSync(kvmDevice, 'r+'))
+    accessSync(kvmDevice, constants.R_OK | constants.W_OK)
     const isPublic = (statSync(kvmDevice).mode & 0o006) === 0o006
     return process.getuid?.() !== 0 || isPublic || kvmGroup() !== null ? 'kvm' : 'tcg'
   } catch {

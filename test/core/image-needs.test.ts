@@ -47,3 +47,51 @@ test('a refusal names the architectures, or the release', () => {
     remedy: /^upgrade violin there/
   })
 })
+
+const disk = { architecture: null, format: 3 } as const
+const withQemu = (name: string, acceleration: 'kvm' | 'tcg', more: Parameters<typeof host>[1] = {}) =>
+  host(name, {
+    drivers: ['netns', 'qemu'],
+    acceleration,
+    images: imageSupportOf({ protocols: records.pc }),
+    ...more
+  })
+
+function place(entities: Parameters<typeof topology>[1], all: typeof hosts) {
+  const wanted = topology([lan('a', '10.0.0.0/24')], entities)
+  return placeEntities(wanted, all, null, rank, new Map([['debian', disk]])).entities
+}
+
+test('only the driver qemu gets a disk image', () => {
+  assert.throws(() => place([entity('web', ['a'], { image: 'debian' })], hosts), {
+    message: 'web has the disk image debian, which the driver netns cannot boot',
+    remedy: 'give web `driver: qemu`'
+  })
+})
+
+test('a qemu machine gets a host with KVM while one has room, and other machines do not prefer it', () => {
+  const all = [withQemu('slow', 'tcg'), withQemu('fast', 'kvm', { load: 9, freeMemoryMiB: 1100 })]
+  const machines = ['m1', 'm2', 'm3'].map((name) => entity(name, ['a'], { driver: 'qemu', memoryMiB: 512 }))
+  const placed = place([entity('small', ['a']), ...machines], all)
+  assert.deepEqual(
+    Array.from(placed.values(), (one) => one.hosts[0]),
+    ['slow', 'fast', 'fast', 'slow'].map(id)
+  )
+})
+
+test('`near:` takes no machine from KVM', () => {
+  const near = entity('vm', ['a'], { driver: 'qemu', near: ['other'] })
+  const pinned = entity('other', ['a'], { on: 'slow' })
+  const firstHost = (fast: 'kvm' | 'tcg') =>
+    place([pinned, near], [withQemu('slow', 'tcg'), withQemu('fast', fast)]).get('vm')?.hosts[0]
+  assert.deepEqual([firstHost('tcg'), firstHost('kvm')], ['slow', 'fast'].map(id))
+})
+
+test('QEMU on arm64 gets only disk images', () => {
+  const pi = [withQemu('pi', 'tcg', { images: imageSupportOf({ protocols: records.pi }) })]
+  assert.equal(place([entity('vm', ['a'], { driver: 'qemu', image: 'debian' })], pi).size, 1)
+  assert.throws(
+    () => place([entity('vm', ['a'], { driver: 'qemu' })], pi),
+    /pi is arm64, where QEMU boots only disk/
+  )
+})

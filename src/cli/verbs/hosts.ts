@@ -12,7 +12,9 @@ export const hosts: Command<Context> = buildCommand<Flags, [], Context>({
     brief: 'List the members of the mesh',
     fullDescription: 'Lists the members of the mesh; * marks this host.'
   },
-  parameters: { flags: { ...wideFlag('Also show ids and when memberships end'), ...jsonFlag } },
+  parameters: {
+    flags: { ...wideFlag('Also show architectures, KVM, ids and when memberships end'), ...jsonFlag }
+  },
   async func({ json, wide = false }) {
     const rows = await this.service.hosts({})
     if (json === true) return printJson(rows)
@@ -27,6 +29,12 @@ export const hosts: Command<Context> = buildCommand<Flags, [], Context>({
     ])
     print(table(['name', 'state', 'rtt', 'load', 'entities', 'memory', 'version'], cells))
     if (!wide) return
+    const machines = rows.map(({ name, architecture = null, acceleration = null }) => [
+      name,
+      architecture,
+      acceleration === 'tcg' ? 'emulated' : acceleration
+    ])
+    print(styled(line(), table(['name', 'architecture', 'qemu'], machines)))
     const more = rows.map(({ name, membershipEndsAt, id }) => [
       name,
       membershipEndsAt === null ? null : (endDay(membershipEndsAt) ?? 'permanent'),

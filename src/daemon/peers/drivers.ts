@@ -2,7 +2,7 @@
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostBody } from '#core/records/format/bodies.ts'
-import { announces } from '#core/spec/capabilities.ts'
+import { announces, hasCapability } from '#core/spec/capabilities.ts'
 import {
   describeGap,
   describeLack,
@@ -11,7 +11,7 @@ import {
   isProgramGap,
   type ProgramGap
 } from '#core/spec/driver-gaps.ts'
-import { type DriverName, drivers } from '#core/spec/drivers.ts'
+import { type Acceleration, type DriverName, drivers } from '#core/spec/drivers.ts'
 import { findGuestSystem } from '#images/system.ts'
 import { findProgram, installRemedy } from '#process/programs.ts'
 import { qemuProgram } from '#process/qemu.ts'
@@ -62,6 +62,12 @@ export function driverProtocols(missing: MissingDrivers): HostBody['protocols'] 
 /** Returns the drivers that a host's record names. */
 export function driversOf(body: HostBody): DriverName[] {
   return drivers.filter((driver) => announces(body, protocolOf(driver, null)))
+}
+
+/** Returns how the QEMU of a host runs machines; null: it has none. */
+export function accelerationOf(body: HostBody): Acceleration | null {
+  if (!driversOf(body).includes('qemu')) return null
+  return hasCapability(body, 'kvm') ? 'kvm' : 'tcg'
 }
 
 /** Returns the causes that a host's record names; older releases name none. */

@@ -4,6 +4,8 @@ import type { Chain } from '#core/admission/chain.ts'
 import { ownerProofBytes } from '#core/admission/link.ts'
 import { type HostBody, type LocalOwnerKey, maxClockAheadMs } from '#core/records/format/bodies.ts'
 import { announceArchitecture } from '#core/layout/placement/image-needs.ts'
+import type { Acceleration } from '#core/spec/drivers.ts'
+import { findAcceleration } from '#process/qemu.ts'
 import { hostArchitecture } from '#images/architecture.ts'
 import { maxLifetimeMs } from '#core/records/record.ts'
 import { isUpToDate } from '#core/records/republish.ts'
@@ -47,6 +49,8 @@ export interface Host {
   missingDrivers(): MissingDrivers
   /** Whether criu can save and continue the programs of machines. */
   readonly savesMemory: boolean
+  /** Returns how its QEMU runs machines now. */
+  acceleration(): Acceleration
   readonly memoryMiB: number
 }
 
@@ -72,6 +76,7 @@ export async function loadHost(dir: string, identity: Identity): Promise<Host> {
     lastBackup: () => loadLastBackup(dir),
     hasBackup: () => hasLastBackup(dir),
     missingDrivers: () => (missing = stillMissing(missing)),
+    acceleration: findAcceleration,
     savesMemory: (await criuProblem()) === null,
     memoryMiB: Math.floor(totalmem() / 2 ** 20),
     addresses: identity.addresses,
@@ -126,6 +131,7 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
     protocols: [
       ...announcements([
         ...(host.savesMemory ? [] : (['movedMemory'] as const)),
+        ...(host.acceleration() === 'kvm' ? [] : (['kvm'] as const)),
         ...(host.hasBackup() ? [] : (['backedUp'] as const)),
         ...(isIpv6Off() ? [] : (['ipv6Off'] as const)),
         ...(state.isQuiet === true ? [] : (['quiet'] as const))

@@ -14,7 +14,7 @@ import { drivers } from '#core/spec/drivers.ts'
 import { hostsPerEntity, jetwayModes, type Spec, type SpecEntity } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { driversOf, missingDriversOf } from './drivers.ts'
+import { accelerationOf, driversOf, missingDriversOf } from './drivers.ts'
 import { currentLoad, type Host } from './host.ts'
 import type { Coordinates } from './coordinates.ts'
 import type { Records } from '../records/records.ts'
@@ -210,6 +210,7 @@ export class Loads {
         left: body.left,
         ...this.#driversOf(body),
         images: imageSupportOf(body),
+        acceleration: accelerationOf(body),
         freeMemoryMiB: load?.ownerFreeMiB ?? 0,
         load: load?.entities ?? 0,
         coordinate: coordinates[i] ?? null

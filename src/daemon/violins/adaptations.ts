@@ -6,7 +6,7 @@ import { Adaptation, checkIntervalMs, type Move } from '#core/layout/placement/a
 import { roundTripsBetween } from '#core/layout/placement/distances.ts'
 import { hasUsualCandidates } from '#core/layout/editable-topology.ts'
 import { withFirstCandidate, withMove } from '#core/layout/edits.ts'
-import { hostUnsuitableReason } from '#core/layout/placement/placement.ts'
+import { hostUnsuitableReason, slowsDown } from '#core/layout/placement/placement.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -97,6 +97,7 @@ export class Adaptations {
           const host = hosts.get(id)
           return (
             host !== undefined &&
+            !slowsDown(router, hosts.get(expectedRunner(runs, router) ?? id), host) &&
             hostUnsuitableReason({ ...router, needs: needs.get(router.name) }, host) === null
           )
         },

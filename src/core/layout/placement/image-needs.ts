@@ -1,8 +1,9 @@
 /** Decides whether a host can run an image, by the architecture and the formats that its record announces. */
 import { ViolinError } from '../../base/errors.ts'
 import { type Announcements, announces, readsFormat } from '../../spec/capabilities.ts'
+import type { EntitySize } from '../limits.ts'
 import type { DriverName } from '../../spec/drivers.ts'
-import { diskImageFormat, type ImageFormat, imageFormats } from '../../spec/image.ts'
+import { diskImageFormat, type ImageFormat, imageFormats, tinyImage } from '../../spec/image.ts'
 
 /** The properties of an image that limit its hosts. */
 export interface ImageNeeds {
@@ -54,6 +55,19 @@ export function imageObjection(needs: ImageNeeds | undefined, host: ImageSupport
   if (needs.architecture !== null && host.architecture !== null && needs.architecture !== host.architecture)
     return `is ${host.architecture}, but the image is for ${needs.architecture}`
   return host.formats.includes(needs.format) ? null : 'has an older release that cannot read the image'
+}
+
+/** As {@link imageObjection}, for the kernel with which QEMU boots images that have none. Only amd64 hosts have it. */
+export function qemuObjection(
+  { driver, image, needs }: EntitySize & { readonly needs?: ImageNeeds | undefined },
+  host: ImageSupport | undefined
+): string | null {
+  const architecture = host?.architecture ?? 'amd64'
+  const isTiny = (typeof image === 'string' ? image : image.name) === tinyImage.name
+  const isTree = isTiny || (needs !== undefined && needs.format !== diskImageFormat)
+  return driver === 'qemu' && isTree && architecture !== 'amd64'
+    ? `is ${architecture}, where QEMU boots only disk images`
+    : null
 }
 
 /** Returns the remedy if none of these hosts can run an image, and otherwise null. */

@@ -13,13 +13,14 @@ import {
   type ImageNeeds,
   imageObjection,
   imageRemedy,
-  type ImageSupport
+  type ImageSupport,
+  qemuObjection
 } from './image-needs.ts'
 import { fullMeshHosts, memoryOf, type EntitySize } from '../limits.ts'
 import { closestMatch } from '../../base/suggest.ts'
 import type { Placement } from '../resolve.ts'
 import { describeGap, describeLack, type DriverGap } from '../../spec/driver-gaps.ts'
-import type { DriverName } from '../../spec/drivers.ts'
+import type { Acceleration, DriverName } from '../../spec/drivers.ts'
 import { hostsPerEntity, type Spec, type Topology } from '../../spec/spec.ts'
 import type { TopologyEntity, TopologyLan } from '../../spec/spec.ts'
 import { bySwitchDelay, type RoundTrip, shortenPaths } from './shorten-paths.ts'
@@ -41,6 +42,8 @@ export interface PlacementHost extends Located {
   readonly missingDrivers?: ReadonlyMap<DriverName, DriverGap>
   /** Absent: it runs all images. */
   readonly images?: ImageSupport
+  /** How it runs `qemu` machines; absent or null: it runs none. */
+  readonly acceleration?: Acceleration | null
   /** Memory that entities of this owner can still use. */
   readonly freeMemoryMiB: number
   /** Entities that run there already. */
@@ -69,8 +72,8 @@ interface Room {
 
 /**
  * Chooses the hosts of all entities. Pinned entities are placed first. Existing entities follow, and each stays on its
- * host while it fits there. A new entity gets the host with the fewest entities, then the one with the most free
- * memory, then the first by `rank`. This rendezvous hash distributes entities evenly over equal hosts. If the hosts are
+ * host while it fits there. A new entity gets a host that need not emulate it, then the one with the fewest
+ * entities, then the one with the most free memory, then the first by `rank`. This rendezvous hash distributes entities evenly over equal hosts. If the hosts are
  * at several sites, new entities then move closer to the others of their vLANs. An entity that is not pinned also gets
  * two hosts for failover, which are chosen in the same way and reserve no memory. The order of `hosts` does not matter.
  * An entity whose only host is unreachable stays there, so that other entities can still change. Throws ViolinError
@@ -206,7 +209,8 @@ function placeEntity(
         'add a host, or reduce the memory of the entity'
     )
   }
-  return take(best, 'fewest entities, then most memory free')
+  const usesKvm = entity.driver === 'qemu' && !emulates(best.host, entity)
+  return take(best, `${usesKvm ? 'KVM, then ' : ''}fewest entities, then most memory free`)
 }
 
 /** Returns how one of the available hosts gets an entity's driver; null: one of them has it, or none is available. */
@@ -247,7 +251,12 @@ function moveCloser(
         {
           memoryMiB: memoryOf(entity),
           apart: entity.apart ?? [],
-          runsOn: (host: HostId) => runsOn(entity, roomsById.get(host)?.host)
+          runsOn: (id: HostId) => {
+            const [from, to] = [entities.get(entity.name)?.hosts[0] ?? id, id].map(
+              (one) => roomsById.get(one)?.host
+            )
+            return runsOn(entity, to) && !slowsDown(entity, from, to)
+          }
         }
       ])
     )
@@ -277,8 +286,21 @@ function runsOn(entity: Needing<EntitySize>, host: PlacementHost | undefined): b
     host.available &&
     host.isExcluded !== true &&
     host.drivers.includes(entity.driver) &&
-    imageObjection(entity.needs, host.images) === null
+    (imageObjection(entity.needs, host.images) ?? qemuObjection(entity, host.images)) === null
   )
+}
+
+function emulates(host: PlacementHost | undefined, { driver }: EntitySize): boolean {
+  return driver === 'qemu' && host?.acceleration !== 'kvm'
+}
+
+/** Returns whether a move would take KVM from a machine. Emulation costs more than any shorter path gains. */
+export function slowsDown(
+  entity: EntitySize,
+  from: PlacementHost | undefined,
+  to: PlacementHost | undefined
+): boolean {
+  return emulates(to, entity) && !emulates(from, entity)
 }
 
 /** Returns the hosts for failover: the former ones that are available, then the best others. */
@@ -296,7 +318,9 @@ function addSpares(
   const first = placed.hosts[0] as HostId
   const delay = ({ host }: Room): number => roundTrip?.(host.id, first) ?? 0
   // The sort is stable: hosts of one site keep their order.
-  const spares = bestFirst(entity, rooms, rank).toSorted((a, b) => delay(a) - delay(b))
+  const spares = bestFirst(entity, rooms, rank).toSorted(
+    (a, b) => byEmulation(entity, a, b) || delay(a) - delay(b)
+  )
   for (const { host } of spares) hosts.add(host.id)
   return { ...placed, hosts: [...hosts].slice(0, hostsPerEntity) }
 }
@@ -311,7 +335,14 @@ function bestFirst(
     ranks.get(room) ?? (ranks.set(room, rank(entity.name, room.host.id)).get(room) as string)
   return rooms
     .filter((room) => unsuitableReason(entity, room) === null)
-    .toSorted((a, b) => a.load - b.load || b.freeMiB - a.freeMiB || compare(rankOf(a), rankOf(b)))
+    .toSorted(
+      (a, b) =>
+        byEmulation(entity, a, b) || a.load - b.load || b.freeMiB - a.freeMiB || compare(rankOf(a), rankOf(b))
+    )
+}
+
+function byEmulation(entity: EntitySize, a: Room, b: Room): number {
+  return Number(emulates(a.host, entity)) - Number(emulates(b.host, entity))
 }
 
 /**
@@ -331,7 +362,7 @@ function unsuitableReason(
   if (room.host.isExcluded === true && entity.on === undefined) return 'is not among the chosen hosts'
   const other = entity.apart?.find((name) => room.entities.has(name))
   if (other !== undefined) return `runs ${other}, and the two must be apart`
-  const objection = imageObjection(entity.needs, room.host.images)
+  const objection = imageObjection(entity.needs, room.host.images) ?? qemuObjection(entity, room.host.images)
   if (objection !== null) return objection
   if (!room.host.drivers.includes(entity.driver))
     return describeLack(entity.driver, room.host.missingDrivers?.get(entity.driver))
