@@ -14,8 +14,9 @@ import { join } from 'node:path'
 import { Consoles } from '#slice/vhost/consoles.ts'
 import { listenUnix } from '#syscalls/sockets/unix-socket.ts'
 import { needsPeers } from '../../tools/bench-peers/cache.ts'
-import { type MachineOptions, Machines, programFiles } from '../slice/vhost/machines.ts'
+import { type MachineOptions, Machines } from '../slice/vhost/machines.ts'
 import { Network } from '../slice/vhost/network.ts'
+import { createBridge, iperfFiles } from './guests.ts'
 import { compared, type Goal, printReport, type Row, row } from './report.ts'
 import { gatewayOf, networkOf, TwoHosts } from './two-hosts.ts'
 import { readOptions, json, needs, numberOption, words } from './usage.ts'
@@ -45,12 +46,6 @@ const agent = readFileSync(new URL('../../src/guest/agent', import.meta.url), 'u
 /** The commands that set the limits of TCP's buffers in VIOLIN's machines. */
 const tcpLimits = Array.from(agent.matchAll(/^echo .*tcp_.mem$/gm), String).join('\n')
 
-/** iperf3 and the libraries that it loads. */
-function iperf(): string[] {
-  const listed = execFileSync('ldd', ['/usr/bin/iperf3'], { encoding: 'utf8' })
-  return ['/usr/bin/iperf3', ...Array.from(listed.matchAll(/(\/lib\S+) \(/g), (match) => match[1] as string)]
-}
-
 /** A network for two machines, and its results. */
 interface Medium {
   readonly name: string
@@ -79,7 +74,7 @@ ${tcpLimits}
 ${route?.(number) ?? ''}
 `
   const server = ip(1)
-  const common = { memoryMiB: 128, files: programFiles(iperf()) }
+  const common = { memoryMiB: 128, files: iperfFiles() }
   const serving = machines.boot({
     script: `${setUp(1)}/usr/bin/iperf3 -s -D -I /tmp/pid\necho is up\nsleep 1000\n`,
     ...connect(machines, 1),
@@ -131,18 +126,6 @@ sleep 1000
   input.resume()
   await once(input, 'end')
   into.in.push(consoleBytes / 1e3 / (performance.now() - inputMs))
-}
-
-/** Creates a namespace with a bridge and a TAP for each machine. */
-function createBridge(namespace: string): void {
-  execFileSync('ip', ['netns', 'add', namespace])
-  const ip = (...args: string[]): unknown => execFileSync('ip', ['-n', namespace, ...args])
-  ip('link', 'add', 'br0', 'type', 'bridge')
-  ip('link', 'set', 'br0', 'up')
-  for (const name of ['tap1', 'tap2']) {
-    ip('tuntap', 'add', name, 'mode', 'tap', 'vnet_hdr')
-    ip('link', 'set', name, 'master', 'br0', 'up')
-  }
 }
 
 const results = (): Pick<Medium, 'mbps' | 'reverse' | 'pingMs'> => ({ mbps: [], reverse: [], pingMs: [] })

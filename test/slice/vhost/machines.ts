@@ -150,8 +150,8 @@ export class Machine {
     this.#child.kill('SIGKILL')
   }
 
-  /** Resolves with the first match in the console; throws if the machine ends before, or after a minute. */
-  async line(pattern: RegExp): Promise<RegExpExecArray> {
+  /** Resolves with the first match in the console; throws if the machine ends before, or after the time-out. */
+  async line(pattern: RegExp, timeoutMs: number = bootMs): Promise<RegExpExecArray> {
     const { promise, resolve, reject } = Promise.withResolvers<RegExpExecArray>()
     const check = (): void => {
       const match = pattern.exec(this.#console)
@@ -159,7 +159,7 @@ export class Machine {
     }
     const fail = (why: string): void =>
       reject(new Error(`${why} without ${pattern}; console:\n${this.#console}`))
-    const timer = setTimeout(() => fail(`${bootMs} ms`), bootMs)
+    const timer = setTimeout(() => fail(`${timeoutMs} ms`), timeoutMs)
     void this.ended.then(() => fail('ended'))
     this.#checks.add(check)
     check()

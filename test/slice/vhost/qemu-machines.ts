@@ -1,4 +1,4 @@
-/** QEMU machines for tests of vNICs, under software emulation: Debian's kernel for PCs, and an initrd of busybox. */
+/** QEMU machines for tests of vNICs, under software emulation: the kernel for PCs of the guest system, and an initrd of busybox. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -8,11 +8,13 @@ import { basename, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
 import { findGuestSystem } from '#images/system.ts'
+import { pcFiles, systemFolder } from '#process/guest-system.ts'
 import { qemuProgram } from '#process/qemu.ts'
 import { type QmpCommand } from '#slice/machines/qemu/nics.ts'
 import { file, Machine } from './machines.ts'
 
-const kernelRoot = process.env['PC_KERNEL'] ?? '/'
+/** An emulated boot needs several seconds of a processor, which a busy computer spreads over minutes. */
+const stepMs = 300_000
 /** In the order of their dependencies. */
 const modules = [
   ...['virtio_ring', 'virtio', 'virtio_pci_modern_dev', 'virtio_pci_legacy_dev', 'virtio_pci'],
@@ -26,7 +28,7 @@ export PATH=/bin:/usr/bin
 mount -t proc proc /proc
 mount -t sysfs sysfs /sys
 mount -t devtmpfs dev /dev
-for module in ${modules.join(' ')}; do insmod /$module.ko; done
+for module in ${modules.join(' ')}; do [ ! -e /$module.ko ] || insmod /$module.ko; done
 ip link set lo up
 stty -echo
 echo "booted $(cat /proc/sys/kernel/random/boot_id)"
@@ -50,9 +52,8 @@ export class QemuMachine implements AsyncDisposable {
   #boots = 0
 
   constructor({ nics, namespace, files = [] }: QemuOptions) {
-    const version = readdirSync(join(kernelRoot, 'lib/modules'))[0] ?? ''
     const initrd = join(this.#folder, 'initrd')
-    writeFileSync(initrd, initialFiles(join(kernelRoot, 'lib/modules', version), files))
+    writeFileSync(initrd, initialFiles(join(systemFolder, pcFiles.modules), files))
     const child = spawn('setpriv', [
       ...['--pdeathsig', 'KILL', 'nice', '-n', '5'],
       ...(namespace === undefined ? [] : ['ip', 'netns', 'exec', namespace]),
@@ -63,7 +64,7 @@ export class QemuMachine implements AsyncDisposable {
         '-machine',
         'pc,memory-backend=memory'
       ],
-      ...['-kernel', join(kernelRoot, `boot/vmlinuz-${version}`), '-initrd', initrd],
+      ...['-kernel', join(systemFolder, pcFiles.kernel), '-initrd', initrd],
       ...['-append', 'console=ttyS0 quiet mitigations=off no_timer_check cryptomgr.notests'],
       ...['-qmp', `unix:${this.#folder}/qmp,server=on,wait=off`, ...nics]
     ])
@@ -80,14 +81,14 @@ export class QemuMachine implements AsyncDisposable {
 
   /** Resolves when the machine has booted once more. */
   async booted(): Promise<void> {
-    await this.#machine.line(new RegExp(`(booted [^]*?){${++this.#boots}}\\n`))
+    await this.#machine.line(new RegExp(`(booted [^]*?){${++this.#boots}}\\n`), stepMs)
   }
 
   /** Runs a line of the shell; returns its output. */
   async run(line: string): Promise<string> {
     const id = ++this.#commands
     this.#input.write(`echo "<${id}>"; ${line}; echo "</${id}>"\n`)
-    const [, output = ''] = await this.#machine.line(new RegExp(`<${id}>([^]*)</${id}>`))
+    const [, output = ''] = await this.#machine.line(new RegExp(`<${id}>([^]*)</${id}>`), stepMs)
     return output.replaceAll('\r', '').trim()
   }
 
