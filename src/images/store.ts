@@ -186,8 +186,10 @@ export class ImageStore {
   /** Atomically adds the image whose root `STAGING/root` matches this manifest. Returns its hash. */
   async add(staging: string, manifest: Uint8Array): Promise<ImageHash> {
     const image = imageHashOf(manifest, hash)
+    await writeFile(join(staging, 'manifest'), manifest)
+    // Slices read both, whatever the umask was.
     await chmod(join(staging, 'root'), 0o755)
-    await writeFile(join(staging, 'manifest'), manifest, { mode: 0o444 })
+    await chmod(join(staging, 'manifest'), 0o444)
     await this.place(staging, image)
     return image
   }
