@@ -3,7 +3,8 @@ import { stat } from 'node:fs/promises'
 import { ByteReader } from '#archive/byte-reader.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { DiskFormat, ImageHash } from '#core/spec/image.ts'
-import { checkName, importError, type ImportedImage, importImage, nameOf } from './container/import.ts'
+import { diskNameOf } from '#core/spec/image-reference.ts'
+import { checkName, importError, type ImportedImage, importImage } from './container/import.ts'
 import { openArchive } from './container/layer.ts'
 import { diskFormatOf, diskHeaderBytes } from './disk/header.ts'
 import { importDisk } from './disk/import.ts'
@@ -36,7 +37,7 @@ export async function importFile(
   }
   const disk = await Promise.resolve(header).then(diskFormatOf).catch(failed)
   if (disk === null) return importImage(file, name, store, report, content())
-  const chosen = checkName(name ?? nameOf(file))
+  const chosen = checkName(name ?? diskNameOf(file))
   const hash = await importDisk(content(), disk, store, report).catch(failed)
   await store.name(chosen, hash)
   return { name: chosen, hash, disk }

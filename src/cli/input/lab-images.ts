@@ -1,7 +1,7 @@
 /** Gets the container images of labs, and the images that hosts build. */
 import type { Service } from '#api/contract.ts'
 import { errorData } from '#core/base/errors.ts'
-import { imageNameOf } from '#core/spec/image-reference.ts'
+import { imageNameOf, looksLikeReference } from '#core/spec/image-reference.ts'
 import { reportLine } from '#terminal/print.ts'
 import { ProgressLine } from '#terminal/progress-line.ts'
 import type { MissingImages } from '#topology/import/container.ts'
@@ -27,9 +27,13 @@ export function pullImages({ service, dir }: Pick<Context, 'service' | 'dir'>): 
         images.map((image) => [image, `no daemon is running here; ${daemonRemedies(dir).start}`])
       )
     const elsewhere = await pullFromMembers(service, missing)
-    if (elsewhere.length === 0) return new Map()
-    const failures = await runDaemonTask('pull-lab', dir, { images: elsewhere })
-    return new Map(Object.entries(failures).map(([image, why]) => [image, `${why}; ${remedy}`]))
+    // Disk images have plain names, and are in no registry.
+    const references = elsewhere.filter(looksLikeReference)
+    const disks = elsewhere.filter((image) => !looksLikeReference(image))
+    const failures =
+      references.length === 0 ? {} : await runDaemonTask('pull-lab', dir, { images: references })
+    const reasons = [...Object.entries(failures), ...disks.map((disk) => [disk, 'no member has it'] as const)]
+    return new Map(reasons.map(([image, why]) => [image, `${why}; ${remedy}`]))
   }
 }
 

@@ -77,6 +77,17 @@ export function imageNameOf(text: string): string {
   return `${words.slice(0, maxNameLength - hash.length)}${hash}`
 }
 
+/** Returns the name on hosts for the file of a disk image, such as `openwrt-23-05-0` for `openwrt-23.05.0.img.gz`. */
+export function diskNameOf(file: string): string {
+  const base = file.slice(Math.max(file.lastIndexOf('/'), file.lastIndexOf('\\')) + 1)
+  const words = base.toLowerCase().replace(/(?:\.(?:qcow2?|img|raw|vmdk|vdi|vhdx?|gz|zst|xz|bz2)){1,2}$/, '')
+  const name = words.replaceAll(/[^a-z0-9]+/g, '-').replace(/^-/, '')
+  const isTaken = ['', 'tiny', 'router', 'host', 'kernel'].includes(name)
+  if (!isTaken && name.length <= maxNameLength) return name
+  const hash = fnv1a(words).toString(36)
+  return `${(name || 'disk').slice(0, maxNameLength - hash.length - 1)}-${hash}`
+}
+
 /**
  * Returns the name on hosts that shows the digest of an image's manifest: its last 128 bits. Release 0.2.0 uses the first
  * 128 bits. So its hosts find no image that they cannot read, and its imports without capabilities are not taken.

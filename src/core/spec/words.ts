@@ -26,7 +26,7 @@ const maxNames = 64
 const maxAnycast = 8
 
 /** Maximum number of processors of a `qemu` machine. */
-const maxCpus = 64
+export const maxCpus = 64
 
 const text = (...forms: ((text: string) => boolean)[]) =>
   ({ kind: 'text', isValid: (value: string) => forms.some((isValid) => isValid(value)) }) as const

@@ -96,7 +96,7 @@ export function importError(file: string, error: unknown): unknown {
  * Returns the last part of a reference such as `docker.io/library/nginx:1.25`, or of a file's name such as
  * `nginx.tar.gz`.
  */
-export function nameOf(reference: string): string {
+function nameOf(reference: string): string {
   return (/([^/]*)\/*$/.exec(reference)?.[1] ?? '')
     .replace(/[.:@].*$/, '')
     .replaceAll('_', '-')

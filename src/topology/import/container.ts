@@ -11,11 +11,10 @@ export function imageReference(text: string): string | null {
   return parseReference(reference) === null ? null : reference
 }
 
-/** Returns the references of all images in a lab. */
+/** Returns the references of all container images in a lab, and the names of its disk images. */
 export function imagesOf({ nodes }: ForeignLab): string[] {
-  return [
-    ...new Set(nodes.flatMap(({ image }) => (image === null ? [] : (imageReference(image.reference) ?? []))))
-  ]
+  const images = nodes.map(({ image, disk }) => disk?.image ?? (image && imageReference(image.reference)))
+  return [...new Set(images.filter((image) => image !== null))]
 }
 
 /** Returns whether an image contains routing daemons, so that its node becomes a router. */

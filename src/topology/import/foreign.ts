@@ -5,6 +5,7 @@
 import type { ContainerSettings } from '#core/spec/words.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import type { EntityFile, EntityKind, SharedFolder } from '#core/spec/spec.ts'
+import type { ForeignDisk } from './disk.ts'
 import { type NoteKind, noteKinds } from './note-kinds.ts'
 import type { ForeignPort, OutsideLink } from './real-network.ts'
 
@@ -112,6 +113,8 @@ export interface ForeignNode {
   readonly kind: EntityKind | null
   /** Null: the lab names none that entities could run. */
   readonly image: ForeignImage | null
+  /** Absent: it is no virtual machine. */
+  readonly disk?: ForeignDisk
   /** Whether its commands and files define all its routes. */
   readonly definesRoutes: boolean
   /** Names of the nodes that start first; absent: none. */

@@ -7,6 +7,7 @@ import { type EntityKind, formerMaxNics, maxNicsPerEntity } from '#core/spec/spe
 import { formerMaxLanMtu } from '#core/spec/words.ts'
 import { type Commands, readCommands } from './commands.ts'
 import { imageReference, type MissingImages } from './container.ts'
+import { withDisk } from './disk.ts'
 import { type ForeignFile, type ForeignNode, Notes } from './foreign.ts'
 import { findFrr } from './frr.ts'
 import { withInterfaces } from './ifupdown.ts'
@@ -49,11 +50,13 @@ export interface NodeOptions {
 
 /** Reads a node, and adds notes for unsupported parts. */
 export function readNode(
-  foreign: ForeignNode,
+  node: ForeignNode,
   naming: NameAllocator,
   notes: Notes,
-  { driver = defaultDriver, missingImages, isFormer }: NodeOptions
+  { driver: chosen = defaultDriver, missingImages, isFormer }: NodeOptions
 ): Node {
+  const foreign = withDisk(node, missingImages, notes)
+  const driver = foreign.disk === undefined ? chosen : 'qemu'
   const image = ownImageOf(foreign, missingImages, notes)
   const nicNaming = new NameAllocator()
   const maxNics = isFormer === true ? formerMaxNics : (driverTraits[driver].maxNics ?? maxNicsPerEntity)

@@ -9,6 +9,7 @@ import { specLimits } from '#core/spec/limits.ts'
 import { formatYaml } from '../output/format.ts'
 import { maxEntities } from '../schema.ts'
 import { chooseBudget, type RecordBudget, tooLarge } from './budget.ts'
+import { diskWords } from './disk.ts'
 import { type ForeignLab, type LabTool, Notes, type Place } from './foreign.ts'
 import { chooseGateway } from './former/gateways.ts'
 import { formerScript } from './former/script.ts'
@@ -113,10 +114,14 @@ function writeDraft(
   const tool = toolOf(lab, options)
   const networks = tool === null ? networksOf(nodes) : statedNetworks(nodes, networksOf(nodes))
   const files = new OutputFiles(options.filesFolder, options.isFormer === true ? filesBytes : null, notes)
-  const functions = tool === null ? {} : { files: files.addFunctions(labFunctions(tool)) }
+  const labFiles = tool === null ? {} : files.addFunctions(labFunctions(tool))
+  // A machine without a seed cannot have the files of `defaults:`.
+  const isDefault = tool !== null && nodes.every(isConfigured)
+  const functions = isDefault ? { files: labFiles } : {}
   const addressPool = new AddressPool(lab, addressesOf(nodes, lanNames))
   const startOrder = startOrderOf(nodes, notes)
-  const entities = entitiesOf(nodes, { lab, options, tool, networks, lanNames, addressPool, files, notes })
+  const draft = { lab, options, tool, networks, lanNames, addressPool, files, notes }
+  const entities = entitiesOf(nodes, draft, isDefault ? {} : labFiles)
   const ordered = isGrouped ? groupedByFields(entities) : nodes
   const section = (kind: EntityKind): Record<string, unknown> =>
     Object.fromEntries(
@@ -145,6 +150,11 @@ function writeDraft(
   })
   const places = new Map(nodes.map((node) => [node.name, execPlaces(node)]))
   return { name, yaml, execPlaces: places, files: files.all }
+}
+
+/** Returns whether files and a script reach a node. */
+function isConfigured({ foreign }: Node): boolean {
+  return foreign.disk?.hasSeed !== false
 }
 
 /** Groups the nodes by their optional fields: a packed record repeats all files of an entity that lacks a field of the one before. */
@@ -209,11 +219,21 @@ function nameLans(nodes: readonly Node[], naming: NameAllocator): Map<string, st
 }
 
 /** Returns the entries of all nodes. Their scripts and FRR configurations get space in the record before other files. */
-function entitiesOf(nodes: readonly Node[], draft: Draft): Map<Node, Record<string, unknown>> {
+function entitiesOf(
+  nodes: readonly Node[],
+  draft: Draft,
+  labFiles: Readonly<Record<string, string>>
+): Map<Node, Record<string, unknown>> {
   const sorted = (['router', 'host'] as const).flatMap((kind) => nodes.filter((node) => node.kind === kind))
   const complete = (node: Node, { run, ...entity }: Record<string, unknown>, script: readonly string[]) => {
-    const files = draft.files.addFiles(node)
-    const words = node.image === null ? replacementImage(node, files, script, draft) : containerWords(node)
+    const files = { ...(isConfigured(node) ? labFiles : {}), ...draft.files.addFiles(node) }
+    const { disk } = node.foreign
+    const words =
+      disk !== undefined
+        ? diskWords(disk)
+        : node.image === null
+          ? replacementImage(node, files, script, draft)
+          : containerWords(node)
     return {
       ...entity,
       ...(Object.keys(files).length === 0 ? {} : { files }),
@@ -290,7 +310,7 @@ function entityOf(
   const hasPrefix = node.nics.some(({ network }) => networks.prefixes.has(network))
   const script =
     tool === null ? formerScript(node, lab.tool, replaced, hasPrefix) : labScript(node, tool, replaced, notes)
-  const run = script.length === 0 ? null : files.addScript(node, script)
+  const run = script.length === 0 || !isConfigured(node) ? null : files.addScript(node, script)
   const frr = node.frr === null ? null : files.addFrr(node, node.frr)
   if (frr !== null) entity['frr'] = frr
   if (run !== null) entity['run'] = run

@@ -195,3 +195,89 @@ test('the needs of a lab have their places in its own files, and choose the imag
   )
   assert.equal(sw.image, 'router')
 })
+
+const appliance = (properties: object, hasImages = true) => {
+  const end = (id: string, adapter: number) => ({ node_id: id, adapter_number: adapter, port_number: 0 })
+  const nodes = [
+    { name: 'fw', node_id: 'fw', node_type: 'qemu', properties },
+    { name: 'pc', node_id: 'pc', node_type: 'vpcs', properties: { startup_script: 'ip 10.0.0.2/24' } }
+  ]
+  const links = [{ nodes: [end('fw', 1), end('pc', 0)] }]
+  return campus(JSON.stringify({ name: 'edge', topology: { nodes, links } }), hasImages)
+}
+
+test('GNS3: a QEMU node boots its disk with the defaults of GNS3, and has its adapters in order', () => {
+  const { entity, wiring, notes } = appliance({ hda_disk_image: 'OpenWrt-23.05.0.img', adapters: 3 })
+  const { driver, image, memoryMiB, nicModel, disk, seed, nics } = entity('fw')
+  assert.deepEqual(
+    { driver, image, memoryMiB, nicModel, disk, seed },
+    { driver: 'qemu', image: 'openwrt-23-05-0', memoryMiB: 256, nicModel: 'e1000', disk: 'ide', seed: 'none' }
+  )
+  assert.equal(wiring['fw'], `fw-eth0 ${wiring['pc']} fw-eth2`)
+  assert.deepEqual(
+    nics.map(({ link }) => link?.carrier),
+    [false, undefined, false]
+  )
+  assert.match(textOf(entity('pc'), '/etc/violin/lab.sh'), /^run\(\)/m)
+  assert.deepEqual(
+    notes.map((text) => text.split(';')[0]),
+    ['fw boots its own system, and we cannot test the images of vendors']
+  )
+})
+
+test('GNS3: the settings of a QEMU node are kept, or have a note', () => {
+  const own = { hda_disk_image: 'a.qcow2', ram: 2048, cpus: 2, uefi: true }
+  const kept = appliance({
+    ...own,
+    adapter_type: 'virtio-net-pci',
+    hda_disk_interface: 'virtio',
+    options: '-nographic'
+  })
+  const { memoryMiB, cpus, firmware, nicModel, disk } = kept.entity('fw')
+  assert.deepEqual(
+    [memoryMiB, cpus, firmware, nicModel, disk, kept.notes.length],
+    [2048, 2, 'uefi', undefined, undefined, 1]
+  )
+  const other = {
+    adapter_type: 'vmxnet3',
+    hda_disk_interface: 'sata',
+    hdb_disk_image: 'b',
+    options: '-cpu host'
+  }
+  assert.deepEqual(appliance({ ...own, ...other }).notes.slice(1), [
+    'fw runs without its hdb_disk_image, options',
+    'fw has e1000 cards instead of vmxnet3',
+    'fw has an IDE disk instead of sata'
+  ])
+  assert.match(
+    appliance({ ...own, platform: 'arm' }).notes.join(),
+    /^fw is of type qemu and boots no disk of a PC/
+  )
+})
+
+test('a node whose disk is missing stays a plain entity, and the note has the command', () => {
+  const { entity, notes } = appliance({ hda_disk_image: 'router.qcow2', adapters: 3 }, false)
+  assert.deepEqual([entity('fw').driver, entity('fw').nics.length], ['netns', 1])
+  assert.match(notes.join(), /; import router\.qcow2: violin image import FILE --as router-\w+$/)
+})
+
+test('containerlab: a generic_vm boots the disk of its image, and gets its user and management address', () => {
+  const text = `name: vms
+topology:
+  nodes:
+    vm: { kind: generic_vm, image: "registry:5000/vrnetlab/vr-ubuntu:22.04", env: { QEMU_SMP: "2", PASSWORD: "it's" }, exec: [date] }
+    pc: { kind: linux }
+  links: [{ endpoints: ["vm:eth1", "pc:eth1"] }]`
+  const { entity, notes } = imported(
+    (found) => readContainerlab(text, 'l.clab.yml', folderOf({}), found),
+    true
+  )
+  const { driver, image, memoryMiB, cpus, seed, run = '', nics } = entity('vm')
+  assert.deepEqual([driver, image, memoryMiB, cpus, seed], ['qemu', 'vr-ubuntu-22-04', 512, 2, undefined])
+  assert.deepEqual(
+    nics.map(({ name }) => name),
+    ['eth0', 'eth1']
+  )
+  assert.ok(run.includes(String.raw`'clab:it'\''s' | chpasswd`) && !run.includes('run date'), run)
+  assert.deepEqual(notes, ['vm runs without its `exec`, which belong to the container around the machine'])
+})

@@ -627,7 +627,7 @@ topology:
       /yml:13: an image of VIOLIN replaces quay.io\/frrouting\/frr:8.4.1: /,
       /yml:21: \/lib\/modules:\/lib\/modules:ro is not imported: it is outside/,
       /yml:31: "PC1" is renamed to pc1/,
-      /yml:42: srl is of kind nokia_srlinux, whose system VIOLIN cannot run/,
+      /yml:42: srl is of kind nokia_srlinux, whose image we cannot test/,
       /yml:43: the `startup-config` of srl is not imported/,
       /yml:49: ethernet-1\/1 of srl is renamed to ethernet-1-1/,
       /yml:56: frr01\/pc2-host is connected .* `violin attach frr01\/pc2-host`/,

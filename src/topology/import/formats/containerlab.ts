@@ -13,6 +13,8 @@ import {
   statedManagementOf,
   statesManagementAddress
 } from './containerlab-management.ts'
+import { genericVmDisk } from './containerlab-vm.ts'
+import { vendorGuide } from '../disk.ts'
 import { expandMagic, expandVariables, parseEnvFile, splitCommand } from './containerlab-variables.ts'
 import {
   type Folder,
@@ -29,7 +31,7 @@ import { withSharedBinds } from './shared-folders.ts'
 
 /** Kinds of nodes that run FRR, whose configuration is their `startup-config`. */
 const frrKinds: ReadonlySet<string> = new Set(['frr', 'frrouting'])
-/** Kinds of nodes that run on Linux. VIOLIN cannot run the system of any other kind, such as `vr-sros`. */
+/** Kinds of nodes that run on Linux. Other kinds, such as `vr-sros`, have a system that containerlab starts in its own way. */
 const linuxKinds: ReadonlySet<string> = new Set(['', 'linux', ...frrKinds])
 /** Longest imported `startup-delay`, seconds: a start-up script has five minutes. */
 const maxDelaySeconds = 240
@@ -127,15 +129,20 @@ function readNode(
   if (group !== null && groups != null && !Object.hasOwn(groups, group.value))
     lab.notes.add(lab.at(group.path), 'settings', `${name} has a group without entry under \`groups:\``)
   const kind = lab.kindOf(name)
-  if (!linuxKinds.has(kind))
+  const managed = context.management.get(name) ?? { nics: [], commands: [] }
+  const wiring = {
+    nics: [...managed.nics, ...links.nics],
+    commands: [...managed.commands, ...links.commands]
+  }
+  const disk = kind === 'generic_vm' ? genericVmDisk(lab, name, wiring) : null
+  if (!linuxKinds.has(kind) && disk === null)
     lab.notes.add(
       lab.at([...path, 'kind']),
       'nodes',
-      `${name} is of kind ${kind.slice(0, 60)}, whose system VIOLIN cannot run: it becomes a plain Linux entity`
+      `${name} is of kind ${kind.slice(0, 60)}, whose image we cannot test: it becomes a plain Linux entity; to run its system, see ${vendorGuide}`
     )
   const image = linuxKinds.has(kind) ? imageOf(context, name) : null
   noteNetworkMode(lab, name)
-  const managed = context.management.get(name) ?? { nics: [], commands: [] }
   const commands = commandsOf(context, name)
   const files = filesOf(context, name, kind)
   const networks = new Set(links.nics.map(({ network }) => network))
@@ -146,12 +153,13 @@ function readNode(
     place: lab.at(path),
     kind: (isRouter && links.nics.length > 0) || networks.size > 1 ? 'router' : 'host',
     image,
+    ...(disk === null ? {} : { disk }),
     // Release 0.2.0 computed the routes of a node that has no commands and no files.
     definesRoutes: context.hasManagementAddresses || commands.length > 0 || files.length > 0,
     after: predecessorsOf(context, name),
-    nics: [...managed.nics, ...links.nics],
+    nics: wiring.nics,
     ports: managed.nics.length === 0 ? [] : portsOf(context, name),
-    commands: [...containerNames(context), ...managed.commands, ...links.commands, ...commands],
+    commands: [...containerNames(context), ...wiring.commands, ...commands],
     env: { ...envFilesOf(context, name), ...lab.merged(name, 'env') },
     memoryMiB: memoryOf(lab, name),
     files: [...files, ...(frrKinds.has(kind) && files.length === 0 ? [frrDaemonsFile(lab.at(path))] : [])]

@@ -8,14 +8,39 @@ const maxLinks = 16_000
 
 type Maybe<T> = T | null | undefined
 
+/** The properties of a QEMU node that are texts. */
+const qemuTexts = [
+  'hda_disk_image',
+  'hdb_disk_image',
+  'hdc_disk_image',
+  'hdd_disk_image',
+  'hda_disk_interface',
+  'cdrom_image',
+  'bios_image',
+  'kernel_image',
+  'adapter_type',
+  'platform',
+  'qemu_path',
+  'options'
+] as const
+
 export interface Gns3Node {
   readonly node_id: string
   readonly node_type: string
   readonly name: string
   readonly custom_adapters?: Maybe<
-    readonly { readonly adapter_number: number; readonly mac_address?: Maybe<string> }[]
+    readonly {
+      readonly adapter_number: number
+      readonly mac_address?: Maybe<string>
+      readonly adapter_type?: Maybe<string>
+    }[]
   >
-  readonly properties: {
+  readonly properties: { readonly [Name in (typeof qemuTexts)[number]]?: Maybe<string> } & {
+    /** MiB, of a QEMU node. */
+    readonly ram?: Maybe<number>
+    readonly cpus?: Maybe<number>
+    readonly uefi?: Maybe<boolean>
+    readonly tpm?: Maybe<boolean>
     readonly image?: Maybe<string>
     readonly adapters?: Maybe<number>
     readonly start_command?: Maybe<string>
@@ -61,9 +86,16 @@ const node = z.object({
   node_id: name,
   node_type: name,
   name,
-  custom_adapters: z.array(z.object({ adapter_number: number, mac_address: name.nullish() })).nullish(),
+  custom_adapters: z
+    .array(z.object({ adapter_number: number, mac_address: name.nullish(), adapter_type: name.nullish() }))
+    .nullish(),
   properties: z
     .object({
+      ...Object.fromEntries(qemuTexts.map((key) => [key, z.string().nullish()])),
+      ram: z.number().min(0).nullish(),
+      cpus: number.nullish(),
+      uefi: z.boolean().nullish(),
+      tpm: z.boolean().nullish(),
       image: name.nullish(),
       adapters: number.nullish(),
       start_command: z.string().nullish(),

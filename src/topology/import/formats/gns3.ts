@@ -1,10 +1,11 @@
-/** Reads a GNS3 project: its Docker containers, virtual PCs, Ethernet switches and hubs. */
+/** Reads a GNS3 project: its Docker containers, QEMU machines, virtual PCs, Ethernet switches and hubs. */
 import { ViolinError } from '#core/base/errors.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import type { Folder, ForeignLab, ForeignNic, ForeignNode, Notes, Place } from '../foreign.ts'
 import { dhcpScript } from './dhcp-client.ts'
 import { dockerParts, macOf, type ProjectContext, readProjectFile } from './gns3-docker.ts'
 import { type Gns3Link, type Gns3Node, parseGns3 } from './gns3-file.ts'
+import { qemuDisk } from './gns3-qemu.ts'
 import { conditionsOf, type DrawnLink, type MachineEnd, nicsOfLinks, type SegmentEnd } from './segments.ts'
 import { vpcsCommands } from './vpcs.ts'
 
@@ -118,8 +119,10 @@ function readNode(node: Gns3Node, nics: readonly ForeignNic[], context: ProjectC
   if (type === 'docker') return { ...plain, ...dockerParts(node, nics, context) }
   if (type === 'ethernet_switch')
     return { ...plain, kind: 'host', commands: bridgeCommands(node, nics, place, context.notes) }
+  const disk = type === 'qemu' ? qemuDisk(node, nics, context) : null
+  if (disk !== null) return { ...plain, disk }
   if (type !== 'vpcs') {
-    const text = `${name} is of type ${type}, whose system VIOLIN cannot run: it becomes a plain Linux entity without a configuration`
+    const text = `${name} is of type ${type}${type === 'qemu' ? ' and boots no disk of a PC' : ', whose system VIOLIN cannot run'}: it becomes a plain Linux entity without a configuration`
     context.notes.add(place, 'nodes', text)
     return plain
   }

@@ -1,0 +1,40 @@
+/** Tests a `generic_vm` of containerlab with a disk image of Debian. */
+import assert from 'node:assert/strict'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { after, test } from 'node:test'
+import { inside, meshOf, succeeded } from '../e2e/world.ts'
+import { debianDisk } from './debian-disk.ts'
+
+/** An emulated boot takes two minutes on an idle computer. */
+const timeoutMs = 1_800_000
+const disk = await debianDisk()
+const lab = await meshOf('p1')
+after(() => lab[Symbol.asyncDispose]())
+const home = lab.host('p1')
+
+const file = join(home.folder, 'lab/vms.clab.yml')
+mkdirSync(dirname(file))
+writeFileSync(
+  file,
+  `name: vms
+topology:
+  nodes:
+    vm: { kind: generic_vm, image: vrnetlab/vr-debian:12 }
+    pc: { kind: linux, exec: [ip address add 10.1.0.2/24 dev eth1] }
+  links: [{ endpoints: ['vm:eth1', 'pc:eth1'] }]
+`
+)
+
+test('a generic_vm boots with its user, its management address and its links', async () => {
+  const { stderr } = succeeded(await home.runViolin(['plan', file]))
+  const [, name = ''] = /import\s+FILE\s+--as\s+(\S+)/.exec(stderr) ?? assert.fail(stderr)
+  await home.violin('image', 'import', disk, '--as', name)
+  const argv = ['apply', file, '--driver', 'netns', '--timeout', '1800s']
+  const applied = succeeded(await home.runViolin(argv, { timeoutMs }))
+  assert.doesNotMatch(applied.stderr + applied.stdout, /^!/m)
+  await inside(home, 'vms/pc', 'ping', '-c', '1', '-W', '30', 'vm')
+  const script =
+    'passwd -S clab; ip address add 10.1.0.1/24 dev eth1 && ping -c 1 -W 30 -s 9000 -M do 10.1.0.2'
+  assert.match(await inside(home, 'vms/vm', 'sh', '-c', script), /^clab P /)
+})
