@@ -6197,6 +6197,19 @@ components:
           anyOf:
             - type: string
             - type: "null"
+        architecture:
+          description: "Such as `amd64`; null: its release does not say. Absent in output of older daemons."
+          anyOf:
+            - type: string
+            - type: "null"
+        acceleration:
+          description: "How it runs `qemu` machines: with KVM, or emulated; null: it has no QEMU. Absent in output of
+            older daemons."
+          anyOf:
+            - enum:
+                - kvm
+                - tcg
+            - type: "null"
         draining:
           description: The host accepts no new entities and moves its own to other hosts (`violin drain`).
           type: boolean
