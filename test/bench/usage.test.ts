@@ -59,7 +59,7 @@ function run(file: string, ...args: string[]): Promise<readonly [number, string,
 
 test('every bench tells its options, and ends at those that it has not before it measures', async () => {
   const libraries = [
-    ...['iperf.ts', 'nebula.ts', 'one-host.ts', 'report.ts', 'tunnels.ts'],
+    ...['guests.ts', 'iperf.ts', 'nebula.ts', 'one-host.ts', 'report.ts', 'tunnels.ts'],
     ...['packet-end.ts', 'packet-stream.ts', 'two-hosts.ts', 'usage.ts', 'wireguard.ts']
   ]
   const benches = globSync('*.ts', { cwd: import.meta.dirname }).filter(

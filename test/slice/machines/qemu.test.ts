@@ -55,7 +55,11 @@ test('QEMU has no network, no capabilities, and no files of the host but its own
   assert.equal(list('usr/bin'), 'qemu-system-x86_64')
   assert.equal(list('dev'), 'null urandom')
   const writable = readFileSync(`/proc/${pid}/mounts`, 'utf8').matchAll(/^\S+ (\S+) \S+ rw/gm)
-  assert.deepEqual(Array.from(writable, ([, path]) => path).toSorted(), ['/dev/null', '/dev/urandom', '/tmp'])
+  assert.deepEqual(Array.from(writable, ([, path = '']) => path).toSorted(), [
+    '/dev/null',
+    '/dev/urandom',
+    '/tmp'
+  ])
 })
 
 test('refuses too little memory, and the words of disk images', patience, async () => {
