@@ -394,7 +394,7 @@ export const keysBySection: ReadonlyMap<string, readonly string[]> = new Map([
 ])
 
 /** Keys of later releases, which get an error message of their own. */
-export const plannedKeys: ReadonlySet<string> = new Set(['offer', 'kernel', 'disk'])
+export const plannedKeys: ReadonlySet<string> = new Set(['offer', 'kernel'])
 
 /** Returns the JSON Schema of topology files. */
 export function jsonSchema(): object {

@@ -24,7 +24,7 @@ lans:
   a: { subnet: 10.0.1.0/24 }
   b: { subnet: 10.0.2.0/24 }
   c: { subnet: 10.0.3.0/24 }
-  d: { subnet: 10.0.4.0/24 }
+  d: { subnet: 10.0.4.0/24, gateway: n }
 hosts: { x: { lan: a, driver: netns, on: p1 }, y: { lan: d, driver: netns, on: p2 } }
 routers:
   u: { nics: [a, b], routing: ospf, driver: uml, on: p1 }

@@ -44,7 +44,7 @@ test('its words reach the record, and their defaults add nothing', () => {
 test('its words are refused for other drivers, and a script is refused without a seed', () => {
   assert.throws(() => specOf('cpus: 2'), /`cpus:` works only with `driver: qemu`/)
   assert.throws(
-    () => specOf('driver: qemu, seed: none, run: date'),
+    () => specOf('driver: qemu, seed: none, run: "date\\n"'),
     /no files and no script reach the machine/
   )
 })

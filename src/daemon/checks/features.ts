@@ -56,8 +56,7 @@ export function checkQemu(gap: DriverGap | undefined): Check {
   const name = 'qemu driver'
   if (gap !== undefined) return limited(name, describeGap(gap).cause, describeGap(gap).remedy)
   const uefi = findUefi() === null ? '; no UEFI without the package ovmf' : ''
-  if (findAcceleration() === 'kvm')
-    return passed(name, `QEMU is installed, and ${kvmDevice} can be opened${uefi}`)
+  if (findAcceleration() === 'kvm') return passed(name, `QEMU is installed, and may use ${kvmDevice}${uefi}`)
   const why = process.env['VIOLIN_ACCEL'] === 'tcg' ? 'VIOLIN_ACCEL=tcg' : `no access to ${kvmDevice}`
   return limited(name, `slow software emulation (${why})${uefi}`)
 }

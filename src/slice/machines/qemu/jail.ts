@@ -60,7 +60,9 @@ async function jailArguments({ program, argv, mounts, options = [] }: JailConten
     mounts.flatMap(({ source, target, isWritable }) => [isWritable ? '--bind' : '--ro-bind', source, target]),
     ['--dev-bind', '/dev/null', '/dev/null', '--dev-bind', '/dev/urandom', '/dev/urandom', ...options],
     // bubblewrap's own root is a tmpfs without a limit.
-    ['--remount-ro', '/', '--chdir', '/tmp', '--clearenv', '--setenv', 'TMPDIR', '/tmp'],
+    ['--remount-ro', '/', '--chdir', '/tmp', '--clearenv'],
+    // QEMU replaces the plain /tmp by /var/tmp.
+    ['--setenv', 'TMPDIR', '/tmp/.'],
     ['--', path, ...argv]
   ].flat()
 }
