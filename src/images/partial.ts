@@ -5,7 +5,14 @@
  */
 import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { contentBytesOf, decodeManifest, type ImageHash, isImageHash } from '#core/spec/image.ts'
+import {
+  contentBytesOf,
+  decodeManifest,
+  type ImageHash,
+  type ImageManifest,
+  isImageHash
+} from '#core/spec/image.ts'
+import { storedBytesOf } from './disk/holes.ts'
 import type { ImageStore } from './store.ts'
 
 const partialPrefix = '.pull-'
@@ -19,7 +26,7 @@ export interface PartialImage {
   readonly hash: ImageHash
   /** Fetched bytes of the contents. */
   readonly bytes: number
-  /** The space that they take, without the holes of a disk. */
+  /** The most space that they take; less than `bytes` only for a disk with holes. */
   readonly storedBytes: number
   /** Null before its manifest is fetched. */
   readonly totalBytes: number | null
@@ -37,13 +44,11 @@ export async function listPartials(store: ImageStore): Promise<PartialImage[]> {
     (await partialHashes(store)).map(async (hash) => {
       const folder = folderOf(store, hash)
       const content = await stat(join(folder, 'content')).catch(() => null)
-      const manifest = await readFile(join(folder, 'manifest')).catch(() => null)
-      return {
-        hash,
-        bytes: content?.size ?? 0,
-        storedBytes: content === null ? 0 : Math.min(content.size, content.blocks * 512),
-        totalBytes: manifest === null ? null : totalBytesOf(manifest)
-      }
+      const manifest = await readManifest(join(folder, 'manifest'))
+      const bytes = content?.size ?? 0
+      if (manifest === null) return { hash, bytes, storedBytes: bytes, totalBytes: null }
+      const storedBytes = Math.min(bytes, storedBytesOf(manifest))
+      return { hash, bytes, storedBytes, totalBytes: contentBytesOf(manifest.entries) }
     })
   )
 }
@@ -99,10 +104,10 @@ function folderOf(store: ImageStore, image: ImageHash): string {
   return join(store.folder, `${partialPrefix}${image}`)
 }
 
-/** Returns null for a damaged manifest, which the next pull fetches again. */
-function totalBytesOf(manifest: Uint8Array): number | null {
+/** Returns null for a missing or damaged manifest, which the next pull fetches again. */
+async function readManifest(path: string): Promise<ImageManifest | null> {
   try {
-    return contentBytesOf(decodeManifest(manifest).entries)
+    return decodeManifest(await readFile(path))
   } catch {
     return null
   }

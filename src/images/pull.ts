@@ -116,7 +116,8 @@ async function fetchContent(
         pieces.push(request)
       }
       const bytes = await (pieces.shift() as Promise<Uint8Array | null>)
-      signal.throwIfAborted()
+      // No request of a hole would notice the signal.
+      if (bytes === null) signal.throwIfAborted()
       await (bytes === null ? file.truncate((piece + 1) * pieceBytes) : file.appendFile(bytes))
       onProgress?.({ bytes: Math.min((piece + 1) * pieceBytes, totalBytes), totalBytes })
     }

@@ -53,14 +53,14 @@ export const hostCapabilities = {
   equalAdmins: { release: '0.3.0', name: 'admins', version: 1 },
   /** It watches its ports and trunks for the probes of `violin trace`. */
   probes: { release: '0.3.0', name: 'probe', version: 1 },
-  /** Its QEMU uses KVM. Only such a host announces this. */
-  kvm: { release: '0.3.0', name: 'kvm', version: 1 },
   /** It has written a recovery file. Only such a host announces this. */
   backedUp: { release: '0.3.0', name: 'backup', version: 1 },
   /** Its operator has disabled IPv6, so it has no such address in a private network. Only such a host announces this. */
   ipv6Off: { release: '0.3.0', name: 'ipv6-off', version: 1 },
   /** Rare signs of life are enough for it. A host announces this only while that is so (records/quiet.ts). */
-  quiet: { release: '0.3.0', name: 'quiet', version: 1 }
+  quiet: { release: '0.3.0', name: 'quiet', version: 1 },
+  /** Its QEMU uses KVM. Only such a host announces this. */
+  kvm: { release: '0.3.0', name: 'kvm', version: 1 }
 } as const
 
 export type HostCapability = keyof typeof hostCapabilities
