@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { nicModels } from '#core/spec/words.ts'
 import { carrierCommand, nicArguments, plugCommands, unplugCommands } from '#slice/machines/qemu/nics.ts'
-import { Machines } from './machines.ts'
-import { macOf, Network } from './network.ts'
-import { QemuMachine } from './qemu-machines.ts'
+import { Machines } from '../slice/vhost/machines.ts'
+import { macOf, Network } from '../slice/vhost/network.ts'
+import { QemuMachine } from '../slice/vhost/qemu-machines.ts'
 
 const resources = new AsyncDisposableStack()
 const network = resources.use(new Network())
