@@ -9,6 +9,7 @@ import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { Machine } from './machine.ts'
 import { meshSteps } from './mesh-steps.ts'
+import { blockAtBoot, joinDevice, networkPackages, resolveNames, useExit } from './network-steps.ts'
 import { buildPackages, copyDebianPackage } from './packages.ts'
 import * as steps from './steps.ts'
 import { type System, systemFolder } from './systems.ts'
@@ -43,6 +44,10 @@ const variants: Readonly<Record<string, Variant>> = {
   debian12: {
     system: { suite: 'bookworm', emulator: 'qemu' },
     steps: [steps.install, steps.withOldAppArmor, ...limits, steps.purge]
+  },
+  network: {
+    system: { suite: 'trixie', emulator: 'qemu', packages: networkPackages },
+    steps: [steps.install, resolveNames, joinDevice, useExit, blockAtBoot, steps.purge]
   },
   'first-ping': { system: { suite: 'trixie', emulator: 'qemu' }, steps: [steps.firstPing] },
   demo: { system: { suite: 'trixie', emulator: 'qemu' }, steps: [steps.demo] },

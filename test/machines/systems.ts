@@ -9,6 +9,8 @@ export interface System {
   readonly suite: string
   /** QEMU boots the suite's own kernel with AppArmor. UML is five times faster, but runs no virtual machines. */
   readonly emulator: 'qemu' | 'uml'
+  /** Packages besides those on which the Debian package depends. */
+  readonly packages?: readonly string[]
 }
 
 const cacheFolder = process.env['VIOLIN_TEST_CACHE'] ?? '/var/cache/violin-machines'
@@ -44,7 +46,12 @@ const building = new Map<string, Promise<string>>()
 
 /** Returns the folder with `disk.img`, and with `vmlinuz` and `initrd.img` for QEMU. */
 export function systemFolder(system: System): Promise<string> {
-  const packages = [...basePackages, ...dependencies(), ...(system.emulator === 'qemu' ? qemuPackages : [])]
+  const packages = [
+    ...basePackages,
+    ...dependencies(),
+    ...(system.emulator === 'qemu' ? qemuPackages : []),
+    ...(system.packages ?? [])
+  ]
   const hooks = system.emulator === 'qemu' ? [downloadProfiles] : []
   const files = filesOf(system)
   return cached(
