@@ -202,7 +202,7 @@ test('the user gets out without a daemon', async () => {
   assert.equal(await exitProblem(), '')
 })
 
-test('leaving and revocation remove every trace', async () => {
+test('only a command on the host itself ends the block, and then no trace remains', async () => {
   const isClean = async (): Promise<void> => {
     await until(
       'the former routing',
@@ -216,12 +216,21 @@ test('leaving and revocation remove every trace', async () => {
   await isClean()
   await laptop.violin('network', 'join', 'net')
   await laptop.violin(...exit('use', 'net', 'home'))
-  await home.violin('revoke', 'laptop', '--yes')
+  await withoutLeak(async () => {
+    await home.violin('revoke', 'laptop', '--yes')
+    await until('the report', exitProblem, (text) => /not in net.*violin network exit off/.test(text))
+    assert.equal(await seenAs(laptop, server.ipv4), '')
+  })
+  await laptop.violin(...exit('off'))
   await isClean()
-  await home.violin('network', 'leave', 'net')
-  await until(
-    'no rules',
-    () => sh(home, 'nft list ruleset'),
-    (rules) => rules === ''
-  )
+  await office.violin('settings', 'set', 'exit', 'true')
+  await home.violin(...exit('offer', 'net', '--undo'))
+  await home.violin(...exit('use', 'net', 'office'))
+  await home.violin('delete', 'net', '--yes')
+  for (const host of [home, office])
+    await until(
+      'no rules',
+      () => sh(host, 'nft list ruleset'),
+      (rules) => rules === ''
+    )
 })

@@ -100,6 +100,7 @@ export function createNetworks(
     joined,
     changes,
     entries,
+    exits: exits.upkeep,
     portals: needs.portals
   })
   return { offers, attachments, networks, joined, exits, admission, memberships, upkeep, entries }

@@ -64,9 +64,8 @@ export class ExitUpkeep {
 
   constructor(parts: ExitParts) {
     this.#parts = parts
-    const { dir, records, reconciler, memberships, eventLog } = parts
+    const { dir, records, reconciler, eventLog } = parts
     this.#client = new ExitClient(dir, this.#monitor, eventLog)
-    memberships.beforeLeaving(async (id) => void (readChoice(dir)?.violin === id && (await this.stop())))
     const update = (): void => void this.update()
     // Other programs remove rules and routes, and the settings can change in their file.
     const timer = setInterval(update, updateAgainMs)
@@ -185,6 +184,11 @@ export class ExitUpkeep {
     return this.#inTurn(() => this.#stopNow())
   }
 
+  /** Stops using the exits of a network that this host leaves. Throws ViolinError. */
+  async withdraw(id: ViolinId): Promise<void> {
+    if (readChoice(this.#parts.dir)?.violin === id) await this.stop()
+  }
+
   /** Resolves when the current state is applied. Never rejects. */
   update(): Promise<void> {
     return (this.#dueUpdate ??= this.#inTurn(async () => {
@@ -221,8 +225,11 @@ export class ExitUpkeep {
       networks.flatMap((network) => this.#targetsIn(network, network === chosen ? choice : null))
     )
     await this.#attempt('use', async () => {
-      const isWanted = isGuarded(dir) && !records.set.isRevoked(host.chain)
-      if (isWanted) await this.#client.apply(choice, chosen)
+      // Only this host's own user may end the block. After a removal by others, its traffic would leak unnoticed.
+      const violin = choice === null ? undefined : records.view.violins.get(choice.violin)
+      const isDeletedHere = violin?.spec === null && violin.record.chain?.host === host.identity.id
+      if (isGuarded(dir) && !isDeletedHere)
+        await this.#client.apply(choice, records.set.isRevoked(host.chain) ? null : chosen)
       // `violin network exit off` may have removed the files without this daemon, while it restored a rule.
       else if (isGuarded(dir) || this.#client.use !== null || this.#failures.has('use')) await this.#stopNow()
     })

@@ -36,7 +36,6 @@ export interface NetworkMembership {
 export class NetworkMemberships {
   readonly #store: Store
   readonly #rows = new Map<ViolinId, NetworkMembership>()
-  #beforeLeaving: (violin: ViolinId) => Promise<void> = () => Promise.resolve()
 
   constructor(store: Store) {
     this.#store = store
@@ -61,19 +60,12 @@ export class NetworkMemberships {
     return { ...spec, admit: admits === 'members' ? 'members' : 'approved' }
   }
 
-  /** Sets a step that must succeed before a membership ends. */
-  beforeLeaving(step: (violin: ViolinId) => Promise<void>): void {
-    this.#beforeLeaving = step
-  }
-
   async set(violin: ViolinId, row: NetworkMembership): Promise<void> {
-    if (row.entity === null) await this.#beforeLeaving(violin)
     this.#rows.set(violin, row)
     await this.#store.write([{ section, key: violin, value: encodeJson(row) }], { sync: true })
   }
 
   async delete(violin: ViolinId): Promise<void> {
-    await this.#beforeLeaving(violin)
     this.#rows.delete(violin)
     await this.#store.write([{ section, key: violin, value: null }], { sync: true })
   }

@@ -26,6 +26,7 @@ import { needsOffer, type NetworkAdmission } from './network-admission.ts'
 import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
 import { enterNetwork, exitNetwork, fetchNetwork } from './entry-changes.ts'
 import type { OwnEntries } from './own-entries.ts'
+import type { ExitUpkeep } from './exit-upkeep.ts'
 import { findNetwork, joinedOrOwned, knownNetworks } from './find-network.ts'
 import { type JoinedNetworks, updateAgainMs } from './joined-networks.ts'
 
@@ -43,6 +44,7 @@ export interface NetworksParts extends AttachmentsParts {
   readonly changes: ViolinEditor
   readonly entries: OwnEntries
   readonly portals: { withdraw(violin: ViolinId): Promise<void> }
+  readonly exits: Pick<ExitUpkeep, 'withdraw'>
 }
 
 /** Options of this host in a network. */
@@ -156,6 +158,7 @@ export class Networks {
     const lost = devicesOf(violin.spec).filter(({ hosts }) =>
       hosts.every((one) => one === this.#parts.host.identity.id)
     )
+    await this.#parts.exits.withdraw(violin.id)
     await this.#parts.portals.withdraw(violin.id)
     for (const device of lost)
       yield { kind: 'warning', text: `the device ${device.name} is removed, because it has no other portal` }
