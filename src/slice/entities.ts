@@ -185,6 +185,16 @@ export class Entities {
     this.#handleFailure(entry, entry.run, reason)
   }
 
+  /** Returns whether no entity can run until a daemon connects. */
+  needsDaemon(): boolean {
+    return Array.from(this.#entries.values()).every((entry) => this.#isUnguarded(entry))
+  }
+
+  #isUnguarded({ name, desired, run }: EntityEntry): boolean {
+    const isDoor = (desired ?? run?.spec)?.driver === 'tap'
+    return isDoor && !this.#isDaemonConnected && !this.#options.hasLease(name)
+  }
+
   /** Closes a door whose lease has ended. A daemon may open it again. */
   handleLeaseEnd(name: string): void {
     const entry = this.#entries.get(name)
@@ -270,9 +280,7 @@ export class Entities {
   /** Takes one step and returns true; returns false if there is nothing to do. */
   async #step(entry: EntityEntry): Promise<boolean> {
     const { run } = entry
-    const isDoor = (entry.desired ?? run?.spec)?.driver === 'tap'
-    const isUnguarded = isDoor && !this.#isDaemonConnected && !this.#options.hasLease(entry.name)
-    const desired = isUnguarded ? null : entry.desired
+    const desired = this.#isUnguarded(entry) ? null : entry.desired
     const isRunning = run !== null && !entry.hasFailed && run.runningSince !== null
     if (isRunning && desired !== null && isLiveChange(run.spec, desired)) {
       await this.#changeLive(entry, run, desired)

@@ -58,7 +58,10 @@ export class Slice {
   readonly #shortcutPeers = new ShortcutPeers(() => this.#updatePeers())
   readonly #trunkPaths = new TrunkPaths()
   readonly #tapRequests: TapRequests
-  readonly #tapLeases = new TapLeases((entity) => this.#entities.handleLeaseEnd(entity))
+  readonly #tapLeases = new TapLeases((entity) => {
+    this.#entities.handleLeaseEnd(entity)
+    this.#stopIfUnused()
+  })
   readonly #entities: Entities
   readonly #captures: Captures
   readonly #probes: ProbeWatches
@@ -198,7 +201,8 @@ export class Slice {
       sysfs: (entity, namespaceFd) => this.#tapRequests.requestSysfs(entity, namespaceFd),
       cancelTaps: (entity) => {
         this.#tapRequests.cancel(entity)
-        this.#tapLeases.delete(entity)
+        // The loss of the TAP can arrive before the end of its lease.
+        if (this.#tapLeases.delete(entity)) this.#stopIfUnused()
       },
       hasLease: (entity) => this.#tapLeases.has(entity),
       onChange: (entity) => this.#control.emit({ kind: 'entity', entity })
@@ -407,6 +411,13 @@ export class Slice {
       standby: hostOf(report.standby),
       term: report.term
     }
+  }
+
+  /** Ends a slice without a daemon and a lease. It would remain the vSwitch, although no host can open a trunk to it. */
+  #stopIfUnused(): void {
+    if (this.#stopping !== null || !this.#entities.needsDaemon()) return
+    this.#parts.log.info('the lease has ended, and no machine runs here')
+    void this.stop()
   }
 
   #handleDaemonConnected(connected: boolean): void {

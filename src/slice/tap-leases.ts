@@ -30,9 +30,9 @@ export class TapLeases {
     return this.#pipes.has(entity)
   }
 
-  /** Stops watching the lease of an entity. */
-  delete(entity: string): void {
+  /** Stops watching the lease of an entity, and returns whether it had one. */
+  delete(entity: string): boolean {
     this.#pipes.get(entity)?.destroy()
-    this.#pipes.delete(entity)
+    return this.#pipes.delete(entity)
   }
 }

@@ -188,6 +188,17 @@ test('a restart of the daemon restores an address that another program removed',
   await reaches(h3, '10.84.3.1')
 })
 
+test('the vSwitch leaves a host whose lease has ended, so that a member can attach again', async () => {
+  await h1.violin('migrate', 'home/lan', '--to', 'h3')
+  await h3.stopDaemon()
+  for (const guard of guardsOf(h3)) kill(guard, 'SIGTERM')
+  await closes(h3)
+  killSlices(h2)
+  await reaches(h2, '10.84.3.1')
+  await h3.startDaemon()
+  await reaches(h3, '10.84.3.1')
+})
+
 test('SIGTERM, as at a shutdown, ends the lease; the interface is disabled before its rules are removed', async () => {
   await h3.stopDaemon()
   const guards = guardsOf(h3)
