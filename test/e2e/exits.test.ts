@@ -129,6 +129,18 @@ test('an exit opens neither its site nor its own other addresses', async () => {
   await home.violin('settings', 'set', 'exitExcept', `${server.ipv4}/32`)
   assert.equal(await seenAs(laptop, server.ipv4), '')
   await home.violin('settings', 'unset', 'exitExcept')
+  await home.violin('settings', 'set', 'exit', 'false')
+  await until(
+    'no table of the exit',
+    () => sh(home, 'nft list tables'),
+    (tables) => !tables.includes('_exit')
+  )
+  await sh(office, `ip route add ${via(wan.home.ipv6)}`)
+  assert.equal(await seenAs(office, wan.home.ipv6), '', 'also while it forwards nothing')
+  await sh(office, `ip route del ${via(wan.home.ipv6)}`)
+  await home.violin('settings', 'set', 'exit', 'true')
+  await laptop.violin(...exit('use', 'net'))
+  await appearsAs(wan.home.ipv4)
   await end(service)
 })
 

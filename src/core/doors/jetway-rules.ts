@@ -3,7 +3,8 @@
  * in two places. The first is its own network namespace, which the vLAN's addresses never leave. The second is the
  * host, which sees only one address of the jetway.
  */
-import { carriedMark } from './exit-rules.ts'
+import { notInternet } from '../layout/exits.ts'
+import { carriedMark, chain, matching } from './exit-rules.ts'
 
 /**
  * Networks that never count as outside, whatever the routes: this network, loopback, link-local (with the metadata
@@ -168,4 +169,19 @@ export function bridgeRules({
     `add chain bridge ${table} output { type filter hook output priority 0; policy accept; }`,
     ...(reach.includes('host') ? [] : drops)
   ]
+}
+
+/**
+ * Returns further rules for a private network, whose members must not reach the host at its public addresses. Access
+ * rules take these for the Internet behind an exit, also while the host forwards nothing.
+ */
+export function publicAddressRules(table: string, device: string, subnets: readonly string[]): string[] {
+  // After the chain of an exit, which rejects such packets.
+  return chain(`inet ${table}`, 'input', 'filter hook input priority -5', [
+    `iifname != "${device}" accept`,
+    ...matching('daddr', [...notInternet.ipv4, ...notInternet.ipv6, ...subnets]).map(
+      (packets) => `${packets} accept`
+    ),
+    'drop'
+  ])
 }

@@ -4,7 +4,7 @@
 import * as z from 'zod'
 import { usesDhcp } from '#core/layout/doors.ts'
 import { offeredRoutes } from '#core/layout/networks.ts'
-import { attachedRules } from '#core/doors/jetway-rules.ts'
+import { attachedRules, publicAddressRules } from '#core/doors/jetway-rules.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { type Network, overlaps, parseNetwork } from '#core/ip/networks.ts'
@@ -20,7 +20,10 @@ import { Lease } from './lease.ts'
 import { isUpWith, watchAddresses } from './own-addresses.ts'
 import { ip, ipJson, OwnedTable, setSysctl } from './tools.ts'
 
-type AttachedPlan = Pick<DoorPlan, 'entity' | 'lan' | 'device' | 'reach' | 'ownPorts' | 'onBlocked'>
+type AttachedPlan = Pick<
+  DoorPlan,
+  'entity' | 'lan' | 'device' | 'reach' | 'ownPorts' | 'leaseKey' | 'onBlocked'
+>
 
 /** Networks that every interface has. */
 const commonNetworks: ReadonlySet<string> = new Set(['fe80::/64', 'ff00::/8', '224.0.0.0/4'])
@@ -283,8 +286,13 @@ function tableOf(device: string): string {
   return `violin_${device}`
 }
 
-function rulesOf({ device, reach, lan, ownPorts }: AttachedPlan): string[] {
-  return attachedRules({ table: tableOf(device), device, reach, subnet: lan.subnet ?? null, ownPorts })
+function rulesOf({ device, reach, lan, ownPorts, leaseKey }: AttachedPlan): string[] {
+  const table = tableOf(device)
+  const subnets = [lan.subnet, lan.ipv6].filter((subnet) => subnet !== undefined)
+  return [
+    ...attachedRules({ table, device, reach, subnet: lan.subnet ?? null, ownPorts }),
+    ...(leaseKey === null ? [] : publicAddressRules(table, device, subnets))
+  ]
 }
 
 /** Makes the host answer ARP requests only for its address on the vLAN, and accept no routes from the vLAN. */

@@ -241,6 +241,7 @@ export class Doors {
     const settings = this.#settingsOf(violin, name)
     const plan = {
       device: lease.device,
+      leaseKey: lease.key,
       reach: settings.reach,
       ownPorts: this.#parts.ownPorts,
       onBlocked: (why: string) => this.#setBlocked(violin, name, why)
