@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { accessWarnings, withBoundAccess } from '#core/access/bind.ts'
 import { describeDecision, explain } from '#core/access/explain.ts'
 import { boundPorts } from '#core/access/ports.ts'
+import { withGuests } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
 import { recordVersionOf } from '#core/records/format/versions.ts'
@@ -103,6 +104,12 @@ test('a name keeps its key until the file gives it another', () => {
   assert.equal(explain(given, 'phone', 'nas', '22').allowed, true)
   assert.deepEqual(accessWarnings(given), [])
   assert.equal(applied('{ default: allow }', former).access, undefined)
+})
+
+test('a file without the vLAN of the members is refused', () => {
+  const file = (lan: string) => parse(`name: home\nlans: { ${lan}: { subnet: 10.0.0.0/24 } }`)
+  assert.equal(withGuests(file('lan'), applied('')).entities.length, members.length)
+  assert.throws(() => withGuests(file('lan1'), applied('')), /lacks the vLAN lan, on which the members/)
 })
 
 test('a mistake in the rules is refused with its place', () => {

@@ -85,10 +85,22 @@ export function isGuestHost({ lans, entities, offers = [] }: Spec, host: HostId)
 
 /**
  * Returns a topology with the current guests, except those whose vLAN it removes. A private network stays one, and keeps
- * its IPv6 prefix. Throws ViolinError `name-taken` if the topology gives a guest's name to another entity.
+ * its IPv6 prefix. Throws ViolinError `name-taken` if the topology gives a guest's name to another entity, and
+ * `topology-invalid` if it would remove the members of a private network.
  */
 export function withGuests(topology: Topology, formerSpec: Spec | null): Topology {
   const lans = new Set(topology.lans.map(({ name }) => name))
+  const membersLan = formerSpec?.admit === undefined ? undefined : formerSpec.lans[0]?.name
+  if (
+    membersLan !== undefined &&
+    !lans.has(membersLan) &&
+    entitiesOn(formerSpec?.entities ?? [], membersLan).some(isGuest)
+  )
+    throw new ViolinError(
+      'topology-invalid',
+      `the file lacks the vLAN ${membersLan}, on which the members of the private network ${topology.name} are`,
+      `begin with \`violin network export ${topology.name}\`, or give the file another \`name:\``
+    )
   const guests = (formerSpec?.entities ?? [])
     .filter((entity) => isGuest(entity) && entity.nics.every(({ lan }) => lans.has(lan)))
     .map((entity) => topologyOf(entity, formerSpec?.lans ?? []))
