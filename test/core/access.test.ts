@@ -1,10 +1,11 @@
 /** Access rules from the file to the record: their checks, the keys behind their names, and `explain`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { accessWarnings, withBoundAccess } from '#core/access/bind.ts'
+import { accessWarnings, missingVswitch, withBoundAccess } from '#core/access/bind.ts'
 import { describeDecision, explain } from '#core/access/explain.ts'
 import { boundPorts } from '#core/access/ports.ts'
-import { withGuests } from '#core/layout/doors.ts'
+import { exitWarnings } from '#core/layout/devices.ts'
+import { withGuests, withoutEntity } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
 import { recordVersionOf } from '#core/records/format/versions.ts'
@@ -100,6 +101,7 @@ test('a name keeps its key until the file gives it another', () => {
     accessWarnings(kept).join(),
     /^phone in the access rules stands for a key that is not in home; /
   )
+  assert.deepEqual([accessWarnings(kept, 'phone').length, accessWarnings(kept, 'nas').length], [1, 0])
   const given = applied(rules.replace('{', `{ keys: { phone: device-${'cd'.repeat(32)} },`), former, replaced)
   assert.equal(explain(given, 'phone', 'nas', '22').allowed, true)
   assert.deepEqual(accessWarnings(given), [])
@@ -110,6 +112,14 @@ test('a file without the vLAN of the members is refused', () => {
   const file = (lan: string) => parse(`name: home\nlans: { ${lan}: { subnet: 10.0.0.0/24 } }`)
   assert.equal(withGuests(file('lan'), applied('')).entities.length, members.length)
   assert.throws(() => withGuests(file('lan1'), applied('')), /lacks the vLAN lan, on which the members/)
+})
+
+test('the loss of the last trusted vSwitch or of the exit of a device is reported', () => {
+  const phone = member('phone', 3, { hosts: [idOf(1)], device: { key: 'ab'.repeat(32), exit: idOf(2) } })
+  const spec = applied(rules, null, members.with(2, phone))
+  assert.deepEqual([missingVswitch(spec), exitWarnings(spec)], [null, []])
+  assert.match(missingVswitch(withoutEntity(spec, 'nas')) ?? '', /names no host of home/)
+  assert.match(exitWarnings(withoutEntity(spec, 'cafe')).join(), /^the exit of phone is gone/)
 })
 
 test('a mistake in the rules is refused with its place', () => {

@@ -36,19 +36,20 @@ export function withBoundAccess(spec: Spec, former: Spec | null): Spec {
     ...spec,
     access: keys.length === 0 ? written : { ...written, keys: Object.fromEntries(keys) }
   }
-  checkCandidates(bound)
+  const missing = missingVswitch(bound)
+  if (missing !== null) throw invalid(missing, 'name a member')
   runTests(bound.access, bound)
   return bound
 }
 
-/** Returns a line for each name of the rules that no longer means the member of this name. */
-export function accessWarnings(spec: Spec): string[] {
+/** Returns a line for each name of the rules that no longer means the member of this name, or only for one name. */
+export function accessWarnings(spec: Spec, only?: string): string[] {
   if (spec.access?.keys === undefined) return []
   const members = currentKeys(spec)
   const names = new Map(Array.from(members, ([name, key]) => [key, name]))
   return Object.entries(spec.access.keys).flatMap(([name, key]) => {
     const current = names.get(key)
-    if (current === name) return []
+    if (current === name || (only ?? name) !== name) return []
     const what = current === undefined ? `a key that is not in ${spec.name}` : `the member ${current}`
     const other = members.get(name)
     const remedy = other === undefined ? '' : `; for today's ${name}, write \`keys: { ${name}: ${other} }\``
@@ -127,12 +128,13 @@ function bindNames(
   })
 }
 
-function checkCandidates(spec: Spec): void {
+/** Returns why the rules let no host of a network run its vSwitch; null: one may. */
+export function missingVswitch(spec: Spec): string | null {
   const [lan] = spec.lans
-  if (lan === undefined || spec.access?.vswitch === undefined) return
+  if (lan === undefined || spec.access?.vswitch === undefined) return null
   const hosts = boundPorts(spec).flatMap((port) => port.hosts)
-  if (trustedCandidates(spec, lan, hosts).length === 0)
-    throw invalid(`\`vswitch:\` of the access rules names no host of ${spec.name}`, 'name a member')
+  if (trustedCandidates(spec, lan, hosts).length > 0) return null
+  return `\`vswitch:\` of the access rules names no host of ${spec.name}`
 }
 
 function runTests(access: Access, spec: Spec): void {

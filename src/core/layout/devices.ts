@@ -103,3 +103,18 @@ function chooseLan({ name: violin, lans }: Spec, name: string | undefined): Spec
     `name one of them, as in ${violin}/${lans[0]?.name ?? 'LAN'}`
   )
 }
+
+/** Returns the devices that have no other portal than a host. */
+export function devicesOnlyAt(spec: Spec | null, portal: HostId): readonly DeviceEntity[] {
+  return devicesOf(spec).filter(({ hosts }) => hosts.every((host) => host === portal))
+}
+
+/** Returns a line for each device whose exit the network no longer has. */
+export function exitWarnings(spec: Spec): string[] {
+  return devicesOf(spec)
+    .filter(({ device }) => device.exit !== undefined && exitOfDevice(spec, device, () => false) === null)
+    .map(
+      ({ name }) =>
+        `the exit of ${name} is gone; choose another: violin network device set ${spec.name} ${name} --exit MEMBER`
+    )
+}

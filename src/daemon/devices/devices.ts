@@ -1,5 +1,8 @@
 /** Adds, changes, removes and lists the devices of a VIOLIN. Its portals confirm each change. */
 import { setTimeout } from 'node:timers/promises'
+import { accessWarnings } from '#core/access/bind.ts'
+import { mayUseExit } from '#core/access/exit-users.ts'
+import { currentKeys } from '#core/access/ports.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -150,6 +153,7 @@ export class Devices {
       if (typeof outcome !== 'string' || !outcomes.has(one)) outcomes.set(one, outcome)
     // The settings come first, because the caller prints the private key with them.
     yield* this.#settings(violin, entity, outcomes)
+    for (const text of ruleWarnings(violin.spec as Spec, entity)) yield { kind: 'warning', text }
     await this.#waitForPort(violin, entity)
   }
 
@@ -240,6 +244,16 @@ function stateAt(outcome: Outcome, { device }: DeviceEntity): Omit<DeviceRow['po
   const state = outcome.portal.devices.find(({ key }) => key === device.key)
   if (state === undefined) return { ...absent, problem: 'it does not have the current version' }
   return { problem: null, hasPort: state.hasPort, handshakeAgoMs: state.handshakeAgoMs }
+}
+
+/** The rules for a former device of the same name, also those that deny, do not apply to a new key. */
+function ruleWarnings(spec: Spec, { name, device }: DeviceEntity): string[] {
+  const isBlocked = device.exit !== undefined && !mayUseExit(spec, currentKeys(spec).get(name) ?? '')
+  const remedy = `add \`{ from: ${name}, to: internet }\``
+  return [
+    ...accessWarnings(spec, name),
+    ...(isBlocked ? [`no access rule lets ${name} use its exit; ${remedy}`] : [])
+  ]
 }
 
 /** Throws ViolinError `refused`. */

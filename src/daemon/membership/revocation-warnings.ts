@@ -1,6 +1,7 @@
 /** Describes what the revocation of a host ends, and what it cannot achieve, before the admin confirms it. */
 import type { Chain } from '#core/admission/chain.ts'
 import type { PublicKey } from '#core/base/ids.ts'
+import { devicesOnlyAt } from '#core/layout/devices.ts'
 import { maxHandoverHosts } from '#core/records/format/handover-body.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
 import type { RecordDraft } from '#core/records/record.ts'
@@ -39,6 +40,7 @@ export function revocationWarnings(
     outdatedRecords(parts, target),
     keptRevocations(parts, target, drafts),
     endedViolins(records, next, target),
+    removedDevices(records, target),
     olderHosts(records, target, drafts),
     noHandover(target, drafts)
   ].filter((warning) => warning !== null)
@@ -72,6 +74,14 @@ function endedViolins({ view, now }: Records, next: RecordSet, { name }: Target)
     .map((violin) => violin.name)
   if (ended.length === 0) return null
   return `this ends ${ended.join(', ')} of ${name}; to keep ${ended.length === 1 ? 'it' : 'them'}, first run \`violin restore FILE\` with its recovery file`
+}
+
+function removedDevices({ view }: Records, { key, name }: Target): string | null {
+  const lost = [...view.violins.values()].flatMap((violin) =>
+    devicesOnlyAt(violin.spec, hostIdOf(key)).map((device) => `${violin.name}/${device.name}`)
+  )
+  if (lost.length === 0) return null
+  return `this removes the devices whose only portal is ${name}: ${listFirst(lost, maxNamed)}; to keep one, first run \`violin network device set\` with --portal`
 }
 
 /** Releases before 0.3.0 obey only a revocation that shows its author above the host. */

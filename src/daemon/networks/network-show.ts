@@ -1,12 +1,14 @@
 /** Lists networks, and shows the paths from this host to the members of a network. */
 import { maxDirectHolders } from '#core/records/holders.ts'
+import { accessWarnings, missingVswitch } from '#core/access/bind.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { isIpv6, withoutPrefixLength } from '#core/layout/addresses.ts'
+import { exitWarnings } from '#core/layout/devices.ts'
 import { isAttached } from '#core/layout/doors.ts'
 import { entryOf, offeredRoutes } from '#core/layout/networks.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import type { SpecEntity } from '#core/spec/spec.ts'
+import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { NetworkMember, NetworkRow, NetworkShow } from '#api/results.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { pingHost } from '../peers/ping.ts'
@@ -85,7 +87,12 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     ...attached.map((entity) => memberOf(parts, entity, detours, attached.length <= maxDirectHolders))
   ])
   const dnsFailure = parts.joined.dnsFailure(violin.id, memberships.get(violin.id)?.entity ?? '')
-  const warnings = [...meshWarnings(parts, violin), ...(dnsFailure === null ? [] : [dnsFailure])]
+  const warnings = [
+    ...meshWarnings(parts, violin),
+    ...accessWarnings(violin.spec as Spec),
+    ...exitWarnings(violin.spec as Spec),
+    ...(dnsFailure === null ? [] : [dnsFailure])
+  ]
   const ipv6 = violin.spec?.lans[0]?.ipv6
   return {
     ...rowOf(violin, parts),
@@ -104,7 +111,7 @@ function rowOf(violin: ViolinView, { peers, joined, memberships, host }: Parts):
   const detachedReason = ({ name }: SpecEntity): string | null =>
     row === undefined
       ? `it has no settings for it, as after a restore; run \`violin network join ${violin.name}\``
-      : joined.detachedReason(violin.id, name)
+      : (joined.detachedReason(violin.id, name) ?? missingVswitch(violin.spec as Spec))
   return {
     name: violin.name,
     id: violin.id,

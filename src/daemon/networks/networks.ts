@@ -9,11 +9,13 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
 import { overlaps, parseNetwork } from '#core/ip/networks.ts'
-import { devicesOf } from '#core/layout/devices.ts'
-import { isDevice } from '#core/layout/doors.ts'
+import { devicesOnlyAt } from '#core/layout/devices.ts'
+import { missingVswitch } from '#core/access/bind.ts'
+import { isDevice, withoutEntity } from '#core/layout/doors.ts'
 import { checkOfferedRoutes, checkSubnet, entryOf, networkTopology, subnetOf } from '#core/layout/networks.ts'
 import { uniqueLocalPrefix, withIpv6 } from '#core/layout/network-ipv6.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
+import type { Spec } from '#core/spec/spec.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { NetworkOptions } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
@@ -155,13 +157,21 @@ export class Networks {
     const others = (violin.spec?.entities ?? []).filter(
       (entity) => entity.name !== row.entity && !isDevice(entity)
     )
-    const lost = devicesOf(violin.spec).filter(({ hosts }) =>
-      hosts.every((one) => one === this.#parts.host.identity.id)
-    )
+    const lost = devicesOnlyAt(violin.spec, this.#parts.host.identity.id)
     await this.#parts.exits.withdraw(violin.id)
     await this.#parts.portals.withdraw(violin.id)
     for (const device of lost)
-      yield { kind: 'warning', text: `the device ${device.name} is removed, because it has no other portal` }
+      yield {
+        kind: 'warning',
+        text: `the device ${device.name} leaves with this host, which is its only portal`
+      }
+    const missing =
+      others.length === 0 ? null : missingVswitch(withoutEntity(violin.spec as Spec, row.entity ?? ''))
+    if (missing !== null)
+      yield {
+        kind: 'warning',
+        text: `the other members lose contact: ${missing} now; an owner must name one`
+      }
     if (row.entity !== null) doors.release(violin.id, row.entity)
     if (isMine && others.length === 0) {
       for await (const one of changes.delete(violin.id, timeoutMs)) if (one.kind === 'warning') yield one

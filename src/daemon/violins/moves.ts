@@ -1,5 +1,6 @@
 /** Moves an entity, or the vSwitch of a vLAN, to another host. */
 import { entityOf, withMove } from '#core/layout/edits.ts'
+import { trustedCandidates } from '#core/access/policy.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { findHost, hostUnsuitableReason, type PlacementHost } from '#core/layout/placement/placement.ts'
@@ -161,7 +162,8 @@ export class Moves {
       )
     }
     const target = to === undefined ? null : findMember(to, records).id
-    const candidates = switchCandidates(specLan.hosts, lanMembers(violin.spec as Spec, lan))
+    const members = lanMembers(violin.spec as Spec, lan)
+    const candidates = switchCandidates(trustedCandidates(violin.spec as Spec, specLan, members), members)
     if (target !== null && !candidates.includes(target)) {
       throw new ViolinError(
         'no-placement',
