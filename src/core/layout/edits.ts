@@ -51,7 +51,9 @@ export function withPower(spec: Spec, name: string, on: boolean, ranOn: HostId |
     throw new ViolinError(
       'refused',
       `${name} is a connection to a real network, not a machine`,
-      'use `violin jetway off` or `violin detach`'
+      entity.device === undefined
+        ? 'use `violin jetway off` or `violin detach`'
+        : `to remove it: violin network device remove ${spec.name} ${name}`
     )
   const { stopped: wasStopped, waitsFor: _waitsFor, ...rest } = entity
   if (on) return withEntity(spec, rest)

@@ -125,7 +125,13 @@ export class PortalService {
         `${peers.nameOf(host)} has a release without portals`,
         `upgrade it to ${hostCapabilities.networkAccess.release}`
       )
-    await peers.connect(host)
+    await peers.connect(host).catch(() => {
+      throw new ViolinError(
+        'nobody-reachable',
+        `${peers.nameOf(host)} is not reachable`,
+        `see violin ping ${peers.nameOf(host)}`
+      )
+    })
     return protocol.ask(mesh, host, { violin }, answerTimeout(askTimeoutMs))
   }
 

@@ -28,7 +28,10 @@ export function joinedOrOwned(parts: Parts, name: string | undefined): ViolinVie
   const named = knownNetworks(parts)
     .filter((violin) => memberships.get(violin.id) !== undefined || violins.isMine(violin))
     .filter((violin) => name === undefined || violin.name === name || violin.id === name)
-  return named.length === 1 ? (named[0] as ViolinView) : null
+  // A member that applies the file of its network creates a namesake, which it has not joined.
+  const joined = named.filter(({ id }) => memberships.get(id)?.entity != null)
+  const [only, other] = name !== undefined && joined.length > 0 ? joined : named
+  return other === undefined ? (only ?? null) : null
 }
 
 /** Finds a network of a connected member, or one whose records are here. Throws `unknown-violin`, `ambiguous-name`. */

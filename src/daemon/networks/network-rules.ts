@@ -63,6 +63,6 @@ function networkOf(parts: Parts, name: string | undefined): Pick<ViolinView, 'id
   throw new ViolinError(
     'not-running-here',
     `this host is not in ${name === undefined ? 'exactly one private network' : `a private network ${name}`}`,
-    'name one that `violin network list` shows with an address'
+    `name one${name === undefined ? ' with --network' : ''} that \`violin network list\` shows with an address`
   )
 }

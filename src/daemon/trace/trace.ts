@@ -150,7 +150,13 @@ export function findSender(violin: ViolinView, name: string, statuses: StatusMap
   if (entity === undefined)
     throw new ViolinError('unknown-entity', `${violin.name} has no entity ${name}`, see)
   if (!isMachine(entity))
-    throw new ViolinError('refused', `${name} is not a machine, and cannot ${action}`, 'swap the two ends')
+    throw new ViolinError(
+      'refused',
+      `${name} is not a machine, and cannot ${action}`,
+      violin.spec?.entities.some(isMachine) === true
+        ? 'swap the two ends'
+        : 'use `violin ping` or `violin network explain`'
+    )
   const { state, host } = entityState(violin, entity, statuses)
   if (state === 'running' && host !== null) return { entity, host }
   const remedy = state === 'stopped' ? `start it: violin start ${violin.name}/${name}` : see

@@ -131,6 +131,12 @@ export class Moves {
 
   async #assertMovable(entity: SpecEntity, target: PlacementHost): Promise<void> {
     const { name, pinned, hosts, image } = entity
+    if (entity.device !== undefined)
+      throw new ViolinError(
+        'refused',
+        `${name} is a device, which chooses its portal`,
+        'give it another: violin network device set --help'
+      )
     const needs = (await this.#parts.images.needsOf([[name, image.hash]])).get(name)
     const objection = pinned ? null : hostUnsuitableReason({ ...entity, needs }, target)
     if (!pinned && objection === null) return
