@@ -139,6 +139,7 @@ test('an exit opens neither its site nor its own other addresses', async () => {
   assert.equal(await seenAs(office, wan.home.ipv6), '', 'also while it forwards nothing')
   await sh(office, `ip route del ${via(wan.home.ipv6)}`)
   await home.violin('settings', 'set', 'exit', 'true')
+  await laptop.violin(...exit('use', 'net', 'home'))
   await laptop.violin(...exit('use', 'net'))
   await appearsAs(wan.home.ipv4)
   await end(service)

@@ -108,7 +108,8 @@ export function routingRules({ subnets, addresses, ownPorts }: GuardedHost, ipv6
   const steps = [
     [
       `fwmark ${bypassMark} ${skip}`,
-      ...ownPorts.map((ports) => `uidrange 0-0 ipproto udp sport ${ports} ${skip}`)
+      // ip(8) knows the name of UDP only from /etc/protocols, which small systems lack.
+      ...ownPorts.map((ports) => `uidrange 0-0 ipproto 17 sport ${ports} ${skip}`)
     ],
     ofFamily([...new Set([...localNetworks, ...subnets, exitProbe.network])]).map((to) => `to ${to} ${skip}`),
     [
