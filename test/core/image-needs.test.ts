@@ -70,7 +70,7 @@ test('only the driver qemu gets a disk image', () => {
 })
 
 test('a qemu machine gets a host with KVM while one has room, and other machines do not prefer it', () => {
-  const all = [withQemu('slow', 'tcg'), withQemu('fast', 'kvm', { load: 9, freeMemoryMiB: 1100 })]
+  const all = [withQemu('slow', 'tcg'), withQemu('fast', 'kvm', { load: 9, freeMemoryMiB: 1300 })]
   const machines = ['m1', 'm2', 'm3'].map((name) => entity(name, ['a'], { driver: 'qemu', memoryMiB: 512 }))
   const placed = place([entity('small', ['a']), ...machines], all)
   assert.deepEqual(
