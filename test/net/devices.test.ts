@@ -221,6 +221,27 @@ test('rules apply to devices as sources and destinations, also on one portal', a
   await reaches(laptop, 'nas')
 })
 
+test('the owner is warned when a new key escapes the rules, or a revocation would remove devices', async () => {
+  const exported = await office.violin('network', 'export', 'home')
+  succeeded(await device('add', 'home', 'tablet'))
+  await apply(office, `${exported}access: { rules: [{ from: tablet, to: nas, action: deny }] }\n`)
+  succeeded(await device('remove', 'home', 'tablet'))
+  const { stderr } = succeeded(await device('add', 'home', 'tablet', '--portal', 'cloud'))
+  assert.match(
+    stderr.replaceAll(/\s+/g, ' '),
+    /tablet in the access rules stands for a key that is not in home/
+  )
+  const { warnings = [] } = await connectApi(office.api).revoke({
+    host: 'cloud',
+    andBelow: false,
+    dryRun: true
+  })
+  assert.match(warnings.join(), /removes the devices whose only portal is cloud: home\/tablet;/)
+  succeeded(await device('remove', 'home', 'tablet'))
+  await apply(office, `${exported}access: { default: allow }\n`)
+  await reaches(laptop, 'nas')
+})
+
 test('a device reaches a server through its exit, and never through its portal', async () => {
   const server = web.spawn([process.execPath, '-e', webServer, sites.outsideAddress(web)])
   const served = outcomeOf(server, '')
