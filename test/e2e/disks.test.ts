@@ -89,10 +89,15 @@ test('a kept disk survives a move, and is never put over another image', async (
   await move('kept')
   assert.equal(await bootsOf('kept'), 2)
   const input = topology('kept', 'image: other, keep: true')
-  assert.notEqual((await home.runViolin(['apply', '-', '--yes'], { input })).status, 0)
-  assert.match(JSON.stringify(await show(home, 'kept')), /its kept files belong to another image/)
+  refused(await home.runViolin(['apply', '-', '--yes'], { input }), /keeps need `image: counter`/)
+  const [before] = (await lab.host('p2').json('image', 'list')) as ImageRow[]
+  await home.violin('image', 'import', join(home.folder, 'other'), '--as', 'counter')
   await apply(home, topology('kept', 'image: counter, keep: true'))
+  assert.equal(await bootsOf('kept'), 2)
+  refused(await home.runViolin(['image', 'remove', before?.hash.slice(0, 12) ?? '']), /kept/)
+  await home.violin('restart', 'kept/vm')
   assert.equal(await bootsOf('kept'), 3)
+  await home.violin('image', 'import', join(home.folder, 'counter'), '--as', 'counter')
 })
 
 test('another driver refuses a disk image', async () => {

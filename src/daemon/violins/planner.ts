@@ -5,6 +5,7 @@ import { ascii, hex } from '#core/base/derive.ts'
 import { withGuests } from '#core/layout/doors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { findInherited, withInherited } from '#core/layout/inherited.ts'
+import { keptQemuImages, withKeptDisks } from '#core/layout/kept-disks.ts'
 import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
 import { placeWhole } from '#core/layout/placement/whole.ts'
 import { type Change, planChanges, startedBy } from '#core/run/plan.ts'
@@ -113,15 +114,19 @@ export class Planner {
     const images = await this.#parts.images.findByName(topology.entities.map(({ image }) => image))
     const former = existing === null || update ? [] : this.#defined.others(existing)
     let inherited = findInherited(completeTopology, former, images)
-    const keptImages = inherited.map(
-      ({ entity: { imageHash = null } }) => [imageHash ?? '', imageHash] as const
-    )
-    const needs = await this.#parts.images.needsOf([...images, ...keptImages])
+    const keptImages = [
+      ...inherited.flatMap(({ entity }) => entity.imageHash ?? []),
+      ...keptQemuImages(formerSpec)
+    ]
+    const needs = await this.#parts.images.needsOf([
+      ...images,
+      ...keptImages.map((hash) => [hash, hash] as const)
+    ])
     const rank = (name: string, host: HostId): string =>
       hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
     const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
     const place = (candidates: readonly PlacementHost[]): Placed => {
-      const wanted = withInherited(completeTopology, inherited, formerSpec)
+      const wanted = withKeptDisks(withInherited(completeTopology, inherited, formerSpec), formerSpec, needs)
       const placeOn = (some: readonly PlacementHost[]): Placement =>
         placeEntities(wanted, some, formerSpec, rank, needs)
       const { among } = topology
