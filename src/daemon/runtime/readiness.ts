@@ -84,7 +84,8 @@ export class Readiness {
   #withFiles(violin: ViolinView, part: LocalPart, missing: ReadonlyMap<ImageHash, string>): LocalPart {
     const isOldSlice = this.#parts.slices.get(violin.id)?.supports('storedFiles') === false
     const problemOf = (entity: LocalPart['entities'][number]): string | null => {
-      const { fileSets, shared } = entity
+      const { fileSets, shared, driver } = entity
+      if (isOldSlice && driver === 'qemu') return olderSliceProblem(violin.name, '`driver: qemu`')
       if (fileSets !== undefined)
         return (
           fileSets.flatMap((set) => missing.get(set) ?? [])[0] ??
