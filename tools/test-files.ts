@@ -40,7 +40,8 @@ export async function* runTestFiles(files: readonly string[], limits: Limits): A
     })
     for await (const event of stream as AsyncIterable<TestEvent>) {
       const { file, name } = event.data
-      if (typeof file === 'string') {
+      // Tests that several files share report the file that defines them, which has no process.
+      if (typeof file === 'string' && files.includes(file)) {
         // The results of a file that ended early are reported later, in the order of the files.
         if (event.type === 'test:complete' && name === file) ended.add(file)
         if (ended.has(file)) deadlines.delete(file)
