@@ -98,10 +98,11 @@ export class Moves {
     const copies = this.#namesOf(runners.filter((host) => host !== target.id))
     const unanswered = this.#namesOf(hosts.filter((host) => !latest.has(host)))
     const after = `after ${formatSeconds(timeoutMs)}`
+    const reason = latest.get(target.id)?.entities.find((one) => one.name === entityName)?.reason ?? ''
     const problem = runners.includes(target.id)
       ? `${entityName} runs on ${where}, and ${after} ${copies === '' ? `${unanswered} did not answer` : `still on ${copies}`}`
       : latest.get(target.id)
-        ? `${entityName} is not running on ${where} ${after}`
+        ? `${entityName} is not running on ${where} ${after}${reason === '' ? '' : `: ${reason}`}`
         : `${where} does not answer ${after}; whether ${entityName} runs there is unknown`
     throw new ViolinError(
       'timeout',
