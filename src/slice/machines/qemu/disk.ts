@@ -51,7 +51,8 @@ export async function prepareDisk(setup: MachineSetup, base: BaseDisk): Promise<
 }
 
 function uefiArguments(): string[] {
-  const { code, variables } = findUefi() ?? refuse('this host has no UEFI firmware', 'install ovmf')
+  const { code, variables } =
+    findUefi() ?? refuse('this host has no UEFI firmware', 'install ovmf, and reboot the host')
   return [
     ...['-drive', `if=pflash,format=raw,readonly=on,file=${code},file.locking=off`],
     ...['-drive', `if=pflash,format=raw,snapshot=on,file=${variables},file.locking=off`]
