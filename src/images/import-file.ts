@@ -36,7 +36,7 @@ export async function importFile(
       yield part
   }
   const disk = await Promise.resolve(header).then(diskFormatOf).catch(failed)
-  if (disk === null) return importImage(file, name, store, report, content())
+  if (disk === null) return await importImage(file, name, store, report, content())
   const chosen = checkName(name ?? diskNameOf(file))
   const hash = await importDisk(content(), disk, store, report).catch(failed)
   await store.name(chosen, hash)

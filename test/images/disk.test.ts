@@ -22,6 +22,7 @@ import { importFile } from '#images/import-file.ts'
 import { pullImage } from '#images/pull.ts'
 import { ImageStore } from '#images/store.ts'
 import { readExtents } from '#images/tree.ts'
+import { dockerArchive, layerOf } from './saved-image.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'violin-disk-'))
 after(() => rmSync(folder, { recursive: true, force: true }))
@@ -144,4 +145,14 @@ test('says how to convert the disks of other programs', async () => {
     qemuImg('create', '-f', format, `other.${format}`, '1M')
     await assert.rejects(add(newStore(), `other.${format}`), { remedy: /qemu-img convert -O qcow2/ })
   }
+})
+
+test('a container archive that takes many reads is imported whole', async () => {
+  const [content, store] = [randomBytes(3 * 2 ** 20), newStore()]
+  writeFileSync(
+    join(folder, 'web.tar'),
+    await dockerArchive({ layers: [await layerOf([['data', content]])] })
+  )
+  const { hash } = await add(store, 'web.tar')
+  assert.ok(content.equals(readFileSync(join(store.rootOf(hash), 'data'))))
 })
