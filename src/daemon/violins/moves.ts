@@ -94,21 +94,31 @@ export class Moves {
       }
       return
     }
-    const runners = runningHosts(entityName, latest)
-    const copies = this.#namesOf(runners.filter((host) => host !== target.id))
-    const unanswered = this.#namesOf(hosts.filter((host) => !latest.has(host)))
-    const after = `after ${formatSeconds(timeoutMs)}`
-    const reason = latest.get(target.id)?.entities.find((one) => one.name === entityName)?.reason ?? ''
-    const problem = runners.includes(target.id)
-      ? `${entityName} runs on ${where}, and ${after} ${copies === '' ? `${unanswered} did not answer` : `still on ${copies}`}`
-      : latest.get(target.id)
-        ? `${entityName} is not running on ${where} ${after}${reason === '' ? '' : `: ${reason}`}`
-        : `${where} does not answer ${after}; whether ${entityName} runs there is unknown`
     throw new ViolinError(
       'timeout',
-      problem,
+      this.#describeDelay(entityName, target.id, hosts, latest, timeoutMs),
       `the move continues in the background; see \`violin show ${violin.name}\``
     )
+  }
+
+  #describeDelay(
+    entityName: string,
+    target: HostId,
+    hosts: readonly HostId[],
+    latest: StatusMap,
+    timeoutMs: number
+  ): string {
+    const where = this.#parts.peers.nameOf(target)
+    const runners = runningHosts(entityName, latest)
+    const copies = this.#namesOf(runners.filter((host) => host !== target))
+    const unanswered = this.#namesOf(hosts.filter((host) => !latest.has(host)))
+    const after = `after ${formatSeconds(timeoutMs)}`
+    const reason = latest.get(target)?.entities.find((one) => one.name === entityName)?.reason ?? ''
+    return runners.includes(target)
+      ? `${entityName} runs on ${where}, and ${after} ${copies === '' ? `${unanswered} did not answer` : `still on ${copies}`}`
+      : latest.get(target)
+        ? `${entityName} is not running on ${where} ${after}${reason === '' ? '' : `: ${reason}`}`
+        : `${where} does not answer ${after}; whether ${entityName} runs there is unknown`
   }
 
   /** Throws ViolinError `refused` if a later version moves the entity elsewhere, stops it or removes it. */
