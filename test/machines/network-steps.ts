@@ -58,8 +58,10 @@ export const useExit: Step = {
     const { token } = JSON.parse(await machine.run('violin invite --json')) as { token: string }
     await machine.run(`mkdir -m 700 /root/gate
 echo '{ "exit": true, "hostsFile": null }' >/root/gate/settings.json
-${violinOnGate} network join ${token} --name gate; ${violinOnGate} network exit offer home
-violin network exit allow home gate`)
+${violinOnGate} join ${token} --name gate; ${violinOnGate} daemon --detach`)
+    // Two daemons in one emulated machine can miss the time limits of the command. The daemon continues.
+    await machine.run(`for _ in 1 2 3; do ${violinOnGate} network join home && exit; done; false`)
+    await machine.run(`${violinOnGate} network exit offer home; violin network exit allow home gate`)
     assert.ok(!(await answers(machine, server)))
     await machine.run('violin network exit use home')
     assert.ok(await answers(machine, server))
