@@ -116,13 +116,20 @@ export class Election {
     this.#rest.noteInput(input, now)
     context.clearDeadline()
     if (!this.#configured) return effects
-    this.#follower.checkTimeouts()
-    if (this.#candidacy.shouldClaim()) this.#active.takeOver()
-    this.#active.checkTimeouts(input.kind === 'tick')
+    this.#checkTimeouts(input.kind === 'tick')
     this.#sendClosePorts(effects)
     this.#emitChanges()
     this.#rest.finish(now, this.#active.isSettled && !this.#ports.isContested)
     return effects
+  }
+
+  #checkTimeouts(ticked: boolean): void {
+    this.#follower.checkTimeouts()
+    if (this.#candidacy.shouldClaim()) this.#active.takeOver()
+    const { activeTerm } = this.#context
+    this.#active.checkTimeouts(ticked)
+    // A host whose term has just ended needs a deadline: if its rival is dead, no message will wake it.
+    if (activeTerm !== null && this.#context.activeTerm === null) this.#checkTimeouts(ticked)
   }
 
   /** Records a sign of life. Such inputs are frequent, so they only update the peer, which the next tick evaluates. */

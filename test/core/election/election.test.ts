@@ -444,6 +444,18 @@ test('standby and witnesses get twenty beats a second, others two, and nobody se
   assert.ok(Array.from(network.sent.keys()).every((way) => !way.startsWith('probe')))
 })
 
+test('an active that yields to a dead rival claims again', () => {
+  const network = new Network({ hosts: 2, seed: 0, delayMs: 50, jitterMs: 50 })
+  network.broadcastAll(20, 400)
+  network.run(275)
+  network.stall(0, 10_000)
+  network.run(200)
+  assert.equal(network.actives.length, 2)
+  network.run(1_300)
+  network.kill(0)
+  network.until('one active', settleMs, () => network.settled)
+})
+
 test('equal seeds give equal runs', () => {
   const run = (): string => {
     const network = settledNetwork(5, 77, 3, 0.05)
