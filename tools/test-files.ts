@@ -36,7 +36,10 @@ export async function* runTestFiles(files: readonly string[], limits: Limits): A
       concurrency: limits.concurrency,
       timeout: limits.testMs,
       forceExit: true,
-      execArgv: ['--import', import.meta.resolve('./flush-results.ts')]
+      execArgv: ['./flush-results.ts', '../test/seed.ts'].flatMap((file) => [
+        '--import',
+        import.meta.resolve(file)
+      ])
     })
     for await (const event of stream as AsyncIterable<TestEvent>) {
       const { file, name } = event.data

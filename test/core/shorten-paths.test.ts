@@ -137,6 +137,6 @@ test('small networks are placed as well as by trying everything, or nearly so', 
     if (found <= least + 0.1) best++
     assert.ok(found <= least * 1.25 + 1, `${found} ms instead of ${least} ms`)
   })
-  fc.assert(check, { seed: 5, numRuns: 200 })
+  fc.assert(check, { numRuns: 200 })
   assert.ok(best >= 0.95 * trials, `${best} of ${trials} are optimal`)
 })

@@ -27,6 +27,6 @@ test('returns frames of any length whole and in order', () => {
         assert.equal(queue.count, expected.length)
       }
     }),
-    { seed: 1, numRuns: 300 }
+    { numRuns: 300 }
   )
 })

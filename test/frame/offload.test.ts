@@ -96,7 +96,7 @@ test('divides a long TCP frame into segments that continue each other', () => {
         assert.ok(parts.slice(0, -1).every((part) => part.length === made.segment))
       }
     ),
-    { seed: 1, numRuns: 200 }
+    { numRuns: 200 }
   )
 })
 

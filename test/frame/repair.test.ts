@@ -65,7 +65,7 @@ test('lost datagrams of a block are computed from as many repairs, whichever are
         sent
       )
     }),
-    { seed: 1, numRuns: 300 }
+    { numRuns: 300 }
   )
 })
 
@@ -81,7 +81,7 @@ test('repairs with any content are ignored or give datagrams within the limit', 
         decoder.repair(at, bytes.length, (length) => assert.ok(length > 4 && length <= maxBytes))
       }
     ),
-    { seed: 1, numRuns: 2_000 }
+    { numRuns: 2_000 }
   )
 })
 

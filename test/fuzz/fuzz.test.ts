@@ -1,22 +1,20 @@
 /**
- * Fuzzes every decoder of foreign data for some seconds with a new seed. Longer runs:
+ * Fuzzes every decoder of foreign data for some seconds. Longer runs:
  * `bin/run test/fuzz/main.ts --inputs 10000000`.
  */
 import assert from 'node:assert/strict'
-import { randomInt } from 'node:crypto'
 import { globSync, readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { Random } from '../../sim/random.ts'
+import { seed } from '../seed.ts'
 import { greedy, inputFrom } from './mutate.ts'
 import { fuzz, shares, targets } from './run.ts'
 import { WorkCounter } from './work.ts'
 
 /** Number of inputs: some seconds of one processor. */
 const inputs = 30_000
-const seed = randomInt(2 ** 31)
 
-test('decoders throw only their documented errors', async (t) => {
-  t.diagnostic(`seed ${seed}`)
+test('decoders throw only their documented errors', async () => {
   for (const [target, count] of shares(inputs, targets)) await fuzz(target, seed, count)
 })
 
@@ -32,8 +30,7 @@ test('every decoder takes its samples', async () => {
 const maxBlocks = 20_000
 const maxBlocksPerByte = 40
 
-test('no decoder does more for an input than its length allows', async (t) => {
-  t.diagnostic(`seed ${seed}`)
+test('no decoder does more for an input than its length allows', async () => {
   const random = new Random(seed, 'work')
   // Excludes work that is done once, with the first input.
   for (const { samples, decode } of targets) for (const sample of samples) await decode(sample)

@@ -1,10 +1,8 @@
 /** Kills, stalls and cuts hosts in random order for three minutes. For longer runs: `bin/run test/net/chaos.ts`. */
 import assert from 'node:assert/strict'
-import { randomInt } from 'node:crypto'
 import { test } from 'node:test'
+import { seed } from '../seed.ts'
 import { chaos } from './chaos/run.ts'
-
-const seed = randomInt(2 ** 31)
 
 /** Includes the setup of the lab, and the recovery after the last round. */
 const timeout = 400_000
@@ -13,7 +11,6 @@ test(
   'after random faults all machines reach each other, and no frame was duplicated or leaked',
   { timeout },
   async (t) => {
-    t.diagnostic(`seed ${seed}`)
     const result = await chaos({ seed, hosts: 4, minutes: 3, log: () => undefined })
     t.diagnostic(JSON.stringify(result))
     assert.ok(result.rounds > 0 && result.received > 1_000)

@@ -223,7 +223,7 @@ describe('no text of zod or yaml reaches the user', () => {
     }
     fc.assert(
       fc.property(fc.constantFrom(...examples), fc.array(mutation, { minLength: 1, maxLength: 2 }), check),
-      { seed: 1, numRuns: 2_000 }
+      { numRuns: 2_000 }
     )
     assert.ok(messages.size > 200, `only ${messages.size} different messages`)
   })

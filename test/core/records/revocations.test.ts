@@ -271,6 +271,6 @@ test('hosts agree on who is revoked in any order of the records, and a decision 
       for (const { by, target, withRoot } of done)
         if (withRoot || !revoked.includes(by)) assert.ok(revoked.includes(target))
     }),
-    { seed: 35, numRuns: 150 }
+    { numRuns: 150 }
   )
 })
