@@ -37,6 +37,12 @@ export interface MachineSetup {
   readonly movedMemory: string | null
   /** The folder (`netns`) or disk (`uml`, `qemu`) for its changed files; absent: they are in memory. */
   readonly kept?: string | undefined
+  /**
+   * A folder that {@link Machine.save} has written; absent: the machine boots. The machine loads it, reports `up` and
+   * `running`, and stays paused until {@link Machine.resume}. `kept` is as it was during the save. The driver may move
+   * files out of the folder, which is on the file system of `kept` and is removed after `running`.
+   */
+  readonly saved?: string | undefined
   /** How QEMU runs guests on this host; absent: by software emulation. */
   readonly acceleration?: Acceleration | undefined
   /** Folder with the contents of its stored files, by hash. */
@@ -90,6 +96,19 @@ export interface Machine {
    * Applies a live change (core/run/machine-change.ts) to the running machine. Throws if that fails; then the machine must restart.
    */
   change(entity: SpecEntity, macs: ReadonlyMap<string, Mac>): Promise<void>
+  /**
+   * Pauses a running machine for a checkpoint. From then on it sends no data, and `kept` is complete and does not change,
+   * so that the daemon can copy it. Only `save`, `resume`, `setCarrier` and `stop` are called on a paused machine, and
+   * `stop` then ends it without a shutdown. Absent: it has no state to save.
+   */
+  pause?(): Promise<void>
+  /**
+   * Writes the memory of a paused machine, and its disk unless that is `kept`, as plain files into an empty folder. The
+   * caller syncs them. The machine stays paused, also after an error. Absent: the driver saves no memory.
+   */
+  save?(folder: string): Promise<void>
+  /** Continues a machine after `pause`, also a failed one, or after a start from `saved`. Cancels a running `save`. */
+  resume?(): Promise<void>
   /**
    * Shuts the machine down, and kills it after a time-out. Resolves when all its resources except its folder are
    * released.
