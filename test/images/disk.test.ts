@@ -2,7 +2,15 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync
+} from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -155,4 +163,49 @@ test('a container archive that takes many reads is imported whole', async () => 
   )
   const { hash } = await add(store, 'web.tar')
   assert.ok(content.equals(readFileSync(join(store.rootOf(hash), 'data'))))
+})
+
+/** Checks that a disk is imported, and that its first bytes are not, for each of these lengths. */
+async function refusesCuts(file: string, lengths: (whole: number) => readonly number[]): Promise<void> {
+  await add(newStore(), file)
+  const whole = readFileSync(join(folder, file))
+  for (const length of lengths(whole.length)) {
+    const store = newStore()
+    writeFileSync(join(folder, 'cut'), whole.subarray(0, length))
+    const refusal = { code: 'refused', message: /it is cut off/, remedy: /download it again/ }
+    await assert.rejects(add(store, 'cut'), refusal, `${length} bytes of ${file}`)
+    assert.deepEqual(readdirSync(store.folder), [])
+  }
+}
+
+test('refuses a qcow2 file that is cut off, in a table or in its data', async () => {
+  // The last cluster of the disk is partial, and its content can be compressed.
+  const content = Buffer.from(randomBytes(150_016).toString('hex'))
+  writeFileSync(join(folder, 'text.img'), content)
+  for (const options of [
+    [],
+    ['-c'],
+    ['-c', '-o', 'compression_type=zstd,cluster_size=4k'],
+    ['-o', 'compat=0.10,cluster_size=512'],
+    ['-o', 'extended_l2=on'],
+    ['-o', 'preallocation=metadata']
+  ]) {
+    qemuImg('convert', '-f', 'raw', '-O', 'qcow2', ...options, 'text.img', 'text.qcow2')
+    await refusesCuts('text.qcow2', (whole) => [600, 100_000, whole - 70_000, whole - 513])
+  }
+  qemuImg('create', '-f', 'qcow2', 'empty.qcow2', '1G')
+  await refusesCuts('empty.qcow2', (whole) => [whole - 1])
+})
+
+test('refuses a raw disk that ends before its last partition', async () => {
+  for (const label of ['dos', 'gpt']) {
+    writeFileSync(join(folder, label), Buffer.alloc(4 * 2 ** 20))
+    const input = `label: ${label}\nstart=2MiB,size=1MiB\nstart=1MiB,size=1MiB\n`
+    execFileSync('sfdisk', ['-q', '--no-tell-kernel', label], { cwd: folder, input })
+    // The rest of the disk is unused, or has the copy of the GPT.
+    truncateSync(join(folder, label), 3 * 2 ** 20)
+    await refusesCuts(label, (whole) => [1_024, whole - 1])
+  }
+  writeFileSync(join(folder, 'code.img'), Buffer.concat([Buffer.alloc(510, 0x90), raw.subarray(510, 512)]))
+  await add(newStore(), 'code.img')
 })

@@ -14,6 +14,7 @@ import {
 } from '#core/spec/image.ts'
 import type { ImageStore } from '../store.ts'
 import { fileMode } from '../tree.ts'
+import { neededBytes } from './extent.ts'
 import { checkDiskHeader, diskHeaderBytes } from './header.ts'
 import { hashOfPiece, isHole } from './holes.ts'
 
@@ -32,7 +33,7 @@ export async function importDisk(
   try {
     const path = diskPath(format)
     await mkdir(join(staging, 'root'))
-    await using disk = await open(join(staging, 'root', path), 'ax')
+    await using disk = await open(join(staging, 'root', path), 'ax+')
     const pieces: Uint8Array[] = []
     let bytes = 0
     for (let piece = await reader.upTo(pieceBytes); piece.length > 0; piece = await reader.upTo(pieceBytes)) {
@@ -44,6 +45,8 @@ export async function importDisk(
       pieces.push(hash)
       await (isHole(hash) ? disk.truncate(bytes) : disk.appendFile(piece))
     }
+    const needed = await neededBytes(disk, format)
+    if (bytes < needed) throw cutOff(format, bytes, needed)
     await disk.chmod(fileMode(false))
     const entries = [{ kind: 'file', path, executable: false, bytes }] as const
     return await store.add(staging, encodeManifest({ format: diskImageFormat, entries, pieces }))
@@ -58,4 +61,13 @@ function tooLarge(): ViolinError {
     `it has over ${imageLimits.diskBytes / 2 ** 30} GiB`,
     'a qcow2 file omits the unused blocks: qemu-img convert -O qcow2 FILE disk.qcow2'
   )
+}
+
+function cutOff(format: DiskFormat, bytes: number, needed: number): ViolinError {
+  const [tables, otherwise] =
+    format === 'raw'
+      ? ['its partitions need', `; if it omits only unused space, extend it: truncate -s ${needed} FILE`]
+      : ['its tables need at least', '']
+  const problem = `it is cut off: it has ${bytes} bytes, and ${tables} ${needed}`
+  return new ViolinError('refused', problem, `download it again${otherwise}`)
 }
