@@ -255,6 +255,9 @@ export class Entities {
 
   /** Allows a failed entity to start again. If its spec has changed, also resets its failure count. */
   #resetRetries(entry: EntityEntry, changed: boolean): void {
+    // The daemon would take the former failure for that of the new start, and give the entity up.
+    if (entry.failedVersion !== null && entry.isReconciling)
+      this.#setState(entry, 'pending', 'waits until its failed machine has shut down')
     entry.failedVersion = null
     if (changed) entry.failures = 0
     if (entry.retryTimer !== null) clearTimeout(entry.retryTimer)

@@ -1,0 +1,51 @@
+/** Tests the states that a slice reports, with machines that the test controls. */
+import assert from 'node:assert/strict'
+import { EventEmitter, once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import type { Mac, ViolinId } from '#core/base/ids.ts'
+import { silentLog } from '#core/base/log.ts'
+import { Entities } from '#slice/entities.ts'
+import type { MachineSetup } from '#slice/machines/contract.ts'
+import { SharedFolders } from '#slice/machines/shared-folders.ts'
+import { specEntity } from '../core/topologies.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'violin-entities-'))
+after(() => rmSync(folder, { recursive: true, force: true }))
+
+test('a failed machine that is started again during its shutdown no longer counts as failed', async () => {
+  const starts = new EventEmitter<{ start: [MachineSetup] }>()
+  const shutdown = Promise.withResolvers<void>()
+  const ignore = (): Promise<void> => Promise.resolve()
+  const unused = (): never => assert.fail()
+  const entities = new Entities({
+    ...{ violin: 'a1'.repeat(32) as ViolinId, folder, images: '', moved: null, kept: null, contents: '' },
+    shared: new SharedFolders(folder, silentLog),
+    machines: {
+      uml: (setup) => {
+        setImmediate(() => starts.emit('start', setup))
+        return { session: unused, updateNames: ignore, change: ignore, stop: () => shutdown.promise }
+      }
+    },
+    macOf: () => '02:00:00:00:00:01' as Mac,
+    ...{ addPort: unused, setLink: unused, setInterfaceState: unused, claimPort: unused, removePort: unused },
+    ...{ tap: unused, sysfs: unused, cancelTaps: () => undefined, hasLease: () => false },
+    onChange: () => undefined,
+    log: silentLog
+  })
+  const machine = { ...specEntity('vm', { driver: 'uml', restart: 'never', nics: [] }), claim: 1 }
+  const state = (): string | undefined => entities.statuses()[0]?.state
+  entities.configure({ entities: [machine], names: [], version: 1 })
+  const [{ events }] = (await once(starts, 'start')) as [MachineSetup]
+  events.state('failed', 'its files are above the limit')
+  assert.equal(state(), 'failed')
+  entities.configure({ entities: [], names: [], version: 2 })
+  entities.configure({ entities: [machine], names: [], version: 3 })
+  assert.equal(state(), 'pending')
+  shutdown.resolve()
+  await once(starts, 'start')
+  assert.equal(state(), 'booting')
+  await entities.stop()
+})
