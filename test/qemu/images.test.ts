@@ -80,7 +80,7 @@ test('vNICs of both models come and go without a restart', async () => {
     const bootId = await sh(target, 'cat /proc/sys/kernel/random/boot_id')
     for (const _ of [1, 2]) {
       await home.violin('nic', 'add', target, '--lan', 'c', ...patience)
-      await sh(target, `ping -c 1 -W 20 -I ${nic} 10.0.3.1`)
+      await sh(target, `grep -x 1 /sys/class/net/${nic}/carrier && ping -c 1 -W 20 -I ${nic} 10.0.3.1`)
       await home.violin('nic', 'remove', target, nic, ...patience)
       await sh(target, `[ ! -e /sys/class/net/${nic} ]`)
     }

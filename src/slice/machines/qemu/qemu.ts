@@ -18,7 +18,7 @@ import { kvmDevice, qemuProgram } from '#process/qemu.ts'
 import type { SliceSpec } from '#slice/contract.ts'
 import { imageDisk, type Machine, type MachineSetup, type StartMachine } from '../contract.ts'
 import { changeScript } from '../guest-setup.ts'
-import { cableScript, namingScript } from '../virtual/archive.ts'
+import { cableScript, namingScript, negotiationScript } from '../virtual/archive.ts'
 import { Lifecycle } from '../virtual/lifecycle.ts'
 import { untilEnded, watchConsole } from '../virtual/process.ts'
 import { listenAll, socketsFolder } from '../virtual/sockets.ts'
@@ -196,7 +196,8 @@ class QemuMachine implements Machine {
     const before = { ...former, nics: former.nics.filter((nic) => !removed.includes(nic)) }
     const arrivals = added.map(({ name }) => arrivalScript(macs.get(name) as Mac)).join('')
     const naming = namingScript({ entity: { ...entity, nics: added }, macs })
-    await guest.change(arrivals + naming + changeScript(before, entity) + cableScript(entity), state)
+    const settings = changeScript(before, entity) + negotiationScript({ ...entity, nics: added })
+    await guest.change(arrivals + naming + settings + cableScript(entity), state)
     this.#state = state
   }
 

@@ -43,7 +43,11 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
     text('violin/hostname', `${entity.name}\n`),
     text(
       'violin/network',
-      namingScript(input) + prepareKernel(entity) + networkScript(entity) + cableScript(entity)
+      namingScript(input) +
+        prepareKernel(entity) +
+        networkScript(entity) +
+        negotiationScript(entity) +
+        cableScript(entity)
     ),
     text('violin/env', environmentScript(entity, input.program))
   ]
@@ -112,6 +116,14 @@ export function namingScript({ entity, macs }: Pick<ArchiveInput, 'entity' | 'ma
   for (const { name, mtu } of entity.nicModel === undefined ? [] : entity.nics)
     if (mtu !== undefined) lines.push(`ip link set ${quote(name)} mtu ${mtu}`)
   return `${lines.join('\n')}\n`
+}
+
+/** Returns a script that waits up to 5 s for the carriers of emulated cards, which drop frames while they negotiate. */
+export function negotiationScript({ nics, nicModel }: Pick<SpecEntity, 'nics' | 'nicModel'>): string {
+  const connected = nics.filter(({ link }) => link?.carrier !== false)
+  if (nicModel === undefined || connected.length === 0) return ''
+  const states = connected.map(({ name }) => quote(`/sys/class/net/${name}/operstate`)).join(' ')
+  return `for _ in $(seq 25); do grep -qsvx up ${states} || break; sleep 0.2; done\n`
 }
 
 /** Interval at which a virtual machine checks its interfaces on cables. Busybox cannot wait for their changes. */
