@@ -7,6 +7,7 @@ import { after, test } from 'node:test'
 import type { LabHost } from '#lab/host.ts'
 import { argumentsOf } from '#lab/processes.ts'
 import { giveRouterImage } from '../images/router-image.ts'
+import { vmDriver } from './drivers.ts'
 import { apply, inside, meshOf, refused, remove, show, succeeded, until } from './world.ts'
 
 const lab = await meshOf('h1', 'h2')
@@ -23,7 +24,7 @@ lans:
 hosts:
   a: { lan: lan1, on: h2 }
   b: { lan: lan2, on: h1 }
-  m: { lan: lan1, ip: 10.9.0.50, on: h2, driver: uml }
+  m: { lan: lan1, ip: 10.9.0.50, on: h2, driver: ${vmDriver} }
 ${more}
 routers:
   r: { nics: [{ lan: lan1 }, { lan: lan2 }], on: h2 }

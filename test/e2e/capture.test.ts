@@ -9,6 +9,7 @@ import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import type { LabHost } from '#lab/host.ts'
 import { type ReadCapture, type ReadFrame, readPcapng } from '../frame/pcapng-reader.ts'
+import { vmDriver } from './drivers.ts'
 import { apply, inside, meshOf, refused, remove, show } from './world.ts'
 
 const lab = await meshOf('here', 'there')
@@ -26,7 +27,7 @@ name: net
 lans:
   lan1: { subnet: 10.0.0.0/24 }
 hosts:
-  machine: { lan: lan1, on: here, driver: uml }
+  machine: { lan: lan1, on: here, driver: ${vmDriver} }
   far: { lan: lan1, on: there, driver: netns, link: { delay: 10ms } }
   beside: { lan: lan1, on: there, driver: netns }
 `

@@ -6,6 +6,7 @@ import type { CheckReport } from '#core/spec/check.ts'
 import { toolsFolder } from '#images/layout.ts'
 import { parseChecks } from '#topology/checks/read.ts'
 import { giveRouterImage } from '../images/router-image.ts'
+import { vmDriver } from './drivers.ts'
 import { apply, inside, meshOf, show, succeeded, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
@@ -25,7 +26,7 @@ lans:
 hosts:
   a: { lan: left, on: p1 }
   b: { lan: right, on: p2, run: httpd -p 80; httpd -p 81 }
-  vm: { lan: right, on: p2, driver: uml }
+  vm: { lan: right, on: p2, driver: ${vmDriver} }
 routers:
   r1: { on: p1, routing: ospf, nics: [left, core] }
   r2: { on: p2, routing: ospf, nics: [core, right] }

@@ -4,6 +4,7 @@ import type { ChildProcess } from 'node:child_process'
 import { after, test } from 'node:test'
 import type { Outcome } from '#lab/host.ts'
 import { giveRouterImage } from '../images/router-image.ts'
+import { vmDriver } from './drivers.ts'
 import { apply, exec, inside, meshOf, succeeded } from './world.ts'
 
 /** Later frames count as lost; long enough for a busy machine. */
@@ -24,8 +25,8 @@ defaults: { image: router }
 lans: { lan1: { subnet: 10.0.0.0/24 } }
 hosts:
   a: { lan: lan1, on: p1, driver: netns }
-  b: { lan: lan1, on: p2, driver: uml }
-  c: { lan: lan1, on: p1, driver: uml }
+  b: { lan: lan1, on: p2, driver: ${vmDriver} }
+  c: { lan: lan1, on: p1, driver: ${vmDriver} }
 `
 )
 

@@ -15,6 +15,7 @@ import {
   layerOf,
   withCapabilities
 } from '../images/saved-image.ts'
+import { vmDriver } from './drivers.ts'
 import { exec, inside, meshOf, refused, remove, succeeded } from './world.ts'
 
 const lab = await meshOf('here', 'there')
@@ -232,7 +233,7 @@ test('a custom image has additional packages and files with both drivers', async
   assert.match(built.toString(), /^built lab \([0-9a-f]{12}\) in /)
   const of = (name: string, driver: string): string =>
     `  ${name}: { lan: a, on: here, image: lab, driver: ${driver} }\n`
-  const input = `name: own\nlans: { a: { subnet: 10.0.8.0/24 } }\nhosts:\n${of('m', 'uml')}${of('n', 'netns')}`
+  const input = `name: own\nlans: { a: { subnet: 10.0.8.0/24 } }\nhosts:\n${of('m', vmDriver)}${of('n', 'netns')}`
   succeeded(await here.runViolin(['apply', '-'], { input }))
   for (const name of ['own/m', 'own/n']) {
     assert.equal(await inside(here, name, 'cat', '/usr/share/lab/motd'), 'welcome')
@@ -295,7 +296,7 @@ test('entities run a container image without shell and network tools as a contai
   await here.violin('image', 'import', join(work, 'web.tar'))
   const of = (name: string, driver: string): string =>
     `  ${name}: { lan: a, on: there, image: web, driver: ${driver} }\n`
-  const input = `name: web\nlans: { a: { subnet: 10.0.7.0/24 } }\nhosts:\n${of('m', 'uml')}${of('n', 'netns')}`
+  const input = `name: web\nlans: { a: { subnet: 10.0.7.0/24 } }\nhosts:\n${of('m', vmDriver)}${of('n', 'netns')}`
   succeeded(await here.runViolin(['apply', '-'], { input }))
   for (const [from, to, user] of [
     ['m', 'n', '1000'],

@@ -10,6 +10,7 @@ import type { LabHost } from '#lab/host.ts'
 import { argumentsOf } from '#lab/processes.ts'
 import { findProcess, kill } from '#process/process-id.ts'
 import { giveRouterImage, routerImage } from '../images/router-image.ts'
+import { vmDriver } from './drivers.ts'
 import { Outside, serverAddress, serverPort } from './outside.ts'
 import { apply, exec, inside, meshOf, refused, remove, show, succeeded, until } from './world.ts'
 
@@ -42,7 +43,7 @@ jetways:
 ${more}`
 
 /** A virtual machine on the host without the jetway. */
-const machine = '  m: { lan: lan1, ip: 10.8.0.50, on: h1, driver: uml }\n'
+const machine = `  m: { lan: lan1, ip: 10.8.0.50, on: h1, driver: ${vmDriver} }\n`
 
 /** Returns all state of jetways on h2: interfaces, rules, connections and keeper processes. */
 async function traces(): Promise<string> {

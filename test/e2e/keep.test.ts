@@ -6,6 +6,7 @@ import { after, test } from 'node:test'
 import type { ShowEntity } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
 import { giveRouterImage } from '../images/router-image.ts'
+import { vmDriver } from './drivers.ts'
 import { apply, exec, inside, killSlices, meshOf, refused, remove, show, succeeded, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
@@ -24,7 +25,7 @@ lans:
   lan1: { subnet: 10.0.0.0/24 }
 hosts:
   n: { lan: lan1, driver: netns, ${settings} }
-  u: { lan: lan1, driver: uml, ${settings} }
+  u: { lan: lan1, driver: ${vmDriver}, ${settings} }
 `
 }
 
@@ -128,7 +129,7 @@ test('a changed image and changed files of the topology leave the other files', 
   for (const to of ['p2', 'p1']) succeeded(await home.runViolin(['migrate', 'net/n', '--to', to]))
   assert.equal(await inside(home, 'net/n', 'ls', '/etc/iproute2'), 'own')
   await assertKept()
-  const input = changed.replace('driver: netns', 'driver: uml')
+  const input = changed.replace('driver: netns', `driver: ${vmDriver}`)
   refused(await home.runViolin(['apply', '-'], { input }), /the files that n keeps need `driver: netns`/)
 })
 

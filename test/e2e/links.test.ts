@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Stats } from '#api/results.ts'
+import { vmDriver } from './drivers.ts'
 import { inside, meshOf, refused, succeeded } from './world.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-links-'))
@@ -24,7 +25,7 @@ lans: { lan1: { subnet: 10.0.0.0/24 } }
 hosts:
   a: { lan: lan1, ip: 10.0.0.1, on: p1 }
   b: { lan: lan1, ip: 10.0.0.2, on: p2, link: { delay: 30ms } }
-  m: { lan: lan1, ip: 10.0.0.3, on: p2, driver: uml }
+  m: { lan: lan1, ip: 10.0.0.3, on: p2, driver: ${vmDriver} }
 `
 )
 succeeded(await home.runViolin(['apply', file]))

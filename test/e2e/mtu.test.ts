@@ -1,6 +1,7 @@
 /** Tests the `mtu:` of a vLAN with both drivers and between hosts. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
+import { vmDriver } from './drivers.ts'
 import { apply, inside, meshOf } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
@@ -13,8 +14,8 @@ lans: { lan1: { subnet: 10.0.0.0/24, mtu: ${mtu} } }
 hosts:
   a: { lan: lan1, on: p1, ip: 10.0.0.1, driver: netns }
   b: { lan: lan1, on: p2, ip: 10.0.0.2, driver: netns }
-  c: { lan: lan1, on: p2, ip: 10.0.0.3, driver: uml }
-  d: { lan: lan1, on: p1, ip: 10.0.0.4, driver: uml }
+  c: { lan: lan1, on: p2, ip: 10.0.0.3, driver: ${vmDriver} }
+  d: { lan: lan1, on: p1, ip: 10.0.0.4, driver: ${vmDriver} }
 `
 
 for (const mtu of [9_500, 576])

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { after, before, test } from 'node:test'
 import { giveRouterImage } from '../images/router-image.ts'
+import { vmDriver } from './drivers.ts'
 import { apply, exec, inside, meshOf, refused, remove, succeeded, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2', 'p3')
@@ -41,7 +42,7 @@ lans:
 hosts:
   x: { lan: a, on: p1 }
   y: { lan: b, on: p2 }
-  z: { lan: c, on: p3, driver: uml }
+  z: { lan: c, on: p3, driver: ${vmDriver} }
   d: { lan: deaf, on: p1 }
   w: { lan: out, on: p2 }
 routers:
@@ -200,7 +201,7 @@ test('smcroute is restarted after changes that it cannot apply', { skip }, async
 
 test('reports virtual machines that cannot forward IPv6 multicast', async () => {
   const file = (lans: string): string =>
-    `name: none\n${lans}\nrouters: { r: { nics: [{ lan: a }, { lan: b }], multicast: pim, driver: uml } }\n`
+    `name: none\n${lans}\nrouters: { r: { nics: [{ lan: a }, { lan: b }], multicast: pim, driver: ${vmDriver} } }\n`
   const both =
     "lans: { a: { ipv6: 'fd00:a::/64', subnet: 10.0.1.0/24 }, b: { ipv6: 'fd00:b::/64', subnet: 10.0.2.0/24 } }"
   const output = await home.runViolin(['apply', '-', '--no-wait'], { input: file(both) })

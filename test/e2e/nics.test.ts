@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { giveRouterImage } from '../images/router-image.ts'
+import { vmDriver } from './drivers.ts'
 import { exec, inside, meshOf, refused, remove, show, succeeded, until } from './world.ts'
 
 const lab = await meshOf('here', 'there')
@@ -122,7 +123,7 @@ hosts:
   b: { lan: right, on: here }
   c: { lan: far, on: here }
 routers:
-  r: { nics: [{ lan: left }, { lan: wide }], on: here, routing: ospf, driver: uml }
+  r: { nics: [{ lan: left }, { lan: wide }], on: here, routing: ospf, driver: ${vmDriver} }
   s: { nics: [{ lan: wide }, { lan: right }], on: here, routing: ospf }
   t: { lan: far, on: here, routing: ospf }
 `
@@ -178,9 +179,9 @@ hosts:
   a: { lan: lan1, on: here }
   b: { lan: lan3, on: there }
   c: { lan: lan3, on: there }
-  m: { lan: lan1, ip: 10.5.1.5, on: there, driver: uml }
+  m: { lan: lan1, ip: 10.5.1.5, on: there, driver: ${vmDriver} }
 routers:
-  r: { nics: [{ lan: lan1, ip: 10.5.1.9 }, { lan: lan2 }], on: here, driver: uml }
+  r: { nics: [{ lan: lan1, ip: 10.5.1.9 }, { lan: lan2 }], on: here, driver: ${vmDriver} }
   s: { nics: [{ lan: lan2 }, { lan: lan3 }], on: here }
 `
 

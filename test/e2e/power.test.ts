@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { argumentsOf } from '#lab/processes.ts'
+import { vmDriver } from './drivers.ts'
 import { apply, exec, inside, meshOf, refused, show, succeeded, workload } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
@@ -16,7 +17,7 @@ lans:
 hosts:
   a: { lan: lan1, on: p1 }
   b: { lan: lan2, on: p2 }
-  m: { lan: lan1, on: p2, driver: uml }
+  m: { lan: lan1, on: p2, driver: ${vmDriver} }
 routers:
   r: { nics: [{ lan: lan1 }, { lan: lan2 }] }
 `
@@ -60,7 +61,7 @@ test('restart uses the image, and apply starts stopped entities', async () => {
 test('a stopped virtual machine boots from its image when it is started', async () => {
   const host = lab.host('p2')
   const machines = (): number[] =>
-    workload(host).filter((pid) => argumentsOf(pid)[0]?.endsWith('linux.uml') === true)
+    workload(host).filter((pid) => /(linux\.uml|qemu-system-x86_64)$/.test(argumentsOf(pid)[0] ?? ''))
   await inside(home, 'net/m', 'touch', '/tmp/gone')
   await inside(home, 'net/m', 'ping', '-c', '1', '-W', '10', 'b')
   assert.notDeepEqual(machines(), [])

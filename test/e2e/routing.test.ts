@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import type { Outcome } from '#lab/host.ts'
 import { giveRouterImage } from '../images/router-image.ts'
+import { vmDriver } from './drivers.ts'
 import { apply, exec, inside, meshOf, remove, until } from './world.ts'
 
 /** Time for adjacencies and routes on a busy machine. */
@@ -53,7 +54,7 @@ driver: netns
 lans: { a: { ipv6: 'fd00:a::/64' }, b: { ipv6: 'fd00:b::/64' }, c: { ipv6: 'fd00:c::/64' } }
 hosts: { x: { lan: a }, y: { lan: c } }
 routers:
-  r: { nics: [{ lan: a }, { lan: b }], driver: uml, routing: ospf }
+  r: { nics: [{ lan: a }, { lan: b }], driver: ${vmDriver}, routing: ospf }
   s: { nics: [{ lan: b }, { lan: c }], routing: ospf }
 `
   )

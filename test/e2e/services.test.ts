@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Outcome } from '#lab/host.ts'
 import { giveRouterImage } from '../images/router-image.ts'
+import { testedDrivers, vmDriver } from './drivers.ts'
 import { apply, exec, inside, meshOf, refused, remove, succeeded, until } from './world.ts'
 
 const settledMs = 60_000
@@ -64,7 +65,7 @@ routers: { r: { nics: [{ lan: inside }, { lan: outside }], firewall: rules.nft }
   await remove(home, 'wall')
 })
 
-for (const driver of ['netns', 'uml'] as const)
+for (const driver of testedDrivers)
   test(`a router (${driver}) with NAT hides the addresses behind it`, async () => {
     await apply(
       home,
@@ -104,7 +105,7 @@ routers:
     await remove(home, 'nat')
   })
 
-for (const driver of ['netns', 'uml'] as const)
+for (const driver of testedDrivers)
   test(`routing rules (${driver}) apply, and can be changed while the router runs`, async () => {
     const ruled = (rules: string): string => `name: ruled
 driver: netns
@@ -170,7 +171,7 @@ defaults: { restart: never, files: { /usr/local/bin/click: click } }
 lans: { a: { subnet: 10.0.1.0/24 } }
 routers:
   r: { lan: a, click: { program: ${path}, config: r.click } }
-  s: { lan: a, driver: uml, click: { program: ${path}, config: r.click } }
+  s: { lan: a, driver: ${vmDriver}, click: { program: ${path}, config: r.click } }
 `
   writeFileSync(join(work, 'click.yaml'), topology('/usr/local/bin/none'))
   const output = await home.runViolin(['apply', 'click.yaml'], { cwd: work })
@@ -283,8 +284,8 @@ hosts:
   far: { lan: c, image: router, on: p2 }
   deaf: { lan: d, image: router, on: p1 }
 routers:
-  r: { nics: [{ lan: a }, { lan: b }], driver: uml, on: p1 }
-  s: { nics: [{ lan: b }, { lan: c }, { lan: d }], driver: uml, on: p2 }
+  r: { nics: [{ lan: a }, { lan: b }], driver: ${vmDriver}, on: p1 }
+  s: { nics: [{ lan: b }, { lan: c }, { lan: d }], driver: ${vmDriver}, on: p2 }
 rendezvous: s
 `
   )

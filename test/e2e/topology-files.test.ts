@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
 import type { EntityConfig, ImageRow, Plan } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
+import { vmDriver } from './drivers.ts'
 import { inside, meshOf, refused, remove, show, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
@@ -36,7 +37,7 @@ function writeTopology(hosts: string): void {
 
 const machines = `
   ns: { lan: lan1, on: p2, files: { /data/large: large, /var/www: site }, shared: { /shared: common } }
-  vm: { lan: lan1, on: p2, driver: uml, files: { /data/large: large, /var/www: site }, shared: { /mnt/c: common } }
+  vm: { lan: lan1, on: p2, driver: ${vmDriver}, files: { /data/large: large, /var/www: site }, shared: { /mnt/c: common } }
   kept: { lan: lan1, on: p2, keep: true, files: { /data/large: large }, shared: { /shared: common } }
   far: { lan: lan1, on: p1, shared: { /shared: common } }
   roaming: { lan: lan1, files: { /data/large: large, /etc/dnsmasq.conf: note }, services: none }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import type { Trace, TraceHop } from '#core/trace/result.ts'
 import { giveRouterImage } from '../images/router-image.ts'
+import { vmDriver } from './drivers.ts'
 import { apply, inside, meshOf, refused, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
@@ -25,7 +26,7 @@ hosts:
   a: { lan: left, on: p1, ip: 10.0.1.1 }
   b: { lan: right, on: p2, ip: 10.0.3.1 }
   c: { lan: right, on: p2, ip: 10.0.3.2 }
-  vm: { lan: side, on: p2, ip: 10.0.4.1, driver: uml }
+  vm: { lan: side, on: p2, ip: 10.0.4.1, driver: ${vmDriver} }
 routers:
   r1: { on: p1, nics: [{ lan: left }, { lan: core, ip: 10.0.2.1 }] }
   r2: { on: p2, image: router, nics: [{ lan: core, ip: 10.0.2.2 }, { lan: right }, { lan: side }] }

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { giveRouterImage } from '../images/router-image.ts'
+import { testedDrivers, vmDriver } from './drivers.ts'
 import { inside, meshOf, remove, show, succeeded } from './world.ts'
 
 const lab = await meshOf('home')
@@ -32,7 +33,7 @@ const refused = [
   'FRR refused /etc/frr/frr.conf line 7: % Unknown command:  netwrok eth1'
 ]
 
-for (const driver of ['netns', 'uml'] as const)
+for (const driver of testedDrivers)
   test(`a router (${driver}) runs without rejected configuration lines, and reports them`, async () => {
     writeFileSync(join(work, 'frr.conf'), frr)
     writeFileSync(join(work, 'dnsmasq.conf'), 'user=root\nport=0\nno-such-option\n')
@@ -79,7 +80,7 @@ driver: netns
 lans: { a: { subnet: 10.1.0.0/24 }, b: { subnet: 10.2.0.0/24 } }
 routers:
   r: { multicast: pim, nics: [{ lan: a }, { lan: b }] }
-  s: { multicast: pim, nics: [{ lan: a }, { lan: b }], driver: uml }
+  s: { multicast: pim, nics: [{ lan: a }, { lan: b }], driver: ${vmDriver} }
 `
   succeeded(await home.runViolin(['apply', '-'], { input }))
   const [r, s] = (await show(home, 'pim')).entities

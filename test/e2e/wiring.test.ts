@@ -1,6 +1,7 @@
 /** Tests what labs expect of interfaces and wires, with both drivers and between hosts. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { vmDriver } from './drivers.ts'
 import { apply, inside, meshOf, refused, remove, show, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2', 'p3')
@@ -15,7 +16,7 @@ lans:
 hosts:
   a: { lan: wire, on: p1, ip: 10.0.0.1 }
   b: { lan: wire, on: p2, ip: 10.0.0.2, keep: true }
-  c: { lan: wire, on: p1, ip: 10.0.0.3, driver: uml }
+  c: { lan: wire, on: p1, ip: 10.0.0.3, driver: ${vmDriver} }
   d: { lan: wire, on: p3, ip: 10.0.0.4 }
 `
 before(() => apply(home, topology('direct')))
@@ -77,7 +78,7 @@ name: cut
 lans: { wire: { subnet: 10.0.0.0/24 } }
 hosts:
   a: { lan: wire, on: p1, driver: netns, link: { carrier: false } }
-  b: { lan: wire, on: p1, driver: uml, link: { carrier: false } }
+  b: { lan: wire, on: p1, driver: ${vmDriver}, link: { carrier: false } }
 `
   )
   for (const name of ['a', 'b'])
@@ -93,7 +94,7 @@ test('an interface on a cable that goes down removes the carrier of the other en
 name: pair
 hosts:
   a: { on: p1, driver: netns }
-  b: { on: p2, driver: uml }
+  b: { on: p2, driver: ${vmDriver} }
   c: { on: p1, driver: netns }
 links:
   far: { ends: [a:eth0, b:eth0], subnet: 10.0.1.0/30 }
@@ -123,7 +124,8 @@ links:
   refused(await home.runViolin(['nic', 'add', 'pair/c', '--lan', 'far']), /the cable far already has 2 ends/)
 })
 
-test('a namespace has 64 vNICs and a virtual machine 40, and each carries frames between hosts', async () => {
+test('a namespace has 64 vNICs and a virtual machine its most, and each carries frames between hosts', async () => {
+  const most = { uml: 40, qemu: 24 }[vmDriver]
   const list = (length: number, item: (at: number) => string): string =>
     Array.from({ length }, (_, at) => item(at)).join()
   const nics = (count: number, host: number): string =>
@@ -135,15 +137,15 @@ name: wide
 lans: { ${list(64, (at) => `l${at}: { subnet: 10.1.${at}.0/24 }`)} }
 hosts:
   a: { on: p1, driver: netns, nics: [${nics(64, 1)}] }
-  b: { on: p2, driver: uml, nics: [${nics(40, 2)}] }
+  b: { on: p2, driver: ${vmDriver}, nics: [${nics(most, 2)}] }
   c: { on: p2, driver: netns, nics: [${nics(64, 3)}] }
 `
   )
-  const pings = 'for at in $(seq 0 63); do ping -c 1 10.1.$at.3; [ $at -ge 40 ] || ping -c 1 10.1.$at.2; done'
+  const pings = `for at in $(seq 0 63); do ping -c 1 10.1.$at.3; [ $at -ge ${most} ] || ping -c 1 10.1.$at.2; done`
   await inside(home, 'wide/a', 'sh', '-ec', pings)
   refused(
     await home.runViolin(['nic', 'add', 'wide/b', '--lan', 'l40']),
-    /41 vNICs, but the driver uml supports 40/
+    new RegExp(`${most + 1} vNICs, but the driver ${vmDriver} supports ${most}`)
   )
 })
 
