@@ -3,7 +3,13 @@ import { test } from 'node:test'
 import { attributesScript } from '#images/container/attributes.ts'
 import type { ContainerSettings } from '#core/spec/words.ts'
 import type { ImageConfig } from '#images/container/format.ts'
-import { type ImageProgram, parseProgram, programOf, withSettings } from '#images/container/program.ts'
+import {
+  type ImageProgram,
+  isInit,
+  parseProgram,
+  programOf,
+  withSettings
+} from '#images/container/program.ts'
 import { FileTree } from '#images/container/tree.ts'
 import { unsupportedBy } from '#images/container/unsupported.ts'
 
@@ -26,6 +32,7 @@ test('a program keeps the settings of its image', () => {
     env: { A: 'b=c', EMPTY: '' },
     argv: ['/start', 'a b'],
     entrypointWords: 1,
+    hasInitFiles: true,
     folder: '/srv',
     user: '1000:web',
     stopSignal: 'QUIT',
@@ -53,10 +60,30 @@ test('names what a driver cannot give to a program', () => {
   const web = programFor({ Entrypoint: ['/start'], User: 'web' })
   assert.deepEqual(unsupportedBy('uml', web), [])
   assert.match(unsupportedBy('netns', web).join(), /runs as root, not as web/)
-  assert.match(
-    unsupportedBy('uml', programFor({ Cmd: ['/lib/systemd/systemd'] })).join(),
-    /not the first process/
-  )
+  const system = programFor({ Cmd: ['/lib/systemd/systemd'] })
+  assert.match(unsupportedBy('netns', system).join(), /not the first process; use `driver: uml`$/)
+  assert.deepEqual(unsupportedBy('netns', system, 'program'), [])
+  assert.deepEqual(unsupportedBy('uml', system, 'init'), [])
+  const { hasInitFiles: _, ...stored } = system
+  assert.match(unsupportedBy('uml', parseProgram(JSON.stringify(stored))).join(), /pull the image again$/)
+})
+
+test('recognizes an init by its path', () => {
+  const inits = [
+    ...['/sbin/init', 'init', '/init', '/usr/lib/systemd/systemd', '/sbin/openrc-init'].map((one) => [one]),
+    ['/bin/busybox', 'init'],
+    ['/bin/sh', '-c', 'exec /sbin/init --log-level=err'],
+    ['/usr/local/bin/entrypoint', '/sbin/init']
+  ]
+  for (const argv of inits) assert.ok(isInit({ argv }), argv.join(' '))
+  const others = [
+    [],
+    ['/app/init'],
+    ['terraform', 'init'],
+    ['/entrypoint.sh', 'init'],
+    ['sh', '-c', 'ls /init']
+  ]
+  for (const argv of others) assert.ok(!isInit({ argv }), argv.join(' '))
 })
 
 test('lists only files whose owner or mode matters', () => {

@@ -1,7 +1,7 @@
 /** Describes what the steps of a plan do not show: converted files, inherited values, and names that mislead. */
 import { listFirst } from '../base/list-first.ts'
 import type { Inherited } from '../layout/inherited.ts'
-import type { Topology } from '../spec/spec.ts'
+import type { Spec, Topology } from '../spec/spec.ts'
 import { type Change, startedBy } from './plan.ts'
 
 /** Number of entities that one note names. */
@@ -11,7 +11,8 @@ const maxNames = 4
 export function planNotes(
   { entities }: Topology,
   changes: readonly Change[],
-  inherited: readonly Inherited[]
+  inherited: readonly Inherited[],
+  spec: Pick<Spec, 'entities'>
 ): string[] {
   const started = startedBy(changes)
   return grouped([
@@ -22,6 +23,12 @@ export function planNotes(
       ]
       if (converted.length === 0 || !started.has(name)) return []
       return [{ name, text: `converted to Unix text (LF, no byte-order mark): ${converted.join(', ')}` }]
+    }),
+    ...spec.entities.flatMap(({ name, driver, memoryMiB, container }) => {
+      if (container?.boot !== 'init' || !started.has(name)) return []
+      return [
+        { name, text: `boots the init of its image in a virtual machine (${driver}, ${memoryMiB} MiB)` }
+      ]
     }),
     ...inherited.map(({ entity: { name }, words }) => ({
       name,

@@ -32,6 +32,8 @@ export const hostCapabilities = {
   networkAccess: { release: '0.3.0', name: 'record', version: 13 },
   /** Older hosts reject a record with `driver: qemu`, and blame its sender. */
   qemuMachines: { release: '0.3.0', name: 'record', version: 14 },
+  /** Older hosts would start the init of a container image as an ordinary program. */
+  initMachines: { release: '0.3.0', name: 'record', version: 15 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Images have hard links, times and capabilities of files. */
@@ -80,6 +82,7 @@ export const sliceCapabilities = {
   /** Its forwarder enforces access rules. */
   accessRules: { release: '0.3.0', flag: 'enforcesAccess' },
   qemuMachines: { release: '0.3.0', flag: 'runsQemu' },
+  initMachines: { release: '0.3.0', flag: 'runsInits' },
   probes: { release: '0.3.0', flag: 'watchesProbes' },
   /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */
   storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' }

@@ -284,6 +284,8 @@ export interface ContainerSettings {
   readonly command?: readonly string[]
   readonly user?: string
   readonly services?: 'none'
+  /** Absent in a topology: `init` if the program is one (layout/inits.ts). Absent in a record: `program`. */
+  readonly boot?: 'init' | 'program'
 }
 
 export const containerWords: Words<ContainerSettings> = {
@@ -302,6 +304,12 @@ export const containerWords: Words<ContainerSettings> = {
     type: choice(['none']),
     brief: 'none: `files:` such as /etc/frr/frr.conf start no service, because the image or `run:` does that',
     format: 2
+  },
+  boot: {
+    type: choice(['init', 'program']),
+    brief:
+      'init: the program of a container image is the first process of a virtual machine (default: if it is an init such as systemd)',
+    format: hostCapabilities.initMachines.version
   }
 }
 

@@ -2,9 +2,16 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { Programs } from '#core/layout/inits.ts'
 import { contentBytesOf, type ImageHash } from '#core/spec/image.ts'
-import type { SpecEntity } from '#core/spec/spec.ts'
-import { parseProgram, programPath, withSettings } from '#images/container/program.ts'
+import type { SpecEntity, TopologyEntity } from '#core/spec/spec.ts'
+import {
+  type ImageProgram,
+  isInit,
+  parseProgram,
+  programPath,
+  withSettings
+} from '#images/container/program.ts'
 import { unsupportedBy } from '#images/container/unsupported.ts'
 import type { ImageStore } from '#images/store.ts'
 import { filesMemoryShare } from '#slice/machines/netns/jail.ts'
@@ -15,8 +22,9 @@ export async function imageWarnings(store: ImageStore, entities: readonly SpecEn
   const memory = new Map<ImageHash, number>()
   for (const { name, driver, image, memoryMiB, container } of entities) {
     if (driver === 'tap' || image.hash === null) continue
-    const json = await readFile(join(store.rootOf(image.hash), programPath), 'utf8').catch(() => null)
-    const problems = json === null ? [] : unsupportedBy(driver, withSettings(parseProgram(json), container))
+    const program = await storedProgram(store, image.hash)
+    const problems =
+      program === null ? [] : unsupportedBy(driver, withSettings(program, container), container?.boot)
     if (driver === 'netns') {
       const neededMiB = memory.get(image.hash) ?? (await neededMemoryMiB(store, image.hash))
       memory.set(image.hash, neededMiB)
@@ -29,6 +37,30 @@ export async function imageWarnings(store: ImageStore, entities: readonly SpecEn
     }
   }
   return Array.from(namesByProblem, ([text, names]) => `${names.join(', ')}: ${text}`)
+}
+
+async function storedProgram(store: ImageStore, image: ImageHash): Promise<ImageProgram | null> {
+  const json = await readFile(join(store.rootOf(image), programPath), 'utf8').catch(() => null)
+  return json === null ? null : parseProgram(json)
+}
+
+/** Returns what the images of this host start in these entities. An init counts only in an import with its files. */
+export async function programsOf(
+  store: ImageStore,
+  entities: readonly TopologyEntity[],
+  images: ReadonlyMap<string, ImageHash>
+): Promise<Programs> {
+  const stored = new Map<ImageHash, ImageProgram | null>()
+  const programs = new Map<string, 'init' | 'none'>()
+  for (const { name, image, imageHash: hash = images.get(image), container } of entities) {
+    if (hash === undefined || !store.has(hash)) continue
+    if (!stored.has(hash)) stored.set(hash, await storedProgram(store, hash))
+    const own = stored.get(hash) ?? null
+    const program = own && withSettings(own, container)
+    if (program === null || program.argv.length === 0) programs.set(name, 'none')
+    else if (program.hasInitFiles && isInit(program)) programs.set(name, 'init')
+  }
+  return programs
 }
 
 /** Returns whether an image is a container image. */

@@ -5,10 +5,11 @@ import { type ImageHash, tinyImage } from '#core/spec/image.ts'
 import { imageNameOf, isDigestName, parseReference } from '#core/spec/image-reference.ts'
 import type { ImageNeeds } from '#core/layout/placement/image-needs.ts'
 import { readsFormat } from '#core/spec/capabilities.ts'
+import type { Programs } from '#core/layout/inits.ts'
 import type { Limits } from '#core/layout/limits.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { usesImage } from '#core/run/image-access.ts'
-import type { SpecEntity } from '#core/spec/spec.ts'
+import type { SpecEntity, TopologyEntity } from '#core/spec/spec.ts'
 import type { ImageRow, Progress, RemovedImage } from '#api/results.ts'
 import { cancellable } from '#api/cancellable.ts'
 import { keptDays, listPartials, type PartialImage, removePartial, sweepPartials } from '#images/partial.ts'
@@ -23,7 +24,7 @@ import { ImageLookup } from './image-lookup.ts'
 import { ImageOwners } from './image-owners.ts'
 import { LatestProgress, progressText, shortHash, sizeText } from './image-progress.ts'
 import { ImagePulls } from './image-pulls.ts'
-import { imageWarnings, isContainer, neededMemoryMiB } from './image-warnings.ts'
+import { imageWarnings, isContainer, neededMemoryMiB, programsOf } from './image-warnings.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import { TopologyFiles } from './topology-files.ts'
@@ -169,6 +170,11 @@ export class Images {
   /** Returns warnings about images that need more than the drivers of these entities give. */
   warningsOf(entities: readonly SpecEntity[]): Promise<string[]> {
     return imageWarnings(this.#store, entities)
+  }
+
+  /** As {@link programsOf}. */
+  programsOf(entities: readonly TopologyEntity[], images: ReadonlyMap<string, ImageHash>): Promise<Programs> {
+    return programsOf(this.#store, entities, images)
   }
 
   async rows(): Promise<ImageRow[]> {

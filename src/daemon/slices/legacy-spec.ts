@@ -23,12 +23,15 @@ export function legacySpec(spec: SliceSpec): SliceSpec {
   return { ...spec, entities: spec.entities.map(legacyEntity) }
 }
 
+/** The capabilities of slices for words of the topology. */
+const wordCapabilities = ['labWiring', 'linkModels', 'qemuMachines', 'initMachines'] as const
+
 /** Describes a setting of the desired state that the release of a slice cannot run; empty: there is none. */
 export function describeSliceGap(
-  slice: { supports(capability: 'labWiring' | 'linkModels' | 'qemuMachines'): boolean | null },
+  slice: { supports(capability: (typeof wordCapabilities)[number]): boolean | null },
   spec: SliceSpec
 ): string {
-  const [word] = (['labWiring', 'linkModels', 'qemuMachines'] as const).flatMap((capability) =>
+  const [word] = wordCapabilities.flatMap((capability) =>
     wordsNeeding(capability, spec).filter(() => slice.supports(capability) === false)
   )
   return word === undefined ? '' : olderSliceProblem(spec.name, word)

@@ -5,6 +5,7 @@ import { ascii, hex } from '#core/base/derive.ts'
 import { withGuests } from '#core/layout/doors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { findInherited, withInherited } from '#core/layout/inherited.ts'
+import { withInits } from '#core/layout/inits.ts'
 import { keptQemuImages, withKeptDisks } from '#core/layout/kept-disks.ts'
 import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
 import { placeWhole } from '#core/layout/placement/whole.ts'
@@ -122,11 +123,13 @@ export class Planner {
       ...images,
       ...keptImages.map((hash) => [hash, hash] as const)
     ])
+    const programs = await this.#parts.images.programsOf(topology.entities, images)
     const rank = (name: string, host: HostId): string =>
       hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
     const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
     const place = (candidates: readonly PlacementHost[]): Placed => {
-      const wanted = withKeptDisks(withInherited(completeTopology, inherited, formerSpec), formerSpec, needs)
+      const current = withInits(withInherited(completeTopology, inherited, formerSpec), programs, inherited)
+      const wanted = withKeptDisks(current, formerSpec, needs)
       const placeOn = (some: readonly PlacementHost[]): Placement =>
         placeEntities(wanted, some, formerSpec, rank, needs)
       const { among } = topology
@@ -151,7 +154,7 @@ export class Planner {
     await this.#parts.doors.assertPortsFree(existing?.id ?? null, spec)
     const away = new Map<string, string>()
     for (const [name, one] of placement.entities) if (one.away) away.set(name, one.why)
-    const notes = [...planNotes(topology, changes, inherited), ...this.#sharingNotes(existing)]
+    const notes = [...planNotes(topology, changes, inherited, spec), ...this.#sharingNotes(existing)]
     const { quality = null } = placement
     const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
     const warnings = [

@@ -17,10 +17,7 @@ const emptyFolders = ['dev', 'proc', 'sys', 'tmp', 'usr/lib/modules', ownFolder]
 /** Folders that every machine has, with the content that the image gives them. */
 const usualFolders = ['mnt', 'var/tmp']
 /** Files that VIOLIN provides for each machine. */
-const removedPaths = [
-  'violin',
-  ...['fstab', 'hostname', 'hosts', 'inittab', 'resolv.conf'].map((name) => `etc/${name}`)
-]
+const removedPaths = ['violin', ...['fstab', 'hostname', 'hosts', 'resolv.conf'].map((name) => `etc/${name}`)]
 /** Names in /lib that become links to /usr/lib, in images whose /lib is a separate folder. */
 const ownLinks = ['violin', 'modules']
 
@@ -36,6 +33,8 @@ export function addGuestFiles(tree: FileTree, source: string, commands: readonly
       throw imageError(`its /${path} is not a folder, and machines cannot boot from such an image`)
   }
   for (const path of [...removedPaths, ...emptyFolders]) tree.remove(path)
+  // A machine without an init replaces this file, and would follow a link.
+  if (tree.find('etc/inittab')?.kind !== 'file') tree.remove('etc/inittab')
   for (const path of emptyFolders) tree.addFolder(path)
   for (const path of usualFolders) if (tree.find(path)?.kind !== 'folder') tree.addFolder(path)
   for (const name of ['bin', 'lib']) if (tree.find(name) === null) tree.addLink(name, `usr/${name}`)

@@ -16,6 +16,8 @@ export interface ImageProgram {
   readonly argv: readonly string[]
   /** Number of words of the entry point. */
   readonly entrypointWords: number
+  /** The import has kept the files that an init reads. Those of earlier releases removed /etc/inittab. */
+  readonly hasInitFiles: boolean
   /** Its working directory. */
   readonly folder: string
   /** `USER` or `USER:GROUP`, names or numbers; empty: root. */
@@ -51,6 +53,7 @@ export function programOf({ config }: ImageConfig): ImageProgram {
     env: environmentOf(config?.Env ?? []),
     argv: [...(config?.Entrypoint ?? []), ...(config?.Cmd ?? [])],
     entrypointWords: config?.Entrypoint?.length ?? 0,
+    hasInitFiles: true,
     folder: folder.startsWith('/') ? folder : `/${folder}`,
     user: userOf(user),
     stopSignal: signalOf(config?.StopSignal ?? ''),
@@ -73,6 +76,21 @@ export function withSettings(
     entrypointWords: (entrypoint ?? own).length,
     user: user === undefined ? program.user : userOf(user)
   }
+}
+
+/** Paths of systemd, sysvinit, OpenRC, runit, s6 and the init of busybox. */
+const initPath = /^(?:\/usr)?(?:\/s?bin|\/lib\/systemd)?\/(?:(?:openrc-|runit-)?init|systemd)$/
+
+/** Returns whether a program is an init, also behind `sh -c`, busybox, or a script that gets its path. */
+export function isInit({ argv }: Pick<ImageProgram, 'argv'>): boolean {
+  const [first = '', second = '', third = ''] = argv
+  if (/(^|\/)(ba|da|a)?sh$/.test(first) && second === '-c')
+    return isInit({ argv: third.replace(/^exec /, '').split(' ', 1) })
+  const command = /(^|\/)busybox$/.test(first) ? second : first
+  const isWrapper = first.includes('entrypoint') && argv.length === 2
+  return (
+    initPath.test(command.includes('/') ? command : `/${command}`) || (isWrapper && initPath.test(second))
+  )
 }
 
 /** Returns a user and group; empty: root. */
@@ -128,8 +146,9 @@ export function parseProgram(json: string): ImageProgram {
   return {
     env: environmentOf(env.map(([name, value]) => `${name}=${readText(value, name, maxTextLength)}`)),
     argv: readTexts(file.argv, 'argv'),
-    // Images of earlier versions do not have this field.
+    // Images of earlier versions do not have these fields.
     entrypointWords: readInteger(unknown['entrypointWords'] ?? 0, 'entrypointWords', 0, maxWords),
+    hasInitFiles: unknown['hasInitFiles'] === true,
     folder: readText(file.folder, 'folder', maxTextLength),
     user: readText(file.user, 'user', maxTextLength),
     stopSignal: signalOf(readText(file.stopSignal, 'stopSignal', maxTextLength)),

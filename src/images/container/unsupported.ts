@@ -1,13 +1,23 @@
 /** Lists what the program of a container image needs, and a driver of entities cannot give. Pure. */
 import type { MachineDriver } from '#core/spec/drivers.ts'
-import type { ImageProgram } from './program.ts'
+import type { ContainerSettings } from '#core/spec/words.ts'
+import { type ImageProgram, isInit } from './program.ts'
 
 /** Returns one text for each missing feature. */
-export function unsupportedBy(driver: MachineDriver, program: ImageProgram): string[] {
-  const [command = ''] = program.argv
+export function unsupportedBy(
+  driver: MachineDriver,
+  program: ImageProgram,
+  boot?: ContainerSettings['boot']
+): string[] {
   const texts: string[] = []
-  if (/(^|\/)(init|systemd)$/.test(command))
-    texts.push(`${command} does not work, because it is not the first process; start services in \`run:\``)
+  if (boot === undefined && isInit(program)) {
+    const steps = [
+      ...(program.hasInitFiles ? [] : ['import or pull the image again']),
+      ...(driver === 'netns' ? ['use `driver: uml`'] : [])
+    ]
+    texts.push(`its init is not the first process; ${steps.join(', and ') || 'add `boot: init`'}`)
+  }
+  if (boot === 'init' && program.user !== '') texts.push(`its init runs as root, not as ${program.user}`)
   if (driver === 'netns' && program.user !== '')
     texts.push(`its program runs as root, not as ${program.user}; use \`driver: uml\` for other users`)
   return texts

@@ -75,7 +75,8 @@ function userLines(text: string): string[] {
   ]
 }
 
-function healthLines(health: ImageProgram['health']): string[] {
+/** Returns the lines that wait for a health check while the process `$id` runs. */
+export function healthLines(health: ImageProgram['health']): string[] {
   if (health === null) return []
   const check = `${tools}/timeout ${health.timeoutSeconds} ${health.argv.map(quote).join(' ')}`
   return [

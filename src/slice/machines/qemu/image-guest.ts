@@ -14,10 +14,9 @@ import { moduleEntries } from '#images/tiny-archive.ts'
 import { pcFiles } from '#process/guest-system.ts'
 import { imageFolder, imageProgram, type MachineSetup } from '../contract.ts'
 import { hostsFile } from '../guest-setup.ts'
-import { programStopMs } from '../program-script.ts'
 import { type HostFolder, hostFolders } from '../stored-files.ts'
 import { Agent } from '../virtual/agent.ts'
-import { entityArchive } from '../virtual/archive.ts'
+import { entityArchive, stopMsOf } from '../virtual/archive.ts'
 import { writeInitrd } from '../virtual/initrd.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
 import { Sessions } from '../virtual/sessions.ts'
@@ -50,8 +49,7 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
   ]
   await writeInitrd(images, Buffer.concat(archives), join(folder, 'initrd.img'))
   const readOnly = (source: string, target: string): HostFolder => ({ source, target, isWritable: false })
-  const haltMs =
-    haltTimeoutMs + (program === null ? 0 : programStopMs) + (kept === undefined ? 0 : diskSyncMs)
+  const haltMs = haltTimeoutMs + stopMsOf(setup.entity, program) + (kept === undefined ? 0 : diskSyncMs)
   return {
     mounts: [
       readOnly(join(system, pcFiles.kernel), '/kernel'),

@@ -19,9 +19,8 @@ import type { ConsoleDevice } from '../../vhost/consoles.ts'
 import { nicChanges } from '#core/run/machine-change.ts'
 import { imageFolder, imageProgram, type Machine, type MachineSetup, type StartMachine } from '../contract.ts'
 import { changeScript, hostsFile } from '../guest-setup.ts'
-import { programStopMs } from '../program-script.ts'
 import { Agent } from '../virtual/agent.ts'
-import { cableScript, entityArchive, namingScript } from '../virtual/archive.ts'
+import { cableScript, entityArchive, namingScript, stopMsOf } from '../virtual/archive.ts'
 import { hostFolders } from '../stored-files.ts'
 import { useConsoles, type ConsoleWorkerRef } from './consoles.ts'
 import { writeInitrd } from '../virtual/initrd.ts'
@@ -124,7 +123,7 @@ class UmlMachine implements Machine {
       )
     const initrd = join(folder, 'initrd.img')
     const program = imageProgram(this.#setup)
-    if (program !== null) this.#haltTimeoutMs += programStopMs
+    this.#haltTimeoutMs += stopMsOf(entity, program)
     const { movedFiles, kept } = this.#setup
     if (kept !== undefined) this.#haltTimeoutMs += diskSyncMs
     const moved = movedFiles === null ? null : await readFile(movedFiles)

@@ -15,7 +15,8 @@ import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 import { environmentOf, hostsFile, networkScript } from '../guest-setup.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { type HostFolder, storedFilesScript } from '../stored-files.ts'
-import { programScript } from '../program-script.ts'
+import { programScript, programStopMs } from '../program-script.ts'
+import { bootScript, initStopMs } from './boot-script.ts'
 
 /** The inputs of the archive. */
 export interface ArchiveInput {
@@ -53,12 +54,7 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   ]
   if (entity.start !== undefined) scripts.push(text('violin/start', entity.start))
   if (input.program !== null && input.program.argv.length > 0)
-    scripts.push({
-      kind: 'file',
-      path: 'violin/program',
-      mode: 0o755,
-      data: Buffer.from(programScript(input.program, true))
-    })
+    scripts.push(programEntry(entity, input.program))
   if (input.moved !== null)
     scripts.push({ kind: 'file', path: 'violin/moved', mode: 0o600, data: input.moved })
   if (entity.run !== '') scripts.push(text('violin/run', entity.run))
@@ -81,6 +77,18 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
     return newcArchive([...scripts, ...texts, ...loaded.flatMap(tinyEntries)])
   const files = newcArchive([...texts, ...loaded.map(imageEntry)])
   return newcArchive([...scripts, { kind: 'file', path: 'violin/files', mode: 0o644, data: files }])
+}
+
+function programEntry({ container }: SpecEntity, program: ImageProgram): ArchiveEntry {
+  const [name, script] =
+    container?.boot === 'init' ? ['boot', bootScript(program)] : ['program', programScript(program, true)]
+  return { kind: 'file', path: `violin/${name}`, mode: 0o755, data: Buffer.from(script) }
+}
+
+/** Returns the time for the program or the init of a machine's image to end. */
+export function stopMsOf({ container }: SpecEntity, program: ImageProgram | null): number {
+  if (program === null) return 0
+  return container?.boot === 'init' ? initStopMs : programStopMs
 }
 
 /** Returns a script that mounts folders of the jail at the same paths. */

@@ -184,7 +184,8 @@ function imageOf({ lab }: Context, name: string): ForeignImage | null {
     entrypoint: words('entrypoint'),
     command: words('cmd'),
     user: user !== null && isContainerUser(user.value) ? user.value : undefined,
-    services: undefined
+    services: undefined,
+    boot: undefined
   })
   return { reference: image.value, place: lab.at(image.path), settings }
 }

@@ -1,0 +1,43 @@
+/** Decides which machines start their container image as a system, with its init as the first process. */
+import { ViolinError } from '../base/errors.ts'
+import { filesMemory, standardMemory } from '../spec/memory.ts'
+import type { Topology, TopologyEntity } from '../spec/spec.ts'
+import type { Inherited } from './inherited.ts'
+
+/** Default memory of a `uml` machine with an init, MiB: for systemd, its journal and the owners of all files. */
+const initMemoryMiB = 256
+
+/** The entities whose program is an init, and those whose image has no program at all. */
+export type Programs = ReadonlyMap<string, 'init' | 'none'>
+
+/**
+ * Returns a topology whose virtual machines have `boot: init` if their program is an init, and the memory for it.
+ * Inherited machines keep their images, and so their start. Throws ViolinError `topology-invalid` for an entity that has this word and cannot boot.
+ */
+export function withInits(topology: Topology, programs: Programs, inherited: readonly Inherited[]): Topology {
+  const staying = new Set(inherited.map(({ entity }) => entity.name))
+  const decide = (entity: TopologyEntity): TopologyEntity => {
+    const { name, driver, image, container } = entity
+    const isVirtual = driver === 'uml' || driver === 'qemu'
+    const isFound = isVirtual && programs.get(name) === 'init' && !staying.has(name)
+    const boot = container?.boot ?? (isFound ? 'init' : 'program')
+    if (boot === 'program') return entity
+    if (!isVirtual)
+      throw new ViolinError(
+        'topology-invalid',
+        `${name} has \`boot: init\`, which needs a virtual machine`,
+        `give ${name} \`driver: uml\``
+      )
+    if (programs.get(name) === 'none')
+      throw new ViolinError(
+        'topology-invalid',
+        `${name} has \`boot: init\`, but its image has no program to start`,
+        'use a container image with `entrypoint: /sbin/init`, or omit `boot:`'
+      )
+    const filesMiB = filesMemory(entity)
+    const isStandard = entity.memoryMiB === standardMemory(image, driver) + filesMiB
+    const memoryMiB = isStandard ? Math.max(entity.memoryMiB, initMemoryMiB + filesMiB) : entity.memoryMiB
+    return { ...entity, memoryMiB, container: { ...container, boot } }
+  }
+  return { ...topology, entities: topology.entities.map(decide) }
+}
