@@ -4,8 +4,10 @@ import { silentLog } from '#core/base/log.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import type { RecordsListener } from '#daemon/records/records.ts'
 import { Corrections, watchDuplicateIdentity } from '#daemon/membership/duplicate-identity.ts'
+import { publishHostRecord } from '#daemon/peers/host.ts'
 import { founder } from '../core/admission/keys.ts'
 import { hostRecord } from '../core/records/records.ts'
+import { meshOf, type TestHost } from './hosts.ts'
 
 const host = founder()
 const self = host.signer.publicKey
@@ -20,6 +22,7 @@ async function warningsAfter(rounds: number, corrections = new Corrections()): P
     corrections,
     self,
     records: {
+      hasSignedOwnRecord: false,
       onChange(listener) {
         hear = listener
         return () => true
@@ -60,4 +63,36 @@ test('a host may not leave for a clone of itself, but after a restore', async ()
   restored.assertUnique()
   await warningsAfter(2, cloned)
   assert.throws(() => cloned.assertUnique(), /another daemon uses the key of this host/)
+})
+
+test('a host whose record changes often, as with new addresses, does not take itself for a clone', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [a] = (await meshOf(['a'], stack)) as [TestHost]
+  const corrections = new Corrections()
+  let port = 1_000
+  const publish = (): Promise<boolean> =>
+    publishHostRecord(a.host, a.records, {
+      addresses: [`/ip4/10.0.0.1/tcp/${port++}`],
+      draining: false,
+      left: false
+    })
+  const done = Promise.withResolvers<void>()
+  stack.defer(
+    watchDuplicateIdentity({
+      corrections,
+      self: a.host.identity.host.publicKey,
+      records: a.records,
+      publish: async () => {
+        if (port < 1_005) return publish()
+        done.resolve()
+        return false
+      },
+      warn: done.reject,
+      log: silentLog,
+      republishAfterMs: 20
+    })
+  )
+  await publish()
+  await done.promise
+  corrections.assertUnique()
 })

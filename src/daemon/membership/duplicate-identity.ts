@@ -46,7 +46,7 @@ export interface DuplicateIdentityParts {
   readonly corrections: Corrections
   /** The host's own key. */
   readonly self: PublicKey
-  readonly records: Pick<Records, 'onChange'>
+  readonly records: Pick<Records, 'onChange' | 'hasSignedOwnRecord'>
   /** Publishes this host's record if the current one differs; returns whether it did. */
   readonly publish: () => Promise<boolean>
   /** Warns the operator. */
@@ -72,7 +72,8 @@ export function watchDuplicateIdentity({
   let timer: NodeJS.Timeout | null = null
   const republish = async (): Promise<void> => {
     timer = null
-    if ((await publish()) && corrections.add() === maxCorrections)
+    const isForeign = !records.hasSignedOwnRecord
+    if ((await publish()) && isForeign && corrections.add() === maxCorrections)
       warn(`another daemon uses the key of this host; ${remedy}`)
   }
   const unlisten = records.onChange((changed) => {

@@ -40,8 +40,7 @@ export async function* renameHost(parts: Parts, name: string): AsyncGenerator<Pr
   await publishHostRecord(host, records, {
     addresses: mesh.addresses(),
     draining: departure.draining,
-    left: departure.left,
-    isQuiet: records.isQuiet
+    left: departure.left
   })
   if (former !== name) eventLog.add('renamed', null, `this host was renamed from ${former} to ${name}`)
   for (const { violin, entity } of networks) {

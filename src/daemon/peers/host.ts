@@ -110,7 +110,7 @@ export interface HostState {
   readonly addresses: readonly string[]
   readonly draining: boolean
   readonly left: boolean
-  /** See core/records/quiet.ts. */
+  /** See core/records/quiet.ts. Default: as in the current record. */
   readonly isQuiet?: boolean
 }
 
@@ -134,7 +134,7 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
         ...(host.acceleration() === 'kvm' ? [] : (['kvm'] as const)),
         ...(host.hasBackup() ? [] : (['backedUp'] as const)),
         ...(isIpv6Off() ? [] : (['ipv6Off'] as const)),
-        ...(state.isQuiet === true ? [] : (['quiet'] as const))
+        ...((state.isQuiet ?? records.isQuiet) ? [] : (['quiet'] as const))
       ]),
       announceArchitecture(hostArchitecture),
       ...driverProtocols(host.missingDrivers())

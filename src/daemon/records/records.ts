@@ -86,6 +86,8 @@ export class Records {
   readonly #listeners = new Set<RecordsListener>()
   #livenessListener: (bytes: Uint8Array, from: HostId) => Verdict = () => 'ignore'
   #refusalListener: (peer: HostId, revocation: RevocationRecord) => void = () => undefined
+  /** The last host record that this daemon signed. */
+  #signedHostRecord: SignedRecord | null = null
   #mesh: Mesh | null = null
   #view: { readonly revision: number; readonly at: WallTime; readonly view: MeshView } | null = null
   #timer: NodeJS.Timeout | null = null
@@ -253,6 +255,12 @@ export class Records {
     return isQuiet(this.view, this.#self)
   }
 
+  /** Whether this daemon signed the current record of its host. */
+  get hasSignedOwnRecord(): boolean {
+    const record = this.#signedHostRecord
+    return record !== null && this.set.get('host', record.author, '') === record
+  }
+
   /** Starts gossip and synchronisation; from here on changes arrive from other hosts. */
   attach(mesh: Mesh): void {
     this.#mesh = mesh
@@ -298,6 +306,7 @@ export class Records {
     }
     const { removed } = this.#assertAccepted(draft, merged)
     if (record.kind === 'violin') this.superseded.noteSigned(record)
+    if (record.kind === 'host') this.#signedHostRecord = record
     await this.#changed([record], removed, true)
     await this.#gossip.publish(record)
     return record

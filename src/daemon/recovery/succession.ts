@@ -42,8 +42,7 @@ export async function succeed(parts: Parts, content: Recovery, file: string): Pr
   await publishHostRecord(host, records, {
     addresses: mesh.addresses(),
     draining,
-    left,
-    isQuiet: records.isQuiet
+    left
   })
   await inheritAdmission(parts, content)
   await restoreFileSets(dir, content)
