@@ -142,6 +142,15 @@ export interface TrunkPath {
 /** Appended to the reason of a failure if this host will restart the entity. */
 export const retryNotice = ' (it is started again soon)'
 
+/**
+ * A checkpoint begins with `pause`, which holds and pauses the machines with kept files or memory. `save` writes their memory
+ * among the kept files (`stagedName`), and `check` fails if one of them has ended. A rollback begins with `hold`.
+ */
+export type HoldStep = 'pause' | 'save' | 'check' | 'hold' | 'renew' | 'release'
+
+/** The reason of a machine that boots when a hold has ended. */
+export const heldNotice = 'waits for the other hosts of a rollback'
+
 /** Requests: each method with its parameters and its result. */
 export interface SliceMethods {
   /** The first request of a connection. A slice refuses generations below the highest that connected. */
@@ -201,6 +210,11 @@ export interface SliceMethods {
     { readonly entity: string; readonly nic: string; readonly error: ErrorData },
     Record<string, never>
   ]
+  /**
+   * Runs a step of a checkpoint or a rollback, and renews the lease of its hold. The daemon repeats the request until the
+   * step is done. Needs the capability `checkpoints`.
+   */
+  hold: [{ readonly id: string; readonly step: HoldStep }, { readonly isDone: boolean }]
   /** Shuts down all entities, then the slice. */
   stop: [Record<string, never>, Record<string, never>]
   session: [SliceSessionRequest, Record<string, never>]

@@ -193,6 +193,7 @@ const methods: ReadonlySet<string> = new Set<Method>([
   'handoff',
   'tapReady',
   'tapRefused',
+  'hold',
   'stop',
   'session'
 ])

@@ -19,6 +19,7 @@ import type { DriverName } from '#core/spec/drivers.ts'
 import { lanMtu, type RestartPolicy } from '#core/spec/words.ts'
 import type { TapRequest } from './tap-requests.ts'
 import {
+  heldNotice,
   movedMemoryName,
   retryNotice,
   scriptNotice,
@@ -31,6 +32,7 @@ import type { PortImpairment, PortSource } from './forwarder/base/contract.ts'
 import { toPortImpairment } from './port-impairment.ts'
 import { createEntry, type EntityEntry, type MachineRun, newRun, statusOf } from './entity-state.ts'
 import { type KeptUsage, measureAtStart, watchUsage } from './kept-usage.ts'
+import { Hold } from './machines/hold.ts'
 import type { SharedFolders } from './machines/shared-folders.ts'
 import type { Machine, MachineEvents, MachineSetup, StartMachine } from './machines/contract.ts'
 
@@ -78,6 +80,7 @@ export interface EntitiesOptions {
 }
 
 export class Entities {
+  readonly hold: Hold
   readonly #options: EntitiesOptions
   readonly #entries = new Map<string, EntityEntry>()
   readonly #portUp = new Map<number, boolean>()
@@ -93,6 +96,15 @@ export class Entities {
 
   constructor(options: EntitiesOptions) {
     this.#options = options
+    this.hold = new Hold({
+      ...{ kept: options.kept, log: options.log, entries: () => this.#entries.values() },
+      onChange: (entry) => {
+        this.#setLinks(entry)
+        if (entry.run !== null) this.#updateNames(entry, entry.run)
+        void this.#reconcile(entry)
+      },
+      onFailure: (entry, run, reason) => this.#handleFailure(entry, run, reason)
+    })
   }
 
   /** Sets the desired state, and returns before it is reached. */
@@ -121,7 +133,7 @@ export class Entities {
       entry.desired = spec
       if (changed || entry.failedVersion !== version) this.#resetRetries(entry, changed)
       if (spec.claim > (entry.superseded?.claim ?? 0)) entry.superseded = null
-      if (entry.run !== null) this.#setLinks(spec, entry.run)
+      this.#setLinks(entry)
       if (entry.run?.isNetworkUp === true) this.#openPorts(entry, entry.run)
     }
     for (const entry of this.#entries.values()) {
@@ -132,6 +144,7 @@ export class Entities {
 
   setDaemonConnected(connected: boolean): void {
     this.#isDaemonConnected = connected
+    if (!connected) void this.hold.end()
     for (const entry of this.#entries.values()) void this.#reconcile(entry)
   }
 
@@ -158,6 +171,8 @@ export class Entities {
         `${request.entity} is ${entry.state}${entry.reason === '' ? '' : `: ${entry.reason}`}`,
         entry.reason === scriptNotice ? scriptRemedy : 'wait for it: violin wait'
       )
+    if (this.hold.includes(entry) || this.hold.isPaused(run))
+      throw new ViolinError('refused', `${entry.name} is held for a checkpoint or a rollback`, 'try again')
     return (stream) => run.machine.session(request, stream)
   }
 
@@ -211,11 +226,16 @@ export class Entities {
   }
 
   /** Applies the link settings of all vNICs. */
-  #setLinks({ name: entity, nics }: SliceEntity, run: MachineRun): void {
-    for (const { name, link } of nics) {
-      const port = run.ports.get(name)
-      if (port !== undefined) this.#options.setLink(port, toPortImpairment(link ?? null, `${entity}:${name}`))
+  #setLinks(entry: EntityEntry): void {
+    for (const { name } of entry.desired?.nics ?? []) {
+      const port = entry.run?.ports.get(name)
+      if (port !== undefined) this.#options.setLink(port, this.#impairmentOf(entry, name))
     }
+  }
+
+  #impairmentOf(entry: EntityEntry, nic: string): PortImpairment | null {
+    const link = entry.desired?.nics.find(({ name }) => name === nic)?.link ?? null
+    return toPortImpairment(this.hold.linkOf(entry, link), `${entry.name}:${nic}`)
   }
 
   #setInterfaceStates(ports: ReadonlyMap<string, number>, down: readonly string[]): void {
@@ -286,6 +306,7 @@ export class Entities {
     const desired = this.#isUnguarded(entry) ? null : entry.desired
     const isRunning = run !== null && !entry.hasFailed && run.runningSince !== null
     if (isRunning && desired !== null && isLiveChange(run.spec, desired)) {
+      if (this.hold.isPaused(run)) return false
       await this.#changeLive(entry, run, desired)
       return true
     }
@@ -295,8 +316,9 @@ export class Entities {
     }
     if (run !== null || desired === null || entry.retryTimer !== null || entry.failedVersion !== null)
       return false
-    if (this.#countBooting() >= maxBoots) {
-      this.#setState(entry, 'pending', 'waits for other machines to boot')
+    const isHeld = this.hold.delaysStart(entry, desired)
+    if (isHeld || this.#countBooting() >= maxBoots) {
+      this.#setState(entry, 'pending', isHeld ? heldNotice : 'waits for other machines to boot')
       return false
     }
     await this.#startMachine(entry, desired)
@@ -321,7 +343,8 @@ export class Entities {
       (spec.shared ?? []).map((one) => options.shared.open(one, contents, this.#keptMiB))
     )
     const places = { folder, kept: kept?.path, contents, shared: folders.map(({ path }) => path) }
-    const run = this.#launch(entry, spec, (setup) => start({ ...setup, ...places }))
+    const saved = await this.hold.takeSaved(spec)
+    const run = this.#launch(entry, spec, saved, (setup) => start({ ...setup, ...places }))
     const stop = (problem: string | null): void => {
       if (problem !== null && entry.run === run && !entry.hasFailed)
         this.#handleFailure(entry, run, problem, 'never')
@@ -351,6 +374,7 @@ export class Entities {
   #launch(
     entry: EntityEntry,
     spec: SliceEntity,
+    saved: string | undefined,
     start: (setup: Omit<MachineSetup, 'folder'>) => Machine
   ): MachineRun {
     const options = this.#options
@@ -368,14 +392,12 @@ export class Entities {
     const identity = newRun(movedFiles, spec)
     const { violin, images, acceleration } = options
     const machine = start({
-      ...{ violin, images, acceleration, entity: spec, macs: this.#macsOf(spec), names: this.#names },
+      ...{ violin, images, acceleration, saved, entity: spec, macs: this.#macsOf(spec), names: this.#names },
       movedFiles,
       movedMemory: movedArchive(options.moved, movedMemoryName(entry.name)),
       attach: (nic, source) => {
         const { lan, mac } = nicSettings(nic)
-        // The link may have changed during the boot.
-        const link = entry.desired?.nics.find(({ name }) => name === nic)?.link ?? null
-        ports.set(nic, options.addPort(lan, mac, source, toPortImpairment(link, `${entry.name}:${nic}`)))
+        ports.set(nic, options.addPort(lan, mac, source, this.#impairmentOf(entry, nic)))
       },
       detach: (nic) => this.#detach(ports, nic),
       tap: (namespaceFd, nic) => {
@@ -406,6 +428,7 @@ export class Entities {
       ports,
       removedPorts: new Set(),
       startedAt: performance.now(),
+      isRestored: saved !== undefined,
       isNetworkUp: up,
       runningSince: null,
       warnings: [],
@@ -485,6 +508,7 @@ export class Entities {
         run.runningSince = performance.now()
         entry.bootMs = Math.round(run.runningSince - run.startedAt)
         this.#setState(entry, 'running', '')
+        this.hold.handleRunning(entry, run)
         // The names may have changed during the boot.
         this.#updateNames(entry, run)
         return this.#reconcilePending(entry)
@@ -530,6 +554,7 @@ export class Entities {
   }
 
   #updateNames(entry: EntityEntry, run: MachineRun): void {
+    if (this.hold.isPaused(run) || this.hold.includes(entry)) return
     run.machine.updateNames(this.#names).catch((error: unknown) => {
       this.#options.log.debug('names', { entity: entry.name, error: errorData(error).message })
     })

@@ -12,6 +12,8 @@ export interface MachineRun {
   readonly machine: Machine
   readonly identity: EntityRun
   readonly startedAt: number
+  /** Whether it started from the memory of a checkpoint. */
+  readonly isRestored: boolean
   readonly ports: Map<string, number>
   /** Ports whose vNICs are being removed: their disconnection is no failure. */
   readonly removedPorts: Set<number>
@@ -90,6 +92,7 @@ export function statusOf(
     ...{ name, state, reason, claim, superseded, again: entry.retryTimer !== null, bootMs, nics },
     ...(firstProcess === null ? {} : { firstProcess }),
     ...(run === null ? {} : { run: run.identity }),
+    ...(run?.isRestored === true ? { isRestored: true } : {}),
     ...(warnings.length === 0 ? {} : { warnings })
   }
 }

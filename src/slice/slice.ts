@@ -251,6 +251,7 @@ export class Slice {
         this.#tapRequests.handleRefusal(entity, nic, errorFrom(error))
         return none
       },
+      hold: async ({ id, step }) => ({ isDone: await this.#entities.hold.step(id, step) }),
       stop: () => {
         // Stop only after the reply was sent, because stopping closes the connection.
         setImmediate(() => void this.stop())
@@ -352,7 +353,7 @@ export class Slice {
     return {
       contract: contractVersion,
       ...sliceFlags([
-        ...(this.#parts.start.kept === undefined ? (['keptFiles'] as const) : []),
+        ...(this.#parts.start.kept === undefined ? (['keptFiles', 'checkpoints'] as const) : []),
         ...(this.#parts.start.contents === undefined ? (['storedFiles'] as const) : [])
       ]),
       pid: process.pid,

@@ -74,6 +74,8 @@ export const entityStatus = z.object({
   firstProcess: z.int().positive().exactOptional(),
   /** Absent: it has no machine now, or the slice is of an older release. Other hosts do not get it. */
   run: entityRun.exactOptional(),
+  /** It has continued with the memory of a checkpoint; absent: it has booted. */
+  isRestored: z.literal(true).exactOptional(),
   bootMs: z.number().nullable(),
   /** Problems of an entity that runs, one line each; absent: none. */
   warnings: z
@@ -228,5 +230,6 @@ export const sliceAnswers = {
   status: sliceStatus,
   counters: sliceCounters,
   trunkOffer: keyShare,
+  hold: z.object({ isDone: z.boolean() }),
   handoff: z.object({ active: hostId, term: count })
 }

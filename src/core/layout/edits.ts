@@ -65,7 +65,7 @@ export function withPower(spec: Spec, name: string, on: boolean, ranOn: HostId |
 
 /** Gives up the files that an entity keeps, if any. Throws ViolinError `unknown-entity`. */
 export function withReset(spec: Spec, name: string): Spec {
-  const entity = entityOf(spec, name)
+  const { rollback: _, ...entity } = entityOf(spec, name)
   return entity.keptSince === undefined ? spec : withEntity(spec, { ...entity, keptSince: nextVersion })
 }
 

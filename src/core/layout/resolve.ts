@@ -89,6 +89,7 @@ export function resolveTopology(
         pinned: place?.pinned ?? false,
         restart: entity.restart ?? defaultRestart(place?.pinned === true, entity.keep === true),
         ...keptFilesOf(entity, previous),
+        rollback: rollbackOf(entity, previous),
         generation: previous === null ? 0 : (findByName(previous.entities, entity.name)?.generation ?? 0),
         container: entity.container,
         click: entity.click,
@@ -115,6 +116,7 @@ export function resolveTopology(
       lans,
       entities: entities.map((entity) => withFormerOffers(entity, previous)),
       offers: offers.length === 0 ? undefined : offers,
+      checkpoints: previous?.checkpoints,
       unknown: undefined
     },
     { ...pickWords(violinWords, topology), ...(rendezvous === undefined ? {} : { rendezvous }) }
@@ -174,6 +176,12 @@ function keptFilesOf(
       'leave its driver as it is, or apply the file once with `keep: false`, which deletes them'
     )
   return { keptSince: former?.keptSince ?? nextVersion, keptOn: former?.keptOn }
+}
+
+/** Returns the last rollback of an entity. A change of `keep:` gives up the files that it has prepared. */
+function rollbackOf({ name, keep }: TopologyEntity, previous: Spec | null): string | undefined {
+  const former = findByName(previous?.entities ?? [], name)
+  return (former?.keptSince !== undefined) === (keep === true) ? former?.rollback : undefined
 }
 
 function imageOf(

@@ -396,7 +396,8 @@ export function hostsNamedIn(spec: Spec): ReadonlySet<HostId> {
   const hosts = new Set([
     ...[...spec.lans, ...spec.entities].flatMap((part) => part.hosts),
     ...offered,
-    ...keeping
+    ...keeping,
+    ...(spec.checkpoints ?? []).flatMap(({ parts }) => parts.map(({ host }) => host))
   ])
   namedHosts.set(spec, hosts)
   return hosts

@@ -76,6 +76,9 @@ export function withKeptPlaces(
     const former = findByName(before?.spec?.entities ?? [], entity.name)
     // In a new generation, no claim from the time of other files suggests that its host has these.
     if (before === null || former === undefined) return { ...rest, keptSince: version }
+    // The host of a checkpoint has prepared the new files of a rollback.
+    if (entity.keptSince === nextVersion && entity.rollback !== undefined)
+      return { ...entity, keptSince: version }
     if (entity.keptSince === nextVersion)
       return { ...rest, keptSince: version, generation: Math.max(entity.generation, former.generation + 1) }
     // The claims of a host expire when it is off for a day.

@@ -41,6 +41,7 @@ const restarts: Readonly<Record<Exclude<keyof MachineSpec, keyof EntityWords>, b
   by: true,
   services: true,
   keptSince: true,
+  rollback: true,
   keptOn: false,
   exit: false,
   limitsPrograms: false,

@@ -172,7 +172,7 @@ function changedWords(before: SpecEntity, after: SpecEntity): string[] {
     if (field === 'memoryMiB') return 'memory'
     if (field === 'limitsPrograms') return 'memory limit'
     if (field === 'keptSince') return 'keep'
-    if (field === 'keptOn') return []
+    if (field === 'keptOn' || field === 'rollback') return []
     if (field === 'fileSets') return 'files that this host cannot compare'
     if (field === 'container') return changedFields(before.container ?? {}, after.container ?? {})
     const isRelinked =

@@ -34,6 +34,8 @@ export const hostCapabilities = {
   qemuMachines: { release: '0.3.0', name: 'record', version: 14 },
   /** Older hosts would start the init of a container image as an ordinary program. */
   initMachines: { release: '0.3.0', name: 'record', version: 15 },
+  /** Older hosts would ignore a rollback, and save no part of a checkpoint. */
+  checkpoints: { release: '0.3.0', name: 'record', version: 16 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Images have hard links, times and capabilities of files. */
@@ -84,6 +86,7 @@ export const sliceCapabilities = {
   qemuMachines: { release: '0.3.0', flag: 'runsQemu' },
   initMachines: { release: '0.3.0', flag: 'runsInits' },
   probes: { release: '0.3.0', flag: 'watchesProbes' },
+  checkpoints: { release: '0.3.0', flag: 'holdsMachines' },
   /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */
   storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' }
 } as const

@@ -7,6 +7,7 @@ export const specLimits = {
   /** Hosts that may run one entity. */
   hostsPerEntity: 16,
   offers: 256,
+  checkpoints: 8,
   /** A generation has 2¹⁶ claims, all of them below 2³¹. */
   generation: 0x7fff,
   ipsPerNic: 16,

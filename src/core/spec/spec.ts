@@ -214,6 +214,8 @@ export interface SpecEntity extends EntityWords {
   readonly keptSince?: number
   /** The host that had these files when this version was signed. It holds the record, even if `hosts` lacks it. */
   readonly keptOn?: HostId
+  /** The id of its last rollback. Its host has prepared the files and memory of its next start under this id. */
+  readonly rollback?: string
   /** Its owner stopped it; it keeps its hosts and addresses. */
   readonly stopped?: true
   /** With `stopped`: the daemon of its owner starts it when these entities run (`after:`). */
@@ -247,6 +249,27 @@ export interface SpecLan extends LanWords {
   readonly unknown?: UnknownFields
 }
 
+/** The id of a checkpoint or a rollback: the version on which it began, and a random number. */
+export const operationIdPattern: RegExp = /^\d{1,16}-[0-9a-f]{16}$/
+
+/** The manifest of a checkpoint (run/checkpoints.ts). */
+export interface Checkpoint {
+  readonly name: string
+  readonly id: string
+  /** By the clock of the owner's host, ms since 1970. */
+  readonly at: number
+  /** Digest of the settings of its machines. */
+  readonly topology: string
+  /** The machines that their owner had stopped. */
+  readonly stopped: readonly string[]
+  /** The hosts that store files or memory. They hold the record. */
+  readonly parts: readonly {
+    readonly host: HostId
+    readonly bytes: number
+    readonly machines: readonly string[]
+  }[]
+}
+
 /** The desired topology, as a VIOLIN's record contains it. */
 export interface Spec extends ViolinWords {
   readonly name: string
@@ -254,6 +277,8 @@ export interface Spec extends ViolinWords {
   readonly entities: readonly SpecEntity[]
   /** Absent: none. */
   readonly offers?: readonly Offer[]
+  /** Oldest first; absent: none. */
+  readonly checkpoints?: readonly Checkpoint[]
   readonly unknown?: UnknownFields
 }
 

@@ -140,9 +140,10 @@ export class Snapshots {
     return copyAt(path)
   }
 
-  /** A copy belongs to one image, because the files of another can differ. */
-  #pathOf(violin: ViolinId, { name, image }: SpecEntity): string {
-    return join(this.#parts.folder, violin, `${name}.${image.hash?.slice(0, 16) ?? image.name}`)
+  /** A copy belongs to one image, because the files of another can differ. A rollback discards it. */
+  #pathOf(violin: ViolinId, { name, image, rollback }: SpecEntity): string {
+    const since = rollback === undefined ? '' : `-${rollback}`
+    return join(this.#parts.folder, violin, `${name}.${image.hash?.slice(0, 16) ?? image.name}${since}`)
   }
 
   /** Returns the path of the copy that another host requests; empty: that host may not run the machine. */

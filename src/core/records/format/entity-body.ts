@@ -41,6 +41,7 @@ import {
 } from '../../base/cbor.ts'
 import { isInterface, maxNameLength } from '../../base/name.ts'
 import { anyExit } from '../../layout/exits.ts'
+import { readOperationId } from './checkpoint-body.ts'
 import { readHostIndexes } from './host-list.ts'
 import { linkFromWire, linkToWire } from './link-body.ts'
 import { readMapWithWords, readWithoutNul, wordsToWire } from './words.ts'
@@ -73,6 +74,7 @@ const laterFields = [
   'limitsPrograms',
   'keptSince',
   'keptOn',
+  'rollback',
   'fileSets',
   'exit',
   'device'
@@ -96,6 +98,7 @@ export function entityToWire(
     ...(entity.container === undefined ? {} : { container: wordsToWire(containerWords, entity.container) }),
     ...(entity.exit === undefined ? {} : { exit: true }),
     ...(entity.keptSince === undefined ? {} : { keptSince: entity.keptSince }),
+    ...(entity.rollback === undefined ? {} : { rollback: entity.rollback }),
     ...(entity.fileSets === undefined ? {} : { fileSets: entity.fileSets.map((set) => unhex(set)) }),
     ...(entity.device === undefined ? {} : { device: deviceToWire(entity.device) }),
     ...({
@@ -180,6 +183,7 @@ export function entityFromWire(
         readInteger(version, 'keptSince', 1, Number.MAX_SAFE_INTEGER)
       ),
       keptOn: readOptional(keptOn, (list) => readHostIndexes(list, hosts, 1, 1)[0]),
+      rollback: readOptional(wire.rollback ?? null, readOperationId),
       stopped: stopped || undefined,
       waitsFor: stopped ? awaited?.split(' ') : undefined,
       generation: readInteger(wire.generation, 'generation', 0, specLimits.generation),

@@ -18,6 +18,7 @@ import {
   readOpenMap,
   readOptional
 } from '../../base/cbor.ts'
+import { checkpointsFromWire, checkpointsToWire } from './checkpoint-body.ts'
 import { hostsFromWire, hostsToWire, readHostIndexes } from './host-list.ts'
 import { entityFromWire, entityToWire } from './entity-body.ts'
 import { readMapWithWords, wordsToWire } from './words.ts'
@@ -44,8 +45,10 @@ export function specToWire(spec: Spec): unknown {
   }))
   const entities = spec.entities.map((entity) => entityToWire(entity, indexesOf))
   const offers = (spec.offers ?? []).map(({ lan, to }) => ({ lan, to: indexesOf([to]) }))
+  const checkpoints = spec.checkpoints && { checkpoints: checkpointsToWire(spec.checkpoints, indexesOf) }
   return {
     ...spec.unknown,
+    ...checkpoints,
     ...wordsToWire(violinWords, spec),
     name: spec.name,
     hosts: hostsToWire([...table.keys()]),
@@ -58,7 +61,11 @@ export function specToWire(spec: Spec): unknown {
 /** Decodes a spec and checks its shape, limits and references. Throws {@link MalformedDataError}. */
 export function specFromWire(value: unknown): Spec {
   const required = ['name', 'hosts', 'lans', 'entities', 'offers'] as const
-  const { values, fields: wire, unknown } = readMapWithWords(value, 'spec', violinWords, required)
+  const {
+    values,
+    fields: wire,
+    unknown
+  } = readMapWithWords(value, 'spec', violinWords, required, ['checkpoints'])
   const hosts = hostsFromWire(wire.hosts, 'hosts', specLimits.hosts)
   const lans = readList(wire.lans, 'lans', 0, specLimits.lans).map((lan) => lanFromWire(lan, hosts))
   const names = new Set<string>()
@@ -80,6 +87,7 @@ export function specFromWire(value: unknown): Spec {
       lans,
       entities,
       offers: offers.length === 0 ? undefined : offers,
+      checkpoints: readOptional(wire.checkpoints ?? null, (list) => checkpointsFromWire(list, hosts)),
       unknown
     },
     values

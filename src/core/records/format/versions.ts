@@ -28,6 +28,9 @@ export function recordVersionOf(
     ...(spec.entities.some(({ fileSets }) => fileSets !== undefined)
       ? [{ version: hostCapabilities.fileSets.version, word: 'files of this size, or `shared:`' }]
       : []),
+    ...(spec.checkpoints !== undefined || spec.entities.some(({ rollback }) => rollback !== undefined)
+      ? [{ version: hostCapabilities.checkpoints.version, word: 'checkpoints' }]
+      : []),
     ...(isShared ? [{ version: hostCapabilities.sharedViolins.version, word: 'a shared VIOLIN' }] : []),
     ...(packed === undefined ? [] : [{ version: packing.version, word: 'a record of this size' }])
   ].toSorted((a, b) => b.version - a.version)

@@ -26,6 +26,7 @@ import { linkInside, temporaryName, writeInside } from './files.ts'
 import { keptOutputLength, type ProgramContext, runInside } from './inside.ts'
 import { type Jail, makeTools, startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
+import { PausedProcesses } from './pause.ts'
 import { serveSession } from './session.ts'
 import { sharedHostsPath, usesSharedHosts, writeSharedHosts } from './shared-hosts.ts'
 import { failSession } from '#process/fail-session.ts'
@@ -53,6 +54,7 @@ class NetnsMachine implements Machine {
   #entity: SpecEntity
   readonly #started: Promise<void>
   #jail: Jail | null = null
+  #paused: PausedProcesses | null = null
   #running = false
   #stopping = false
   #failed = false
@@ -105,10 +107,24 @@ class NetnsMachine implements Machine {
     this.#entity = entity
   }
 
+  async pause(): Promise<void> {
+    if (this.#jail === null || !this.#running) throw new Error('the machine is not running')
+    this.#paused = new PausedProcesses()
+    await this.#paused.pause(this.#jail.pid)
+  }
+
+  resume(): Promise<void> {
+    this.#paused?.resume()
+    this.#paused = null
+    return Promise.resolve()
+  }
+
   async stop(): Promise<void> {
     this.#stopping = true
-    if (this.#jail !== null && this.#running) await this.#stopProgram(this.#jail)
+    if (this.#jail !== null && this.#running && this.#paused === null) await this.#stopProgram(this.#jail)
     this.#jail?.kill()
+    // The jail ends only when the programs that entered it have reaped their children.
+    await this.resume()
     await this.#started
     await this.#jail?.ended
   }

@@ -25,6 +25,7 @@ import { hostFolders } from '../stored-files.ts'
 import { useConsoles, type ConsoleWorkerRef } from './consoles.ts'
 import { writeInitrd } from '../virtual/initrd.ts'
 import { type Jail, jailSockets, startJail } from './jail.ts'
+import { pauseScript, resumeScript } from './pause.ts'
 import { Lifecycle } from '../virtual/lifecycle.ts'
 import { consolePorts, Sessions } from '../virtual/sessions.ts'
 import { failSession } from '#process/fail-session.ts'
@@ -64,6 +65,7 @@ class UmlMachine implements Machine {
   readonly #devices = new Map<string, number>()
   #freeDevices: number[] = []
   #sockets = ''
+  #isPaused = false
   /** The agent handles one upload at a time. */
   #lastRequest: Promise<void> = Promise.resolve()
   /** Longer with an image whose program must end first. */
@@ -96,8 +98,18 @@ class UmlMachine implements Machine {
     return this.#enqueue(() => this.#change(entity, macs))
   }
 
+  pause(): Promise<void> {
+    this.#isPaused = true
+    return this.#runScript(pauseScript)
+  }
+
+  async resume(): Promise<void> {
+    await this.#runScript(resumeScript)
+    this.#isPaused = false
+  }
+
   async stop(): Promise<void> {
-    const halting = this.#lifecycle.stop()
+    const halting = this.#lifecycle.stop() && !this.#isPaused
     this.#sessions?.end(`${this.#setup.entity.name} is being stopped`)
     if (halting) this.#agent?.halt()
     else this.#jail?.kill()
@@ -227,6 +239,13 @@ class UmlMachine implements Machine {
     const naming = namingScript({ entity: { ...entity, nics: added }, macs })
     await this.#agent.change(plugged.join('') + naming + changeScript(before, entity) + cableScript(entity))
     this.#entity = entity
+  }
+
+  #runScript(script: string): Promise<void> {
+    return this.#enqueue(async () => {
+      if (this.#agent === null || !this.#lifecycle.isRunning) throw this.#lifecycle.notRunning()
+      await this.#agent.change(script)
+    })
   }
 
   #enqueue(work: () => Promise<void>): Promise<void> {
