@@ -38,6 +38,8 @@ export interface HostRow {
   readonly architecture?: string | null
   /** How it runs `qemu` machines: with KVM, or emulated; null: it has no QEMU. Absent in output of older daemons. */
   readonly acceleration?: 'kvm' | 'tcg' | null
+  /** It can run `netns` machines with `users:`. Absent in output of older daemons. */
+  readonly hasUsers?: boolean
   /** The host accepts no new entities and moves its own to other hosts (`violin drain`). */
   readonly draining: boolean
   /**

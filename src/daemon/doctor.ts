@@ -6,7 +6,8 @@ import {
   checkKernel,
   checkOptionalFeatures,
   checkPrograms,
-  checkQemu
+  checkQemu,
+  checkUsers
 } from './checks/features.ts'
 import { checkFolder } from './checks/folder.ts'
 import { runTrial } from './checks/trial.ts'
@@ -28,7 +29,7 @@ export async function doctor(dir: string): Promise<Check[]> {
   const doors = await checkDoors(missing.get('tap'), (settings?.limits.jetways.length ?? 0) > 0)
   const optional = [
     checkQemu(missing.get('qemu')),
-    ...(missing.has('netns') ? [] : [await checkKernel()]),
+    ...(missing.has('netns') ? [] : [await checkKernel(), checkUsers()]),
     ...(await checkOptionalFeatures())
   ]
   return [...checks, checkClock(), ...checkPrograms(), ...trial, ...doors, ...optional]

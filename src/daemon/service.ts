@@ -341,6 +341,7 @@ export async function hosts({
       version: body.software,
       architecture: imageSupportOf(body).architecture,
       acceleration: accelerationOf(body),
+      hasUsers: records.hasCapability(id, 'subordinateIds'),
       draining: body.draining && !body.left,
       clockAheadMs: isSelf ? (records.clockAheadMs ?? 0) : body.clockAheadMs,
       role: chain.role,

@@ -1,12 +1,14 @@
 /**
  * Runs a command of busybox on a folder that guests have written. The jail contains nothing else, so links in the folder
- * lead nowhere. The command may ignore the modes of files that belong to the folder's owner.
+ * lead nowhere. The command may ignore the modes of files that belong to the folder's owner, or to the users of
+ * its machines (subordinate-ids.ts), whose ids it sees as those machines do.
  */
 import { statSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { busyboxPath } from './guest-system.ts'
 import { programPath } from './programs.ts'
 import { run } from './spawn.ts'
+import { idMapOf, inheritedUsers, inNewUsers, inUsers } from './subordinate-ids.ts'
 
 const busybox = '/busybox'
 
@@ -17,13 +19,17 @@ export function inFolder(
   user: number = statSync(folder).uid
 ): [program: string, args: string[]] {
   const isRoot = process.getuid?.() === 0
-  // Only root can reach the folder, so it builds the jail before it becomes the user.
-  const become = [busybox, 'nsenter', '-G', String(user), '-S', String(user), busybox, 'unshare', '-r']
+  const users = isRoot ? null : inheritedUsers()
+  const asRoot =
+    users === null
+      ? ['--unshare-user', '--uid', '0', '--gid', '0']
+      : ['--cap-drop', 'ALL', '--cap-add', 'CAP_FOWNER', '--cap-add', 'CAP_CHOWN', '--cap-add', 'CAP_FSETID']
   const args = [
     ['--unshare-net', '--unshare-pid', '--unshare-ipc', '--die-with-parent', '--new-session'],
     isRoot
-      ? ['--proc', '/proc']
-      : ['--unshare-user', '--uid', '0', '--gid', '0', '--cap-add', 'CAP_DAC_OVERRIDE'],
+      ? // The shell starts a background command only with /dev/null.
+        ['--proc', '/proc', '--dev-bind', '/dev/null', '/dev/null']
+      : [...asRoot, '--cap-add', 'CAP_DAC_OVERRIDE'],
     [
       '--ro-bind',
       busyboxPath,
@@ -36,9 +42,19 @@ export function inFolder(
       '--chdir',
       '/folder'
     ],
-    ['--', ...(isRoot && user !== 0 ? become : []), busybox, ...command]
+    // Only root can reach the folder, so it builds the jail before it becomes the user.
+    ['--', ...(isRoot && user !== 0 ? become(user) : []), busybox, ...command]
   ]
-  return [programPath('bwrap'), args.flat()]
+  const enter = users === null ? [] : inUsers(busyboxPath, users)
+  const [program, ...rest] = [...enter, programPath('bwrap'), ...args.flat()] as [string, ...string[]]
+  return [program, rest]
+}
+
+/** Returns the start of a command that runs as a user, who is root of a new user namespace. */
+function become(user: number): string[] {
+  const map = idMapOf(user)
+  if (map !== null) return inNewUsers(busybox, map, user)
+  return [busybox, 'nsenter', '-G', String(user), '-S', String(user), busybox, 'unshare', '-r']
 }
 
 /** Returns the disk space of an entry of the folder, bytes. Throws as `run` does. */

@@ -74,9 +74,11 @@ function readEntity(
   checkDriverWords(source, path, entity, driver)
   checkFailover(source, path, entity, settings)
   const snapshot = snapshotOf(source, path, entity, settings)
+  // Virtual machines always have users, so the word changes nothing in them.
+  const users = driver === 'netns' && settings.users === true
   const words = {
     ...readWords(source, path, placementWords, settings),
-    ...readEntityWords(source, kind, path, entity, { ...settings, snapshot })
+    ...readEntityWords(source, kind, path, entity, { ...settings, snapshot, users })
   }
   const image = imageOf(source, file, path, entity, words, nics, driver)
   checkImage(source, [...path, 'image'], image)

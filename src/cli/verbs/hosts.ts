@@ -13,7 +13,7 @@ export const hosts: Command<Context> = buildCommand<Flags, [], Context>({
     fullDescription: 'Lists the members of the mesh; * marks this host.'
   },
   parameters: {
-    flags: { ...wideFlag('Also show architectures, KVM, ids and when memberships end'), ...jsonFlag }
+    flags: { ...wideFlag('Also show architectures, KVM, users, ids and when memberships end'), ...jsonFlag }
   },
   async func({ json, wide = false }) {
     const rows = await this.service.hosts({})
@@ -29,12 +29,13 @@ export const hosts: Command<Context> = buildCommand<Flags, [], Context>({
     ])
     print(table(['name', 'state', 'rtt', 'load', 'entities', 'memory', 'version'], cells))
     if (!wide) return
-    const machines = rows.map(({ name, architecture = null, acceleration = null }) => [
+    const machines = rows.map(({ name, architecture = null, acceleration = null, hasUsers = false }) => [
       name,
       architecture,
-      acceleration === 'tcg' ? 'emulated' : acceleration
+      acceleration === 'tcg' ? 'emulated' : acceleration,
+      hasUsers ? 'yes' : 'no'
     ])
-    print(styled(line(), table(['name', 'architecture', 'qemu'], machines)))
+    print(styled(line(), table(['name', 'architecture', 'qemu', 'netns users'], machines)))
     const more = rows.map(({ name, membershipEndsAt, id }) => [
       name,
       membershipEndsAt === null ? null : (endDay(membershipEndsAt) ?? 'permanent'),

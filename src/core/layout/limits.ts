@@ -99,7 +99,9 @@ const namespaceMiB = 2
 const routerNamespaceMiB = 32
 
 /** A resolved or unresolved entity. */
-export type EntitySize = Pick<SpecEntity, 'driver' | 'memoryMiB'> & { readonly image: string | ImageRef }
+export type EntitySize = Pick<SpecEntity, 'driver' | 'memoryMiB' | 'users'> & {
+  readonly image: string | ImageRef
+}
 
 /** Returns the memory that an entity takes on its host, MiB. */
 export function memoryOf({ driver, image, memoryMiB }: EntitySize): number {

@@ -158,7 +158,7 @@ function resolveLans(
 
 /** Returns the files that an entity keeps: those that it has, or new ones. Throws ViolinError `topology-invalid`. */
 function keptFilesOf(
-  { name, keep, driver, restart, snapshotSeconds }: TopologyEntity,
+  { name, keep, driver, users, restart, snapshotSeconds }: TopologyEntity,
   previous: Spec | null
 ): { readonly keptSince: number | undefined; readonly keptOn: HostId | undefined } {
   if (keep !== true) return { keptSince: undefined, keptOn: undefined }
@@ -174,6 +174,13 @@ function keptFilesOf(
       'topology-invalid',
       `the files that ${name} keeps need \`driver: ${former.driver}\``,
       'leave its driver as it is, or apply the file once with `keep: false`, which deletes them'
+    )
+  // Without the ids of their owners, not even root could open them.
+  if (former?.keptSince !== undefined && former.users === true && users !== true)
+    throw new ViolinError(
+      'topology-invalid',
+      `the files that ${name} keeps need \`users: true\``,
+      'leave that word, or apply the file once with `keep: false`, which deletes them'
     )
   return { keptSince: former?.keptSince ?? nextVersion, keptOn: former?.keptOn }
 }

@@ -60,6 +60,8 @@ const keepBlocks = [
 const configurationDaemon = '$(! [ -x /usr/lib/frr/mgmtd ] || echo mgmtd)'
 /** Output of the daemons. A pipe would block the script for ever, because daemons of FRR 10 keep it open. */
 const startLog = '/run/frr/start.log'
+/** Folders in which FRR's daemons write. Configurations of Quagga log in the last two. */
+const frrFolders = ['/run/frr', '/var/lib/frr', '/var/log/frr', '/var/log/quagga', '/var/log/zebra']
 
 /** Lines refused by FRR that are reported individually. */
 const maxRefusedLines = 10
@@ -144,7 +146,9 @@ function startScript(entity: SpecEntity, files: readonly EntityFile[]): string {
     ...natCommands(entity),
     ...(hasFile(rulesPath) ? [`sh -e ${rulesPath}`] : []),
     ...(hasFile(multicast6Path) ? [`sh -e ${multicast6Path}`] : []),
-    ...(conf === undefined ? [] : frrStart(frrDaemons(latin1Text(conf.data)), entity.files.includes(conf))),
+    ...(conf === undefined
+      ? []
+      : frrStart(frrDaemons(latin1Text(conf.data)), entity.files.includes(conf), entity.users === true)),
     ...(hasFile(dnsmasqPath) ? [dnsmasqStart] : []),
     ...(entity.click === undefined ? [] : clickStart(entity.click))
   ]
@@ -162,12 +166,14 @@ export function clickStart(program: string): string[] {
 }
 
 /** Starts FRR's daemons, then configures them. */
-function frrStart(daemons: readonly string[], isOwn: boolean): string[] {
+function frrStart(daemons: readonly string[], isOwn: boolean, hasUsers: boolean): string[] {
+  // Without `users:`, root is the only user of a `netns` entity.
+  const account = hasUsers ? '' : ' -u root -g root'
   return [
     ...(daemons.includes('pimd') ? [multicastCheck] : []),
     'mkdir -p /run/frr',
-    // As root, because it is the only user of a `netns` entity.
-    `for daemon in ${configurationDaemon} ${daemons.join(' ')}; do /usr/lib/frr/$daemon -d -u root -g root >${startLog} 2>&1 || echo "FRR's $daemon did not start:" $(cat ${startLog}); done`,
+    ...(hasUsers ? [`chown -R frr:frr ${frrFolders.join(' ')} 2>/dev/null || :`] : []),
+    `for daemon in ${configurationDaemon} ${daemons.join(' ')}; do /usr/lib/frr/$daemon -d${account} >${startLog} 2>&1 || echo "FRR's $daemon did not start:" $(cat ${startLog}); done`,
     'load=-b',
     ...(isOwn ? [keepBlocks] : []),
     `{ vtysh $load 2>&1 || echo "failed with status $?"; } | awk '${refusedLines}'`

@@ -36,6 +36,8 @@ export const hostCapabilities = {
   initMachines: { release: '0.3.0', name: 'record', version: 15 },
   /** Older hosts would ignore a rollback, and save no part of a checkpoint. */
   checkpoints: { release: '0.3.0', name: 'record', version: 16 },
+  /** Older hosts would run a machine with `users:` with root as its only user. */
+  machineUsers: { release: '0.3.0', name: 'record', version: 17 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Images have hard links, times and capabilities of files. */
@@ -63,6 +65,8 @@ export const hostCapabilities = {
   ipv6Off: { release: '0.3.0', name: 'ipv6-off', version: 1 },
   /** Rare signs of life are enough for it. A host announces this only while that is so (records/quiet.ts). */
   quiet: { release: '0.3.0', name: 'quiet', version: 1 },
+  /** It has ids for machines with `users:`. Only such a host announces this. */
+  subordinateIds: { release: '0.3.0', name: 'subordinate-ids', version: 1 },
   /** Its QEMU uses KVM. Only such a host announces this. */
   kvm: { release: '0.3.0', name: 'kvm', version: 1 }
 } as const
@@ -85,6 +89,7 @@ export const sliceCapabilities = {
   accessRules: { release: '0.3.0', flag: 'enforcesAccess' },
   qemuMachines: { release: '0.3.0', flag: 'runsQemu' },
   initMachines: { release: '0.3.0', flag: 'runsInits' },
+  machineUsers: { release: '0.3.0', flag: 'runsUsers' },
   probes: { release: '0.3.0', flag: 'watchesProbes' },
   checkpoints: { release: '0.3.0', flag: 'holdsMachines' },
   /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */

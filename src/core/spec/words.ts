@@ -166,6 +166,8 @@ export interface EntityWords {
   readonly anycast?: readonly string[]
   /** Each as `eth0=10.0.0.1/24`. */
   readonly assigns?: readonly string[]
+  /** Only `netns` machines have it. Absent: root is their only user. */
+  readonly users?: true
   /** Absent: BIOS. */
   readonly firmware?: 'uefi'
   /** Absent: virtio. */
@@ -239,6 +241,13 @@ export const entityWords: Words<EntityWords> = {
       'Addresses that the machine sets itself, such as eth0=10.0.0.1/24: shown, listed in /etc/hosts, and not chosen for others',
     // Hosts of release 0.2.0 ignore it.
     format: 2
+  },
+  users: {
+    type: { kind: 'flag' },
+    brief: 'Gives a `netns` machine users other than root, which virtual machines always have',
+    hasDefault: true,
+    restarts: true,
+    format: hostCapabilities.machineUsers.version
   },
   firmware: {
     type: choice(['uefi']),

@@ -58,7 +58,7 @@ const folderFormat: KeptFormat = {
   },
   unpack: (entry, input) =>
     placeFolder(entry, async (path) => {
-      const tar = startTar(path, ['tar', '-x', '-o', '-f', '-'])
+      const tar = startTar(path, ['tar', '-x', '--numeric-owner', '-f', '-'])
       tar.output.resume()
       await pipeline(input, tar.input).catch(async (error: unknown) => {
         // If tar has failed first, its message is better than that of the broken pipe.

@@ -140,10 +140,14 @@ export class Snapshots {
     return copyAt(path)
   }
 
-  /** A copy belongs to one image, because the files of another can differ. A rollback discards it. */
-  #pathOf(violin: ViolinId, { name, image, rollback }: SpecEntity): string {
+  /**
+   * A copy belongs to one image, because the files of another can differ. So can their owners with `users:`. A rollback
+   * discards it.
+   */
+  #pathOf(violin: ViolinId, { name, image, users, rollback }: SpecEntity): string {
     const since = rollback === undefined ? '' : `-${rollback}`
-    return join(this.#parts.folder, violin, `${name}.${image.hash?.slice(0, 16) ?? image.name}${since}`)
+    const content = `${image.hash?.slice(0, 16) ?? image.name}${users ? '-users' : ''}`
+    return join(this.#parts.folder, violin, `${name}.${content}${since}`)
   }
 
   /** Returns the path of the copy that another host requests; empty: that host may not run the machine. */

@@ -20,11 +20,11 @@ import { filesMemoryShare } from '#slice/machines/netns/jail.ts'
 export async function imageWarnings(store: ImageStore, entities: readonly SpecEntity[]): Promise<string[]> {
   const namesByProblem = new Map<string, string[]>()
   const memory = new Map<ImageHash, number>()
-  for (const { name, driver, image, memoryMiB, container } of entities) {
+  for (const { name, driver, image, memoryMiB, container, users } of entities) {
     if (driver === 'tap' || image.hash === null) continue
     const program = await storedProgram(store, image.hash)
     const problems =
-      program === null ? [] : unsupportedBy(driver, withSettings(program, container), container?.boot)
+      program === null ? [] : unsupportedBy(driver, withSettings(program, container), container?.boot, users)
     if (driver === 'netns') {
       const neededMiB = memory.get(image.hash) ?? (await neededMemoryMiB(store, image.hash))
       memory.set(image.hash, neededMiB)

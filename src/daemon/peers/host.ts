@@ -12,6 +12,7 @@ import { isUpToDate } from '#core/records/republish.ts'
 import { announcements } from '#core/spec/capabilities.ts'
 import { isLoopback } from '#mesh/addresses.ts'
 import { isIpv6Off } from '#syscalls/sockets/interfaces.ts'
+import { hasSubordinateIds } from '#process/subordinate-ids.ts'
 import { signerOf } from '../local/crypto.ts'
 import { type Identity, saveAddresses, saveMembership, saveName, saveOwnerKey } from '../local/identity.ts'
 import { hasLastBackup, type LastBackup, loadLastBackup } from '../local/last-backup.ts'
@@ -132,6 +133,7 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
       ...announcements([
         ...(host.savesMemory ? [] : (['movedMemory'] as const)),
         ...(host.acceleration() === 'kvm' ? [] : (['kvm'] as const)),
+        ...(hasSubordinateIds() ? [] : (['subordinateIds'] as const)),
         ...(host.hasBackup() ? [] : (['backedUp'] as const)),
         ...(isIpv6Off() ? [] : (['ipv6Off'] as const)),
         ...((state.isQuiet ?? records.isQuiet) ? [] : (['quiet'] as const))

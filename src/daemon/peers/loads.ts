@@ -211,6 +211,7 @@ export class Loads {
         ...this.#driversOf(body),
         images: imageSupportOf(body),
         acceleration: accelerationOf(body),
+        hasSubordinateIds: this.#records.hasCapability(host, 'subordinateIds'),
         freeMemoryMiB: load?.ownerFreeMiB ?? 0,
         load: load?.entities ?? 0,
         coordinate: coordinates[i] ?? null

@@ -11,6 +11,7 @@ import { busyboxPath, systemFiles, usualBusyboxPath } from '#process/guest-syste
 import { findProgram } from '#process/programs.ts'
 import { firmwareFolders, kvmDevice, kvmGroup, qemuProgram } from '#process/qemu.ts'
 import { moduleFolders } from '#process/native-modules.ts'
+import { idMapOf, openUsersScript } from '#process/subordinate-ids.ts'
 import { readOnlyView, type SliceStart } from '#slice/contract.ts'
 import { groupsFolder } from '#slice/machines/control-groups.ts'
 import { jailNode, libraryFolders, nodeArguments } from './node-runtime.ts'
@@ -159,7 +160,8 @@ function systemFolder(path: string): string[] {
 
 /**
  * Drops from root to a user without capabilities. Root mounts /proc because bubblewrap covers parts of the /proc that
- * it mounts itself, and the kernel then permits no /proc in nested jails (mount_too_revealing).
+ * it mounts itself, and the kernel then permits no /proc in nested jails (mount_too_revealing). It also creates the
+ * namespace for machines with `users:`. If the kernel refuses that, only such machines fail.
  */
 export function dropToUser(user: number, run: readonly string[], group: number | null = null): string[] {
   const drop = ['--inh-caps=-all', '--ambient-caps=-all', '--bounding-set=-all', '--no-new-privs']
@@ -172,6 +174,8 @@ export function dropToUser(user: number, run: readonly string[], group: number |
     group === null ? '--clear-groups' : `--groups=${group}`,
     ...drop
   ]
-  const script = `${usualBusyboxPath} mount -t proc proc /proc && exec "$@"`
+  const map = idMapOf(user)
+  const openUsers = map === null ? '' : openUsersScript(usualBusyboxPath, map, user)
+  const script = `${usualBusyboxPath} mount -t proc proc /proc || exit\n${openUsers}\nexec "$@"`
   return [usualBusyboxPath, 'sh', '-c', script, 'sh', ...become, '--', ...run]
 }

@@ -26,7 +26,8 @@ export function openKeptFolder(folder: string, violin: ViolinId, taken: Readonly
   mkdirSync(files, { recursive: true, mode: 0o700 })
   if (process.getuid?.() !== 0) return null
   const { uid } = statSync(files)
-  if (isSliceUser(uid)) return uid
+  // A running slice of an earlier release can have a user from another range.
+  if (isSliceUser(uid) || taken.has(uid)) return uid
   const owners = readdirSync(folder).flatMap(
     (name) => statSync(keptFilesFolder(folder, name as ViolinId), { throwIfNoEntry: false })?.uid ?? []
   )

@@ -24,7 +24,7 @@ export function legacySpec(spec: SliceSpec): SliceSpec {
 }
 
 /** The capabilities of slices for words of the topology. */
-const wordCapabilities = ['labWiring', 'linkModels', 'qemuMachines', 'initMachines'] as const
+const wordCapabilities = ['labWiring', 'linkModels', 'qemuMachines', 'initMachines', 'machineUsers'] as const
 
 /** Describes a setting of the desired state that the release of a slice cannot run; empty: there is none. */
 export function describeSliceGap(

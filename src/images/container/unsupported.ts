@@ -7,7 +7,8 @@ import { type ImageProgram, isInit } from './program.ts'
 export function unsupportedBy(
   driver: MachineDriver,
   program: ImageProgram,
-  boot?: ContainerSettings['boot']
+  boot?: ContainerSettings['boot'],
+  users?: true
 ): string[] {
   const texts: string[] = []
   if (boot === undefined && isInit(program)) {
@@ -18,7 +19,7 @@ export function unsupportedBy(
     texts.push(`its init is not the first process; ${steps.join(', and ') || 'add `boot: init`'}`)
   }
   if (boot === 'init' && program.user !== '') texts.push(`its init runs as root, not as ${program.user}`)
-  if (driver === 'netns' && program.user !== '')
-    texts.push(`its program runs as root, not as ${program.user}; use \`driver: uml\` for other users`)
+  if (driver === 'netns' && users !== true && program.user !== '')
+    texts.push(`its program runs as root, not as ${program.user}; add \`users: true\``)
   return texts
 }

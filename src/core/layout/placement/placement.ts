@@ -44,6 +44,8 @@ export interface PlacementHost extends Located {
   readonly images?: ImageSupport
   /** How it runs `qemu` machines; absent or null: it runs none. */
   readonly acceleration?: Acceleration | null
+  /** It can run machines with `users:`; absent: it cannot. */
+  readonly hasSubordinateIds?: boolean
   /** Memory that entities of this owner can still use. */
   readonly freeMemoryMiB: number
   /** Entities that run there already. */
@@ -214,9 +216,12 @@ function placeEntity(
 }
 
 /** Returns how one of the available hosts gets an entity's driver; null: one of them has it, or none is available. */
-function driverRemedy({ driver }: EntitySize, rooms: readonly Room[]): string | null {
+function driverRemedy(entity: EntitySize, rooms: readonly Room[]): string | null {
+  const { driver } = entity
   const hosts = rooms.map(({ host }) => host).filter(({ available }) => available)
-  if (hosts.some(({ drivers }) => drivers.includes(driver))) return null
+  const capable = hosts.filter(({ drivers }) => drivers.includes(driver))
+  if (capable.some((host) => !lacksIds(host, entity))) return null
+  if (capable[0] !== undefined) return `use another host, or run \`violin doctor\` on ${capable[0].name}`
   const host = hosts.find(({ missingDrivers }) => missingDrivers?.has(driver) === true) ?? hosts[0]
   if (host === undefined) return null
   const gap = host.missingDrivers?.get(driver)
@@ -286,8 +291,13 @@ function runsOn(entity: Needing<EntitySize>, host: PlacementHost | undefined): b
     host.available &&
     host.isExcluded !== true &&
     host.drivers.includes(entity.driver) &&
+    !lacksIds(host, entity) &&
     (imageObjection(entity.needs, host.images) ?? qemuObjection(entity, host.images)) === null
   )
+}
+
+function lacksIds(host: PlacementHost, { users }: EntitySize): boolean {
+  return users === true && host.hasSubordinateIds !== true
 }
 
 function emulates(host: PlacementHost | undefined, { driver }: EntitySize): boolean {
@@ -366,6 +376,7 @@ function unsuitableReason(
   if (objection !== null) return objection
   if (!room.host.drivers.includes(entity.driver))
     return describeLack(entity.driver, room.host.missingDrivers?.get(entity.driver))
+  if (lacksIds(room.host, entity)) return 'has no ids for `users:`'
   if (room.freeMiB <= 0) return 'is full: its memory or the limits in its settings are used up'
   if (room.freeMiB < memoryOf(entity))
     return `has ${Math.max(0, Math.floor(room.freeMiB))} MiB free, but ${memoryOf(entity)} are needed`

@@ -10,16 +10,17 @@ import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import { busyboxCommands } from '#images/busybox.ts'
-import { attributesPath } from '#images/container/attributes.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsFolder } from '#images/layout.ts'
 import { busyboxPath, usualBusyboxPath } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
 import { spawnInGroups } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
+import { inheritedUsers, inNewUsers, inUsers, nestedIdMap } from '#process/subordinate-ids.ts'
 import { readOnlyView } from '#slice/contract.ts'
 import { limitMemory, removeMemoryGroup } from '../control-groups.ts'
 import type { HostFolder } from '../stored-files.ts'
+import { accountsScript, unownedVariable } from './accounts.ts'
 import { keptMount, keptRootScript } from './kept-root.ts'
 import { memoryMounts, type SavedMemory } from './memory.ts'
 import { sharedHostsMount } from './shared-hosts.ts'
@@ -50,6 +51,8 @@ export interface Jail {
   readonly nsenter: string
   /** Control groups of the programs in the jail. */
   readonly groups: readonly string[]
+  /** The first file of its image that did not get its owner; empty: all did. */
+  readonly unowned: string
   /** Resolves when all its processes have ended. */
   readonly ended: Promise<void>
   /** Kills all its processes. */
@@ -78,13 +81,17 @@ export interface JailOptions {
   /** Folder with the shared /etc/hosts; absent: none. */
   readonly sharedHosts?: string | undefined
   readonly folders?: readonly HostFolder[]
+  /** It has users other than root. */
+  readonly users?: true | undefined
 }
 
 /** Starts a jail and waits until its root file system is ready. Throws ViolinError `boot-failed`, `tool-missing`. */
 export async function startJail(options: JailOptions): Promise<Jail> {
   const nsenter = programPath('nsenter')
+  const enter = options.users ? withUsers() : []
+  const [program, ...args] = [...enter, programPath('bwrap'), ...jailArguments(options)]
   const groups = limitMemory(options.hostname, options.limitMiB)
-  const init = spawnInGroups(groups, programPath('bwrap'), jailArguments(options), {
+  const init = spawnInGroups(groups, program as string, args, {
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
     cwd: '/'
   }) as unknown as Init
@@ -98,7 +105,7 @@ export async function startJail(options: JailOptions): Promise<Jail> {
     init.once('error', end)
   })
   try {
-    const pid = await firstProcess(init)
+    const { pid, unowned } = await firstProcess(init)
     // A slice has thousands of jails, and each start of a program copies its descriptors.
     for (const stream of init.stdio) stream?.destroy()
     const network = openSync(`/proc/${pid}/ns/net`, 'r')
@@ -113,7 +120,18 @@ export async function startJail(options: JailOptions): Promise<Jail> {
       isKilled = true
       if (!exited) killPid(pid)
     }
-    return { pid, network, terminals, tools, nsenter, groups, ended: closed, kill, isKilled: () => isKilled }
+    return {
+      pid,
+      network,
+      terminals,
+      tools,
+      nsenter,
+      groups,
+      unowned,
+      ended: closed,
+      kill,
+      isKilled: () => isKilled
+    }
   } catch (error: unknown) {
     init.kill('SIGKILL')
     await ended
@@ -137,10 +155,24 @@ export async function makeTools(folder: string): Promise<string> {
   return target
 }
 
+/**
+ * Returns the start of a command that runs in a new user namespace with all ids of the slice; bubblewrap would map only
+ * one. In the slice's own namespace, a machine would have capabilities over the others.
+ */
+function withUsers(): string[] {
+  const users = inheritedUsers()
+  if (users === null)
+    throw new ViolinError('boot-failed', 'this host has no ids for `users:`', 'run `violin doctor` there')
+  return [...inUsers(busyboxPath, users), ...inNewUsers(busyboxPath, nestedIdMap, null)]
+}
+
 function jailArguments(options: JailOptions): string[] {
   const bytes = Math.max(1, Math.floor(options.memoryMiB * filesMemoryShare)) * 2 ** 20
   return [
-    ['--unshare-all', '--unshare-user', '--uid', '0', '--gid', '0', '--cap-add', 'ALL'],
+    options.users
+      ? ['--unshare-ipc', '--unshare-pid', '--unshare-net', '--unshare-uts', '--unshare-cgroup-try']
+      : ['--unshare-all', '--unshare-user', '--uid', '0', '--gid', '0'],
+    ['--cap-add', 'ALL'],
     ['--as-pid-1', '--die-with-parent', '--new-session', '--hostname', options.hostname, '--info-fd', '3'],
     ['--size', String(bytes), '--tmpfs', '/', '--proc', '/proc', '--dev', '/dev', '--dir', '/run'],
     ['--perms', '1777', '--dir', '/tmp', '--dir', '/sys', '--chdir', '/'],
@@ -164,7 +196,7 @@ function jailArguments(options: JailOptions): string[] {
 function firstProcessScript(tools: string, { kept }: JailOptions): string {
   const wait = `while :; do ${tools}/sleep 2000000 & wait $!; done`
   const prepare = kept === undefined ? '' : `(${keptRootScript(tools)}) && cd / || exit; `
-  return `${prepare}echo up; exec < /dev/null > /dev/null 2>&1; trap exit USR1 USR2 TERM; ${wait}`
+  return `${prepare}echo "up $${unownedVariable}"; exec < /dev/null > /dev/null 2>&1; trap exit USR1 USR2 TERM; ${wait}`
 }
 
 /**
@@ -194,14 +226,19 @@ function tinyRoot(options: JailOptions): string[] {
       '/run',
       '/var/run'
     ],
-    ['--', '/bin/sh', '-c', firstProcessScript('/bin', options)]
+    [
+      '--',
+      '/bin/sh',
+      '-c',
+      `${accountsScript('tiny', options.users === true)}; ${firstProcessScript('/bin', options)}`
+    ]
   ].flat()
 }
 
 /**
  * Returns bubblewrap's arguments for the root of an image, and for the first process. The files of /usr are mounted
- * read-only. All other files are copied, so that the entity can change them. (An overlay would need a user id for each
- * owner of the image's files, but the namespace has only one.)
+ * read-only. All other files are copied, so that the entity can change them. (An overlay would need an id for the
+ * owner of the image's files, which is root of the host.)
  */
 function imageRoot(image: string, options: JailOptions): string[] {
   const { program, fileFolders = [] } = options
@@ -214,7 +251,7 @@ function imageRoot(image: string, options: JailOptions): string[] {
     `umask 022 && { ${tools}/cp -a "$@" / 2>&1 || echo 'cp failed'; } | { ! ${tools}/grep -v 'preserve ownership' >&2; }`,
     `${tools}/umount ${imageMount}`,
     `${tools}/rmdir ${imageMount}`,
-    ...(program === null ? [] : [`{ ${containerFiles}; } 2>/dev/null`]),
+    accountsScript(program === null ? 'debian' : 'container', options.users === true),
     `{ ${firstProcessScript(tools, options)}; }`
   ]
   return [
@@ -229,18 +266,6 @@ function imageRoot(image: string, options: JailOptions): string[] {
     copied.map(({ name }) => `${imageMount}/${name}`)
   ].flat()
 }
-
-/**
- * Commands that restore the modes of a container image's files, and give all of its users and groups the id of root: the
- * namespace has no other, and programs that change their user would fail. Files in /usr cannot be changed.
- */
-const containerFiles = [
-  `own() { mode=$2; shift 2; /${toolsFolder}/chmod $mode "$@"; }`,
-  `cd / && [ -e ${attributesPath} ] && . ./${attributesPath}`,
-  `/${toolsFolder}/sed -i -E 's/^([^:]*:[^:]*):[0-9]+:[0-9]+:/\\1:0:0:/' /etc/passwd`,
-  `/${toolsFolder}/sed -i -E 's/^([^:]*:[^:]*):[0-9]+:/\\1:0:/' /etc/group`,
-  ':'
-].join('; ')
 
 /** Folders of an image in which an entity can add files, but cannot change the image's files. */
 const extensible = /^usr\/local(\/[^/]+)?$/
@@ -266,10 +291,10 @@ function mountContent(image: string, folder: string, writable: readonly string[]
 }
 
 /** Waits for the process id from bubblewrap and for the first output of the process. */
-async function firstProcess(init: Init): Promise<number> {
+async function firstProcess(init: Init): Promise<Pick<Jail, 'pid' | 'unowned'>> {
   let info = ''
   let errorOutput = ''
-  const { promise, resolve, reject } = Promise.withResolvers<number>()
+  const { promise, resolve, reject } = Promise.withResolvers<Pick<Jail, 'pid' | 'unowned'>>()
   const fail = (reason: string, cause?: unknown): void =>
     reject(
       new ViolinError(
@@ -285,10 +310,10 @@ async function firstProcess(init: Init): Promise<number> {
     (ms) => fail(`bubblewrap did not answer in ${ms} ms`)
   )
   // The process id and the first output arrive on different pipes, in any order.
-  let isUp = false
+  let unowned: string | null = null
   const check = (): void => {
     const pid = /"child-pid": (\d+)/.exec(info)?.[1]
-    if (isUp && pid !== undefined) resolve(Number(pid))
+    if (unowned !== null && pid !== undefined) resolve({ pid: Number(pid), unowned })
   }
   const infoPipe = init.stdio[3] as unknown as Readable
   infoPipe.on('data', (chunk: Buffer) => {
@@ -298,8 +323,8 @@ async function firstProcess(init: Init): Promise<number> {
   init.stderr.on('data', (chunk: Buffer) => {
     if (errorOutput.length < maxErrorLength) errorOutput += chunk.toString()
   })
-  init.stdout.on('data', () => {
-    isUp = true
+  init.stdout.on('data', (chunk: Buffer) => {
+    unowned ??= /^up \.(.*)/.exec(chunk.toString())?.[1] ?? ''
     check()
   })
   init.once('error', (error) => fail(`bwrap: ${error.message}`, error))

@@ -153,7 +153,8 @@ class NetnsMachine implements Machine {
       memory,
       kept: this.#setup.kept,
       sharedHosts,
-      folders: hostFolders(this.#setup)
+      folders: hostFolders(this.#setup),
+      users: entity.users
     })
     this.#jail = jail
     if (this.#stopping) return jail.kill()
@@ -219,11 +220,12 @@ class NetnsMachine implements Machine {
     if (isFiltered) up()
     const program = this.#program
     if (program !== null) await runInside(jail, [`${jail.tools}/mkdir`, '-p', program.folder], step)
-    const script = program === null || program.argv.length === 0 ? '' : programScript(program, false)
+    const hasUsers = entity.users === true
+    const script = program === null || program.argv.length === 0 ? '' : programScript(program, hasUsers)
     const programWarnings = await this.#runScript(jail, 'program', script)
     const output = await this.#runScript(jail, 'run', entity.run)
     const runWarnings = Array.from(output.matchAll(/^violin: (.*)/gm), ([, text]) => text)
-    return warningsFrom([problem, warnings, programWarnings, ...runWarnings].join('\n'))
+    return warningsFrom([problem, ownersWarning(jail), warnings, programWarnings, ...runWarnings].join('\n'))
   }
 
   /** Unpacks the programs of a machine that moved here; null: there are none, or they must start again. */
@@ -334,6 +336,12 @@ function withRunLog(script: string, tools: string): string {
     `[ ! -s ${log} ] || ${tools}/tail -c ${keptOutputLength} ${log}`,
     'exit $1'
   ].join('\n')
+}
+
+function ownersWarning({ unowned }: Jail): string {
+  return unowned === ''
+    ? ''
+    : `too many files in /usr have owners, so ${unowned} and others lack theirs; use \`driver: uml\``
 }
 
 function limitOf(entity: SpecEntity): number | null {

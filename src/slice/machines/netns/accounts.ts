@@ -1,0 +1,93 @@
+/**
+ * Commands that set up the accounts of a `netns` machine and the owners of its files, when its image has been copied.
+ * They run in the machine's first shell, where a failure only leaves a file as it is.
+ */
+import { attributesPath } from '#images/container/attributes.ts'
+import { toolsFolder } from '#images/layout.ts'
+
+/** Most memory for copies of the files in /usr that need another owner or mode, and the most such copies. */
+export const maxOwnedMiB = 16
+export const maxOwnedCopies = 200
+
+/** Shell variable with the first path of /usr that did not get its owner. */
+export const unownedVariable = 'unowned'
+
+const tools = `/${toolsFolder}`
+const applyAttributes = `cd / && [ -e ${attributesPath} ] && . ./${attributesPath}`
+
+/**
+ * Restores the modes of a container image's files, and gives all of its users and groups the id of root: the namespace
+ * has no other, and programs that change their user would fail. Files in /usr cannot be changed.
+ */
+const containerOfRoot = [
+  `own() { mode=$2; shift 2; ${tools}/chmod $mode "$@"; }`,
+  applyAttributes,
+  `${tools}/sed -i -E 's/^([^:]*:[^:]*):[0-9]+:[0-9]+:/\\1:0:0:/' /etc/passwd`,
+  `${tools}/sed -i -E 's/^([^:]*:[^:]*):[0-9]+:/\\1:0:/' /etc/group`
+]
+
+/**
+ * Restores owners and modes. The files of /usr belong to the host, so a read-only copy is mounted over each one that
+ * belongs to a user, or that others must not read.
+ */
+const containerWithUsers = String.raw`store=/usr/.owned copies=0
+copy() {
+  [ $copies != 0 ] || { ${tools}/mkdir $store && ${tools}/mount -t tmpfs -o size=${maxOwnedMiB}m,mode=700 owned $store; }
+  [ $((copies += 1)) -le ${maxOwnedCopies} ] || return
+  ${tools}/cp -a "$1" $store/$copies && ${tools}/mount -o bind $store/$copies "$1" && return
+  ${tools}/rm -rf $store/$copies
+  return 1
+}
+own() {
+  owner=$1 mode=$2
+  shift 2
+  ${tools}/chown $owner "$@" || case $owner/$mode in
+    0:*/*[4-7]) ;;
+    *) for path; do
+      [ -z "$${unownedVariable}" ] || break
+      ${tools}/chown $owner "$path" || { copy "$path" && ${tools}/chown $owner "$path"; } || ${unownedVariable}=$path
+    done ;;
+  esac
+  ${tools}/chmod $mode "$@"
+}
+${applyAttributes}
+[ $copies = 0 ] || ${tools}/mount -o remount,ro $store`
+
+/**
+ * Debian images give the users of services the id of root (images/debian/services.ts). This gives each its own: the one
+ * that Debian reserves, or one of the system's range. FRR requires its user in the group of its sockets.
+ */
+const serviceAccounts = [
+  String.raw`renumber='BEGIN { FS = OFS = ":"; id["tty"] = 5; id["www-data"] = 33 }
+$3 == 0 && $1 != "root" {
+  if (!($1 in id)) id[$1] = 900 + count++
+  $3 = id[$1]
+  if (NF > 4) { $4 = $3; $6 = "/nonexistent" } else if ($1 == "frrvty") $4 = "frr,root"
+}
+{ print >(FILENAME "+") }'`,
+  `${tools}/awk "$renumber" /etc/passwd /etc/group && ${tools}/mv /etc/passwd+ /etc/passwd && ${tools}/mv /etc/group+ /etc/group`
+]
+
+/** The image `tiny` of `netns` machines has no accounts otherwise. */
+const tinyAccounts = [
+  String.raw`printf 'root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/nonexistent:/bin/false\n' >/etc/passwd`,
+  String.raw`printf 'root:x:0:\ntty:x:5:\nnogroup:x:65534:\n' >/etc/group`
+]
+
+/** What every user expects of a Linux system. No program can gain capabilities, so `ping` needs this range of groups. */
+const commonPlaces = [
+  'chmod 1777 /dev/shm /var/tmp',
+  'chmod 700 /root',
+  'echo 0 65535 >/proc/sys/net/ipv4/ping_group_range'
+]
+
+/** Returns one command that always succeeds. */
+export function accountsScript(image: 'tiny' | 'debian' | 'container', hasUsers: boolean): string {
+  const withUsers = { tiny: tinyAccounts, debian: serviceAccounts, container: [containerWithUsers] }
+  const commands = hasUsers
+    ? ['umask 022', ...commonPlaces, ...withUsers[image]]
+    : image === 'container'
+      ? containerOfRoot
+      : []
+  return commands.length === 0 ? ':' : `{ ${commands.join('\n')}\n:; } 2>/dev/null`
+}
