@@ -174,6 +174,22 @@ class Violin:
         """Starts a stopped entity."""
         self._call("start", entity)
 
+    def checkpoint(self, name: str, *, replace: bool = False) -> None:
+        """Saves a checkpoint, as ``violin checkpoint``."""
+        self._call("checkpoint", name, {"replace": replace})
+
+    def checkpoints(self) -> list[dict[str, Any]]:
+        """Returns its checkpoints, oldest first."""
+        return self._call("checkpoints")
+
+    def delete_checkpoint(self, name: str) -> None:
+        """Deletes a checkpoint from all hosts."""
+        self._call("deleteCheckpoint", name)
+
+    def rollback(self, name: Optional[str] = None) -> None:
+        """Returns to a checkpoint, by default the last one, as ``violin rollback``."""
+        self._call("rollback", *([] if name is None else [name]))
+
     def check(
         self, checks: Union[Mapping[str, Any], LocalPath, None] = None, *, deadline: Optional[float] = None
     ) -> dict[str, Any]:

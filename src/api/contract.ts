@@ -34,6 +34,7 @@ import type {
   WatchRow,
   Stats,
   EntityConfig,
+  CheckpointRow,
   EventRow,
   ImageRow,
   RemovedImage,
@@ -175,6 +176,25 @@ export interface Service extends DeviceService {
   }): Promise<{ readonly state: ViolinState }>
   /** Deletes a VIOLIN from all hosts. */
   delete(request: { readonly name: string; readonly timeoutMs: number }): AsyncIterable<Progress>
+  /** Saves the kept files of all machines, and the disks and memory of those under QEMU, as one consistent cut. */
+  checkpoint(request: {
+    readonly violin: string
+    /** Default: `v` and the version of the VIOLIN. */
+    readonly name?: string
+    /** Replaces a checkpoint of this name. */
+    readonly replace?: boolean
+    readonly timeoutMs: number
+  }): AsyncIterable<Progress>
+  /** Returns the checkpoints of a VIOLIN, oldest first. */
+  checkpoints(request: { readonly violin: string }): Promise<readonly CheckpointRow[]>
+  /** Deletes a checkpoint from all hosts. */
+  deleteCheckpoint(request: { readonly violin: string; readonly name: string }): AsyncIterable<Progress>
+  /** Returns a VIOLIN to a checkpoint, by default the last one, and waits until it runs. */
+  rollback(request: {
+    readonly violin: string
+    readonly name?: string
+    readonly timeoutMs: number
+  }): AsyncIterable<Progress>
   /** Moves a vLAN's vSwitch. */
   migrate(request: {
     readonly violin: string

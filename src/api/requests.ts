@@ -217,6 +217,17 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     Request<'wait'>
   >),
   delete: z.strictObject({ name, timeoutMs } satisfies Shape<Request<'delete'>>),
+  checkpoint: z.strictObject({
+    violin: name,
+    name: name.exactOptional(),
+    replace: z.boolean().exactOptional(),
+    timeoutMs
+  } satisfies Shape<Request<'checkpoint'>>),
+  checkpoints: z.strictObject({ violin: name } satisfies Shape<Request<'checkpoints'>>),
+  deleteCheckpoint: z.strictObject({ violin: name, name } satisfies Shape<Request<'deleteCheckpoint'>>),
+  rollback: z.strictObject({ violin: name, name: name.exactOptional(), timeoutMs } satisfies Shape<
+    Request<'rollback'>
+  >),
   migrate: z.strictObject({ violin: name, lan: name, to: name.exactOptional() } satisfies Shape<
     Request<'migrate'>
   >),

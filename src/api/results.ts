@@ -147,6 +147,18 @@ export type Progress =
   | { readonly kind: 'warning'; readonly text: string }
   | { readonly kind: 'done'; readonly text: string }
 
+/** A checkpoint of a VIOLIN. */
+export interface CheckpointRow {
+  readonly name: string
+  /** ISO 8601. */
+  readonly at: string
+  /** Its size on all hosts together. */
+  readonly bytes: number
+  readonly hosts: readonly string[]
+  /** The machines whose files or memory it has. */
+  readonly machines: readonly string[]
+}
+
 /** This host on a vLAN. */
 export interface AttachedRow {
   readonly kind: 'attached'

@@ -64,6 +64,8 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
   start: async () => (await import('./verbs/power.ts')).start,
   restart: async () => (await import('./verbs/power.ts')).restart,
   reset: async () => (await import('./verbs/power.ts')).reset,
+  checkpoint: async () => (await import('./verbs/checkpoint.ts')).checkpoint,
+  rollback: async () => (await import('./verbs/checkpoint.ts')).rollback,
   link: async () => (await import('./verbs/link.ts')).link,
   events: async () => (await import('./verbs/events.ts')).events,
   image: async () => (await import('./verbs/image.ts')).image,

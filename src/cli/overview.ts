@@ -49,6 +49,8 @@ const groups: readonly { readonly title: string; readonly verbs: readonly string
       'start',
       'restart',
       'reset',
+      'checkpoint',
+      'rollback',
       'link',
       'save',
       'share',

@@ -68,16 +68,17 @@ export function createControlPlane(parts: ControlPlaneParts, cleanup: AsyncDispo
     (one) => one.close()
   )
   const loads = new Loads(host, records, mesh, limits, peers.coordinates)
-  const { reconciler, handoffs } = createRuntime({ ...common, dir, slices, doors, images, settings }, cleanup)
+  const runtime = createRuntime({ ...common, dir, slices, doors, images, settings }, cleanup)
+  const { reconciler } = runtime
   const status = createStatus({ ...common, images, slices, reconciler, pathRates }, cleanup)
   const roundTrips = new RoundTrips(mesh)
   const editing = createEditing(
-    { ...common, store, doors, loads, roundTrips, images, handoffs, limits },
+    { ...common, ...runtime, store, doors, loads, roundTrips, images, limits },
     status,
     cleanup
   )
   const membership = createMembership({ ...common, dir, store })
-  return { peers, images, loads, reconciler, handoffs, ...status, ...editing, ...membership }
+  return { peers, images, loads, ...runtime, ...status, ...editing, ...membership }
 }
 
 /** Connects this host to its mesh. */

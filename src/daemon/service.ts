@@ -51,6 +51,7 @@ import type { Pointers } from './status/pointers.ts'
 import { setJetwayPermission, blockOwner, machinesStoppedBy, reloadSettings } from './violins/owner-policy.ts'
 import type { Sessions } from './violins/sessions.ts'
 import type { Sharing } from './violins/sharing.ts'
+import type { Checkpoints } from './violins/checkpoints.ts'
 import type { ViolinEditor } from './violins/editor.ts'
 import type { Moves } from './violins/moves.ts'
 import type { StateWaiter } from './status/state-waiter.ts'
@@ -83,6 +84,7 @@ export interface ServiceParts extends ConfirmationParts {
   readonly waiting: StateWaiter
   readonly changes: ViolinEditor
   readonly moves: Moves
+  readonly checkpoints: Checkpoints
   readonly sessions: Sessions
   readonly jetways: Jetways
   readonly entityChanges: EntityChanges
@@ -169,9 +171,21 @@ export function createService(parts: ServiceParts): Service {
       violin === undefined ? eventLog.read(follow) : parts.violinEvents.read(violins.find(violin, true)),
     leave: ({ stop }) => unlessCloned(parts, leaveMesh(parts, stop)),
     ...probeMethods(parts),
+    ...checkpointMethods(parts),
     ...parts.deviceService,
     captureHosts: ({ violin, what }) => captureHosts(parts, violin, what),
     session: (request) => ('capture' in request ? capture(parts, request) : session(parts, request))
+  }
+}
+
+function checkpointMethods({
+  checkpoints
+}: ServiceParts): Pick<Service, 'checkpoint' | 'checkpoints' | 'deleteCheckpoint' | 'rollback'> {
+  return {
+    checkpoint: (request) => checkpoints.save(request),
+    checkpoints: ({ violin }) => Promise.resolve(checkpoints.list(violin)),
+    deleteCheckpoint: (request) => checkpoints.delete(request),
+    rollback: (request) => checkpoints.rollBack(request)
   }
 }
 

@@ -39,6 +39,7 @@ export interface Protocols {
   'kept-state': 'the state of the files of a machine with `keep:`'
   'kept-files': 'these files'
   'kept-release': 'completes their handover'
+  checkpoint: 'a step of a checkpoint or a rollback'
   // State of a VIOLIN
   status: 'its entities and vSwitches on a host, as a long poll'
   'trunk-status': 'its trunks'

@@ -155,6 +155,19 @@ export function createMemoryService(): MemoryService {
     async *addNic({ entity, lan }) {
       yield { kind: 'done', text: `${entity} has eth9 on ${lan}` }
     },
+    async *checkpoint({ violin }) {
+      yield { kind: 'done', text: `saved a checkpoint of ${violin}` }
+    },
+    checkpoints: () =>
+      Promise.resolve([
+        { name: 'clean', at: '2026-01-02T03:04:05.000Z', bytes: 1, hosts: ['alpha'], machines: ['a'] }
+      ]),
+    async *deleteCheckpoint({ name }) {
+      yield { kind: 'done', text: `deleted the checkpoint ${name}` }
+    },
+    async *rollback({ violin }) {
+      yield { kind: 'done', text: `${violin} has returned to a checkpoint` }
+    },
     async *removeNic({ entity, nic }) {
       yield { kind: 'done', text: `${entity} has no ${nic} any more` }
     },

@@ -50,7 +50,8 @@ interface Args {
 /** Methods of a VIOLIN whose arguments and results are JSON. */
 const plainMethods: ReadonlySet<string> = new Set([
   ...(['show', 'stats', 'wait', 'events', 'trace', 'start', 'stop', 'delete'] as const),
-  ...(['copyTo', 'copyFrom', 'resetLink', 'linkDown', 'linkUp'] as const)
+  ...(['copyTo', 'copyFrom', 'resetLink', 'linkDown', 'linkUp'] as const),
+  ...(['checkpoint', 'checkpoints', 'deleteCheckpoint', 'rollback'] as const)
 ] satisfies (keyof Violin)[])
 
 const remedy = 'use the same release of violin and of its Python package'

@@ -12,7 +12,16 @@ export type { ExperimentOptions, ExperimentResult } from '../experiment/scenario
 export type { CaptureCounts } from '../streams/capture.ts'
 export type { CopyOptions } from '../streams/copy.ts'
 export type { Service } from '#api/contract.ts'
-export type { EventRow, ListRow, Plan, Progress, Show, ShowEntity, Stats } from '#api/results.ts'
+export type {
+  CheckpointRow,
+  EventRow,
+  ListRow,
+  Plan,
+  Progress,
+  Show,
+  ShowEntity,
+  Stats
+} from '#api/results.ts'
 export { type ErrorCode, ViolinError } from '#core/base/errors.ts'
 export type { CheckReport, CheckResult } from '#core/spec/check.ts'
 export type { Trace } from '#core/trace/result.ts'

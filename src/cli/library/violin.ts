@@ -1,6 +1,6 @@
 /** The operations on one VIOLIN. */
 import type { Service, TraceRequest } from '#api/contract.ts'
-import type { ChangeEvent, EventRow, Show, Stats } from '#api/results.ts'
+import type { ChangeEvent, CheckpointRow, EventRow, Show, Stats } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { CheckReport } from '#core/spec/check.ts'
 import type { Trace } from '#core/trace/result.ts'
@@ -27,6 +27,7 @@ export type ViolinChange = ChangeEvent & { readonly at: string }
 type LinkRequest = Omit<Parameters<Service['link']>[0], 'violin' | 'entity' | 'nic' | 'timeoutMs'>
 
 const defaultTimeoutMs = 120_000
+const checkpointTimeoutMs = 600_000
 
 /**
  * A VIOLIN. Disposal deletes it, with the files of its entities. A vNIC is written `ENTITY:NIC`, or `ENTITY` if that has
@@ -127,6 +128,31 @@ export class Violin implements AsyncDisposable {
   /** Starts a stopped entity. */
   async start(entity: string, { timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
     await this.#service.power({ violin: this.#id, entity, on: true, timeoutMs })
+  }
+
+  /** Saves a checkpoint, as `violin checkpoint`. The default time limit is 10 minutes. */
+  async checkpoint(
+    name: string,
+    { replace = false, timeoutMs = checkpointTimeoutMs }: TimeoutOptions & { readonly replace?: boolean } = {}
+  ): Promise<void> {
+    await collect(this.#service.checkpoint({ violin: this.#id, name, replace, timeoutMs }))
+  }
+
+  /** Returns its checkpoints, oldest first. */
+  checkpoints(): Promise<readonly CheckpointRow[]> {
+    return this.#service.checkpoints({ violin: this.#id })
+  }
+
+  /** Deletes a checkpoint from all hosts. */
+  async deleteCheckpoint(name: string): Promise<void> {
+    await collect(this.#service.deleteCheckpoint({ violin: this.#id, name }))
+  }
+
+  /** Returns to a checkpoint, by default the last one, as `violin rollback`. The default time limit is 10 minutes. */
+  async rollback(name?: string, { timeoutMs = checkpointTimeoutMs }: TimeoutOptions = {}): Promise<void> {
+    await collect(
+      this.#service.rollback({ violin: this.#id, ...(name === undefined ? {} : { name }), timeoutMs })
+    )
   }
 
   /**

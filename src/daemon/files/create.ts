@@ -9,6 +9,8 @@ import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
+import { CheckpointSteps } from './checkpoint-steps.ts'
+import { CheckpointStore } from './checkpoint-store.ts'
 import { FileLosses } from './file-losses.ts'
 import { KeptFiles } from './kept-files.ts'
 import { KeptHandover, type KeptHandoverParts } from './kept-handover.ts'
@@ -45,6 +47,8 @@ interface Runtime {
 export interface Files {
   readonly movedFiles: MovedFiles
   readonly keptFiles: KeptFiles
+  readonly checkpoints: CheckpointStore
+  readonly checkpointSteps: CheckpointSteps
 }
 
 /** Creates the parts; `cleanup` closes them. */
@@ -73,18 +77,27 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const isAllowed = (): boolean => settings.moveMemory
   const memory = new MachineMemory({ ...common, isSupported: host.savesMemory, isAllowed, folder })
   const movedFiles: MovedFiles = new MovedFiles({ ...common, files, memory, snapshots, losses, folder })
+  const keptFolder = join(dir, 'kept')
   const keeping = {
     ...common,
     isUnused,
-    store: new KeptStore(join(dir, 'kept'), slices),
+    store: new KeptStore(keptFolder, slices),
     hasLeft: (one: HostId): boolean => peers.isFormerMember(one) && !mesh.isMember(one)
   }
+  const limitMiB = (): number => settings.keptMiB
+  const checkpoints = new CheckpointStore({
+    ...keeping,
+    limitMiB,
+    keptFolder,
+    folder: join(dir, 'checkpoints')
+  })
   const keptFiles = new KeptFiles({
     ...keeping,
-    handover: new KeptHandover({ ...keeping, claimOf }),
+    handover: new KeptHandover({ ...keeping, claimOf, restore: (id) => checkpoints.restore(id) }),
     losses,
-    limitMiB: () => settings.keptMiB,
+    limitMiB,
     connect: (one) => peers.connect(one)
   })
-  return { movedFiles, keptFiles }
+  const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
+  return { movedFiles, keptFiles, checkpoints, checkpointSteps }
 }

@@ -3,8 +3,8 @@
  * a jail read or write. A virtual machine has a sparse disk, whose content only its own jail interprets.
  */
 import { once } from 'node:events'
-import { constants } from 'node:fs'
-import { chown, type FileHandle, mkdir, open, readdir, stat } from 'node:fs/promises'
+import { constants, lstatSync } from 'node:fs'
+import { chown, type FileHandle, mkdir, open, readdir, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
@@ -46,16 +46,7 @@ const packFolder = String.raw`cd "./$1" && /busybox mkdir -p upper || exit
 
 const folderFormat: KeptFormat = {
   create: (entry) => placeFolder(entry, () => Promise.resolve()),
-  async *pack({ folder, name }) {
-    const tar = startTar(folder, ['sh', '-c', packFolder, 'sh', name])
-    try {
-      tar.input.end()
-      yield* tar.output as AsyncIterable<Buffer>
-      await tar.succeeded()
-    } finally {
-      tar.kill()
-    }
-  },
+  pack: ({ folder, name }) => outputOf(folder, ['sh', '-c', packFolder, 'sh', name]),
   unpack: (entry, input) =>
     placeFolder(entry, async (path) => {
       const tar = startTar(path, ['tar', '-x', '--numeric-owner', '-f', '-'])
@@ -69,6 +60,31 @@ const folderFormat: KeptFormat = {
       })
       await tar.succeeded()
     })
+}
+
+/** The folder into which a machine has saved its memory. */
+export const memoryFormat: KeptFormat = {
+  ...folderFormat,
+  pack: ({ folder, name }) => outputOf(folder, ['tar', '-c', '-f', '-', '-C', `./${name}`, '.'])
+}
+
+async function* outputOf(folder: string, args: readonly string[]): AsyncGenerator<Buffer> {
+  const tar = startTar(folder, args)
+  try {
+    tar.input.end()
+    yield* tar.output as AsyncIterable<Buffer>
+    await tar.succeeded()
+  } finally {
+    tar.kill()
+  }
+}
+
+/** Removes an entry if it exists, and what an interrupted write of it has left. */
+export async function removeEntry(entry: KeptEntry): Promise<void> {
+  // No guest can change these files while they are deleted.
+  await rm(stagingPath(entry), { recursive: true, force: true })
+  if (lstatSync(join(entry.folder, entry.name), { throwIfNoEntry: false }) === undefined) return
+  await run(...inFolder(entry.folder, ['rm', '-rf', `./${entry.name}`]))
 }
 
 /** Fills a folder where the slice cannot reach it, and then gives it to the slice. */
@@ -158,7 +174,7 @@ async function placeDisk(
 }
 
 /** Returns the path of the files while they are written. */
-export function stagingPath({ folder, name }: KeptEntry): string {
+function stagingPath({ folder, name }: KeptEntry): string {
   return join(dirname(folder), `${name}.new`)
 }
 

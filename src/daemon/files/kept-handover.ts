@@ -54,6 +54,8 @@ export interface KeptHandoverParts {
   readonly records: Records
   readonly mesh: Mesh
   readonly store: KeptStore
+  /** Adds the files to the store if a rollback has prepared them here. */
+  readonly restore: (id: KeptId) => Promise<void>
   /** Returns the claim under which this host runs an entity or will start it; 0: none. */
   readonly claimOf: (violin: ViolinId, entity: string) => number
   /** Returns whether no machine uses these files, and none will before `onChange` is called. */
@@ -95,7 +97,8 @@ export class KeptHandover {
 
   /** Returns what this host has of the files. Completes an interrupted hand-over first, if the other host answers. */
   async ownState(id: KeptId): Promise<KeptState> {
-    const { store, log } = this.#parts
+    const { store, restore, log } = this.#parts
+    await restore(id)
     if (store.noteOf(id).kind === 'received')
       await this.#complete(id).catch((error: unknown) =>
         log.warn('files not released', { ...id, reason: errorData(error).message })

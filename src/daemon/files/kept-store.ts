@@ -3,19 +3,16 @@
  * Therefore a power cut during their creation, transfer or removal leaves no part of them in use.
  */
 import { lstatSync, readdirSync, readFileSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { keptName } from '#core/run/kept-files.ts'
 import { removeFile, replaceFile } from '#process/durable.ts'
-import { inFolder } from '#process/folder-jail.ts'
-import { run } from '#process/spawn.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
 import type { Slices } from '../slices/slices.ts'
 import { storedViolins } from './file-losses.ts'
-import { type KeptEntry, stagingPath } from './kept-formats.ts'
+import { type KeptEntry, removeEntry } from './kept-formats.ts'
 
 /** Identifies the files of a machine from their creation to a reset. */
 export interface KeptId {
@@ -114,12 +111,8 @@ export class KeptStore {
     await this.setNote(id, note)
   }
 
-  async removeFiles(id: KeptId): Promise<void> {
-    const entry = this.entryOf(id)
-    // No guest can change these files while they are deleted.
-    await rm(stagingPath(entry), { recursive: true, force: true })
-    if (lstatSync(join(entry.folder, entry.name), { throwIfNoEntry: false }) === undefined) return
-    await run(...inFolder(entry.folder, ['rm', '-rf', `./${entry.name}`]))
+  removeFiles(id: KeptId): Promise<void> {
+    return removeEntry(this.entryOf(id))
   }
 
   /** Removes the files with their note. */

@@ -437,6 +437,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     'slices',
     'doors',
     'kept',
+    'checkpoints',
     'moved',
     'runs',
     'snapshots',

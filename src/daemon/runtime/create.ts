@@ -12,6 +12,7 @@ import type { Slices } from '../slices/slices.ts'
 import { Claims } from './claims.ts'
 import { Handoffs } from './handoff.ts'
 import { Reconciler } from './reconciler.ts'
+import type { CheckpointSteps } from '../files/checkpoint-steps.ts'
 import { createFiles } from '../files/create.ts'
 
 interface Needs {
@@ -31,6 +32,7 @@ interface Needs {
 export interface Runtime {
   readonly reconciler: Reconciler
   readonly handoffs: Handoffs
+  readonly checkpointSteps: CheckpointSteps
 }
 
 /** Creates the parts; `cleanup` closes them. */
@@ -68,5 +70,9 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
   cleanup.defer(() => reconciler.close())
   images.onChange(() => reconciler.reconcile())
   mesh.on(() => reconciler.reconcile())
-  return { reconciler, handoffs: new Handoffs({ host, records, slices, peers, mesh }) }
+  return {
+    reconciler,
+    checkpointSteps: files.checkpointSteps,
+    handoffs: new Handoffs({ host, records, slices, peers, mesh })
+  }
 }

@@ -19,6 +19,7 @@ import type { Limits } from '#core/layout/limits.ts'
 import { Backoff } from '../local/backoff.ts'
 import type { Claims } from './claims.ts'
 import { SliceSpecs } from './slice-specs.ts'
+import type { CheckpointStore } from '../files/checkpoint-store.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import type { KeptId } from '../files/kept-store.ts'
 import type { MovedFiles } from '../files/moved-files.ts'
@@ -49,6 +50,7 @@ interface ReconcilerParts {
   readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles'>
   readonly movedFiles: MovedFiles
   readonly keptFiles: KeptFiles
+  readonly checkpoints: CheckpointStore
   readonly relays: () => boolean
 }
 
@@ -380,6 +382,7 @@ export class Reconciler {
       await this.#parts.slices.remove(violin)
       await this.#parts.doors.waitIdle(violin)
       await this.#parts.movedFiles.prune()
+      await this.#parts.checkpoints.prune()
       await this.#parts.keptFiles.prune(violin)
       this.violins.delete(violin)
       this.#parts.eventLog.add('stopped', this.violins.subject(violin), step.why)

@@ -11,6 +11,8 @@ import type { RoundTrips } from '../peers/round-trips.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Handoffs } from '../runtime/handoff.ts'
+import type { CheckpointSteps } from '../files/checkpoint-steps.ts'
+import { Checkpoints } from './checkpoints.ts'
 import { ViolinEditor } from './editor.ts'
 import { EntityChanges } from './entity-changes.ts'
 import { Jetways } from './jetways.ts'
@@ -31,6 +33,7 @@ interface Needs {
   readonly roundTrips: RoundTrips
   readonly images: Images
   readonly handoffs: Handoffs
+  readonly checkpointSteps: CheckpointSteps
   readonly eventLog: EventLog
   readonly mesh: Mesh
   readonly limits: () => Limits
@@ -42,6 +45,7 @@ export interface Editing {
   readonly jetways: Jetways
   readonly entityChanges: EntityChanges
   readonly sharing: Sharing
+  readonly checkpoints: Checkpoints
 }
 
 /** Creates the parts; `cleanup` closes them. */
@@ -73,6 +77,15 @@ export function createEditing(
     changes,
     sharing: new Sharing({ ...needs, violins, changes }),
     moves: new Moves({ records, peers, violins, changes, statuses, loads, handoffs, images }),
+    checkpoints: new Checkpoints({
+      ...needs,
+      self: host.identity.id,
+      violins,
+      changes,
+      statuses,
+      waiting,
+      specOf: (violin) => images.topologyFiles.specOf(violin)
+    }),
     jetways: new Jetways({ changes, statuses, peers }),
     entityChanges: new EntityChanges({ changes, statuses })
   }

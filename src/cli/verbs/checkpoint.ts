@@ -1,0 +1,114 @@
+import { buildCommand, type Command } from '@stricli/core'
+import type { CheckpointRow } from '#api/results.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { print, printJson, printLine } from '#terminal/print.ts'
+import { table } from '#terminal/table.ts'
+import { confirm, type Context } from '../base/context.ts'
+import { showProgress } from '../base/progress.ts'
+import { durationFlag, type JsonFlag, jsonFlag, violinArgument, yesFlag } from './common.ts'
+
+interface Flags extends JsonFlag {
+  readonly yes?: boolean
+  readonly timeout: number
+}
+
+interface CheckpointFlags extends Flags {
+  readonly list?: boolean
+  readonly delete?: boolean
+  readonly replace?: boolean
+}
+
+type Arguments = [violin: string, name?: string]
+
+const flags = { ...yesFlag, timeout: durationFlag('Longest time to wait', '10m'), ...jsonFlag }
+const nameArgument = { parse: String, optional: true, placeholder: 'CHECKPOINT' } as const
+const switchFlag = { kind: 'boolean', optional: true, withNegated: false } as const
+
+export const checkpoint: Command<Context> = buildCommand<CheckpointFlags, Arguments, Context>({
+  docs: {
+    brief: 'Save the state of a VIOLIN on all hosts at one instant',
+    fullDescription:
+      'Pauses the machines, and saves the files of those with `keep:`, and the disk and memory of those with `driver: qemu`. `violin rollback` returns to the checkpoint.'
+  },
+  parameters: {
+    flags: {
+      list: { ...switchFlag, brief: 'List the checkpoints' },
+      delete: { ...switchFlag, brief: 'Delete the checkpoint' },
+      replace: { ...switchFlag, brief: 'Replace a checkpoint of this name' },
+      ...flags
+    },
+    positional: {
+      kind: 'tuple',
+      parameters: [
+        violinArgument,
+        { ...nameArgument, brief: 'Its name (default: v and the version of the VIOLIN)' }
+      ]
+    }
+  },
+  async func(
+    { list = false, delete: deletes = false, replace = false, yes = false, json = false, timeout },
+    violin,
+    name
+  ) {
+    if (
+      [list, deletes, replace].filter(Boolean).length > 1 ||
+      (name === undefined ? deletes || replace : list)
+    )
+      throw new ViolinError(
+        'usage',
+        '--delete and --replace need the name of a checkpoint, and --list takes none',
+        `use one of them, such as violin checkpoint ${violin} --list`
+      )
+    if (list) return printList(violin, await this.service.checkpoints({ violin }), json)
+    if (deletes && name !== undefined) {
+      await confirm(`delete the checkpoint ${name} of ${violin}?`, yes)
+      return showProgress(this.service.deleteCheckpoint({ violin, name }), json, `deleting ${name}`)
+    }
+    const request = { violin, ...(name === undefined ? {} : { name }), replace, timeoutMs: timeout }
+    await showProgress(this.service.checkpoint(request), json, `saving ${violin}`)
+  }
+})
+
+export const rollback: Command<Context> = buildCommand<Flags, Arguments, Context>({
+  docs: {
+    brief: 'Return a VIOLIN to a checkpoint',
+    fullDescription:
+      'All later changes in its machines are lost. Machines with `driver: qemu` continue where they were. Those with `keep:` start again with the files of the checkpoint, and all others from their image.'
+  },
+  parameters: {
+    flags,
+    positional: {
+      kind: 'tuple',
+      parameters: [violinArgument, { ...nameArgument, brief: 'The checkpoint (default: the last one)' }]
+    }
+  },
+  async func({ yes = false, json = false, timeout }, violin, given) {
+    const rows = await this.service.checkpoints({ violin })
+    const chosen = rows.findLast((row) => given === undefined || row.name === given)
+    // Without such a checkpoint, the daemon refuses.
+    if (chosen !== undefined)
+      await confirm(
+        `return ${violin} to ${chosen.name}? Its machines lose all changes since ${timeOf(chosen)}, and those without \`keep:\` or \`driver: qemu\` all their files.`,
+        yes
+      )
+    const name = chosen?.name ?? given
+    const request = { violin, ...(name === undefined ? {} : { name }), timeoutMs: timeout }
+    await showProgress(this.service.rollback(request), json, `rolling back ${violin}`)
+  }
+})
+
+function printList(violin: string, rows: readonly CheckpointRow[], json: boolean): void {
+  if (json) return printJson(rows)
+  if (rows.length === 0) return printLine(`${violin} has no checkpoints`)
+  const cells = rows.map((row) => [
+    row.name,
+    timeOf(row),
+    `${Math.ceil(row.bytes / 2 ** 20)} MiB`,
+    row.hosts.join(', ')
+  ])
+  print(table(['checkpoint', 'time', 'size', 'hosts'], cells))
+}
+
+function timeOf({ at }: CheckpointRow): string {
+  return `${at.slice(0, 10)} ${at.slice(11, 19)} UTC`
+}

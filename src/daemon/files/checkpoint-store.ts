@@ -1,0 +1,290 @@
+/**
+ * Stores this host's parts of checkpoints where no slice reaches them, and unpacks them for a rollback.
+ *
+ *     FOLDER/VIOLIN/ID/
+ *       ENTITY.files, ENTITY.memory     packed as in kept-formats.ts
+ *       part.json                       their sizes and hashes; written last
+ */
+import { createHash } from 'node:crypto'
+import { createReadStream, lstatSync, readdirSync } from 'node:fs'
+import { open, readFile, rm, rmdir } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import * as z from 'zod'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
+import {
+  hasStartedElsewhere,
+  isCommitted,
+  isUndecided,
+  savesMemory,
+  stagedName
+} from '#core/run/checkpoints.ts'
+import { keptName, reservedDiskMiB } from '#core/run/kept-files.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import { makeFolder, renameDurably, replaceFile, syncPath } from '#process/durable.ts'
+import { freeBytes } from '#process/folder-jail.ts'
+import { encodeJson, parseJsonBytes } from '../local/wire.ts'
+import type { Records } from '../records/records.ts'
+import { keptFilesFolder } from '../slices/kept-folder.ts'
+import type { Slices } from '../slices/slices.ts'
+import { storedViolins } from './file-losses.ts'
+import { type KeptEntry, keptFormatOf, memoryFormat, removeEntry } from './kept-formats.ts'
+import type { KeptId, KeptStore } from './kept-store.ts'
+
+/** The free space of the disk is read again after this many bytes. */
+const spaceCheckBytes = 8 * 2 ** 20
+const listName = 'part.json'
+/** Matches `stagedName`, also while the entry is written. */
+const stagedPattern = /^\.([^.]+)\.(\d+-[0-9a-f]{16})\.(files|memory|loading)(?=(?:\.new)?$)/
+
+export interface Archive {
+  readonly entity: string
+  readonly kind: 'files' | 'memory'
+  readonly bytes: number
+  readonly sha256: string
+}
+
+const archive: z.ZodType<Archive> = z.object({
+  entity: z.string(),
+  kind: z.enum(['files', 'memory']),
+  bytes: z.number(),
+  sha256: z.string()
+})
+
+/** A checkpoint or a rollback on this host. */
+export interface Operation {
+  readonly violin: ViolinId
+  readonly id: string
+  readonly signal: AbortSignal
+}
+
+export interface CheckpointStoreParts {
+  readonly self: HostId
+  readonly records: Records
+  readonly slices: Slices
+  readonly store: KeptStore
+  readonly folder: string
+  /** The folder of `store`. */
+  readonly keptFolder: string
+  /** Returns the most space for the files of one machine, MiB. */
+  readonly limitMiB: () => number
+  readonly log: Log
+}
+
+export class CheckpointStore {
+  readonly #parts: CheckpointStoreParts
+  /** The id of the running operation of each VIOLIN. */
+  readonly running: Map<ViolinId, string> = new Map()
+  #lastPruning: Promise<void> = Promise.resolve()
+
+  constructor(parts: CheckpointStoreParts) {
+    this.#parts = parts
+  }
+
+  /** Copies the kept files of a machine that is paused or stopped. Throws ViolinError. */
+  saveFiles(operation: Operation, { name, keptSince = 0, driver }: SpecEntity): Promise<Archive> {
+    const { store, limitMiB } = this.#parts
+    const id = { violin: operation.violin, entity: name, since: keptSince }
+    return store.inTurn(id, () => {
+      if (!store.has(id))
+        throw new ViolinError('refused', `${name} has no files there`, 'start the machine, and try again')
+      // Packed files can be larger than those on the disk.
+      const input = keptFormatOf(driver).pack(store.entryOf(id))
+      return this.#write(operation, { entity: name, kind: 'files' }, input, 2 * limitMiB())
+    })
+  }
+
+  /** Moves the memory that the slice has written into the checkpoint. Throws ViolinError. */
+  async saveMemory(operation: Operation, { name, memoryMiB }: SpecEntity): Promise<Archive> {
+    const entry = this.#stagedEntry(operation.violin, stagedName(name, operation.id, 'memory'))
+    const maxMiB = memoryMiB + 2 * this.#parts.limitMiB()
+    const saved = await this.#write(
+      operation,
+      { entity: name, kind: 'memory' },
+      memoryFormat.pack(entry),
+      maxMiB
+    )
+    await removeEntry(entry)
+    return saved
+  }
+
+  /** Syncs and verifies the archives of a part, and completes it. Throws ViolinError. */
+  async seal(operation: Operation, archives: readonly Archive[]): Promise<void> {
+    const folder = this.#folderOf(operation.violin, operation.id)
+    for (const one of archives) {
+      await syncPath(archivePath(folder, one))
+      for await (const _ of readVerified(folder, one, operation.signal)) continue
+    }
+    await replaceFile(join(folder, listName), encodeJson(archives), 0o600)
+  }
+
+  /** Verifies a part, and unpacks it next to the kept files, where the record of the rollback finds it. Throws ViolinError. */
+  async stage(operation: Operation, checkpoint: string, machines: readonly SpecEntity[]): Promise<void> {
+    const { violin, id, signal } = operation
+    const archives = await this.archivesOf(violin, checkpoint)
+    const folder = this.#folderOf(violin, checkpoint)
+    for (const machine of machines) {
+      const kinds = [machine.keptSince !== undefined && 'files', savesMemory(machine) && 'memory'] as const
+      for (const kind of kinds.filter((one) => one !== false)) {
+        const saved = archives.find((one) => one.entity === machine.name && one.kind === kind)
+        if (saved === undefined) throw damagedError(machine.name)
+        const entry = this.#stagedEntry(violin, stagedName(machine.name, id, kind))
+        await assertSpace(entry.folder, saved.bytes)
+        const format = kind === 'memory' ? memoryFormat : keptFormatOf(machine.driver)
+        // An unpacker would report damage as its own failure.
+        for await (const _ of readVerified(folder, saved, signal)) continue
+        await format.unpack(entry, readVerified(folder, saved, signal))
+      }
+    }
+  }
+
+  /** Returns the archives of a complete part. Throws ViolinError `refused`. */
+  async archivesOf(violin: ViolinId, id: string): Promise<Archive[]> {
+    const bytes = await readFile(join(this.#folderOf(violin, id), listName)).catch(() => Buffer.alloc(0))
+    const { data } = z.array(archive).safeParse(parseJsonBytes(bytes))
+    if (data !== undefined) return data
+    throw new ViolinError('refused', 'its part of the checkpoint is missing', 'use another checkpoint')
+  }
+
+  /** Makes the files that a committed rollback has prepared those of their machine. Does nothing without such files. */
+  async restore(id: KeptId): Promise<void> {
+    const { records, store, keptFolder } = this.#parts
+    const entity = findByName(records.view.violins.get(id.violin)?.spec?.entities ?? [], id.entity)
+    if (entity?.rollback === undefined || entity.keptSince !== id.since) return
+    const folder = keptFilesFolder(keptFolder, id.violin)
+    const staged = join(folder, stagedName(id.entity, entity.rollback, 'files'))
+    await store.inTurn(id, async () => {
+      if (store.has(id) || lstatSync(staged, { throwIfNoEntry: false }) === undefined) return
+      // The note comes first: files without one would be deleted after a power cut.
+      await store.setNote(id, { kind: 'here' })
+      await renameDurably(staged, join(folder, keptName(id.entity, id.since)))
+    })
+  }
+
+  /** Deletes what no record needs. `isAbandoned` names operations that no record will commit. Never rejects. */
+  prune(isAbandoned: (violin: ViolinId, id: string) => boolean = () => false): Promise<void> {
+    const { folder, keptFolder, records, log } = this.#parts
+    // The record of a deleted VIOLIN may be forgotten before its turn.
+    const { violins } = records.view
+    const deleted = new Set([...violins.values()].flatMap(({ id, spec }) => (spec === null ? [id] : [])))
+    const isNeeded = (violin: ViolinId, id: string): boolean => {
+      const view = records.view.violins.get(violin)
+      if (this.running.get(violin) === id) return true
+      // A record that is missing here may return.
+      if (view === undefined) return !deleted.has(violin)
+      return isCommitted(view, id) || (isUndecided(view, id) && !isAbandoned(violin, id))
+    }
+    const pruneAll = async (): Promise<void> => {
+      for (const violin of new Set([...storedViolins(folder), ...storedViolins(keptFolder)]))
+        await this.#prune(violin, (id) => isNeeded(violin, id)).catch((error: unknown) =>
+          log.warn('checkpoints not deleted', { violin, reason: errorData(error).message })
+        )
+    }
+    this.#lastPruning = this.#lastPruning.then(pruneAll).catch(() => undefined)
+    return this.#lastPruning
+  }
+
+  async #prune(violin: ViolinId, isNeeded: (id: string) => boolean): Promise<void> {
+    const { self, records, slices, keptFolder } = this.#parts
+    const parts = join(this.#parts.folder, violin)
+    const unneeded = namesIn(parts).filter((id) => !isNeeded(id))
+    for (const id of unneeded) await rm(join(parts, id), { recursive: true, force: true })
+    if (unneeded.length > 0 && !this.running.has(violin) && namesIn(parts).length === 0) await rmdir(parts)
+    const folder = keptFilesFolder(keptFolder, violin)
+    for (const found of [...namesIn(folder), ...namesIn(dirname(folder))]) {
+      const [name, machine = '', id = '', kind] = stagedPattern.exec(found) ?? []
+      if (name === undefined) continue
+      const view = records.view.violins.get(violin)
+      const entity = findByName(view?.spec?.entities ?? [], machine)
+      let isWanted = isNeeded(id)
+      if (view !== undefined && isCommitted(view, id))
+        isWanted =
+          entity?.rollback === id && (kind !== 'memory' || !hasStartedElsewhere(entity, view.runs, self))
+      if (isWanted) {
+        if (kind === 'files' && entity?.keptSince !== undefined)
+          await this.restore({ violin, entity: machine, since: entity.keptSince })
+        continue
+      }
+      await removeEntry({ folder, name })
+      await slices.closeKeptFolder(violin)
+    }
+  }
+
+  async #write(
+    { violin, id, signal }: Operation,
+    name: Pick<Archive, 'entity' | 'kind'>,
+    input: AsyncIterable<Uint8Array>,
+    maxMiB: number
+  ): Promise<Archive> {
+    const folder = this.#folderOf(violin, id)
+    await makeFolder(folder, 0o700)
+    await using file = await open(archivePath(folder, name), 'wx', 0o600)
+    const hash = createHash('sha256')
+    let [bytes, checkAt] = [0, 0]
+    for await (const chunk of input) {
+      signal.throwIfAborted()
+      if (bytes >= checkAt) {
+        await assertSpace(folder, spaceCheckBytes)
+        checkAt = bytes + spaceCheckBytes
+      }
+      bytes += chunk.length
+      if (bytes > maxMiB * 2 ** 20)
+        throw new ViolinError(
+          'too-large',
+          `the ${name.kind} of ${name.entity} would need more than ${maxMiB} MiB`,
+          'delete files in the machine, or raise keptMiB in settings.json there'
+        )
+      hash.update(chunk)
+      await file.writeFile(chunk)
+    }
+    return { ...name, bytes, sha256: hash.digest('hex') }
+  }
+
+  #folderOf(violin: ViolinId, id: string): string {
+    return join(this.#parts.folder, violin, id)
+  }
+
+  #stagedEntry(violin: ViolinId, name: string): KeptEntry {
+    this.#parts.slices.openKeptFolder(violin)
+    return { folder: keptFilesFolder(this.#parts.keptFolder, violin), name }
+  }
+}
+
+/** Throws ViolinError `disk-full` unless these bytes leave the reserve of the disk free. */
+export async function assertSpace(folder: string, bytes: number): Promise<void> {
+  const freeMiB = Math.floor((await freeBytes(folder)) / 2 ** 20)
+  const neededMiB = Math.ceil(bytes / 2 ** 20) + reservedDiskMiB
+  if (freeMiB >= neededMiB) return
+  throw new ViolinError(
+    'disk-full',
+    `its disk has ${freeMiB} MiB free, and needs at least ${neededMiB}`,
+    'free some space there, or delete a checkpoint'
+  )
+}
+
+function archivePath(folder: string, { entity, kind }: Pick<Archive, 'entity' | 'kind'>): string {
+  return join(folder, `${entity}.${kind}`)
+}
+
+/** Returns the content of an archive. Throws ViolinError at its end if it has changed. */
+async function* readVerified(folder: string, saved: Archive, signal: AbortSignal): AsyncGenerator<Buffer> {
+  const hash = createHash('sha256')
+  const path = archivePath(folder, saved)
+  if (lstatSync(path, { throwIfNoEntry: false })?.size !== saved.bytes) throw damagedError(saved.entity)
+  for await (const chunk of createReadStream(path, { highWaterMark: 2 ** 20 }) as AsyncIterable<Buffer>) {
+    signal.throwIfAborted()
+    hash.update(chunk)
+    yield chunk
+  }
+  if (hash.digest('hex') !== saved.sha256) throw damagedError(saved.entity)
+}
+
+function damagedError(entity: string): ViolinError {
+  return new ViolinError('refused', `the saved state of ${entity} is damaged`, 'use another checkpoint')
+}
+
+function namesIn(folder: string): string[] {
+  return lstatSync(folder, { throwIfNoEntry: false }) === undefined ? [] : readdirSync(folder)
+}
