@@ -8,6 +8,7 @@
  */
 import { fstatSync } from 'node:fs'
 import { unreachable } from '#core/base/ids.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
 import { epollEvents } from '#syscalls/epoll.ts'
 import { signalEventfd } from '#syscalls/eventfd.ts'
 import { close, SyscallError } from '#syscalls/libc.ts'
@@ -28,6 +29,7 @@ import {
   encodeReply,
   encodeRingState,
   type FrontEnd,
+  frontEndFeatures,
   type Header,
   headerBytes,
   type Message,
@@ -95,7 +97,7 @@ export class Backend {
     this.#device = device
     this.#watcher = watcher
     this.#copies = copies
-    this.#offered = device.features | version1Bit | protocolFeaturesBit
+    this.#offered = device.features | frontEndFeatures[device.frontEnd] | version1Bit | protocolFeaturesBit
     this.#rings = Array.from({ length: device.rings }, () => ({
       size: 0,
       base: 0,
@@ -230,6 +232,8 @@ export class Backend {
         return this.#answerConfig(message, payload)
       case 'get-ring-base':
         return this.#stopFor(message.ring)
+      case 'log':
+        return new Uint8Array(0)
       case 'ignored':
         return null
       case 'set-features':
@@ -263,6 +267,8 @@ export class Backend {
 
   #configureRing(message: Extract<Message, { kind: 'ring-size' | 'ring-base' | 'ring-address' }>): void {
     const state = this.#state(message.ring)
+    // QEMU repeats the address when it turns the log off, which can be after a machine has resumed.
+    if (message.kind === 'ring-address' && isDeepEqual(message.address, state.address)) return
     if (state.ring !== null) throw new VhostProtocolError('change of a running ring')
     if (message.kind === 'ring-address') state.address = message.address
     else if (message.kind === 'ring-size') state.size = message.value
@@ -326,6 +332,8 @@ export class Backend {
     this.#device.started(index, state.ring)
     // The driver may have sent its kick before the ring started.
     this.#device.kicked(index)
+    // A ring that continues may have been stopped between its last buffers and their interrupt.
+    if (state.base !== 0) this.interrupt(index)
   }
 
   #stop(index: number): void {
@@ -337,7 +345,7 @@ export class Backend {
     state.ring = null
   }
 
-  /** Stops a ring until it has a new kick descriptor. QEMU does so when the guest resets the device or reboots. */
+  /** Stops a ring until it has a new kick descriptor. QEMU does so when it pauses the machine, and at a reset of the device. */
   #stopFor(index: number): Uint8Array {
     this.#stop(index)
     this.#dropKick(this.#state(index))

@@ -25,6 +25,7 @@ export const request = {
   setOwner: 3,
   resetOwner: 4,
   setMemoryTable: 5,
+  setLogBase: 6,
   setRingSize: 8,
   setRingAddress: 9,
   setRingBase: 10,
@@ -52,7 +53,13 @@ const needReplyBit = 8
 /** Features of every device: negotiation of protocol features, and virtio 1. */
 export const protocolFeaturesBit: bigint = 1n << 30n
 export const version1Bit: bigint = 1n << 32n
+/**
+ * QEMU saves a machine only if its back ends offer to log the pages that they write: VHOST_F_LOG_ALL, and the protocol
+ * feature LOG_SHMFD. Machines are saved only while they are paused, when all rings are stopped, so the log stays empty.
+ */
+export const frontEndFeatures: Readonly<Record<FrontEnd, bigint>> = { uml: 0n, qemu: 1n << 26n }
 /** Protocol features. */
+const sharedLog = 1n << 1n
 const replyAck = 1n << 3n
 const backendChannel = 1n << 5n
 const configSpace = 1n << 9n
@@ -62,7 +69,7 @@ const configSpace = 1n << 9n
  */
 export const protocolFeatures: Readonly<Record<FrontEnd, bigint>> = {
   uml: replyAck | backendChannel | configSpace,
-  qemu: replyAck
+  qemu: replyAck | sharedLog
 }
 
 export type FrontEnd = 'uml' | 'qemu'
@@ -75,7 +82,7 @@ export interface Header {
 
 /** A parsed message. */
 export type Message =
-  | { readonly kind: 'get-features' | 'get-protocol-features' | 'ignored' }
+  | { readonly kind: 'get-features' | 'get-protocol-features' | 'log' | 'ignored' }
   | { readonly kind: 'set-features' | 'set-protocol-features'; readonly features: bigint }
   | { readonly kind: 'memory'; readonly regions: readonly MemoryRegion[] }
   | { readonly kind: 'ring-size' | 'ring-base'; readonly ring: number; readonly value: number }
@@ -131,6 +138,8 @@ export function parseMessage(header: Header, payload: Uint8Array): Message {
     case request.resetOwner:
     case request.setConfig:
       return { kind: 'ignored' }
+    case request.setLogBase:
+      return { kind: 'log' }
     case request.setBackendChannel:
       return { kind: 'channel' }
     case request.setFeatures:
