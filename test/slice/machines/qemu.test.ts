@@ -51,7 +51,7 @@ test('QEMU has no network, no capabilities, and no files of the host but its own
   assert.notEqual(readlinkSync(`/proc/${pid}/ns/net`), readlinkSync('/proc/self/ns/net'))
   assert.match(readFileSync(`/proc/${pid}/status`, 'utf8'), /^CapEff:\t0+$[^]*^Seccomp:\t2$/m)
   const list = (path: string): string => readdirSync(`/proc/${pid}/root/${path}`).toSorted().join(' ')
-  assert.equal(list('.'), 'dev export initrd kernel lib lib64 s tmp usr')
+  assert.equal(list('.'), 'dev initrd kernel lib lib64 s tmp usr')
   assert.equal(list('usr/bin'), 'qemu-system-x86_64')
   assert.equal(list('dev'), 'null urandom')
   const writable = readFileSync(`/proc/${pid}/mounts`, 'utf8').matchAll(/^\S+ (\S+) \S+ rw/gm)

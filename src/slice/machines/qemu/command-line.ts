@@ -17,6 +17,8 @@ export const sessionPorts: readonly number[] = Array.from(
 /** The character devices that QEMU inherits as connected sockets. The listening sockets of sessions follow them. */
 export const channels = ['monitor', 'serial', 'control', 'agent'] as const
 export const firstChannelFd = 3
+/** The connected socket after those of sessions, on which QEMU reads the disk with one of VIOLIN's images. */
+export const imageFd: number = firstChannelFd + channels.length + sessionPorts.length
 
 /** Size of the cache of translated code. QEMU's default would let it grow to 1 GiB. */
 const translationCacheMiB = 96

@@ -6,6 +6,7 @@ import type { MachineSetup } from '../contract.ts'
 import type { HostFolder } from '../stored-files.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
 import type { Commands } from './commands.ts'
+import type { FolderDisk } from './erofs.ts'
 import type { SessionPorts } from './session-ports.ts'
 
 /** The parts of a machine that can change while it runs. */
@@ -22,6 +23,8 @@ export interface PreparedGuest {
   /** Further arguments of bubblewrap. */
   readonly jailOptions?: readonly string[]
   readonly argv: readonly string[]
+  /** The disk to serve at `imageFd`. */
+  readonly image?: FolderDisk
   connect(connections: Connections, lifecycle: Lifecycle): Guest
 }
 

@@ -1,6 +1,6 @@
 /**
  * Boots one of VIOLIN's images in QEMU, with the kernel of the guest system and the same agent as in User-Mode Linux. The
- * guest mounts the image by 9P.
+ * guest mounts the image from a read-only disk, and folders of the host by 9P.
  */
 import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
@@ -20,7 +20,8 @@ import { entityArchive, stopMsOf } from '../virtual/archive.ts'
 import { writeInitrd } from '../virtual/initrd.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
 import { Sessions } from '../virtual/sessions.ts'
-import { controlPort, slots } from './command-line.ts'
+import { controlPort, imageFd, slots } from './command-line.ts'
+import { folderDisk } from './erofs.ts'
 import { type Connections, type Guest, type LiveState, type PreparedGuest, refuse } from './guest.ts'
 
 /** Minimum memory for Debian's kernel for PCs, which unpacks itself. */
@@ -30,9 +31,9 @@ const bootTimeoutMs = 90_000
 const haltTimeoutMs = 3_000
 const diskSyncMs = 20_000
 /** The modules with which the guest mounts all others. */
-const bootModules: ReadonlySet<string> = new Set(['9p.ko', '9pnet_virtio.ko'])
-/** Roots of the two exports in the jail. The guest caches the first, and sees changes of others in the second. */
-const [imageExport, foldersExport] = ['/export/image', '/export/folders']
+const bootModules: ReadonlySet<string> = new Set(['erofs.ko', 'virtio_blk.ko', 'crc32c_generic.ko'])
+/** Root of the 9P export in the jail. */
+const foldersExport = '/export/folders'
 
 /** Writes the initrd of a machine. Throws ViolinError. */
 export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> {
@@ -42,6 +43,8 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
   const [program, folders, root] = [imageProgram(setup), hostFolders(setup), imageFolder(setup)]
   const modules = join(system, pcFiles.modules)
   const [version = ''] = await readdir(modules)
+  if (!existsSync(join(modules, version, 'kernel/fs/erofs')))
+    refuse('the kernel for QEMU on this host is that of another release', systemRemedy)
   const moved = movedFiles === null ? null : await readFile(movedFiles)
   const archives = [
     newcArchive(await moduleEntries(modules, version, bootModules)),
@@ -54,8 +57,6 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
     mounts: [
       readOnly(join(system, pcFiles.kernel), '/kernel'),
       readOnly(join(folder, 'initrd.img'), '/initrd'),
-      readOnly(modules, `${imageExport}/modules`),
-      ...(root === null ? [] : [readOnly(dirname(root), `${imageExport}/image`)]),
       ...folders.map((one) => ({ ...one, target: foldersExport + one.target })),
       ...(kept === undefined ? [] : [{ source: kept, target: '/kept', isWritable: true }])
     ],
@@ -64,6 +65,7 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
       ? ['--proc', '/proc', '--remount-ro', '/proc']
       : [],
     argv: hardware(setup, folders.length > 0),
+    image: await folderDisk({ ...(root === null ? {} : { image: dirname(root) }), modules }),
     connect: (connections, lifecycle) => new ImageGuest(connections, lifecycle, haltMs)
   }
 }
@@ -81,10 +83,12 @@ function check({ entity }: MachineSetup, system: string): void {
 
 function hardware({ entity, kept }: MachineSetup, hasFolders: boolean): string[] {
   const hasDisk = kept !== undefined
-  const share = (tag: string, path: string, slot: number): string[] => [
-    ...['-fsdev', `local,id=${tag},path=${path},security_model=none,multidevs=remap`],
-    ...['-device', `virtio-9p-pci,fsdev=${tag},mount_tag=${tag},addr=${slot}`]
-  ]
+  const image = {
+    'node-name': 'image',
+    driver: 'nbd',
+    server: { type: 'fd', str: String(imageFd) },
+    'read-only': true
+  }
   const kernelArguments = [
     ...['console=ttyS0', 'quiet', 'panic=-1', 'rdinit=/lib/violin/root'],
     // The kernel passes these to the guest's scripts as variables.
@@ -94,8 +98,11 @@ function hardware({ entity, kept }: MachineSetup, hasFolders: boolean): string[]
   ]
   return [
     ['-no-reboot', '-kernel', '/kernel', '-initrd', '/initrd', '-append', kernelArguments.join(' ')],
-    share('image', imageExport, slots.image),
-    hasFolders ? share('folders', foldersExport, slots.files) : [],
+    ['-blockdev', JSON.stringify(image), '-device', `virtio-blk-pci,drive=image,addr=${slots.image}`],
+    hasFolders
+      ? ['-fsdev', `local,id=folders,path=${foldersExport},security_model=none,multidevs=remap`]
+      : [],
+    hasFolders ? ['-device', `virtio-9p-pci,fsdev=folders,mount_tag=folders,addr=${slots.files}`] : [],
     hasDisk ? ['-drive', 'if=none,id=disk,format=raw,file=/kept,file.locking=off'] : [],
     hasDisk ? ['-device', `virtio-blk-pci,drive=disk,addr=${slots.disk}`] : []
   ].flat()
@@ -105,6 +112,7 @@ function hardware({ entity, kept }: MachineSetup, hasFolders: boolean): string[]
 function mountScript(folders: readonly HostFolder[]): string {
   const all = '/run/violin/folders'
   const lines = [
+    'modprobe -a 9pnet_virtio 9p',
     `mkdir -p ${all}`,
     `mount -t 9p -o trans=virtio,msize=512000,cache=mmap,noxattr,access=any folders ${all}`,
     ...folders.map(({ target }) => `mkdir -p ${target}\nmount -o bind ${all}${target} ${target}`),

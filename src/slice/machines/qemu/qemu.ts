@@ -22,12 +22,13 @@ import { cableScript, namingScript, negotiationScript } from '../virtual/archive
 import { Lifecycle } from '../virtual/lifecycle.ts'
 import { untilEnded, watchConsole } from '../virtual/process.ts'
 import { listenAll, socketsFolder } from '../virtual/sockets.ts'
-import { channels, commonArguments, firstChannelFd, sessionPorts } from './command-line.ts'
+import { channels, commonArguments, firstChannelFd, imageFd, sessionPorts } from './command-line.ts'
 import { Commands } from './commands.ts'
 import { prepareDisk } from './disk.ts'
 import type { Guest, LiveState, PreparedGuest } from './guest.ts'
 import { prepareImage } from './image-guest.ts'
 import { jailStarter, killJail } from './jail.ts'
+import { serveDisk } from './nbd.ts'
 import { jailSockets, NicSlots } from './nic-slots.ts'
 import { portName, SessionPorts } from './session-ports.ts'
 
@@ -136,8 +137,10 @@ class QemuMachine implements Machine {
         'ignore',
         'pipe',
         ...channels.map(() => 'pipe' as const),
-        ...descriptors
+        ...descriptors,
+        prepared.image === undefined ? 'ignore' : 'pipe'
       ])
+      if (prepared.image !== undefined) void serveDisk(child.stdio.at(imageFd) as Duplex, prepared.image)
       this.#running = this.#connect(child, prepared, folder, slowness[acceleration])
       nics.connect(this.#running.monitor)
     } finally {
