@@ -16,7 +16,7 @@ import { ImageStore } from '#images/store.ts'
 import { buildTiny } from '#images/tiny.ts'
 import type { SliceEntity } from '#slice/contract.ts'
 import type { PortSource } from '#slice/forwarder/base/contract.ts'
-import type { Machine, StartMachine } from '#slice/machines/contract.ts'
+import type { Machine, MachineSetup, StartMachine } from '#slice/machines/contract.ts'
 import { startQemu } from '#slice/machines/qemu/qemu.ts'
 import { startUml } from '#slice/machines/uml/uml.ts'
 import { specEntity } from '../../core/topologies.ts'
@@ -41,7 +41,8 @@ export interface World extends Disposable {
   readonly folder: string
   start(
     change: Partial<SpecEntity & Pick<SliceEntity, 'start'>>,
-    attach?: (nic: string, mac: Mac, source: PortSource) => void
+    attach?: (nic: string, mac: Mac, source: PortSource) => void,
+    more?: Partial<MachineSetup>
   ): Promise<Guest>
 }
 
@@ -54,11 +55,12 @@ export async function makeWorld(driver: 'uml' | 'qemu' = 'uml'): Promise<World> 
   if (kernel !== undefined) await addKernel(images, kernel)
   return {
     folder,
-    start: async (change, attach) => {
+    start: async (change, attach, more) => {
       const entity = specEntity('h1', { driver, ...change })
-      const own = join(folder, entity.name)
+      const own = more?.folder ?? join(folder, entity.name)
       await mkdir(own, { mode: 0o700 })
-      return startGuest(driver === 'uml' ? startUml : startQemu, entity, own, images, attach)
+      const start = driver === 'uml' ? startUml : startQemu
+      return startGuest((setup) => start({ ...setup, ...more }), entity, own, images, attach)
     },
     [Symbol.dispose]: () => rmSync(folder, { recursive: true, force: true })
   }

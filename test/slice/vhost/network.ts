@@ -4,7 +4,7 @@
 import { lanMtu } from '#core/spec/words.ts'
 import { join } from 'node:path'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
-import type { Report } from '#slice/forwarder/base/contract.ts'
+import type { PortSource, Report } from '#slice/forwarder/base/contract.ts'
 import { type Forwarder, startForwarder } from '#slice/forwarder-client/forwarder.ts'
 import { nicSource, type QemuNic } from '#slice/machines/qemu/nics.ts'
 import { listenUnix } from '#syscalls/sockets/unix-socket.ts'
@@ -36,14 +36,7 @@ export class Network implements AsyncDisposable {
   /** Adds a port; gives the device's argument for the kernel. */
   port(folder: string, number: number): string {
     const path = join(folder, `port${number}`)
-    this.forwarder.post({
-      kind: 'port',
-      port: number,
-      lan,
-      mac: macOf(number),
-      source: { kind: 'vhost-user', mtu: lanMtu, listenFd: listenUnix(path, 0o600) },
-      link: null
-    })
+    this.attach(number, macOf(number), { kind: 'vhost-user', mtu: lanMtu, listenFd: listenUnix(path, 0o600) })
     return `${path}:1`
   }
 
@@ -51,8 +44,12 @@ export class Network implements AsyncDisposable {
   qemuPort(folder: string, number: number, place: Pick<QemuNic, 'model' | 'slot'>): QemuNic {
     const nic = { ...place, mac: macOf(number), mtu: lanMtu, socket: join(folder, `port${number}`) }
     const source = nicSource(nic, listenUnix(nic.socket, 0o600))
-    this.forwarder.post({ kind: 'port', port: number, lan, mac: nic.mac, source, link: null })
+    this.attach(number, nic.mac, source)
     return nic
+  }
+
+  attach(port: number, mac: Mac, source: PortSource): void {
+    this.forwarder.post({ kind: 'port', port, lan, mac, source, link: null })
   }
 
   /** Resolves with the first matching report; throws after a minute. */

@@ -19,6 +19,8 @@ export const channels = ['monitor', 'serial', 'control', 'agent'] as const
 export const firstChannelFd = 3
 /** The connected socket after those of sessions, on which QEMU reads the disk with one of VIOLIN's images. */
 export const imageFd: number = firstChannelFd + channels.length + sessionPorts.length
+/** The connected socket on which a saved machine arrives. */
+export const savedStateFd: number = imageFd + 1
 
 /** Size of the cache of translated code. QEMU's default would let it grow to 1 GiB. */
 const translationCacheMiB = 96
@@ -41,6 +43,8 @@ export function commonArguments({ memoryMiB, cpus = 1 }: SpecEntity, acceleratio
     ['-machine', 'pc,memory-backend=ram', ...processors[acceleration], '-smp', String(cpus)],
     ['-m', String(memoryMiB), '-object', `memory-backend-memfd,id=ram,size=${memoryMiB}M,share=on`],
     channels.flatMap((name, index) => ['-chardev', `socket,id=${name},fd=${firstChannelFd + index}`]),
+    // A new id tells a saved guest that it continues, so that it does not repeat its random numbers.
+    ['-device', 'vmgenid'],
     ['-mon', 'chardev=monitor,mode=control', '-serial', 'chardev:serial'],
     ['-device', `virtio-serial-pci,max_ports=${controlPort + 2},addr=${slots.console}`],
     sessionPorts.flatMap((number, index) => [

@@ -2,6 +2,7 @@
  * A client of QEMU's monitor (QMP) or of its guest agent. Both exchange one JSON object per line. The other side is
  * untrusted: lines are bounded, and callers check the form of results.
  */
+import { randomInt } from 'node:crypto'
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
@@ -26,7 +27,8 @@ export class Commands {
   readonly #waiting = new Map<unknown, (answer: Fields) => void>()
   readonly #listeners = new Set<(event: string, data: Fields) => void>()
   #partialLine = ''
-  #count = 0
+  /** A guest that was saved may still answer a command of an earlier client. */
+  #count = randomInt(2 ** 40)
 
   constructor(channel: Duplex, name: string) {
     this.#channel = channel

@@ -19,7 +19,7 @@ import { Agent } from '../virtual/agent.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
 import { Sessions } from '../virtual/sessions.ts'
 import { GuestAgent, sessionScript } from './guest-agent.ts'
-import type { Connections, Guest, LiveState } from './guest.ts'
+import type { Connections, Guest, GuestState, LiveState } from './guest.ts'
 import { maxMovedOverlayMiB, packOverlay } from './overlay.ts'
 import type { Seed } from './seed.ts'
 import { SerialConsole } from './serial-console.ts'
@@ -46,20 +46,22 @@ export class DiskGuest implements Guest {
   readonly #parts: DiskGuestParts
   readonly #agent: GuestAgent
   readonly #console: SerialConsole
-  readonly #sessions: Sessions
+  readonly sessions: Sessions
   /** The process of each session, which leads its group. */
   readonly #processes = new Map<string, Promise<unknown>>()
-  #warnings: readonly string[] = []
+  /** The ids of those that have started. */
+  readonly #pids: Map<string, number>
   /** The guest reports once for each boot, so that it cannot flood the records of its host. */
   #hasReported = false
-  #lastCopy: Promise<void> = Promise.resolve()
 
   constructor(parts: DiskGuestParts) {
     const { connections, setup } = parts
     this.#parts = parts
     this.#agent = new GuestAgent(connections, setup.entity.name)
-    this.#console = new SerialConsole(connections.serial)
-    this.#sessions = new Sessions(
+    const saved = connections.saved?.guest
+    this.#console = new SerialConsole(connections.serial, Buffer.from(saved?.console ?? '', 'base64'))
+    this.#pids = new Map(Object.entries(saved?.processes ?? {}))
+    this.sessions = new Sessions(
       {
         exec: (id, ports) => void this.#runSession(id, ports),
         terminal: () => undefined,
@@ -71,6 +73,7 @@ export class DiskGuest implements Guest {
     connections.monitor.onEvent((event) => {
       if (event !== 'RESET') return
       this.#agent.reset('the machine has rebooted')
+      this.#pids.clear()
       this.#hasReported = false
     })
     this.#awaitBoot()
@@ -78,9 +81,19 @@ export class DiskGuest implements Guest {
 
   session(request: SessionRequest, stream: Duplex): void {
     if (request.terminal !== undefined && request.argv.length === 0) return this.#console.serve(stream)
-    if (request.changedFiles !== true) return this.#sessions.serve(withoutTerminal(request), stream)
+    if (request.changedFiles !== true) return this.sessions.serve(withoutTerminal(request), stream)
     stream.on('error', () => stream.destroy()).resume()
     this.#sendOverlay(stream).catch((error: unknown) => failSession(stream, error))
+  }
+
+  saved(): GuestState {
+    const sessions = this.sessions.saved()
+    const processes = Object.fromEntries([...this.#pids].filter(([id]) => sessions.running.includes(id)))
+    return { sessions, processes, console: this.#console.latest.toString('base64') }
+  }
+
+  run(script: string): Promise<void> {
+    return this.#agent.run(['sh', '-c', script])
   }
 
   hosts(state: LiveState): Promise<void> {
@@ -121,7 +134,7 @@ export class DiskGuest implements Guest {
   }
 
   end(reason: string): void {
-    this.#sessions.end(reason)
+    this.sessions.end(reason)
     this.#console.end(reason)
     this.#agent.reset(reason)
   }
@@ -129,11 +142,12 @@ export class DiskGuest implements Guest {
   #awaitBoot(): void {
     const { setup, lifecycle, connections, seed } = this.#parts
     const report = (warnings: readonly string[]): void => {
-      this.#warnings = warnings
       lifecycle.up()
       if (lifecycle.isRunning) lifecycle.warn(warnings)
       else lifecycle.ready(warnings)
     }
+    const isBooting = connections.saved === null
+    if (seed === null && !isBooting) return
     if (seed === null)
       return void connections.monitor.run('query-status').then(
         () => report(setup.entity.start === undefined ? [] : [noServicesWarning]),
@@ -156,12 +170,14 @@ export class DiskGuest implements Guest {
       disconnected: ignore
     }
     void new Agent(connections.control, { ...lifecycle.agentEvents(), ...events })
-    lifecycle.after(seedTimeoutMs, () => report([noSeedWarning]))
+    if (isBooting) lifecycle.after(seedTimeoutMs, () => report([noSeedWarning]))
   }
 
   #warn(text: string): void {
-    this.#warnings = [...this.#warnings.filter((other) => other !== text), text].slice(-maxWarnings)
-    this.#parts.lifecycle.warn(this.#warnings)
+    const { lifecycle } = this.#parts
+    lifecycle.warn(
+      [...lifecycle.reports.warnings.filter((other) => other !== text), text].slice(-maxWarnings)
+    )
   }
 
   async #runSession(id: string, ports: readonly number[]): Promise<void> {
@@ -171,19 +187,22 @@ export class DiskGuest implements Guest {
     this.#processes.set(id, started)
     try {
       const pid = await started
-      this.#sessions.started(id)
-      this.#sessions.exited(id, (await this.#agent.wait(pid)).status)
+      if (typeof pid === 'number') this.#pids.set(id, pid)
+      this.sessions.started(id)
+      this.sessions.exited(id, (await this.#agent.wait(pid)).status)
     } catch (error: unknown) {
-      this.#sessions.failed(id, error)
+      this.sessions.failed(id, error)
     } finally {
       this.#processes.delete(id)
+      this.#pids.delete(id)
       watchEnd()
     }
   }
 
   async #signal(id: string, signal: string): Promise<void> {
-    const pid = await this.#processes.get(id)
-    if (typeof pid === 'number') await this.#agent.run(['sh', '-c', `kill -s ${signal} -- -${pid}`])
+    await this.#processes.get(id)
+    const pid = this.#pids.get(id)
+    if (pid !== undefined) await this.#agent.run(['sh', '-c', `kill -s ${signal} -- -${pid}`])
   }
 
   /** Makes the guest write its files, if it has an agent. */
@@ -199,13 +218,10 @@ export class DiskGuest implements Guest {
     if ((await stat(overlay)).size > maxMovedOverlayMiB * 2 ** 20)
       throw new ViolinError('too-large', `they have more than ${maxMovedOverlayMiB} MiB`, 'use `keep:`')
     try {
-      // One copy at a time, because its end lets the machine continue.
-      const copied = this.#lastCopy.then(async () => {
-        await connections.monitor.run('stop')
-        await copyFile(overlay, copy).finally(() => connections.monitor.run('cont'))
-      })
-      this.#lastCopy = copied.catch(() => undefined)
-      await copied
+      await connections.pauses
+        .begin()
+        .then(() => copyFile(overlay, copy))
+        .finally(() => connections.pauses.end())
       await sendOutput(stream, packOverlay(copy))
     } finally {
       await rm(copy, { force: true })

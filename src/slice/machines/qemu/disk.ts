@@ -1,20 +1,20 @@
 /** Prepares the boot of a disk image: its overlay, seed and firmware. */
+import { join } from 'node:path'
 import { findUefi } from '#process/qemu.ts'
 import type { MachineSetup } from '../contract.ts'
 import { slots } from './command-line.ts'
 import { DiskGuest } from './disk-guest.ts'
 import { type PreparedGuest, refuse } from './guest.ts'
-import { type BaseDisk, baseMount, keptOverlay, ownOverlay } from './overlay.ts'
+import { type BaseDisk, baseMount, copiedOverlay, keptOverlay, ownOverlay } from './overlay.ts'
+import { savedNames } from './saving/saved-folder.ts'
 import { seedInJail, seedLabel, writeSeed } from './seed.ts'
 
 /** Throws ViolinError `boot-failed`. */
 export async function prepareDisk(setup: MachineSetup, base: BaseDisk): Promise<PreparedGuest> {
-  const { entity, folder, kept, movedFiles } = setup
+  const { entity } = setup
   if ((entity.shared ?? []).length > 0) refuse('a disk image cannot have `shared:`', 'use `files:`')
   const firmware = entity.firmware === 'uefi' ? uefiArguments() : []
-  const overlay = await (kept === undefined
-    ? ownOverlay(base, folder, movedFiles)
-    : keptOverlay(base, folder, kept))
+  const overlay = await prepareOverlay(setup, base)
   const seed = entity.seed === 'none' ? null : await writeSeed(setup)
   const file = (filename: string): object => ({ driver: 'file', filename, locking: 'off' })
   // Every format is stated, and the names in the files are ignored.
@@ -46,8 +46,15 @@ export async function prepareDisk(setup: MachineSetup, base: BaseDisk): Promise<
       seed === null ? [] : ['-blockdev', JSON.stringify(seedDisk)],
       seed === null ? [] : ['-device', `virtio-blk-pci,drive=seed,addr=${slots.files}`]
     ].flat(),
+    ...(setup.kept === undefined ? { ownOverlay: overlay } : {}),
     connect: (connections, lifecycle) => new DiskGuest({ setup, overlay, seed, connections, lifecycle })
   }
+}
+
+function prepareOverlay({ folder, kept, saved, movedFiles }: MachineSetup, base: BaseDisk): Promise<string> {
+  if (kept !== undefined) return keptOverlay(base, folder, kept)
+  if (saved !== undefined) return copiedOverlay(folder, join(saved, savedNames.overlay))
+  return ownOverlay(base, folder, movedFiles)
 }
 
 function uefiArguments(): string[] {

@@ -5,8 +5,11 @@ import type { SessionRequest } from '#core/base/session.ts'
 import type { MachineSetup } from '../contract.ts'
 import type { HostFolder } from '../stored-files.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
+import type { SavedSessions, Sessions } from '../virtual/sessions.ts'
 import type { Commands } from './commands.ts'
 import type { FolderDisk } from './erofs.ts'
+import type { Pauses } from './saving/pauses.ts'
+import type { SavedMachine } from './saving/saved-folder.ts'
 import type { SessionPorts } from './session-ports.ts'
 
 /** The parts of a machine that can change while it runs. */
@@ -25,6 +28,8 @@ export interface PreparedGuest {
   readonly argv: readonly string[]
   /** The disk to serve at `imageFd`. */
   readonly image?: FolderDisk
+  /** The overlay of a disk image, unless it is kept. */
+  readonly ownOverlay?: string
   connect(connections: Connections, lifecycle: Lifecycle): Guest
 }
 
@@ -39,13 +44,29 @@ export interface Connections {
   /** The port of QEMU's guest agent. */
   readonly guestAgent: Duplex
   readonly ports: SessionPorts
+  readonly pauses: Pauses
+  /** Null: the guest boots. */
+  readonly saved: SavedMachine | null
   /** The factor for the time-outs of sessions. */
   readonly slowness: number
   /** Returns the last lines of the serial port and of QEMU's messages. */
   readonly lastLines: () => string
 }
 
+/** The part of a guest's state that is outside of QEMU. */
+export interface GuestState {
+  readonly sessions: SavedSessions
+  /** The process of each session in a disk image. */
+  readonly processes?: Readonly<Record<string, number>>
+  /** The latest output of its serial port, in Base64. */
+  readonly console?: string
+}
+
 export interface Guest {
+  readonly sessions: Sessions
+  saved(): GuestState
+  /** Runs a short script with the system's own commands. Throws ViolinError. */
+  run(script: string): Promise<void>
   /** Serves a session. Never throws. */
   session(request: SessionRequest, stream: Duplex): void
   /** Replaces /etc/hosts. */

@@ -21,8 +21,15 @@ import { writeInitrd } from '../virtual/initrd.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
 import { Sessions } from '../virtual/sessions.ts'
 import { controlPort, imageFd, slots } from './command-line.ts'
-import { folderDisk } from './erofs.ts'
-import { type Connections, type Guest, type LiveState, type PreparedGuest, refuse } from './guest.ts'
+import { type FolderDisk, folderDisk } from './erofs.ts'
+import {
+  type Connections,
+  type Guest,
+  type GuestState,
+  type LiveState,
+  type PreparedGuest,
+  refuse
+} from './guest.ts'
 
 /** Minimum memory for Debian's kernel for PCs, which unpacks itself. */
 const minImageMemoryMiB = 160
@@ -40,7 +47,7 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
   const { folder, images, movedFiles, kept } = setup
   const system = join(images, 'tiny', tinyNames.current)
   check(setup, system)
-  const [program, folders, root] = [imageProgram(setup), hostFolders(setup), imageFolder(setup)]
+  const [program, folders] = [imageProgram(setup), hostFolders(setup)]
   const modules = join(system, pcFiles.modules)
   const [version = ''] = await readdir(modules)
   if (!existsSync(join(modules, version, 'kernel/fs/erofs')))
@@ -65,9 +72,16 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
       ? ['--proc', '/proc', '--remount-ro', '/proc']
       : [],
     argv: hardware(setup, folders.length > 0),
-    image: await folderDisk({ ...(root === null ? {} : { image: dirname(root) }), modules }),
+    image: await imageAsDisk(setup),
     connect: (connections, lifecycle) => new ImageGuest(connections, lifecycle, haltMs)
   }
+}
+
+/** Returns the disk with the image and the modules of the kernel. Throws ViolinError `image-missing`. */
+export function imageAsDisk(setup: Pick<MachineSetup, 'entity' | 'images'>): Promise<FolderDisk> {
+  const root = imageFolder(setup)
+  const modules = join(setup.images, 'tiny', tinyNames.current, pcFiles.modules)
+  return folderDisk({ ...(root === null ? {} : { image: dirname(root) }), modules })
 }
 
 function check({ entity }: MachineSetup, system: string): void {
@@ -123,7 +137,7 @@ function mountScript(folders: readonly HostFolder[]): string {
 
 class ImageGuest implements Guest {
   readonly #agent: Agent
-  readonly #sessions: Sessions
+  readonly sessions: Sessions
   readonly #haltMs: number
   /** For each session, the function that watches for the end of its ports. */
   readonly #watchers = new Map<string, () => void>()
@@ -134,15 +148,15 @@ class ImageGuest implements Guest {
       ...lifecycle.agentEvents(),
       started: (id) => {
         this.#watchers.get(id)?.()
-        this.#sessions.started(id)
+        this.sessions.started(id)
       },
       exit: (id, status) => {
         this.#watchEnd(id)
-        this.#sessions.exited(id, status)
+        this.sessions.exited(id, status)
       }
     })
     this.#agent = agent
-    this.#sessions = new Sessions(
+    this.sessions = new Sessions(
       {
         exec: (id, numbers) => {
           this.#watchers.set(id, ports.watcher(numbers))
@@ -164,7 +178,15 @@ class ImageGuest implements Guest {
   }
 
   session(request: SessionRequest, stream: Duplex): void {
-    this.#sessions.serve(request, stream)
+    this.sessions.serve(request, stream)
+  }
+
+  saved(): GuestState {
+    return { sessions: this.sessions.saved() }
+  }
+
+  run(script: string): Promise<void> {
+    return this.#agent.change(script)
   }
 
   hosts({ entity, names }: LiveState): Promise<void> {
@@ -185,7 +207,7 @@ class ImageGuest implements Guest {
   }
 
   end(reason: string): void {
-    this.#sessions.end(reason)
+    this.sessions.end(reason)
   }
 
   #watchEnd(id: string): void {

@@ -39,9 +39,9 @@ export function killJail({ pid, exitCode, signalCode }: ChildProcess): void {
   if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, 'SIGKILL')
 }
 
-/** Runs a program to its end. Throws ViolinError `boot-failed`. */
-export async function runInJail(contents: JailContents): Promise<void> {
-  await run(programPath('bwrap'), await jailArguments(contents)).catch((error: unknown) => {
+/** Runs a program to its end, and returns its output. Throws ViolinError `boot-failed`. */
+export async function runInJail(contents: JailContents): Promise<string> {
+  return run(programPath('bwrap'), await jailArguments(contents)).catch((error: unknown) => {
     const reason = printable((error as { stderr?: string }).stderr?.trim() ?? '', maxErrorLength)
     throw new ViolinError('boot-failed', `${contents.program} failed: ${reason}`, 'run `violin doctor`')
   })

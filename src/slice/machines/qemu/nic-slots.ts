@@ -34,10 +34,19 @@ export class NicSlots {
   #sockets = ''
   #monitor: Commands | null = null
 
-  constructor(setup: MachineSetup, acceleration: Acceleration) {
+  constructor(setup: MachineSetup, acceleration: Acceleration, saved?: Readonly<Record<string, QemuNic>>) {
     this.#setup = setup
     this.#acceleration = acceleration
-    for (const nic of setup.entity.nics) this.#place(nic, setup.macs.get(nic.name) as Mac)
+    if (saved === undefined)
+      for (const nic of setup.entity.nics) this.#place(nic, setup.macs.get(nic.name) as Mac)
+    else for (const [name, nic] of Object.entries(saved)) this.#add(name, nic)
+  }
+
+  /** Returns the vNICs for a later machine. Throws ViolinError if that could not have the same devices. */
+  saved(): Record<string, QemuNic> {
+    if (this.#usedSlots.size === this.#nics.size) return Object.fromEntries(this.#nics)
+    const { name } = this.#setup.entity
+    throw new ViolinError('refused', `${name} has not released a vNIC that was removed`, 'restart it')
   }
 
   bootArguments(): string[] {
@@ -53,6 +62,11 @@ export class NicSlots {
   connect(monitor: Commands): void {
     this.#monitor = monitor
     for (const name of this.#withoutCarrier) this.setCarrier(name, false)
+  }
+
+  /** Replaces the carriers that came with a saved state by the present ones. */
+  repeatCarriers(): void {
+    for (const name of this.#nics.keys()) this.setCarrier(name, !this.#withoutCarrier.has(name))
   }
 
   setCarrier(name: string, up: boolean): void {
@@ -102,8 +116,11 @@ export class NicSlots {
     if (slot > lastSlot)
       throw new ViolinError('refused', 'the machine has no free slot for another vNIC', 'restart it')
     const model = this.#setup.entity.nicModel ?? 'virtio'
-    const nic = { slot, model, mac, mtu, socket: `${jailSockets}/nic${slot}` } as const
-    this.#usedSlots.add(slot)
+    return this.#add(name, { slot, model, mac, mtu, socket: `${jailSockets}/nic${slot}` })
+  }
+
+  #add(name: string, nic: QemuNic): QemuNic {
+    this.#usedSlots.add(nic.slot)
     this.#nics.set(name, nic)
     return nic
   }

@@ -2,8 +2,8 @@
  * The overlay of a machine with a disk image: a qcow2 file with the blocks that the machine has written. It names the hash
  * of its image, because its blocks would damage the file systems of any other.
  */
-import { createReadStream, createWriteStream } from 'node:fs'
-import { open, readFile, rm, truncate, writeFile } from 'node:fs/promises'
+import { constants, createReadStream, createWriteStream } from 'node:fs'
+import { chmod, copyFile, open, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { createGunzip, createGzip } from 'node:zlib'
@@ -45,6 +45,14 @@ export async function ownOverlay(base: BaseDisk, folder: string, moved: string |
     argv: ['create', '-q', '-f', 'qcow2', '-F', base.format, '-b', baseMount(base).target, '/overlay'],
     mounts: [baseMount(base), { source: path, target: '/overlay', isWritable: true }]
   })
+  return path
+}
+
+/** Returns the path of a copy of a saved overlay in the machine's folder. */
+export async function copiedOverlay(folder: string, saved: string): Promise<string> {
+  const path = join(folder, 'overlay')
+  await copyFile(saved, path, constants.COPYFILE_FICLONE)
+  await chmod(path, 0o600)
   return path
 }
 

@@ -5,7 +5,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { closeSync } from 'node:fs'
 import type { Duplex, Readable } from 'node:stream'
-import { errorData } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import type { SessionRequest } from '#core/base/session.ts'
@@ -22,7 +22,14 @@ import { cableScript, namingScript, negotiationScript } from '../virtual/archive
 import { Lifecycle } from '../virtual/lifecycle.ts'
 import { untilEnded, watchConsole } from '../virtual/process.ts'
 import { listenAll, socketsFolder } from '../virtual/sockets.ts'
-import { channels, commonArguments, firstChannelFd, imageFd, sessionPorts } from './command-line.ts'
+import {
+  channels,
+  commonArguments,
+  firstChannelFd,
+  imageFd,
+  savedStateFd,
+  sessionPorts
+} from './command-line.ts'
 import { Commands } from './commands.ts'
 import { prepareDisk } from './disk.ts'
 import type { Guest, LiveState, PreparedGuest } from './guest.ts'
@@ -30,12 +37,24 @@ import { prepareImage } from './image-guest.ts'
 import { jailStarter, killJail } from './jail.ts'
 import { serveDisk } from './nbd.ts'
 import { jailSockets, NicSlots } from './nic-slots.ts'
+import { loadState, saveState } from './saving/migration.ts'
+import { Pauses } from './saving/pauses.ts'
+import { runningPlatform } from './saving/platform.ts'
+import {
+  readMemory,
+  type SavedMachine,
+  verifySaved,
+  writeDescription,
+  writeMemory,
+  writeOverlay
+} from './saving/saved-folder.ts'
 import { portName, SessionPorts } from './session-ports.ts'
 
 /** The factor for the time-outs of sessions and halts. */
 const slowness: Readonly<Record<Acceleration, number>> = { kvm: 1, tcg: 3 }
 /** Time for QEMU to write its disks and end, after which it is killed. */
 const quitTimeoutMs = 5_000
+const loadTimeoutMs = 90_000
 
 /** Starts an entity of driver `qemu`. The machine dies with the calling thread, which must be the main one. */
 export const startQemu: StartMachine = (setup) => new QemuMachine(setup)
@@ -45,7 +64,20 @@ interface Running {
   readonly ended: Promise<string>
   readonly monitor: Commands
   readonly ports: SessionPorts
+  readonly pauses: Pauses
   readonly guest: Guest
+  readonly nics: NicSlots
+  readonly prepared: PreparedGuest
+}
+
+/** The time between `pause`, or a start from a saved state, and `resume`. */
+interface Pause {
+  /** Cancels a save. */
+  readonly cancel: AbortController
+  /** Resolves when the pause ends. */
+  readonly end: PromiseWithResolvers<void>
+  /** The latest step, for which the end waits. Never rejects. */
+  step: Promise<unknown>
 }
 
 class QemuMachine implements Machine {
@@ -55,6 +87,7 @@ class QemuMachine implements Machine {
   #running: Running | null = null
   #nics: NicSlots | null = null
   #state: LiveState
+  #pause: Pause | null = null
   /** The guest handles one change at a time. */
   #lastRequest: Promise<void> = Promise.resolve()
 
@@ -73,7 +106,8 @@ class QemuMachine implements Machine {
   }
 
   session(request: SessionRequest, stream: Duplex): void {
-    if (this.#lifecycle.isRunning) this.#running?.guest.session(request, stream)
+    if (this.#pause !== null) void this.#pause.end.promise.then(() => this.session(request, stream))
+    else if (this.#lifecycle.isRunning) this.#running?.guest.session(request, stream)
     else failSession(stream, this.#lifecycle.notRunning())
   }
 
@@ -94,9 +128,58 @@ class QemuMachine implements Machine {
     return this.#enqueue(() => this.#change({ ...this.#state, entity, macs }))
   }
 
+  async pause(): Promise<void> {
+    const running = this.#assertRunning()
+    if (this.#pause !== null) throw new Error('the machine is already paused')
+    // A change must not be saved half applied.
+    const paused = this.#lastRequest.then(() => {
+      running.guest.sessions.setPaused(true)
+      return running.pauses.begin()
+    })
+    this.#holdRequests(paused)
+    await paused
+  }
+
+  async save(folder: string): Promise<void> {
+    const pause = this.#pause
+    if (pause === null) throw new Error('the machine is not paused')
+    // QEMU cannot save the state of 9P.
+    if ((this.#state.entity.shared ?? []).length > 0)
+      throw new ViolinError(
+        'refused',
+        'QEMU cannot save a machine with `shared:`',
+        'use `files:`, or another driver'
+      )
+    const saving = pause.step.then(() => this.#write(folder, pause.cancel.signal))
+    pause.step = saving.catch(() => null)
+    await saving
+  }
+
+  async resume(): Promise<void> {
+    const [pause, running] = [this.#pause, this.#running]
+    if (pause === null || running === null) return
+    if (pause.cancel.signal.aborted) return pause.end.promise
+    pause.cancel.abort(new ViolinError('refused', 'the save was cancelled', 'try again'))
+    const { guest, pauses } = running
+    try {
+      await pause.step
+      guest.sessions.setPaused(false)
+      await pauses.end()
+      // A disk image may have no agent.
+      this.#enqueue(() => guest.run(clockScript(Date.now()))).catch(() => null)
+    } catch (error: unknown) {
+      this.#lifecycle.fail(`it did not continue after a pause: ${errorData(error).message}`)
+      throw error
+    } finally {
+      this.#releaseRequests()
+    }
+  }
+
   async stop(): Promise<void> {
-    const canHalt = this.#lifecycle.stop()
+    const canHalt = this.#lifecycle.stop() && this.#pause === null
     await this.#started
+    this.#pause?.cancel.abort(this.#lifecycle.notRunning())
+    this.#releaseRequests()
     if (this.#running === null) return
     const { child, ended, monitor, ports, guest } = this.#running
     guest.end(`${this.#setup.entity.name} is being stopped`)
@@ -112,13 +195,20 @@ class QemuMachine implements Machine {
   async #start(): Promise<void> {
     const setup = this.#setup
     setup.events.state('booting', '')
+    const saved = setup.saved === undefined ? null : await verifySaved(setup.saved, setup)
     const disk = imageDisk(setup)
     const prepared = await (disk === null ? prepareImage(setup) : prepareDisk(setup, disk))
     const acceleration = setup.acceleration ?? 'tcg'
-    const nics = (this.#nics = new NicSlots(setup, acceleration))
+    const nics = (this.#nics = new NicSlots(setup, acceleration, saved?.nics))
+    const incoming = saved === null ? [] : ['-S', '-incoming', `fd:${savedStateFd}`]
     const spawn = await jailStarter({
       program: qemuProgram,
-      argv: [...commonArguments(setup.entity, acceleration), ...prepared.argv, ...nics.bootArguments()],
+      argv: [
+        ...commonArguments(setup.entity, acceleration),
+        ...prepared.argv,
+        ...nics.bootArguments(),
+        ...incoming
+      ],
       mounts: [
         ...prepared.mounts,
         { source: socketsFolder(setup.folder), target: jailSockets, isWritable: false }
@@ -138,18 +228,24 @@ class QemuMachine implements Machine {
         'pipe',
         ...channels.map(() => 'pipe' as const),
         ...descriptors,
-        prepared.image === undefined ? 'ignore' : 'pipe'
+        prepared.image === undefined ? 'ignore' : 'pipe',
+        saved === null ? 'ignore' : 'pipe'
       ])
       if (prepared.image !== undefined) void serveDisk(child.stdio.at(imageFd) as Duplex, prepared.image)
-      this.#running = this.#connect(child, prepared, folder, slowness[acceleration])
+      this.#running = { ...this.#connect(child, prepared, saved), nics, prepared }
       nics.connect(this.#running.monitor)
+      if (saved !== null) this.#holdRequests(this.#load(this.#running, saved))
     } finally {
       for (const descriptor of descriptors) closeSync(descriptor)
     }
   }
 
-  #connect(child: ChildProcess, prepared: PreparedGuest, sockets: string, factor: number): Running {
-    const { entity, events } = this.#setup
+  #connect(
+    child: ChildProcess,
+    prepared: PreparedGuest,
+    saved: SavedMachine | null
+  ): Omit<Running, 'nics' | 'prepared'> {
+    const { entity, events, folder, acceleration = 'tcg' } = this.#setup
     const streams = (child.stdio as readonly unknown[]).slice(firstChannelFd) as [
       Duplex,
       Duplex,
@@ -172,7 +268,8 @@ class QemuMachine implements Machine {
       if (event === 'BLOCK_IO_ERROR' && action === 'stop')
         this.#lifecycle.fail(`its disk failed: ${printable(String(reason), 100)}`)
     })
-    const ports = new SessionPorts(monitor, sockets)
+    const ports = new SessionPorts(monitor, socketsFolder(folder))
+    const pauses = new Pauses(monitor, saved === null ? 0 : 1)
     const connections = {
       pid: child.pid,
       monitor,
@@ -181,14 +278,75 @@ class QemuMachine implements Machine {
       guestAgent,
       ports,
       lastLines,
-      slowness: factor
+      pauses,
+      saved,
+      slowness: slowness[acceleration]
     }
-    return { child, ended, monitor, ports, guest: prepared.connect(connections, this.#lifecycle) }
+    return { child, ended, monitor, ports, pauses, guest: prepared.connect(connections, this.#lifecycle) }
+  }
+
+  async #load({ child, monitor, nics, guest, ports }: Running, saved: SavedMachine): Promise<void> {
+    const lifecycle = this.#lifecycle
+    this.#state = { ...this.#state, names: saved.names }
+    lifecycle.failAfter(loadTimeoutMs, (ms) => `its memory was not loaded in ${ms} ms`)
+    try {
+      await loadState(
+        monitor,
+        readMemory(this.#setup.saved as string),
+        child.stdio.at(savedStateFd) as Duplex
+      )
+      const endPrograms = await guest.sessions.adopt(saved.guest.sessions)
+      void this.#pause?.end.promise.then(endPrograms).then((numbers) => ports.watcher(numbers)())
+      nics.repeatCarriers()
+      lifecycle.restored(saved.reports)
+    } catch (error: unknown) {
+      // If QEMU has rejected the state, its last lines have the reason.
+      lifecycle.failSoon(`its memory was not loaded: ${errorData(error).message}`)
+    }
+  }
+
+  async #write(folder: string, signal: AbortSignal): Promise<void> {
+    const { monitor, guest, nics, prepared } = this.#assertRunning()
+    const { entity, names } = this.#state
+    const setup = { ...this.#setup, entity }
+    const devices = {
+      nics: nics.saved(),
+      platform: await runningPlatform(monitor, setup, prepared.image?.layout ?? null)
+    }
+    const memory = await saveState(monitor, socketsFolder(setup.folder), (state) =>
+      writeMemory(folder, state, entity.memoryMiB, signal)
+    )
+    const overlay =
+      prepared.ownOverlay === undefined ? null : await writeOverlay(folder, prepared.ownOverlay, signal)
+    await writeDescription(folder, {
+      ...devices,
+      memory,
+      overlay,
+      names,
+      reports: this.#lifecycle.reports,
+      guest: guest.saved()
+    })
+  }
+
+  /** Makes sessions and changes wait until the machine continues. */
+  #holdRequests(step: Promise<void>): void {
+    const end = Promise.withResolvers<void>()
+    this.#pause = { cancel: new AbortController(), end, step: step.catch(() => null) }
+    this.#lastRequest = end.promise
+  }
+
+  #releaseRequests(): void {
+    this.#pause?.end.resolve()
+    this.#pause = null
+  }
+
+  #assertRunning(): Running {
+    if (this.#running === null || !this.#lifecycle.isRunning) throw this.#lifecycle.notRunning()
+    return this.#running
   }
 
   async #change(state: LiveState): Promise<void> {
-    const [guest, nics] = [this.#running?.guest, this.#nics]
-    if (guest === undefined || nics === null || !this.#lifecycle.isRunning) throw this.#lifecycle.notRunning()
+    const { guest, nics } = this.#assertRunning()
     const { entity, macs } = state
     const former = this.#state.entity
     const { removed, added } = nicChanges(former, entity)
@@ -209,6 +367,12 @@ class QemuMachine implements Machine {
     this.#lastRequest = request.catch(() => undefined)
     return request
   }
+}
+
+/** Returns a script that advances the guest's time of day, which has stood still. Its timers use a clock that never jumps. */
+function clockScript(nowMs: number): string {
+  const seconds = Math.round(nowMs / 1_000)
+  return `[ "$(date +%s)" -ge ${seconds} ] || date -s @${seconds} >/dev/null\n`
 }
 
 /** Returns a script that waits until the guest's kernel has found a new vNIC, and udev has named it. */

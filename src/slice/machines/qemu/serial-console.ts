@@ -13,14 +13,19 @@ const maxUnsentBytes: number = 2 ** 20
 export class SerialConsole {
   readonly #port: Duplex
   readonly #callers = new Set<Duplex>()
-  #latest: Buffer = Buffer.alloc(0)
+  #latest: Buffer
 
-  constructor(port: Duplex) {
+  constructor(port: Duplex, latest: Buffer) {
+    this.#latest = latest
     this.#port = port
     port.on('data', (chunk: Buffer) => {
       this.#latest = Buffer.concat([this.#latest, chunk]).subarray(-replayedBytes)
       for (const caller of this.#callers) send(caller, chunk)
     })
+  }
+
+  get latest(): Buffer {
+    return this.#latest
   }
 
   serve(stream: Duplex): void {

@@ -19,11 +19,19 @@ export interface LifecycleHost {
   kill(reason: string): void
 }
 
+/** The latest reports of a guest, which it does not repeat. */
+export interface Reports {
+  readonly warnings: readonly string[]
+  /** The vNICs on cables that are down. */
+  readonly down: readonly string[]
+}
+
 export class Lifecycle {
   readonly #setup: MachineSetup
   readonly #host: LifecycleHost
   #phase: 'booting' | 'up' | 'running' | 'stopping' | 'failed' = 'booting'
   #deadline: StallTimer | undefined
+  #reports: Reports = { warnings: [], down: [] }
 
   constructor(setup: MachineSetup, host: LifecycleHost) {
     this.#setup = setup
@@ -38,6 +46,10 @@ export class Lifecycle {
     return this.#phase === 'running'
   }
 
+  get reports(): Reports {
+    return this.#reports
+  }
+
   /** Returns the error for a request that needs a running machine. */
   notRunning(): ViolinError {
     const { name } = this.#setup.entity
@@ -50,7 +62,7 @@ export class Lifecycle {
       up: () => this.up(),
       ready: (warnings) => this.ready(warnings),
       failed: (reason) => this.fail(reason),
-      down: (nics) => this.#setup.interfacesDown?.(nics),
+      down: (nics) => this.#down(nics),
       disconnected: (reason) => this.failSoon(reason)
     }
   }
@@ -66,12 +78,27 @@ export class Lifecycle {
     if (this.#phase !== 'up') return
     this.#deadline?.cancel()
     this.#phase = 'running'
-    this.#setup.events.state('running', '', warnings)
+    this.warn(warnings)
+  }
+
+  /** Reports a machine that was loaded instead of booted. */
+  restored({ warnings, down }: Reports): void {
+    if (this.#phase !== 'booting') return
+    this.#down(down)
+    this.up()
+    this.ready(warnings)
+  }
+
+  #down(nics: readonly string[]): void {
+    this.#reports = { ...this.#reports, down: nics }
+    this.#setup.interfacesDown?.(nics)
   }
 
   /** Replaces the warnings of a running machine. */
   warn(warnings: readonly string[]): void {
-    if (this.isRunning) this.#setup.events.state('running', '', warnings)
+    if (!this.isRunning) return
+    this.#reports = { ...this.#reports, warnings }
+    this.#setup.events.state('running', '', warnings)
   }
 
   /** Sets the time-out of the current phase, which is extended while the machine works. */

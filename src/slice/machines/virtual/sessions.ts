@@ -3,6 +3,7 @@
  * streams, or one for a terminal. Ports are reused, because each costs the guest 1 MB.
  */
 import type { Duplex, Readable } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import {
   encodeSessionFrame,
@@ -58,6 +59,13 @@ interface Session {
   readonly fail: (error: unknown) => void
 }
 
+/** The sessions that are in the memory of a saved guest. */
+export interface SavedSessions {
+  readonly count: number
+  readonly running: readonly string[]
+  readonly slots: readonly number[]
+}
+
 export class Sessions {
   readonly #agent: SessionAgent
   readonly #openPort: OpenPort
@@ -68,6 +76,10 @@ export class Sessions {
   /** Number of sessions with a connected caller. */
   #activeCallers = 0
   #count = 0
+  /** Sessions of a saved guest whose programs may still run. */
+  #adopted: readonly string[] = []
+  /** Increases when the guest is paused and when it continues, so it is odd during a pause. */
+  #pauseSteps = 0
 
   /** `slowness` multiplies the time-outs, for a guest that is emulated. */
   constructor(agent: SessionAgent, openPort: OpenPort, slowness = 1) {
@@ -83,18 +95,16 @@ export class Sessions {
       const isShell = request.terminal === undefined && request.argv.length === 0
       const words = quoteWords(isShell ? ['/bin/sh', '-l'] : request.argv)
       const slot = this.#findSlot()
-      const first = 1 + slot * portsPerSession
-      this.#usedSlots.add(slot)
+      const all = portsOf(slot)
+      const [first] = all
       const id = `s${++this.#count}`
-      const ports = request.terminal === undefined ? [first, first + 1, first + 2] : [first]
-      const streams = ports.map((port) => this.#openPort(port))
-      void Promise.all(streams.map(closed)).then(() => this.#usedSlots.delete(slot))
+      const streams = this.#occupy(slot, request.terminal === undefined ? all : [first])
       if (request.terminal === undefined) this.#serveWithPipes(id, streams, stream)
       else this.#serveWithTerminal(id, request.terminal, streams[0] as Duplex, stream)
       streams[0]?.write(`${words}\n`)
       // The guest can open a port only after it has created the device.
       void Promise.all(streams.map((port) => port.ready)).then(() => {
-        if (request.terminal === undefined) this.#agent.exec(id, ports as [number, number, number])
+        if (request.terminal === undefined) this.#agent.exec(id, all)
         else this.#agent.terminal(id, first)
       })
     } catch (error: unknown) {
@@ -118,6 +128,67 @@ export class Sessions {
   end(reason: string): void {
     for (const session of this.#sessions.values())
       session.fail(new ViolinError('not-running-here', reason, 'check its state: violin show NAME'))
+  }
+
+  /** Suspends the time-outs that wait for the guest. */
+  setPaused(isPaused: boolean): void {
+    if (isPaused !== (this.#pauseSteps % 2 === 1)) this.#pauseSteps++
+  }
+
+  saved(): SavedSessions {
+    return {
+      count: this.#count,
+      running: [...this.#sessions.keys(), ...this.#adopted],
+      slots: [...this.#usedSlots]
+    }
+  }
+
+  /**
+   * Takes over the sessions of a saved guest, before it continues. Their output is discarded. Their input stays open, so
+   * that no program takes a part of it for the whole. Returns the function to call when the guest has continued: that ends
+   * the programs, which have no callers, and resolves with the ports that may still be open. Throws SyscallError.
+   */
+  async adopt({ count, running, slots }: SavedSessions): Promise<() => Promise<number[]>> {
+    this.#count = count
+    this.#adopted = running
+    const streams = slots.flatMap((slot) => this.#occupy(slot, portsOf(slot)))
+    for (const port of streams) {
+      port.on('error', () => port.destroy()).resume()
+      whenEnded(port, () => port.end())
+    }
+    await Promise.all(streams.map((port) => port.ready))
+    return async () => {
+      for (const id of running) this.#agent.signal(id, 'HUP')
+      if (running.length > 0) await sleep(killAfterMs * this.#slowness, undefined, { ref: false })
+      for (const id of running) this.#agent.signal(id, 'KILL')
+      this.#adopted = []
+      return slots.flatMap(portsOf)
+    }
+  }
+
+  /** Opens ports of a slot, which is used until they are closed. */
+  #occupy(slot: number, ports: readonly number[]): ReturnType<OpenPort>[] {
+    this.#usedSlots.add(slot)
+    const streams = ports.map((port) => this.#openPort(port))
+    void Promise.all(streams.map(closed)).then(() => this.#usedSlots.delete(slot))
+    return streams
+  }
+
+  /** Returns a function that returns whether the guest was paused at any time since its last call. */
+  #pauseWatcher(): () => boolean {
+    let seen = this.#pauseSteps
+    return () => {
+      const wasPaused = seen !== this.#pauseSteps || seen % 2 === 1
+      seen = this.#pauseSteps
+      return wasPaused
+    }
+  }
+
+  /** Calls back when the guest has had this time without a pause. */
+  #afterGuestTime(timeMs: number, then: () => void): NodeJS.Timeout {
+    const wasPaused = this.#pauseWatcher()
+    const timer = setTimeout(() => (wasPaused() ? timer.refresh() : then()), timeMs * this.#slowness)
+    return timer
   }
 
   #findSlot(): number {
@@ -209,7 +280,7 @@ export class Sessions {
       finish()
       failSession(stream, error)
     }
-    const startTimer = setTimeout(() => {
+    const startTimer = this.#afterGuestTime(startTimeoutMs, () => {
       this.#agent.signal(id, 'KILL')
       fail(
         new ViolinError(
@@ -218,10 +289,12 @@ export class Sessions {
           'try again, or restart the machine'
         )
       )
-    }, startTimeoutMs * this.#slowness)
+    })
     const exit = (status: number): void => {
       clearTimeout(startTimer)
-      void Promise.all(outputs.map((output) => output.drained(drainMs * this.#slowness))).then(() => {
+      void Promise.all(
+        outputs.map((output) => output.drained(drainMs * this.#slowness, this.#pauseWatcher()))
+      ).then(() => {
         if (hasEnded) return
         finish()
         return endSession(stream, status)
@@ -230,9 +303,8 @@ export class Sessions {
     // If the session's shell is killed, its ports close without an exit status.
     void Promise.all(outputs.map((output) => output.ended)).then(() => {
       if (hasEnded) return
-      statusTimer = setTimeout(
-        () => fail(new ViolinError('internal', 'the session was killed', 'try again')),
-        statusTimeoutMs * this.#slowness
+      statusTimer = this.#afterGuestTime(statusTimeoutMs, () =>
+        fail(new ViolinError('internal', 'the session was killed', 'try again'))
       )
     })
     for (const port of ports) port.on('error', fail)
@@ -248,6 +320,11 @@ export class Sessions {
     stream.once('end', handleDisconnect)
     stream.once('close', handleDisconnect)
   }
+}
+
+function portsOf(slot: number): readonly [number, number, number] {
+  const first = 1 + slot * portsPerSession
+  return [first, first + 1, first + 2]
 }
 
 /** Forwards one port's output as session frames, with back-pressure. */
@@ -280,11 +357,11 @@ class Output {
   }
 
   /** Resolves when the guest closes the port, or after `quietMs` without output while the caller accepts more. */
-  async drained(quietMs: number): Promise<void> {
+  async drained(quietMs: number, wasPaused: () => boolean): Promise<void> {
     this.#lastDataAt = performance.now()
     const { promise, resolve } = Promise.withResolvers<void>()
     const timer = setInterval(() => {
-      if (this.#port.isPaused()) this.#lastDataAt = performance.now()
+      if (wasPaused() || this.#port.isPaused()) this.#lastDataAt = performance.now()
       else if (performance.now() - this.#lastDataAt > quietMs) resolve()
     }, quietMs / 4)
     await Promise.race([this.ended, promise])

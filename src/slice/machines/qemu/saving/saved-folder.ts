@@ -1,0 +1,151 @@
+/**
+ * The folder of a saved machine:
+ *
+ *     memory     QEMU's state of the memory and the devices, compressed with zstd
+ *     overlay    the overlay of a disk image, unless the machine keeps it
+ *     machine    a line of JSON with all else, and a line with its SHA-256; written last
+ */
+import { createHash } from 'node:crypto'
+import { constants, createReadStream, createWriteStream } from 'node:fs'
+import { open, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Readable } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
+import { createZstdCompress, createZstdDecompress, constants as zlib } from 'node:zlib'
+import { ViolinError } from '#core/base/errors.ts'
+import type { SliceSpec } from '#slice/contract.ts'
+import type { Reports } from '../../virtual/lifecycle.ts'
+import type { GuestState } from '../guest.ts'
+import type { QemuNic } from '../nics.ts'
+import { assertSamePlatform, type Platform, type PlatformSetup, presentPlatform } from './platform.ts'
+
+/** Increases with each change of this folder, and of the devices that QEMU gets. */
+const format = 1
+export const savedNames = { memory: 'memory', overlay: 'overlay', machine: 'machine' } as const
+const maxDescriptionBytes = 16 * 2 ** 20
+/** The state of devices, with the memory of the display and the firmware, and 8 bytes before each page. */
+const maxStateBytes = (memoryMiB: number): number => (memoryMiB * 1.01 + 64) * 2 ** 20
+const chunkBytes = 2 ** 20
+
+export interface Digest {
+  readonly bytes: number
+  readonly sha256: string
+}
+
+export interface SavedMachine {
+  readonly platform: Platform
+  readonly memory: Digest
+  readonly overlay: Digest | null
+  /** vNICs that were added later may have any slot. */
+  readonly nics: Readonly<Record<string, QemuNic>>
+  readonly names: SliceSpec['names']
+  readonly reports: Reports
+  readonly guest: GuestState
+}
+
+/** Throws the errors of the disk, or ViolinError `too-large`. */
+export function writeMemory(
+  folder: string,
+  state: Readable,
+  memoryMiB: number,
+  signal: AbortSignal
+): Promise<Digest> {
+  const bounded = async function* (chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    let bytes = 0
+    for await (const chunk of chunks) {
+      if ((bytes += chunk.length) > maxStateBytes(memoryMiB))
+        throw new ViolinError('too-large', 'QEMU sent more than the memory of the machine', 'restart it')
+      yield chunk
+    }
+  }
+  const packed = createZstdCompress({ chunkSize: chunkBytes, params: { [zlib.ZSTD_c_compressionLevel]: 1 } })
+  // An error also reaches the reader of the result.
+  pipeline(state, bounded, packed).catch(() => undefined)
+  return writeHashed(join(folder, savedNames.memory), packed, signal)
+}
+
+export function readMemory(folder: string): Readable {
+  const state = createZstdDecompress({ chunkSize: chunkBytes })
+  pipeline(createReadStream(join(folder, savedNames.memory)), state).catch(() => undefined)
+  return state
+}
+
+export function writeOverlay(folder: string, overlay: string, signal: AbortSignal): Promise<Digest> {
+  const source = createReadStream(overlay, { highWaterMark: chunkBytes })
+  return writeHashed(join(folder, savedNames.overlay), source, signal)
+}
+
+export async function writeDescription(folder: string, machine: SavedMachine): Promise<void> {
+  const line = JSON.stringify({ format, ...machine })
+  await writeFile(join(folder, savedNames.machine), `${line}\n${hashOf(line)}\n`, { mode: 0o600 })
+}
+
+/**
+ * Returns the description of a saved machine, if all its files are whole and it can continue on this host. Changes nothing.
+ * Throws ViolinError.
+ */
+export async function verifySaved(folder: string, setup: PlatformSetup): Promise<SavedMachine> {
+  const { name } = setup.entity
+  const damaged = (file: string): ViolinError =>
+    new ViolinError(
+      'store-damaged',
+      `the saved ${file} of ${name} is missing or damaged`,
+      'use another checkpoint'
+    )
+  const saved = await readDescription(folder).catch(() => null)
+  if (saved === null) throw damaged('description')
+  if (saved.format !== format)
+    throw new ViolinError(
+      'refused',
+      `the memory of ${name} was saved by another release of VIOLIN`,
+      'install that release again, or take a new checkpoint'
+    )
+  assertSamePlatform(name, saved.platform, await presentPlatform(setup))
+  for (const file of ['memory', 'overlay'] as const) {
+    const digest = saved[file]
+    if (digest !== null && !(await matches(join(folder, savedNames[file]), digest).catch(() => false)))
+      throw damaged(file)
+  }
+  return saved
+}
+
+async function readDescription(folder: string): Promise<(SavedMachine & { readonly format: number }) | null> {
+  await using file = await openPlain(join(folder, savedNames.machine))
+  const stats = await file.stat()
+  if (!stats.isFile() || stats.size > maxDescriptionBytes) return null
+  const [line = '', hash] = (await file.readFile('utf8')).split('\n')
+  return hash === hashOf(line) ? (JSON.parse(line) as SavedMachine & { readonly format: number }) : null
+}
+
+async function matches(path: string, { bytes, sha256 }: Digest): Promise<boolean> {
+  await using file = await openPlain(path)
+  const stats = await file.stat()
+  if (!stats.isFile() || stats.size !== bytes) return false
+  const hash = createHash('sha256')
+  for await (const chunk of file.createReadStream({ highWaterMark: chunkBytes, autoClose: false }))
+    hash.update(chunk as Buffer)
+  return hash.digest('hex') === sha256
+}
+
+/** A slice has written the folder, and may have left a link or a pipe. */
+function openPlain(path: string): ReturnType<typeof open> {
+  return open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+}
+
+async function writeHashed(path: string, source: Readable, signal: AbortSignal): Promise<Digest> {
+  const hash = createHash('sha256')
+  let bytes = 0
+  const counted = async function* (chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    for await (const chunk of chunks) {
+      bytes += chunk.length
+      hash.update(chunk)
+      yield chunk
+    }
+  }
+  await pipeline(source, counted, createWriteStream(path, { flags: 'wx', mode: 0o600 }), { signal })
+  return { bytes, sha256: hash.digest('hex') }
+}
+
+function hashOf(line: string): string {
+  return createHash('sha256').update(line).digest('hex')
+}
