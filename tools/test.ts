@@ -40,11 +40,11 @@ const timesPath = '.scratch/test-times'
 
 function phases(files: readonly string[]): Phase[] {
   if (values.failed) return [{ files, concurrency: 1 }]
-  const cpus = availableParallelism()
-  const rest = files.filter((file) => !endToEnd.test(file) && !alone.test(file))
+  const parallel = files.filter((file) => !alone.test(file))
+  // The long files start first, so that the short ones keep all processors busy until the end.
+  const longFirst = parallel.toSorted((a, b) => Number(endToEnd.test(b)) - Number(endToEnd.test(a)))
   return [
-    { files: rest, concurrency: cpus + 1 },
-    { files: files.filter((file) => endToEnd.test(file) && !alone.test(file)), concurrency: cpus },
+    { files: longFirst, concurrency: availableParallelism() + 1 },
     { files: files.filter((file) => alone.test(file)), concurrency: 1 }
   ].filter((phase) => phase.files.length > 0)
 }
