@@ -63,7 +63,7 @@ export interface SliceStart {
   readonly kept?: string
   /** Folder of guest images, read-only. The image `tiny` is `tiny/current/…`; other images are in `HASH/root`. */
   readonly images: string
-  /** With `kvm`, the jail has that device. Absent: a daemon of an older release. */
+  /** With `kvm`, the jail gets that device with its first `qemu` machine. Absent: a daemon of an older release. */
   readonly acceleration?: Acceleration
 }
 

@@ -593,6 +593,7 @@ test('a slice sees neither the identity of its host nor other slices', needs.roo
   assert.notEqual(one.user, other.user)
   const at = (slice: Slice, path: string): string => join(`/proc/${slice.pid}/root`, path)
   assert.ok(existsSync(at(one, '/slice/control.sock')))
+  assert.ok(!existsSync(at(one, '/daemon/qemu')))
   for (const path of [key, join(host.folder, 'slices'), host.folder, '/root', '/etc/shadow', '/home'])
     assert.ok(!existsSync(at(one, path)), path)
   const status = await readFile(`/proc/${await childOf(one.pid)}/status`, 'utf8')

@@ -7,28 +7,13 @@ import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import type { HostRow, ImageRow } from '#api/results.ts'
 import { readPcapng } from '../frame/pcapng-reader.ts'
+import { importCounter } from './boot-sectors.ts'
 import { apply, exec, inside, meshOf, refused, remove, show, succeeded, until } from './world.ts'
-
-const bootSector = [
-  '31c0 8ec0 8ed8', // xor ax,ax; mov es,ax; mov ds,ax
-  'b80102 bb0080 b90200 b600 cd13', // read the second sector to 0x8000
-  'fe07 b80103 cd13', // increment its first byte, and write it
-  'baf803 b023 ee 8a07 0430 ee', // print # and the count to the serial port
-  'fb f4 b2fd ec a801 74f7', // halt until the port has a byte
-  'b2f8 ec ee ebf1' // echo it, and repeat
-].join('')
 
 const lab = await meshOf('p1', 'p2')
 after(() => lab[Symbol.asyncDispose]())
 const home = lab.host('p1')
-for (const name of ['counter', 'other']) {
-  const disk = Buffer.alloc(2 ** 20)
-  disk.write(bootSector.replaceAll(' ', ''), 'hex')
-  disk.write('55aa', 510, 'hex')
-  disk.write(name, 1_024)
-  writeFileSync(join(home.folder, name), disk)
-  await home.violin('image', 'import', join(home.folder, name), '--as', name)
-}
+for (const name of ['counter', 'other']) await importCounter(home, name)
 
 const topology = (name: string, words: string): string => `
 name: ${name}

@@ -9,25 +9,17 @@ import { fileURLToPath } from 'node:url'
 import { tinyNames } from '#images/layout.ts'
 import { busyboxPath, systemFiles, usualBusyboxPath } from '#process/guest-system.ts'
 import { findProgram } from '#process/programs.ts'
-import { firmwareFolders, kvmDevice, kvmGroup, qemuProgram } from '#process/qemu.ts'
+import { kvmDevice, kvmGroup } from '#process/qemu.ts'
 import { moduleFolders } from '#process/native-modules.ts'
 import { idMapOf, openUsersScript } from '#process/subordinate-ids.ts'
 import { readOnlyView, type SliceStart } from '#slice/contract.ts'
 import { groupsFolder } from '#slice/machines/control-groups.ts'
 import { jailNode, libraryFolders, nodeArguments } from './node-runtime.ts'
+import { qemuViewArguments } from './qemu-view.ts'
 import { systemCallFilter } from './seccomp.ts'
 
 /** Programs of the host that a slice and the jails of its machines need. The jail has them in /usr/bin. */
-const hostPrograms = [
-  'bwrap',
-  'criu',
-  'nice',
-  'nsenter',
-  'qemu-img',
-  qemuProgram,
-  'setarch',
-  'setpriv'
-] as const
+const hostPrograms = ['bwrap', 'criu', 'nice', 'nsenter', 'setarch', 'setpriv'] as const
 /** Heap sizes of a slice, MiB: its state is small, and the default young generation would triple its memory. */
 const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=256'] as const
 
@@ -112,12 +104,11 @@ export function jailArguments(options: SliceJailOptions): string[] {
     ],
     hostPrograms.flatMap(programMount),
     nodeArguments(),
-    firmwareFolders.flatMap((path) => ['--ro-bind-try', path, path]),
     program.parts.flatMap((part) => ['--ro-bind-try', join(program.root, part), join(inside.program, part)]),
     [...program.modules].flatMap(([name, path]) => ['--ro-bind', path, join(inside.program, moduleAt(name))]),
     ['--dev', '/dev', '--perms', '1777', '--tmpfs', '/tmp'],
-    hasKvm ? ['--dev-bind', kvmDevice, kvmDevice] : [],
     ['--bind', folder, inside.folder, '--ro-bind', daemon, inside.daemon],
+    qemuViewArguments(inside.daemon, hasKvm ? kvmDevice : null),
     ['--dir', readOnlyView, '--ro-bind', folder, join(readOnlyView, inside.folder)],
     kept === null ? [] : ['--bind', kept, inside.kept],
     ['--dir', groupsFolder],

@@ -23,6 +23,7 @@ import {
   type SliceOptions,
   spawnJail
 } from './start.ts'
+import { showQemuView } from './qemu-view.ts'
 import { TapMaker } from './taps.ts'
 import { localCandidates } from './trunk-socket.ts'
 import { allocateUser } from './user.ts'
@@ -183,6 +184,8 @@ export class Slice {
 
   /** Sends the desired state in the format of the slice's release. Throws as {@link call} does. */
   async configure(spec: SliceSpec): Promise<void> {
+    if (spec.entities.some(({ driver }) => driver === 'qemu'))
+      showQemuView(join(pathsOf(this.#options).home, 'daemon'))
     await this.#request('configure', this.supports('services') === true ? spec : legacySpec(spec))
   }
 

@@ -13,8 +13,8 @@ import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { linkTiny } from '#images/tiny.ts'
 import { replaceFile } from '#process/durable.ts'
-import { findProgram, programPath } from '#process/programs.ts'
-import { findAcceleration, qemuProgram } from '#process/qemu.ts'
+import { programPath } from '#process/programs.ts'
+import { findAcceleration } from '#process/qemu.ts'
 import { spawn } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
 import { close } from '#syscalls/libc.ts'
@@ -25,6 +25,7 @@ import { inside, jailArguments, type SliceProgram } from './jail.ts'
 import { keptFilesFolder } from './kept-folder.ts'
 import { findProcess, killProcess, type ProcessId } from '#process/process-id.ts'
 import { linkProgram } from './program-copy.ts'
+import { createQemuView, hideQemuView } from './qemu-view.ts'
 import { systemCallFilter } from './seccomp.ts'
 import { descriptorsOf, localCandidates, openTrunkSockets } from './trunk-socket.ts'
 import type { TapDescriptors } from './taps.ts'
@@ -111,6 +112,7 @@ export async function makeFolders(options: SliceOptions, user: number | null): P
   await mkdir(join(home, 'daemon'))
   await mkdir(join(home, 'daemon', movedFolder))
   for (const folder of ['daemon', join('daemon', movedFolder)]) await chmod(join(home, folder), 0o755)
+  createQemuView(join(home, 'daemon'))
   await mkdir(run, { mode: 0o700 })
   if (user !== null) await chown(run, user, user)
 }
@@ -142,7 +144,7 @@ export async function spawnJail(
       ...(threads === 1 ? {} : { threadSockets: inheritedSockets(threads) }),
       candidates: localCandidates(port),
       images: inside.images,
-      acceleration: findProgram(qemuProgram) === null ? 'tcg' : findAcceleration(),
+      acceleration: findAcceleration(),
       moved: join(inside.daemon, movedFolder),
       contents: join(inside.daemon, contentsFolder),
       ...(kept === null ? {} : { kept: inside.kept }),
@@ -165,11 +167,14 @@ export async function spawnJail(
     )
     filter.end(systemCallFilter(process.arch) ?? '')
     const jail = { violin, user, ...(await waitUntilServing(child, logPath)) }
-    await replaceFile(record, JSON.stringify(jail), 0o600).catch(async (error: unknown) => {
+    try {
+      hideQemuView(daemon)
+      await replaceFile(record, JSON.stringify(jail), 0o600)
+    } catch (error: unknown) {
       // Without its record, as on a full disk, nothing would find this process again.
       await killProcess(jail)
       throw error
-    })
+    }
     return jail
   } finally {
     for (const fd of sockets.flatMap(descriptorsOf)) close(fd)

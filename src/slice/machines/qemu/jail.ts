@@ -25,7 +25,6 @@ export interface JailContents {
 /** Size of the jail's /tmp, which has the variables of UEFI. */
 const tmpfsMiB = 8
 const maxErrorLength = 200
-const libraries = new Map<QemuProgram, Promise<string[]>>()
 
 /** Starts a program, which dies with the calling thread. */
 export async function jailStarter(contents: JailContents): Promise<(stdio: StdioOptions) => ChildProcess> {
@@ -49,7 +48,7 @@ export async function runInJail(contents: JailContents): Promise<string> {
 
 async function jailArguments({ program, argv, mounts, options = [] }: JailContents): Promise<string[]> {
   const path = programPath(program)
-  const files = await librariesOf(program)
+  const files = await librariesOf(path)
   // Distributions build the emulator and some devices as modules, in a folder beside the libraries.
   const modules = new Set(files.map((file) => `${dirname(file).replace(/^(\/usr)?/, '/usr')}/qemu`))
   return [
@@ -67,15 +66,8 @@ async function jailArguments({ program, argv, mounts, options = [] }: JailConten
   ].flat()
 }
 
-/** Returns the loader and the libraries of a program. */
-function librariesOf(program: QemuProgram): Promise<string[]> {
-  const known = libraries.get(program) ?? listLibraries(programPath(program))
-  libraries.set(program, known)
-  known.catch(() => libraries.delete(program))
-  return known
-}
-
-async function listLibraries(path: string): Promise<string[]> {
+/** Returns the loader and the libraries of a program, which an upgrade can change. */
+async function librariesOf(path: string): Promise<string[]> {
   const text = await run(busyboxPath, ['env', 'LD_TRACE_LOADED_OBJECTS=1', path])
   return Array.from(text.matchAll(/(\/\S+) \(0x/g), ([, file]) => file as string)
 }

@@ -1,0 +1,36 @@
+/** Tests what a jail sees of QEMU and KVM. /dev/zero stands in for the device. */
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { test } from 'node:test'
+import { createQemuView, hideQemuView, qemuViewArguments, showQemuView } from '#daemon/slices/qemu-view.ts'
+import { busyboxPath } from '#process/guest-system.ts'
+
+test('a jail of the same user can open the device only after it was shown', async (context) => {
+  const daemon = join(mkdtempSync(join(tmpdir(), 'violin-view-')), 'daemon')
+  mkdirSync(daemon)
+  createQemuView(daemon)
+  const jail = spawn('bwrap', [
+    ...['--unshare-all', '--die-with-parent', '--ro-bind', busyboxPath, '/busybox', '--dev', '/dev'],
+    ...['--ro-bind', daemon, '/daemon', ...qemuViewArguments('/daemon', '/dev/zero'), '/busybox', 'sh']
+  ])
+  context.after(async () => {
+    await once(jail.stdin.end(), 'close')
+    rmSync(join(daemon, '..'), { recursive: true })
+  })
+  const lines = createInterface(jail.stdout)[Symbol.asyncIterator]()
+  const seen = async (): Promise<unknown> => {
+    const paths = '/usr/bin/qemu-img /usr/share/qemu'
+    jail.stdin.write(`echo $(/busybox head -c 3 /dev/kvm | /busybox wc -c; /busybox ls -dL ${paths})\n`)
+    return (await lines.next()).value
+  }
+  await seen()
+  hideQemuView(daemon)
+  assert.equal(await seen(), '0')
+  showQemuView(daemon)
+  assert.equal(await seen(), '3 /usr/bin/qemu-img /usr/share/qemu')
+})
