@@ -279,6 +279,24 @@ export function switchOf(
   return best ?? { active: null, standby: null, term: null }
 }
 
+/** Returns why an entity still runs on its former host, although another host has claimed it. */
+function moveWarnings(
+  { name, hosts }: SpecEntity,
+  runner: HostId | null,
+  statuses: StatusMap,
+  nameOf: (host: HostId) => string
+): string[] {
+  const reportOf = (host: HostId | null): EntityStatus | undefined =>
+    host === null ? undefined : findByName(statuses.get(host)?.entities ?? [], name)
+  return hosts.flatMap((host) => {
+    const report = reportOf(host)
+    if (report === undefined || report.claim <= (reportOf(runner)?.claim ?? Infinity)) return []
+    if (report.state !== 'pending' && report.state !== 'booting') return []
+    const why = report.reason === '' ? '' : `: ${report.reason}`
+    return [`moves to ${nameOf(host)}, where it is ${report.state}${why}`]
+  })
+}
+
 function showEntity(
   violin: ViolinView,
   entity: SpecEntity,
@@ -300,7 +318,7 @@ function showEntity(
     state,
     reason,
     bootMs,
-    warnings,
+    warnings: [...(state === 'running' ? moveWarnings(entity, host, statuses, nameOf) : []), ...warnings],
     nics: entity.nics.map((nic) => ({
       name: nic.name,
       lan: nic.lan,
