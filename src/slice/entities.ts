@@ -344,7 +344,9 @@ export class Entities {
     )
     const places = { folder, kept: kept?.path, contents, shared: folders.map(({ path }) => path) }
     const saved = await this.hold.takeSaved(spec)
-    const run = this.#launch(entry, spec, saved, (setup) => start({ ...setup, ...places }))
+    const run = this.#launch(entry, spec, saved, (setup) =>
+      start({ ...setup, ...places, keptMiB: this.#keptMiB })
+    )
     const stop = (problem: string | null): void => {
       if (problem !== null && entry.run === run && !entry.hasFailed)
         this.#handleFailure(entry, run, problem, 'never')

@@ -1,13 +1,12 @@
 /** Tests machines with disk images. The image is a boot sector, which counts its boots on the disk and echoes its console. */
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import type { HostRow, ImageRow } from '#api/results.ts'
 import { readPcapng } from '../frame/pcapng-reader.ts'
-import { importCounter } from './boot-sectors.ts'
+import { bootsOf, importCounter } from './boot-sectors.ts'
 import { apply, exec, inside, meshOf, refused, remove, show, succeeded, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
@@ -21,24 +20,6 @@ lans: { a: { subnet: 10.0.1.0/24 } }
 hosts: { vm: { lan: a, driver: qemu, seed: none, memory: 32M, ${words} } }
 `
 
-/** Types into the console of a machine when it has booted, and returns the count of its boots after the echo. */
-async function bootsOf(name: string): Promise<number> {
-  const command = home.violinArgv('console', `${name}/vm`).join(' ')
-  const child = home.spawn(['script', '-qefc', command, '/dev/null'])
-  const [word, ended] = [String(performance.now()), once(child, 'close')]
-  let text = ''
-  for await (const chunk of child.stdout ?? []) {
-    const wasBooted = /#\d/.test(text)
-    text += String(chunk)
-    if (!wasBooted && /#\d/.test(text)) child.stdin?.write(word)
-    // Ctrl-] leaves.
-    if (text.includes(word)) child.stdin?.write('\x1d')
-  }
-  await ended
-  assert.ok(text.includes(word), text)
-  return Number(/#(\d)/.exec(text)?.[1])
-}
-
 async function move(name: string): Promise<void> {
   const [vm] = (await show(home, name)).entities
   await home.violin('migrate', `${name}/vm`, '--to', vm?.host === 'p1' ? 'p2' : 'p1')
@@ -46,11 +27,11 @@ async function move(name: string): Promise<void> {
 
 test('a disk moves with its machine, and a restart discards its changes', async () => {
   await apply(home, topology('plain', 'image: counter, disk: ide, nic: e1000'))
-  assert.equal(await bootsOf('plain'), 1)
+  assert.equal(await bootsOf(home, 'plain'), 1)
   await move('plain')
-  assert.equal(await bootsOf('plain'), 2)
+  assert.equal(await bootsOf(home, 'plain'), 2)
   await home.violin('restart', 'plain/vm')
-  assert.equal(await bootsOf('plain'), 1)
+  assert.equal(await bootsOf(home, 'plain'), 1)
 })
 
 test('the other host has the disk without its holes', async () => {
@@ -70,18 +51,18 @@ test('exec says that the guest agent is missing', async () => {
 
 test('a kept disk survives a move, and is never put over another image', async () => {
   await apply(home, topology('kept', 'image: counter, keep: true'))
-  assert.equal(await bootsOf('kept'), 1)
+  assert.equal(await bootsOf(home, 'kept'), 1)
   await move('kept')
-  assert.equal(await bootsOf('kept'), 2)
+  assert.equal(await bootsOf(home, 'kept'), 2)
   const input = topology('kept', 'image: other, keep: true')
   refused(await home.runViolin(['apply', '-', '--yes'], { input }), /keeps need `image: counter`/)
   const [before] = (await lab.host('p2').json('image', 'list')) as ImageRow[]
   await home.violin('image', 'import', join(home.folder, 'other'), '--as', 'counter')
   await apply(home, topology('kept', 'image: counter, keep: true'))
-  assert.equal(await bootsOf('kept'), 2)
+  assert.equal(await bootsOf(home, 'kept'), 2)
   refused(await home.runViolin(['image', 'remove', before?.hash.slice(0, 12) ?? '']), /kept/)
   await home.violin('restart', 'kept/vm')
-  assert.equal(await bootsOf('kept'), 3)
+  assert.equal(await bootsOf(home, 'kept'), 3)
   await home.violin('image', 'import', join(home.folder, 'counter'), '--as', 'counter')
 })
 
@@ -99,7 +80,7 @@ test('a QEMU node of GNS3 boots its disk', async () => {
   writeFileSync(input, JSON.stringify({ name: 'edge', topology: { nodes } }))
   const { stderr } = succeeded(await home.runViolin(['apply', input]))
   assert.match(stderr, /we\s+cannot\s+test\s+the\s+images\s+of\s+vendors/)
-  assert.equal(await bootsOf('edge'), 1)
+  assert.equal(await bootsOf(home, 'edge'), 1)
   await remove(home, 'edge')
 })
 

@@ -35,6 +35,8 @@ export interface SessionRequest {
   readonly terminal?: { readonly rows: number; readonly columns: number }
   /** The program packs the changed files. A machine with a disk image sends its overlay instead. */
   readonly changedFiles?: true
+  /** The overlay is for a move, and the new host accepts this size. Absent: it is for a copy. */
+  readonly diskRoomMiB?: number
 }
 
 /**

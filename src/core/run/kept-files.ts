@@ -94,6 +94,8 @@ export function keptName(entity: string, since: number): string {
   return `${entity}.${since}`
 }
 
+/** Time for a machine to stop, and for the new host to take over after the last byte. Then the machine runs again. */
+export const holdTimeoutMs = 120_000
 /** Free space that machines with `keep:` leave on the disk of their host. */
 export const reservedDiskMiB = 256
 /** A machine that starts above a limit can grow by this much, so that its user can log in and delete files. */

@@ -17,7 +17,7 @@ import { KeptHandover, type KeptHandoverParts } from './kept-handover.ts'
 import { KeptStore } from './kept-store.ts'
 import { MachineFiles, type MachineFilesParts } from './machine-files.ts'
 import { MachineMemory } from './machine-memory.ts'
-import { MovedFiles } from './moved-files.ts'
+import { MovedFiles, type MovedFilesParts } from './moved-files.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
 
 interface Needs {
@@ -31,6 +31,7 @@ interface Needs {
   readonly eventLog: EventLog
   readonly log: Log
   readonly specOf: MachineFilesParts['specOf']
+  readonly hasDiskImage: MovedFilesParts['hasDiskImage']
   readonly runtime: Runtime
 }
 
@@ -57,6 +58,8 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const { claimOf, runsHere, isUnused, onChange } = runtime
   const common = {
     ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange },
+    hasDiskImage: needs.hasDiskImage,
+    limitMiB: (): number => settings.keptMiB,
     nameOf: (one: HostId): string => peers.nameOf(one),
     isLost: (one: HostId): boolean => (peers.isFormerMember(one) ? !mesh.isMember(one) : runtime.isLost(one)),
     isConnected: (one: HostId): boolean => mesh.isMember(one)
@@ -95,7 +98,6 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     ...keeping,
     handover: new KeptHandover({ ...keeping, claimOf, restore: (id) => checkpoints.restore(id) }),
     losses,
-    limitMiB,
     connect: (one) => peers.connect(one)
   })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })

@@ -14,7 +14,7 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
-import type { KeptState } from '#core/run/kept-files.ts'
+import { holdTimeoutMs, type KeptState } from '#core/run/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { usedBytes } from '#process/folder-jail.ts'
@@ -27,8 +27,6 @@ import { openMachineStream, serveMachineStream, sessionOutput } from './machine-
 
 /** Time for an answer, for which a host may have to measure or delete many files. */
 const answerTimeoutMs = 60_000
-/** Time for a machine to stop, and for the new host to store its files after the last byte. Then the machine starts again. */
-const holdTimeoutMs = 120_000
 const stoppedCheckMs = 100
 
 const idFields = {

@@ -34,7 +34,7 @@ import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import { noMarkStatus, packScript } from './pack-script.ts'
 
-/** Maximum size of the compressed files of a machine that moves. */
+/** Maximum size of the compressed files of a machine that moves, unless it has a disk image. */
 export const maxMovedBytes: number = 64 * 2 ** 20
 export const openTimeoutMs: number = 5_000
 
@@ -56,12 +56,18 @@ const ownPaths = [
 /** The programs of the image `tiny`. Busybox is a file of the host, whose ctime changes when a slice starts. */
 const tinyPrograms = ['/bin', '/lib', usualBusyboxPath]
 
-export const machineRequest: z.ZodType<{ readonly violin: string; readonly entity: string }> = z.strictObject(
-  {
-    violin: z.string().regex(hex256),
-    entity: z.string().max(128)
-  }
-)
+export interface MachineRequest {
+  readonly violin: string
+  readonly entity: string
+  /** As in a session's request. Only hosts that run disk images get it. */
+  readonly diskRoomMiB?: number
+}
+
+export const machineRequest: z.ZodType<MachineRequest> = z.strictObject({
+  violin: z.string().regex(hex256),
+  entity: z.string().max(128),
+  diskRoomMiB: z.int().min(0).exactOptional()
+})
 
 export interface MachineFilesParts {
   readonly self: HostId
@@ -114,10 +120,11 @@ export class MachineFiles {
   }
 
   /** Opens a session with the changed files of an entity on a host, which may be this one. Throws ViolinError. */
-  async open(from: HostId, violin: ViolinId, entity: string): Promise<Duplex> {
+  async open(from: HostId, violin: ViolinId, entity: string, diskRoomMiB?: number): Promise<Duplex> {
     const { mesh, self } = this.#parts
-    if (from !== self) return openMachineStream(mesh, from, protocol, { violin, entity })
-    const { history, session } = await this.#pack({ violin, entity }, self)
+    const request = { violin, entity, ...(diskRoomMiB === undefined ? {} : { diskRoomMiB }) }
+    if (from !== self) return openMachineStream(mesh, from, protocol, request)
+    const { history, session } = await this.#pack(request, self)
     session.unshift(history)
     return session
   }
@@ -134,10 +141,11 @@ export class MachineFiles {
 
   /** Starts to pack the changed files of an entity for a host that may run it. `history` precedes the session's frames. */
   async #pack(
-    { violin, entity: name }: z.infer<typeof machineRequest>,
+    request: MachineRequest,
     to: HostId
   ): Promise<{ readonly history: Uint8Array; readonly session: Duplex }> {
     const { records, slices, specOf } = this.#parts
+    const { violin, entity: name } = request
     const view = records.view.violins.get(violin as ViolinId)
     const entity = findByName((view && specOf(view))?.entities ?? [], name)
     const slice = slices.get(violin as ViolinId)
@@ -157,7 +165,7 @@ export class MachineFiles {
     const runOf = async (): Promise<EntityRun | undefined> =>
       findByName((await slice.call('status', {})).entities, name)?.run
     const run = await runOf()
-    const session = await slice.session({ violin, entity: name, argv, changedFiles: true })
+    const session = await slice.session({ ...request, argv, changedFiles: true })
     if ((await runOf().catch(() => null))?.id !== run?.id) {
       session.destroy()
       throw new ViolinError('refused', `${name} has just restarted`, 'it is retried')
@@ -198,20 +206,25 @@ export function serveMachineStream<Q>(
   mesh.serveStream(name, (stream, from) => void serve(stream, from))
 }
 
+interface ReceiveOptions {
+  /** Gets the path of the received file. */
+  readonly beforeReplacing?: (received: string) => Promise<void>
+  readonly maxBytes?: number
+}
+
 /**
- * Stores the archive that a session sends, and replaces `path` only by a whole one. `beforeReplacing` gets the path of
- * the received file. Returns false, and stores nothing, if the machine is not running yet or cannot tell what changed.
- * Throws ViolinError.
+ * Stores the archive that a session sends, and replaces `path` only by a whole one. Returns false, and stores nothing, if
+ * the machine is not running yet or cannot tell what changed. Throws ViolinError.
  */
 export async function receiveArchive(
   openStream: () => Promise<Duplex>,
   path: string,
-  beforeReplacing?: (received: string) => Promise<void>
+  { beforeReplacing, maxBytes }: ReceiveOptions = {}
 ): Promise<boolean> {
   await makeFolder(dirname(path), 0o700)
   const partial = `${path}.new`
   try {
-    if (!(await receive(await openStream(), partial))) return false
+    if (!(await receive(await openStream(), partial, maxBytes))) return false
     await assertWhole(partial)
     // The user of the slice reads it, whatever the daemon's umask.
     await chmod(partial, 0o644)

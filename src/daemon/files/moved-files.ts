@@ -11,8 +11,10 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { hostLossTimeoutMs } from '#core/run/claims.ts'
+import { reservedDiskMiB } from '#core/run/kept-files.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
+import { freeBytes } from '#process/folder-jail.ts'
 import { movedMemoryName } from '#slice/contract.ts'
 import type { EntityStatus } from '#slice/status.ts'
 import type { Records } from '../records/records.ts'
@@ -36,6 +38,9 @@ export interface MovedFilesParts {
   readonly slices: Slices
   /** Folder for the files until the machine runs. */
   readonly folder: string
+  readonly hasDiskImage: (entity: SpecEntity) => Promise<boolean>
+  /** Returns the most space for the overlay of a disk image, MiB. */
+  readonly limitMiB: () => number
   readonly nameOf: (host: HostId) => string
   /** Returns whether a host has been silent for so long that others take over its entities. */
   readonly isLost: (host: HostId) => boolean
@@ -172,14 +177,24 @@ export class MovedFiles {
 
   /** Returns the path of the files of a machine on another host; null: it does not run there. */
   async #fetchFromMachine(from: HostId, violin: ViolinId, entity: SpecEntity): Promise<string | null> {
-    const { files, memory, folder, losses, nameOf } = this.#parts
+    const { files, memory, folder, losses, nameOf, hasDiskImage } = this.#parts
     const path = join(folder, violin, entity.name)
     // From here on the programs do not change their files.
     await memory.fetch(from, violin, entity, memoryPath(path))
-    if (await receiveArchive(() => files.open(from, violin, entity.name), path)) return path
+    const roomMiB = (await hasDiskImage(entity)) ? await this.#diskRoomMiB() : undefined
+    // Compression makes random data slightly longer.
+    const limit = roomMiB === undefined ? {} : { maxBytes: Math.ceil(roomMiB * 1.01 + 1) * 2 ** 20 }
+    if (await receiveArchive(() => files.open(from, violin, entity.name, roomMiB), path, limit)) return path
     rmSync(memoryPath(path), { force: true })
     if (files.ranOn(from, violin, entity.name)) losses.expect(violin, entity.name, `on ${nameOf(from)}`)
     return null
+  }
+
+  /** Returns the largest overlay that can move here. Until its machine runs, this host also has its archive. */
+  async #diskRoomMiB(): Promise<number> {
+    const { folder, limitMiB } = this.#parts
+    const freeMiB = (await freeBytes(dirname(folder))) / 2 ** 20 - reservedDiskMiB
+    return Math.max(0, Math.floor(Math.min(limitMiB(), freeMiB / 2)))
   }
 
   /** Fetches the newest copy. After a power cut, the hosts with copies may start a little later than this one. */

@@ -220,7 +220,9 @@ export class Snapshots {
   #store(violin: ViolinId, entity: SpecEntity, open: () => Promise<Duplex>): Promise<boolean> {
     const path = this.#pathOf(violin, entity)
     const receive = (): Promise<boolean> =>
-      receiveArchive(open, path, (received) => this.#setAsideUnlessAncestor(violin, entity, received))
+      receiveArchive(open, path, {
+        beforeReplacing: (received) => this.#setAsideUnlessAncestor(violin, entity, received)
+      })
     const transfer = (this.#transfers.get(path) ?? Promise.resolve()).then(receive, receive)
     this.#transfers.set(path, transfer)
     return transfer.finally(() => {

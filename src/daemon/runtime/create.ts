@@ -1,5 +1,6 @@
 /** Creates the parts that make the slices of this host match the records. */
 import type { Log } from '#core/base/log.ts'
+import { diskImageFormat } from '#core/spec/image.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Doors } from '../doors/doors.ts'
 import type { Images } from '../images/images.ts'
@@ -43,6 +44,8 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
     {
       ...{ dir, host, records, mesh, peers, slices, settings, eventLog, log },
       specOf: (violin) => images.topologyFiles.specOf(violin),
+      hasDiskImage: async ({ name, image }) =>
+        (await images.needsOf([[name, image.hash]])).get(name)?.format === diskImageFormat,
       runtime: {
         isLost: (one) => claims.isLost(one),
         claimOf: (violin, entity) => claims.activeClaim(violin, entity),

@@ -37,6 +37,8 @@ export interface MachineSetup {
   readonly movedMemory: string | null
   /** The folder (`netns`) or disk (`uml`, `qemu`) for its changed files; absent: they are in memory. */
   readonly kept?: string | undefined
+  /** The host's limit for the files of one machine on its disk; absent: the default. */
+  readonly keptMiB?: number
   /**
    * A folder that {@link Machine.save} has written; absent: the machine boots. The machine loads it, reports `up` and
    * `running`, and stays paused until {@link Machine.resume}. `kept` is as it was during the save. The driver may move

@@ -2,16 +2,12 @@
  * The system of a disk image. It is unknown, and may lack cloud-init and the guest agent. A restart would discard its overlay,
  * so whatever cannot be applied to the running machine becomes a warning.
  */
-import { copyFile, rm, stat } from 'node:fs/promises'
-import { randomUUID } from 'node:crypto'
-import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { quote } from '#core/base/shell.ts'
 import { toolsFolder } from '#images/layout.ts'
 import { failSession } from '#process/fail-session.ts'
-import { sendOutput } from '#process/send-output.ts'
 import { stallTimer } from '#process/stall.ts'
 import { type MachineSetup, maxWarnings } from '../contract.ts'
 import { guestPath, hostsFile, hostsPath } from '../guest-setup.ts'
@@ -20,7 +16,7 @@ import type { Lifecycle } from '../virtual/lifecycle.ts'
 import { Sessions } from '../virtual/sessions.ts'
 import { GuestAgent, sessionScript } from './guest-agent.ts'
 import type { Connections, Guest, GuestState, LiveState } from './guest.ts'
-import { maxMovedOverlayMiB, packOverlay } from './overlay.ts'
+import { OverlaySender } from './overlay-sender.ts'
 import type { Seed } from './seed.ts'
 import { SerialConsole } from './serial-console.ts'
 
@@ -47,6 +43,7 @@ export class DiskGuest implements Guest {
   readonly #agent: GuestAgent
   readonly #console: SerialConsole
   readonly sessions: Sessions
+  readonly #sender: OverlaySender
   /** The process of each session, which leads its group. */
   readonly #processes = new Map<string, Promise<unknown>>()
   /** The ids of those that have started. */
@@ -58,6 +55,7 @@ export class DiskGuest implements Guest {
     const { connections, setup } = parts
     this.#parts = parts
     this.#agent = new GuestAgent(connections, setup.entity.name)
+    this.#sender = new OverlaySender(parts.overlay, connections.pauses, () => this.#sync())
     const saved = connections.saved?.guest
     this.#console = new SerialConsole(connections.serial, Buffer.from(saved?.console ?? '', 'base64'))
     this.#pids = new Map(Object.entries(saved?.processes ?? {}))
@@ -81,9 +79,20 @@ export class DiskGuest implements Guest {
 
   session(request: SessionRequest, stream: Duplex): void {
     if (request.terminal !== undefined && request.argv.length === 0) return this.#console.serve(stream)
-    if (request.changedFiles !== true) return this.sessions.serve(withoutTerminal(request), stream)
+    const { changedFiles, diskRoomMiB, entity } = request
+    if (changedFiles !== true && !this.#sender.isMoving)
+      return this.sessions.serve(withoutTerminal(request), stream)
     stream.on('error', () => stream.destroy()).resume()
-    this.#sendOverlay(stream).catch((error: unknown) => failSession(stream, error))
+    if (changedFiles !== true)
+      return failSession(
+        stream,
+        new ViolinError('refused', `${entity} is paused while it moves`, 'see violin show')
+      )
+    const sending =
+      diskRoomMiB === undefined
+        ? this.#sender.sendCopy(stream)
+        : this.#sender.sendForMove(stream, diskRoomMiB)
+    sending.catch((error: unknown) => failSession(stream, error))
   }
 
   saved(): GuestState {
@@ -208,24 +217,6 @@ export class DiskGuest implements Guest {
   /** Makes the guest write its files, if it has an agent. */
   #sync(): Promise<void> {
     return this.#agent.run(['sync']).catch(() => undefined)
-  }
-
-  /** Sends the overlay as it would be after a power cut. The machine pauses only while it is copied. */
-  async #sendOverlay(stream: Duplex): Promise<void> {
-    const { overlay, setup, connections } = this.#parts
-    const copy = join(setup.folder, randomUUID())
-    await this.#sync()
-    if ((await stat(overlay)).size > maxMovedOverlayMiB * 2 ** 20)
-      throw new ViolinError('too-large', `they have more than ${maxMovedOverlayMiB} MiB`, 'use `keep:`')
-    try {
-      await connections.pauses
-        .begin()
-        .then(() => copyFile(overlay, copy))
-        .finally(() => connections.pauses.end())
-      await sendOutput(stream, packOverlay(copy))
-    } finally {
-      await rm(copy, { force: true })
-    }
   }
 }
 

@@ -1,5 +1,6 @@
 /** Prepares the boot of a disk image: its overlay, seed and firmware. */
 import { join } from 'node:path'
+import { defaultKeptMiB } from '#core/layout/limits.ts'
 import { findUefi } from '#process/qemu.ts'
 import type { MachineSetup } from '../contract.ts'
 import { slots } from './command-line.ts'
@@ -51,10 +52,11 @@ export async function prepareDisk(setup: MachineSetup, base: BaseDisk): Promise<
   }
 }
 
-function prepareOverlay({ folder, kept, saved, movedFiles }: MachineSetup, base: BaseDisk): Promise<string> {
+function prepareOverlay(setup: MachineSetup, base: BaseDisk): Promise<string> {
+  const { folder, kept, saved, movedFiles: archive, keptMiB: limitMiB = defaultKeptMiB } = setup
   if (kept !== undefined) return keptOverlay(base, folder, kept)
   if (saved !== undefined) return copiedOverlay(folder, join(saved, savedNames.overlay))
-  return ownOverlay(base, folder, movedFiles)
+  return ownOverlay(base, folder, archive === null ? null : { archive, limitMiB })
 }
 
 function uefiArguments(): string[] {

@@ -18,8 +18,12 @@ export interface BaseDisk extends StoredDisk {
   readonly hash: string
 }
 
-/** Largest overlay that moves without `keep:`. The machine pauses while it is copied. */
-export const maxMovedOverlayMiB = 512
+/** The archive from the former host, and the most that this host unpacks. */
+interface MovedOverlay {
+  readonly archive: string
+  readonly limitMiB: number
+}
+
 /** Hosts accept the files of a machine only if they end as an archive of cpio does. */
 const trailer = newcArchive([])
 /** Offsets in the header of qcow2 (docs/interop/qcow2.txt of QEMU). The name of the image is in its first cluster. */
@@ -32,7 +36,11 @@ export function baseMount({ path, hash }: BaseDisk): HostFolder {
 }
 
 /** Returns the path of the overlay in the machine's folder, which is new or has the blocks from its former host. */
-export async function ownOverlay(base: BaseDisk, folder: string, moved: string | null): Promise<string> {
+export async function ownOverlay(
+  base: BaseDisk,
+  folder: string,
+  moved: MovedOverlay | null
+): Promise<string> {
   const path = join(folder, 'overlay')
   if (moved !== null) {
     await unpackOverlay(moved, path)
@@ -82,13 +90,13 @@ export function packOverlay(path: string): AsyncIterable<Buffer> {
   return packed
 }
 
-async function unpackOverlay(archive: string, path: string): Promise<void> {
-  const maxBytes = maxMovedOverlayMiB * 2 ** 20 + trailer.length
+async function unpackOverlay({ archive, limitMiB }: MovedOverlay, path: string): Promise<void> {
+  const maxBytes = limitMiB * 2 ** 20 + trailer.length
   let bytes = 0
   const bounded = async function* (chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     for await (const chunk of chunks) {
       if ((bytes += chunk.length) > maxBytes)
-        throw new ViolinError('too-large', 'the disk from its former host is too large', 'use `keep:`')
+        throw new ViolinError('too-large', 'the disk from its former host is too large', 'raise keptMiB')
       yield chunk
     }
   }
