@@ -30,7 +30,7 @@ export interface Tasks {
   folder: [object, FolderState]
   /** Lets this host reach the Internet directly again. Returns a line for the user. */
   'exit-off': [object, string]
-  doctor: [object, { readonly checks: readonly Check[] }]
+  doctor: [{ readonly full?: boolean }, { readonly checks: readonly Check[] }]
 }
 
 export interface FoundOptions {

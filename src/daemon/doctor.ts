@@ -1,12 +1,12 @@
 /** Checks whether this machine can run VIOLINs, by trying it. Temporary changes to the machine are undone at the end. */
 import type { Check } from '#api/tasks.ts'
+import { findAcceleration } from '#process/qemu.ts'
 import {
   checkClock,
   checkDoors,
   checkKernel,
   checkOptionalFeatures,
   checkPrograms,
-  checkQemu,
   checkUsers
 } from './checks/features.ts'
 import { checkFolder } from './checks/folder.ts'
@@ -16,7 +16,7 @@ import { findMissingDrivers } from './peers/drivers.ts'
 const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 /** Runs every check. A signal ends the process only after the trial's slice is removed. */
-export async function doctor(dir: string): Promise<Check[]> {
+export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
   const interrupted = new AbortController()
   const { signal } = interrupted
   for (const name of endingSignals) process.on(name, () => interrupted.abort())
@@ -24,11 +24,12 @@ export async function doctor(dir: string): Promise<Check[]> {
   process.umask(0o022)
   const { checks, settings } = await checkFolder(dir)
   const missing = findMissingDrivers()
-  const trial = await runTrial({ dir, missing, limits: settings?.groupLimits(1) ?? null, signal })
+  // An emulated boot of Linux takes longer than all other checks. The guest system has a kernel only for x86-64.
+  const bootsLinux = process.arch === 'x64' && (isFull || findAcceleration() === 'kvm')
+  const trial = await runTrial({ dir, missing, limits: settings?.groupLimits(1) ?? null, bootsLinux, signal })
   signal.throwIfAborted()
   const doors = await checkDoors(missing.get('tap'), (settings?.limits.jetways.length ?? 0) > 0)
   const optional = [
-    checkQemu(missing.get('qemu')),
     ...(missing.has('netns') ? [] : [await checkKernel(), checkUsers()]),
     ...(await checkOptionalFeatures())
   ]

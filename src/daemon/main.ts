@@ -44,6 +44,7 @@ const building = z.strictObject({
     .nullable()
 })
 const importing = z.strictObject({ file: z.string(), path: z.string(), name: z.string().nullable() })
+const checking = z.strictObject({ full: z.boolean().default(false) })
 const pulling = z.strictObject({ image: z.string() })
 const pullingLab = z.strictObject({ images: z.array(z.string()) })
 const joining = founding.extend({ token: z.string().max(64 * 1024), via: z.array(z.string()).optional() })
@@ -76,7 +77,7 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
   settings: async (dir) => settingsTask(dir, await options(changingSettings)),
   folder: folderState,
   'exit-off': removeGuard,
-  doctor: async (dir) => ({ checks: await doctor(dir) })
+  doctor: async (dir) => ({ checks: await doctor(dir, (await options(checking)).full) })
 }
 
 async function run(

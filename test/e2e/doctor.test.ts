@@ -74,7 +74,10 @@ test('boots a machine of each driver beside a running VIOLIN', async () => {
   const [status, check] = await doctor('true')
   for (const name of ['identity', 'settings', 'slice', 'uml driver', 'netns driver', 'vLAN', 'networks'])
     assert.match(check(name), /^ok: /, name)
-  assert.match(check('qemu driver'), /software emulation \(VIOLIN_ACCEL=tcg\)/)
+  assert.match(
+    check('qemu driver'),
+    /^limited: a machine ran a boot sector .*software emulation \(VIOLIN_ACCEL=tcg\)/
+  )
   assert.equal(status, 0)
   assert.deepEqual(readdirSync(h1.folder), files)
   await inside(h1, 'on-h1/a', 'test', '-e', '/tmp/mark')
@@ -111,6 +114,7 @@ test('names each fault: lost keys, wrong settings, no TUN device, a kernel that 
   assert.match(check('settings'), /^failed: .*vms/)
   assert.match(check('netns driver'), /^failed: \/dev\/net\/tun .*; modprobe tun/)
   assert.match(check('uml driver'), /^failed: .*ptrace set fp regs failed/)
+  assert.match(check('qemu driver'), /^failed: it ended with status 1/)
   assert.equal(status, 1)
 })
 

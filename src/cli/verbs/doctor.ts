@@ -14,6 +14,7 @@ const interruptedStatus = 130
 
 interface Flags extends JsonFlag {
   readonly network?: boolean
+  readonly full?: boolean
 }
 
 export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
@@ -30,12 +31,18 @@ export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
         withNegated: false,
         brief: 'Ask members how they reach this host: kind of NAT, what works, which port to open'
       },
+      full: {
+        kind: 'boolean',
+        optional: true,
+        withNegated: false,
+        brief: 'Boot Linux in QEMU also without KVM, which is slow'
+      },
       ...jsonFlag
     }
   },
-  async func({ json, network }) {
+  async func({ json, network, full = false }) {
     if (network === true) return printChecks(await this.service.checkNetwork({}), json === true)
-    const machine = await machineChecks(this.dir)
+    const machine = await machineChecks(this.dir, full)
     if (machine === null) return void (process.exitCode = interruptedStatus)
     // Without a daemon only the machine can be checked.
     const rows = await this.service.hosts({}).catch(() => [])
@@ -45,11 +52,14 @@ export const doctor: Command<Context> = buildCommand<Flags, [], Context>({
 })
 
 /** Returns null after Ctrl-C, when the checks have removed what they started. */
-async function machineChecks(dir: string): Promise<readonly Check[] | null> {
+async function machineChecks(dir: string, full: boolean): Promise<readonly Check[] | null> {
   using interruption = untilInterrupted()
   const { signal } = interruption
   try {
-    const result = await withProgressLine('starting test machines', runDaemonTask('doctor', dir, {}, signal))
+    const result = await withProgressLine(
+      'starting test machines',
+      runDaemonTask('doctor', dir, { full }, signal)
+    )
     return signal.aborted ? null : result.checks
   } catch (error: unknown) {
     if (signal.aborted) return null

@@ -52,14 +52,14 @@ export async function checkOptionalFeatures(): Promise<readonly Check[]> {
   ]
 }
 
-/** Never fails: only machines with `driver: qemu` need it. No machine is booted, because emulation takes long. */
-export function checkQemu(gap: DriverGap | undefined): Check {
-  const name = 'qemu driver'
-  if (gap !== undefined) return limited(name, describeGap(gap).cause, describeGap(gap).remedy)
+/** Adds to the check of a `qemu` machine how it ran, and what firmware is missing. */
+export function withQemuFeatures(check: Check): Check {
+  const { name, ok, detail } = check
+  if (!ok) return check
   const uefi = findUefi() === null ? '; no UEFI without the package ovmf' : ''
-  if (findAcceleration() === 'kvm') return passed(name, `QEMU is installed, and may use ${kvmDevice}${uefi}`)
+  if (findAcceleration() === 'kvm') return passed(name, `${detail}, with KVM${uefi}`)
   const why = process.env['VIOLIN_ACCEL'] === 'tcg' ? 'VIOLIN_ACCEL=tcg' : `no access to ${kvmDevice}`
-  return limited(name, `slow software emulation (${why})${uefi}`)
+  return limited(name, `${detail}; slow software emulation (${why})${uefi}`)
 }
 
 /** Never fails: virtual machines have a kernel of their own. */

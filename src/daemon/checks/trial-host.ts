@@ -54,10 +54,14 @@ export class TrialHost {
     return new TrialHost(folder, limits)
   }
 
+  get images(): string {
+    return imageFolder(this.#folder)
+  }
+
   /** Starts the slice with the files that the host in `dir` would use. Throws ViolinError. */
   async startSlice(dir: string, onEvent: (event: SlicesEvent) => void): Promise<Slice> {
     await writeFile(join(this.#folder, ownerName), JSON.stringify(findProcess(process.pid)))
-    const images = imageFolder(this.#folder)
+    const { images } = this
     await buildTiny(join(images, 'tiny'))
     await copyChosenKernel(imageFolder(dir), images)
     this.#slices = this.#openSlices(onEvent, await copyPrograms(join(this.#folder, 'programs')))
@@ -77,7 +81,7 @@ export class TrialHost {
       folder: this.#folder,
       self: this.id,
       ports: { first: 0, last: 0 },
-      images: imageFolder(this.#folder),
+      images: this.images,
       generation: 1,
       groups: this.#groups,
       log: silentLog,

@@ -10,6 +10,7 @@ import { jailRemedy } from '#core/run/start-failure.ts'
 import { describeGap, type DriverGap } from '#core/spec/driver-gaps.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import { stallTimer } from '#process/stall.ts'
 import { retryNotice, type SliceSpec } from '#slice/contract.ts'
 import type { EntityStatus } from '#slice/status.ts'
@@ -20,15 +21,15 @@ import type { Slice } from '../slices/slice.ts'
 import type { SlicesEvent } from '../slices/slices.ts'
 import { failed, limited, passed } from './check.ts'
 import type { Check } from '#api/tasks.ts'
+import { withQemuFeatures } from './features.ts'
 import { runInMachine } from './run-in-machine.ts'
+import { addTestDisk, untilTestDiskRuns } from './test-disk.ts'
 import { TrialHost } from './trial-host.ts'
 
-/** An emulated boot of QEMU would take longer than all other checks. */
-const triedDrivers = machineDrivers.filter((driver) => driver !== 'qemu')
 /** Time without progress after which the trial ends. The drivers report a machine that hangs earlier. */
 const trialTimeoutMs = 120_000
-const machineMemoryMiB = 64
-/** Memory of the trial's control groups, which is enough for both machines. */
+const machineMemoryMiB: Readonly<Record<MachineDriver, number>> = { uml: 64, netns: 64, qemu: 192 }
+/** Memory of the trial's control groups, which is enough for all machines. */
 const trialMemoryMiB = 1_024
 /** The first pings can precede the election of the vSwitch. */
 const pingScript = 'for try in $(seq 30); do ping -c 1 -W 2 "$1" >/dev/null && exit; done; exit 1'
@@ -43,14 +44,18 @@ export interface TrialOptions {
   readonly missing: MissingDrivers
   /** The operator's limits; null: the settings are invalid. */
   readonly limits: GroupLimits | null
+  /** Whether QEMU boots Linux. Otherwise it boots only a boot sector. */
+  readonly bootsLinux: boolean
   /** Ends the trial early. */
   readonly signal: AbortSignal
 }
 
 /** Returns the checks of the slice, of each driver and of the limits. Leaves no process, file or group behind. */
-export async function runTrial({ dir, missing, limits, signal }: TrialOptions): Promise<readonly Check[]> {
-  const drivers = triedDrivers.filter((driver) => !missing.has(driver))
-  const gaps = triedDrivers.flatMap((driver) => gapCheck(driver, missing.get(driver)))
+export async function runTrial(options: TrialOptions): Promise<readonly Check[]> {
+  const { dir, missing, limits, bootsLinux, signal } = options
+  const drivers = machineDrivers.filter((driver) => !missing.has(driver))
+  const gaps = machineDrivers.flatMap((driver) => gapCheck(driver, missing.get(driver)))
+  const withLinux = drivers.filter((driver) => driver !== 'qemu' || bootsLinux)
   await using stack = new AsyncDisposableStack()
   const reports = new Reports()
   let host: TrialHost
@@ -58,7 +63,8 @@ export async function runTrial({ dir, missing, limits, signal }: TrialOptions): 
   try {
     host = stack.use(await TrialHost.create(dir, trialLimits(limits)))
     slice = await host.startSlice(dir, (event) => reports.add(event))
-    await slice.configure(trialSpec(host.id, drivers))
+    const disk = withLinux.length < drivers.length ? await addTestDisk(host.images) : null
+    await slice.configure(trialSpec(host.id, drivers, disk))
   } catch (error: unknown) {
     const untried = [...drivers.map(driverName), 'limits'].map((name) =>
       limited(name, 'not tried without a slice')
@@ -75,9 +81,17 @@ export async function runTrial({ dir, missing, limits, signal }: TrialOptions): 
     )
   )
   const ends = AbortSignal.any([signal, stalled.signal])
-  const machines = await Promise.all(drivers.map((driver) => checkMachine(slice, driver, reports, ends)))
-  const lan = machines.length > 1 && machines.every(({ ok }) => ok) ? [await checkLan(slice, ends)] : []
-  return [passed('slice', 'started in its jail'), ...machines, ...gaps, ...lan, ...groups]
+  const machines = await Promise.all(
+    drivers.map((driver) =>
+      (withLinux.includes(driver) ? checkMachine : checkTestDisk)(slice, driver, reports, ends)
+    )
+  )
+  const lan =
+    withLinux.length > 1 && machines.every(({ ok }) => ok) ? [await checkLan(slice, withLinux, ends)] : []
+  const results = machines.map((check) =>
+    check.name === driverName('qemu') ? withQemuFeatures(check) : check
+  )
+  return [passed('slice', 'started in its jail'), ...results, ...gaps, ...lan, ...groups]
 }
 
 /** The states of the trial's machines, as the slice reports them. */
@@ -120,11 +134,16 @@ function trialLimits(limits: GroupLimits | null): GroupLimits {
   }
 }
 
-/** Returns one vLAN with a machine of each driver, which has the driver's name. */
-function trialSpec(host: HostId, drivers: readonly MachineDriver[]): SliceSpec {
+/** Returns one vLAN with a machine of each driver, which has the driver's name. QEMU boots `disk`, if there is one. */
+function trialSpec(
+  host: HostId,
+  drivers: readonly MachineDriver[],
+  disk: SpecEntity['image'] | null
+): SliceSpec {
   const names = drivers.map((name, index) => ({ name, ip: `10.0.0.${index + 1}` }))
   const entities = names.map(({ name, ip }) => ({
-    ...({ name, kind: 'host', driver: name, image: tinyImage, memoryMiB: machineMemoryMiB } as const),
+    ...({ name, kind: 'host', driver: name, image: tinyImage, memoryMiB: machineMemoryMiB[name] } as const),
+    ...(name === 'qemu' && disk !== null ? ({ image: disk, seed: 'none' } as const) : {}),
     ...{ nics: [{ name: 'eth0', lan: 'lan', ips: [`${ip}/24`] }], routes: [], env: {}, files: [], run: '' },
     ...({ hosts: [host], pinned: true, restart: 'never', generation: 0, claim: 1 } as const)
   }))
@@ -144,6 +163,8 @@ function driverName(driver: MachineDriver): string {
 
 function gapCheck(driver: MachineDriver, gap: DriverGap | undefined): Check[] {
   if (gap === undefined) return []
+  // QEMU is optional.
+  if (driver === 'qemu') return [limited(driverName(driver), describeGap(gap).cause, describeGap(gap).remedy)]
   return [
     (limitations.has(gap) ? limited : failed)(
       driverName(driver),
@@ -172,11 +193,38 @@ async function checkMachine(
   }
 }
 
-async function checkLan(slice: Slice, signal: AbortSignal): Promise<Check> {
+async function checkTestDisk(
+  slice: Slice,
+  driver: MachineDriver,
+  reports: Reports,
+  signal: AbortSignal
+): Promise<Check> {
   try {
-    if ((await runInMachine(slice, 'netns', ['sh', '-c', pingScript, 'sh', 'uml'], signal)) === 0)
-      return passed('vLAN', 'one machine pinged the other')
-    return failed('vLAN', 'one machine got no answer to its pings from the other', reportRemedy)
+    await reports.booted(driver, signal)
+    await untilTestDiskRuns(slice, driver, signal)
+    return passed(driverName(driver), 'a machine ran a boot sector (--full boots Linux)')
+  } catch (error: unknown) {
+    return startFailure(driverName(driver), signal.aborted ? signal.reason : error)
+  }
+}
+
+async function checkLan(
+  slice: Slice,
+  [first = '', ...others]: readonly string[],
+  signal: AbortSignal
+): Promise<Check> {
+  try {
+    for (const other of others)
+      if ((await runInMachine(slice, other, ['sh', '-c', pingScript, 'sh', first], signal)) !== 0)
+        return failed(
+          'vLAN',
+          `the ${other} machine got no answer to its pings from the ${first} machine`,
+          reportRemedy
+        )
+    return passed(
+      'vLAN',
+      others.length === 1 ? 'one machine pinged the other' : 'the machines pinged each other'
+    )
   } catch (error: unknown) {
     return startFailure('vLAN', error)
   }
