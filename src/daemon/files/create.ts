@@ -87,10 +87,8 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     store: new KeptStore(keptFolder, slices),
     hasLeft: (one: HostId): boolean => peers.isFormerMember(one) && !mesh.isMember(one)
   }
-  const limitMiB = (): number => settings.keptMiB
   const checkpoints = new CheckpointStore({
     ...keeping,
-    limitMiB,
     keptFolder,
     folder: join(dir, 'checkpoints')
   })
