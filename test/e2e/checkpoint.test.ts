@@ -4,11 +4,13 @@ import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import type { CheckpointRow } from '#api/results.ts'
-import type { LabHost, Outcome } from '#lab/host.ts'
+import { type LabHost, type Outcome, outcomeOf } from '#lab/host.ts'
 import { argumentsOf } from '#lab/processes.ts'
 import { readProc } from '#process/process-id.ts'
+import { heldNotice } from '#slice/contract.ts'
 import {
   apply,
   exec,
@@ -17,6 +19,7 @@ import {
   meshOf,
   refused,
   remove,
+  show,
   succeeded,
   until,
   workload
@@ -37,7 +40,7 @@ name: net
 lans: { a: { subnet: 10.0.0.0/24 } }
 hosts:
   u: { lan: a, driver: uml, keep: true, on: p1 }
-  n: { lan: a, driver: netns, keep: true, run: "sleep 12345 &", ${words} }
+  n: { lan: a, driver: netns, keep: true, users: true, run: "nsenter -S 7 -G 7 sleep 12345 &", ${words} }
   plain: { lan: a, driver: netns, on: p2 }
 `
 
@@ -58,7 +61,7 @@ function stagedOn({ folder }: LabHost): string[] {
 }
 
 function isPaused(): boolean {
-  const sleeper = workload(other).find((pid) => argumentsOf(pid).includes('12345'))
+  const sleeper = workload(other).find((pid) => argumentsOf(pid).join(' ') === 'sleep 12345')
   return sleeper !== undefined && /^State:\s+T/m.test(readProc(sleeper, 'status') ?? '')
 }
 
@@ -72,28 +75,44 @@ async function untilWorking(): Promise<void> {
   )
 }
 
-/** Runs a fault while `n` is paused for a checkpoint, which waits for the stopped kernel of `u`. Returns its exit status. */
-async function duringPause(fault: (endCommand: () => void) => Promise<void> | void): Promise<number | null> {
-  const kernel = workload(home).find((pid) => basename(argumentsOf(pid)[0] ?? '').startsWith('linux'))
+/** Runs a fault when a command has reached a state, in which it waits for the stopped kernel of `u`. Returns its outcome. */
+async function interrupt(
+  args: readonly string[],
+  isReached: () => Promise<boolean>,
+  fault: (endCommand: () => void) => Promise<void> | void
+): Promise<Outcome> {
+  const programOf = (pid: number): string => basename(argumentsOf(pid)[0] ?? '')
+  const parentOf = (pid: number): number => Number(/^PPid:\s+(\d+)/m.exec(readProc(pid, 'status') ?? '')?.[1])
+  const kernel = workload(home).find(
+    (pid) => programOf(pid).startsWith('linux') && programOf(parentOf(pid)) === 'bwrap'
+  )
   assert.ok(kernel !== undefined)
   process.kill(kernel, 'SIGSTOP')
-  const command = home.spawn(home.violinArgv('checkpoint', 'net', 'first', '--replace'))
-  const ended = once(command, 'exit')
+  const command = home.spawn(home.violinArgv(...args))
+  const outcome = outcomeOf(command, '')
   try {
-    await until('the pause', () => Promise.resolve(isPaused()), Boolean)
+    await until('the state for the fault', isReached, Boolean)
     await fault(() => command.kill('SIGKILL'))
   } finally {
-    process.kill(kernel, 'SIGCONT')
+    // On a busy computer, its slice may have killed it meanwhile.
+    if (programOf(kernel) !== '') process.kill(kernel, 'SIGCONT')
   }
-  return (await ended)[0] as number | null
+  return outcome
 }
 
-const describeFiles = 'cd /data; cat text; stat -c "%a %h" text; readlink link; ls'
+async function duringPause(fault: Parameters<typeof interrupt>[2]): Promise<number | null> {
+  const args = ['checkpoint', 'net', 'first', '--replace']
+  return (await interrupt(args, () => Promise.resolve(isPaused()), fault)).status
+}
+
+const describeFiles = 'cd /data; cat text; stat -c "%a %h %u" text; readlink link; ls'
 let saved: string[] = []
 
 test('a checkpoint is one cut through machines that write and talk meanwhile', async () => {
   await apply(home, topology())
-  await inBoth('mkdir /data; cd /data; hostname >text; chmod 4710 text; ln text hard; ln -s /etc/passwd link')
+  await inBoth(
+    'mkdir /data; cd /data; hostname >text; chown 7 text; chmod 4710 text; ln text hard; ln -s /etc/passwd link'
+  )
   saved = await inBoth(describeFiles)
   // Each side notes a number before it sends it.
   const echo = 'while read -r i; do echo $i >>/root/count; echo $i; done'
@@ -116,7 +135,13 @@ test('a checkpoint is one cut through machines that write and talk meanwhile', a
   )
   const last = async (): Promise<number[]> => (await inBoth('tail -n 1 /root/count || :')).map(Number)
   await until('the talk', last, ([, answered = 0]) => answered > 0)
+  const sessions = ['u', 'n'].map((name) =>
+    home.spawn(home.violinArgv('exec', `net/${name}`, '--', 'sh', '-c', 'echo; cat'))
+  )
+  await Promise.all(sessions.map(({ stdout }) => once(stdout as Readable, 'data')))
   const { stderr } = succeeded(await home.runViolin(['checkpoint', 'net', 'first']))
+  for (const session of sessions)
+    assert.equal(succeeded(await outcomeOf(session, 'still open')).stdout, 'still open')
   assert.match(stderr, /a rollback starts plain from its image/)
   assert.match(stderr, /✔ saved the checkpoint first of net: \d+ MiB on p1, p2/)
   const [soon = 0] = await last()
@@ -194,11 +219,16 @@ test('a rollback that cannot be whole changes nothing', async () => {
   assert.deepEqual(lab.hosts.flatMap(stagedOn), [])
 })
 
-test('a rollback returns to the named checkpoint, also with a machine that was stopped', async () => {
+test('a committed rollback outlasts the reboot of a host, and a stopped machine returns as stopped', async () => {
   await home.violin('stop', 'net/n')
   await home.violin('checkpoint', 'net', 'second')
   assert.deepEqual(await names(), ['first', 'second'])
-  await home.violin('rollback', 'net', 'first')
+  const isHeld = async (): Promise<boolean> =>
+    (await show(home, 'net')).entities.some(({ reason }) => reason === heldNotice)
+  const reboot = (): Promise<void> => other.killAll().then(() => other.startDaemon())
+  refused(await interrupt(['rollback', 'net', 'first'], isHeld, reboot), /committed, but not confirmed: p2: /)
+  await home.violin('wait', 'net', '--for', 'running')
+  await untilWorking()
   assert.deepEqual(await inBoth(describeFiles), saved)
   await home.violin('rollback', 'net')
   assert.notEqual((await exec(home, 'net/n', 'true')).status, 0)
@@ -207,6 +237,7 @@ test('a rollback returns to the named checkpoint, also with a machine that was s
 })
 
 test('deleting a checkpoint or its VIOLIN frees the space', async () => {
+  refused(await other.runViolin(['leave']), /its part of the checkpoints first of net, second of net;/)
   await home.violin('checkpoint', 'net', 'first', '--delete')
   assert.deepEqual(await names(), ['second'])
   await until(

@@ -81,6 +81,7 @@ export const operations: Readonly<Record<string, Operation>> = {
       return command(world, 'reset', pathOf(machine), '--yes')
     }
   },
+  rollback: { weight: 2, draw: rollback },
   stop: {
     weight: 1,
     draw: ({ model, world, machine }) => {
@@ -263,6 +264,25 @@ function migrate({ random, model, world, show, machine }: Context): Action {
     run: async () => {
       if (churns) await world.exec(machine.name, `setsid sh -c '${churn}' < /dev/null > /dev/null 2>&1 &`)
       await run()
+    }
+  }
+}
+
+/** Saves a checkpoint, changes the files of a machine, and returns to the checkpoint. */
+function rollback({ model, world, machine }: Context): Action | null {
+  const keeping = model.machines.filter(({ entry }) => entry.keep === true)
+  // The files of a stopped machine can be on a host that is revoked or drains.
+  if (keeping.length === 0 || keeping.some(({ isStopped }) => isStopped)) return null
+  for (const one of model.machines.filter(({ isStopped }) => !isStopped))
+    Object.assign(one.allowed, { restart: 'must', files: filesAfterStart(one), moves: true })
+  let isSaved = false
+  return {
+    text: `checkpoint, change the files of ${machine.name}, and rollback`,
+    run: async () => {
+      if (!isSaved) await world.violin('checkpoint', violin, 'last', '--replace')
+      isSaved = true
+      await world.exec(machine.name, `rm -rf /root/deep; echo later >/root/a; ${syncOf(machine)}`)
+      await world.violin('rollback', violin)
     }
   }
 }

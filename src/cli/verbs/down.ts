@@ -31,7 +31,7 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
   docs: {
     brief: 'Remove a VIOLIN; ask first if it keeps files',
     fullDescription:
-      'Deletes a VIOLIN from all hosts. If machines have `keep:` or shared folders, it asks first, and without a terminal it needs --yes. With a file, repeat the --set or --name of `violin up`. The daemon keeps running: `violin daemon --stop` ends it.'
+      'Deletes a VIOLIN from all hosts. If it has checkpoints, or machines with `keep:` or shared folders, it asks first, and without a terminal it needs --yes. With a file, repeat the --set or --name of `violin up`. The daemon keeps running: `violin daemon --stop` ends it.'
   },
   parameters: {
     flags: {
@@ -62,7 +62,9 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
     const name =
       target === null ? await onlyViolin(this) : await resolveViolin(this.service, target, new Map(set))
     const keepers = await machinesWithKeptFiles(this, name)
+    const hasCheckpoints = keepers.length === 0 && (await checkpointsOf(this, name)).length > 0
     if (keepers.length > 0) await confirmKeptFiles(name, keepers, yes)
+    else if (hasCheckpoints) await confirmLoss(`${name} has checkpoints`, 'delete them with --yes', yes)
     else if (target === null) await confirm(`remove ${name}?`, yes)
     await showProgress(this.service.delete({ name, timeoutMs: timeout }), json, `deleting ${name}`)
   }
@@ -95,9 +97,17 @@ async function machinesWithKeptFiles({ service }: Context, name: string): Promis
   }
 }
 
-async function confirmKeptFiles(name: string, keepers: readonly string[], yes: boolean): Promise<void> {
+function confirmKeptFiles(name: string, keepers: readonly string[], yes: boolean): Promise<void> {
   const fact = `${name} keeps files of ${listFirst(keepers, maxNamed)}`
-  if (!yes && !process.stdin.isTTY)
-    throw new ViolinError('refused', fact, 'copy them with `violin cp`, or delete them with --yes')
+  return confirmLoss(fact, 'copy them with `violin cp`, or delete them with --yes', yes)
+}
+
+/** A running daemon of an older release has no such method, and no checkpoints. */
+function checkpointsOf({ service }: Context, violin: string): Promise<readonly unknown[]> {
+  return service.checkpoints({ violin }).catch(() => [])
+}
+
+async function confirmLoss(fact: string, remedy: string, yes: boolean): Promise<void> {
+  if (!yes && !process.stdin.isTTY) throw new ViolinError('refused', fact, remedy)
   await confirm(`${fact}. Delete them?`, yes)
 }

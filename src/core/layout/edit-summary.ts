@@ -7,9 +7,12 @@ import type { Spec, SpecEntity } from '../spec/spec.ts'
 
 const maxListed = 3
 
-/** Returns a text such as `cuts r1:eth0, stops pc1`; empty: no entity and no vLAN differs. */
+/** Returns a text such as `cuts r1:eth0, stops pc1`; empty: no entity, vLAN or checkpoint differs. */
 export function summarizeEdit(before: Spec, after: Spec): string {
+  const saved = (spec: Spec): { name: string; id: string }[] =>
+    (spec.checkpoints ?? []).map(({ name, id }) => ({ name: `the checkpoint ${name}`, id }))
   const edits = [
+    ...editsOf(saved(before), saved(after), ({ name }) => [`replaces ${name}`]),
     ...editsOf(before.entities, after.entities, entityEdits),
     ...editsOf(before.lans, after.lans, ({ name }) => [`changes ${name}`])
   ]
@@ -33,6 +36,7 @@ function editsOf<Part extends { readonly name: string }>(
 
 function entityEdits(before: SpecEntity, after: SpecEntity): string[] {
   const { name } = after
+  if (after.rollback !== undefined && before.rollback !== after.rollback) return [`rolls back ${name}`]
   if (before.stopped !== after.stopped) return [`${after.stopped === true ? 'stops' : 'starts'} ${name}`]
   if (before.generation !== after.generation)
     return [`${before.hosts[0] === after.hosts[0] ? 'restarts' : 'moves'} ${name}`]

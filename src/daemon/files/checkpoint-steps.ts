@@ -2,6 +2,7 @@
  * Runs this host's steps of a checkpoint or a rollback, which the owner's host requests (violins/checkpoints.ts). An
  * operation ends by itself unless that host renews its lease.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -15,7 +16,6 @@ import type { Host } from '../peers/host.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
 import { RequestVerifier, signedRequest, signRequest } from '../peers/owner-request.ts'
 import type { Records } from '../records/records.ts'
-import { olderSliceProblem } from '../slices/legacy-spec.ts'
 import type { Slices } from '../slices/slices.ts'
 import { type Archive, assertSpace, type CheckpointStore, type Operation } from './checkpoint-store.ts'
 import type { KeptId } from './kept-store.ts'
@@ -27,6 +27,9 @@ export type Step =
   | { readonly step: (typeof plainSteps)[number] }
 type StepRequest = Step & { readonly id: string }
 
+/** Time for which an operation waits for the end of the one before, whose owner's host may have failed. */
+export const queueMs: number = holdLeaseMs + 1_000
+const queueCheckMs = 100
 const plainSteps = ['pause', 'save', 'seal', 'hold', 'release', 'renew', 'finish', 'abort'] as const
 const id = z.string().regex(operationIdPattern)
 const stepRequest: z.ZodType<StepRequest> = z.union([
@@ -117,13 +120,17 @@ export class CheckpointSteps {
     { id, hash, machines }: Extract<StepRequest, { step: 'begin' }>
   ): Promise<void> {
     const { records, slices, checkpoints } = this.#parts
+    const until = performance.now() + queueMs
+    while (checkpoints.running.has(violin) && performance.now() < until) await sleep(queueCheckMs)
     const view = records.view.violins.get(violin)
     if (view?.spec == null || view.hash !== hash)
       throw new ViolinError('refused', 'it has another version of the VIOLIN', 'try again')
-    if (slices.get(violin)?.supports('checkpoints') === false) {
-      const [problem = '', remedy = ''] = olderSliceProblem(view.name, 'checkpoints').split('; ')
-      throw new ViolinError('refused', problem, remedy)
-    }
+    if (slices.get(violin)?.supports('checkpoints') === false)
+      throw new ViolinError(
+        'refused',
+        `an older release started ${view.name} there`,
+        `delete ${view.name} and apply it again`
+      )
     if (checkpoints.running.has(violin))
       throw new ViolinError('refused', 'another checkpoint or rollback is running', 'try again after it')
     const cancel = new AbortController()
@@ -137,8 +144,8 @@ export class CheckpointSteps {
     }
     this.#running.set(violin, running)
     checkpoints.running.set(violin, id)
-    // The owner's host still has this version, so it has not committed an earlier attempt.
-    await checkpoints.prune((other) => other === violin)
+    // A sole owner that still has this version has not committed an earlier attempt.
+    await checkpoints.prune((other) => other === violin && view.sharing === null)
   }
 
   async #work(running: Running, request: StepRequest): Promise<void> {

@@ -6,7 +6,7 @@ import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { holdLeaseMs } from '#core/run/checkpoints.ts'
 import { hostCapabilities } from '#core/spec/capabilities.ts'
-import type { CheckpointSteps, Step } from '../files/checkpoint-steps.ts'
+import { type CheckpointSteps, queueMs, type Step } from '../files/checkpoint-steps.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import { formatSeconds } from '../status/state-waiter.ts'
@@ -54,11 +54,12 @@ export class CheckpointHosts implements AsyncDisposable {
   /** Begins the operation on hosts, each with the machines whose state it has. Throws ViolinError. */
   async *begin(machinesOn: ReadonlyMap<HostId, readonly string[]>): AsyncGenerator<Progress, void, void> {
     const { self, records, peers } = this.#parts
-    const { id, hash } = this.#violin
+    const { id, hash, holders } = this.#violin
     const hosts = [...machinesOn.keys()]
-    const older = hosts.filter(
-      (host) => host !== self && !peers.isFormerMember(host) && !records.hasCapability(host, 'checkpoints')
-    )
+    const older = [...holders].filter((host) => {
+      const isMember = host !== self && records.view.members.has(host) && !peers.isFormerMember(host)
+      return isMember && !records.hasCapability(host, 'checkpoints')
+    })
     if (older.length > 0)
       throw new ViolinError(
         'refused',
@@ -68,7 +69,7 @@ export class CheckpointHosts implements AsyncDisposable {
     const begin = async (host: HostId): Promise<void> => {
       if (peers.isFormerMember(host))
         throw new ViolinError('refused', 'it is no longer a member', 'use a checkpoint without this host')
-      const signal = AbortSignal.timeout(holdLeaseMs)
+      const signal = AbortSignal.timeout(queueMs + holdLeaseMs)
       if (host !== self) await peers.connect(host).then(() => records.sync.run(host, [id], signal))
       await this.#ask(host, { step: 'begin', hash, machines: machinesOn.get(host) ?? [] }, signal)
       this.#active.add(host)

@@ -129,12 +129,21 @@ export class Checkpoints {
 
   /** Returns a VIOLIN to a checkpoint, and waits until it runs. Throws ViolinError. */
   async *rollBack({ violin: target, name, timeoutMs }: Request<'rollback'>): Steps {
-    const { violins, peers } = this.#parts
+    const { violins, peers, records } = this.#parts
     const violin = violins.findOwned(target) as Running
     const checkpoint = findCheckpoint(violin.spec, name)
     const assertWhole = (now: Running): void =>
       assertCanRollBack(now, checkpoint, digestOf(now.spec), (host) => peers.nameOf(host))
     assertWhole(violin)
+    const draining = checkpoint.parts.find(
+      ({ host }) => records.view.members.get(host)?.body.draining === true
+    )
+    if (draining !== undefined)
+      throw new ViolinError(
+        'refused',
+        `${peers.nameOf(draining.host)} has a part of the checkpoint ${checkpoint.name}, and accepts no machines`,
+        'run `violin drain --off` there'
+      )
     const runners = ownMachinesOf(violin.spec)
       .filter((one) => one.stopped !== true || !checkpoint.stopped.includes(one.name))
       .map((one) => [locationOf(one, violin.runs), []] as const)
@@ -228,7 +237,8 @@ async function* afterCommit(what: string, { name }: ViolinView, steps: Steps): S
     yield* steps
   } catch (error: unknown) {
     const { code, message } = errorData(error)
-    const remedy = `hosts complete it by themselves; see \`violin show ${name}\``
+    const next = code === 'boot-failed' ? 'roll back again, or' : 'hosts complete it by themselves:'
+    const remedy = `${next} see \`violin show ${name}\``
     throw new ViolinError(code, `${what} is committed, but not confirmed: ${message}`, remedy, {
       cause: error
     })
@@ -259,7 +269,7 @@ function isRestored(violin: ViolinView, entity: SpecEntity, statuses: StatusMap)
   if (state === 'refused' || (state === 'failed' && report?.state === 'failed' && savesMemory(entity)))
     throw new ViolinError('boot-failed', `${entity.name} did not start: ${reason}`, '')
   const isBooted = reason === heldNotice || state === 'running'
-  if (!savesMemory(entity)) return isBooted || state === 'booting'
+  if (!savesMemory(entity)) return isBooted || state === 'booting' || report?.state === 'failed'
   if (state === 'running' && report?.isRestored === true) return true
   if (isBooted)
     throw new ViolinError('boot-failed', `${entity.name} could not load its memory, and boots`, '')

@@ -184,7 +184,27 @@ export class Departure {
     return `${name} stays: it also belongs to ${names.join(', ')}`
   }
 
+  /** Checkpoints do not move with their machines. */
+  *#giveUpCheckpoints(stop: boolean): Generator<Progress, void, void> {
+    const { records, host } = this.#parts
+    const names = [...records.view.violins.values()].flatMap(({ name: violin, spec }) =>
+      (spec?.checkpoints ?? []).flatMap(({ name, parts }) =>
+        parts.some((part) => part.host === host.identity.id) ? [`${name} of ${violin}`] : []
+      )
+    )
+    if (names.length === 0) return
+    const which = `the checkpoint${names.length === 1 ? '' : 's'} ${names.join(', ')}`
+    if (!stop)
+      throw new ViolinError(
+        'entities-running',
+        `only this host has its part of ${which}`,
+        'ask the owner to delete that first, or use `violin leave --yes`'
+      )
+    yield { kind: 'warning', text: `deleting this host's part of ${which}` }
+  }
+
   async *#moveAway(stop: boolean): AsyncGenerator<Progress, void, void> {
+    yield* this.#giveUpCheckpoints(stop)
     try {
       yield* this.#handOverAll(moveTimeoutMs)
     } catch (error: unknown) {

@@ -67,6 +67,22 @@ test('`keep:` needs a format that release 0.2.0 does not read, and the host with
   assert.ok(namedHosts(keeping).includes(keptOn))
 })
 
+test('checkpoints need a format of their own, and the hosts of their parts hold the record', () => {
+  const spec = specOn([self])
+  const [host, id] = [founder('other').chain.host as HostId, '1-0123456789abcdef']
+  const parts = [{ host, bytes: 2 ** 40, machines: ['a'] }]
+  const saved = {
+    ...spec,
+    checkpoints: [{ name: 'clean', id, at: 1, topology: 'ab', stopped: ['b'], parts }]
+  }
+  const rolledBack = { ...spec, entities: spec.entities.map((one) => ({ ...one, rollback: id })) }
+  for (const one of [saved, rolledBack]) {
+    assert.deepEqual(recordVersionOf(one), { version: 16, words: ['checkpoints'] })
+    assert.deepEqual(violinRecord(owner, foundingOf(owner.owner.publicKey), one).body.spec, one)
+  }
+  assert.ok(namedHosts(saved).includes(host))
+})
+
 test('a topology word that release 0.1.0 does not know needs version 2 of the format', () => {
   const spec = specOn([self])
   assert.equal(recordVersionOf(spec).version, 1)

@@ -26,7 +26,7 @@ import { linkInside, temporaryName, writeInside } from './files.ts'
 import { keptOutputLength, type ProgramContext, runInside } from './inside.ts'
 import { type Jail, makeTools, startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
-import { PausedProcesses } from './pause.ts'
+import { PausedProcesses } from '../paused-processes.ts'
 import { serveSession } from './session.ts'
 import { sharedHostsPath, usesSharedHosts, writeSharedHosts } from './shared-hosts.ts'
 import { failSession } from '#process/fail-session.ts'
@@ -110,7 +110,7 @@ class NetnsMachine implements Machine {
   async pause(): Promise<void> {
     if (this.#jail === null || !this.#running) throw new Error('the machine is not running')
     this.#paused = new PausedProcesses()
-    await this.#paused.pause(this.#jail.pid)
+    await this.#paused.pauseJail(this.#jail.pid)
   }
 
   resume(): Promise<void> {

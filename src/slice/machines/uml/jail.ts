@@ -10,6 +10,7 @@ import type { MachineKernel } from '#images/find-kernel.ts'
 import { debianKernel } from '#images/system.ts'
 import { programPath } from '#process/programs.ts'
 import { spawnInGroups } from '#process/spawn.ts'
+import { childrenOf } from '../children.ts'
 import { processorGroups } from '../control-groups.ts'
 import type { HostFolder } from '../stored-files.ts'
 import { commandKernel } from './mconsole.ts'
@@ -39,6 +40,8 @@ export interface Jail {
   readonly ended: Promise<string>
   /** Returns the last lines of the console, or those around a kernel panic, joined to one line. */
   lastLines(): string
+  /** Returns the process of the kernel, which alone writes the disk; none if it has ended. */
+  kernel(): number[]
   /** Sends a command to the kernel's management console; returns false if that cannot be reached. */
   command(text: string): boolean
   /** Kills all its processes. */
@@ -79,6 +82,8 @@ export function startJail(options: JailOptions): Jail {
     pid: child.pid,
     ended: untilEnded(child),
     lastLines,
+    // bubblewrap is also the first process inside the jail.
+    kernel: () => (child.pid === undefined ? [] : childrenOf(child.pid).flatMap(childrenOf)),
     command: (text) => child.pid !== undefined && commandKernel(child.pid, text),
     // When bubblewrap is killed, the first process of the PID namespace dies too, and with it all other processes of
     // the jail.

@@ -1,6 +1,6 @@
 /**
- * Scripts that pause the programs of a guest and write its disk. Stopping its kernel would not do: files that are only in
- * the guest's memory would be missing from the disk. The order of the signals is that of ../netns/pause.ts.
+ * Scripts that pause the programs of a guest and write its disk. Stopping only its kernel would not do: files that are only in
+ * the guest's memory would be missing from the disk. The order of the signals is that of ../paused-processes.ts.
  */
 
 const list = '/run/violin/paused'

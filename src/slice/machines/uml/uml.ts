@@ -26,6 +26,7 @@ import { useConsoles, type ConsoleWorkerRef } from './consoles.ts'
 import { writeInitrd } from '../virtual/initrd.ts'
 import { type Jail, jailSockets, startJail } from './jail.ts'
 import { pauseScript, resumeScript } from './pause.ts'
+import { PausedProcesses } from '../paused-processes.ts'
 import { Lifecycle } from '../virtual/lifecycle.ts'
 import { consolePorts, Sessions } from '../virtual/sessions.ts'
 import { failSession } from '#process/fail-session.ts'
@@ -65,7 +66,7 @@ class UmlMachine implements Machine {
   readonly #devices = new Map<string, number>()
   #freeDevices: number[] = []
   #sockets = ''
-  #isPaused = false
+  #paused: PausedProcesses | null = null
   /** The agent handles one upload at a time. */
   #lastRequest: Promise<void> = Promise.resolve()
   /** Longer with an image whose program must end first. */
@@ -98,18 +99,21 @@ class UmlMachine implements Machine {
     return this.#enqueue(() => this.#change(entity, macs))
   }
 
-  pause(): Promise<void> {
-    this.#isPaused = true
-    return this.#runScript(pauseScript)
+  async pause(): Promise<void> {
+    const paused = (this.#paused = new PausedProcesses())
+    await this.#runScript(pauseScript)
+    // The guest's first process ignores SIGSTOP, and could still write.
+    await paused.pause(this.#jail?.kernel() ?? [])
   }
 
   async resume(): Promise<void> {
+    this.#paused?.resume()
     await this.#runScript(resumeScript)
-    this.#isPaused = false
+    this.#paused = null
   }
 
   async stop(): Promise<void> {
-    const halting = this.#lifecycle.stop() && !this.#isPaused
+    const halting = this.#lifecycle.stop() && this.#paused === null
     this.#sessions?.end(`${this.#setup.entity.name} is being stopped`)
     if (halting) this.#agent?.halt()
     else this.#jail?.kill()

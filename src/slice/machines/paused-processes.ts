@@ -1,10 +1,10 @@
 /**
- * Stops the processes of a jail with SIGSTOP. A process stops before its children and continues after them, so that no
+ * Stops the processes of a machine with SIGSTOP. A process stops before its children and continues after them, so that no
  * shell takes a pause for job control.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { childrenOf } from '../children.ts'
+import { childrenOf } from './children.ts'
 
 const pollMs = 2
 /** A process that has not stopped by then waits in the kernel, as after vfork(2). It stops before its next instruction. */
@@ -15,7 +15,7 @@ export class PausedProcesses {
   #isResumed = false
 
   /** Stops the first process of a jail, the programs that have entered the jail, and all their descendants. */
-  async pause(first: number): Promise<void> {
+  async pauseJail(first: number): Promise<void> {
     const namespace = readlinkSync(`/proc/${first}/ns/pid`)
     const hasEntered = (pid: number): boolean =>
       unlessEnded(() => readlinkSync(`/proc/${pid}/ns/pid_for_children`)) === namespace
@@ -28,14 +28,17 @@ export class PausedProcesses {
       ]
       const next = [...new Set(found)].filter((pid) => !seen.has(pid))
       if (next.length === 0) return
-      for (const pid of next) {
-        seen.add(pid)
-        // A process that the user has stopped stays so.
-        if (!isStopped(pid) && signal(pid, 'SIGSTOP')) this.#stopped.add(pid)
-      }
-      const until = performance.now() + stopWithinMs
-      while (!this.#isResumed && !next.every(isStopped) && performance.now() < until) await sleep(pollMs)
+      for (const pid of next) seen.add(pid)
+      await this.pause(next)
     }
+  }
+
+  /** Stops processes, unless {@link resume} was called. One that the user has stopped stays so afterwards. */
+  async pause(pids: readonly number[]): Promise<void> {
+    if (this.#isResumed) return
+    for (const pid of pids) if (!isStopped(pid) && signal(pid, 'SIGSTOP')) this.#stopped.add(pid)
+    const until = performance.now() + stopWithinMs
+    while (!this.#isResumed && !pids.every(isStopped) && performance.now() < until) await sleep(pollMs)
   }
 
   resume(): void {
