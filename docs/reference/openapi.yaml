@@ -1094,6 +1094,191 @@ paths:
                   - $ref: "#/components/schemas/Error"
         4XX:
           $ref: "#/components/responses/Failed"
+  /checkpoint:
+    post:
+      operationId: checkpoint
+      summary: Saves the kept files of all machines, and the disks and memory of those under QEMU, as one consistent
+        cut
+      description: Saves the kept files of all machines, and the disks and memory of those under QEMU, as one
+        consistent cut.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                replace:
+                  type: boolean
+                timeoutMs:
+                  type: integer
+                  minimum: 0
+                  maximum: 86400000
+              required:
+                - violin
+                - timeoutMs
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /checkpoints:
+    post:
+      operationId: checkpoints
+      summary: Returns the checkpoints of a VIOLIN, oldest first
+      description: Returns the checkpoints of a VIOLIN, oldest first.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - violin
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/CheckpointRow"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /deleteCheckpoint:
+    post:
+      operationId: deleteCheckpoint
+      summary: Deletes a checkpoint from all hosts
+      description: Deletes a checkpoint from all hosts.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+              required:
+                - violin
+                - name
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /rollback:
+    post:
+      operationId: rollback
+      summary: Returns a VIOLIN to a checkpoint, by default the last one, and waits until it runs
+      description: Returns a VIOLIN to a checkpoint, by default the last one, and waits until it runs.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                violin:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                timeoutMs:
+                  type: integer
+                  minimum: 0
+                  maximum: 86400000
+              required:
+                - violin
+                - timeoutMs
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
   /migrate:
     post:
       operationId: migrate
@@ -3748,6 +3933,9 @@ components:
                   type: string
                   minLength: 1
                   maxLength: 256
+              users:
+                type: boolean
+                const: true
               firmware:
                 type: string
                 enum:
@@ -4292,6 +4480,11 @@ components:
                     type: string
                     enum:
                       - none
+                  boot:
+                    type: string
+                    enum:
+                      - init
+                      - program
                 additionalProperties: false
               click:
                 type: string
@@ -4546,6 +4739,9 @@ components:
                       type: string
                       minLength: 1
                       maxLength: 256
+                  users:
+                    type: boolean
+                    const: true
                   firmware:
                     type: string
                     enum:
@@ -5090,6 +5286,11 @@ components:
                         type: string
                         enum:
                           - none
+                      boot:
+                        type: string
+                        enum:
+                          - init
+                          - program
                     additionalProperties: false
                   click:
                     type: string
@@ -5810,6 +6011,33 @@ components:
           type: number
         durationMs:
           type: number
+    CheckpointRow:
+      description: A checkpoint of a VIOLIN.
+      type: object
+      required:
+        - name
+        - at
+        - bytes
+        - hosts
+        - machines
+      properties:
+        name:
+          type: string
+        at:
+          description: ISO 8601.
+          type: string
+        bytes:
+          description: Its size on all hosts together.
+          type: number
+        hosts:
+          type: array
+          items:
+            type: string
+        machines:
+          description: The machines whose files or memory it has.
+          type: array
+          items:
+            type: string
     DeviceRow:
       type: object
       required:
@@ -6210,6 +6438,9 @@ components:
                 - kvm
                 - tcg
             - type: "null"
+        hasUsers:
+          description: It can run `netns` machines with `users:`. Absent in output of older daemons.
+          type: boolean
         draining:
           description: The host accepts no new entities and moves its own to other hosts (`violin drain`).
           type: boolean

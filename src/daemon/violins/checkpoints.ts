@@ -277,7 +277,7 @@ function isRestored(violin: ViolinView, entity: SpecEntity, statuses: StatusMap)
 }
 
 function digestOf(spec: Spec): string {
-  return topologyDigest(spec, crypto.sha256)
+  return topologyDigest(spec, (bytes) => crypto.sha256(bytes))
 }
 
 function sizeOf(parts: Checkpoint['parts']): number {
