@@ -25,6 +25,8 @@ import { keptName, reservedDiskMiB } from '#core/run/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { makeFolder, renameDurably, replaceFile, syncPath } from '#process/durable.ts'
 import { freeBytes } from '#process/folder-jail.ts'
+import { findAcceleration } from '#process/qemu.ts'
+import { checkSaved } from '#slice/machines/qemu/saving/saved-folder.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
@@ -68,6 +70,8 @@ export interface CheckpointStoreParts {
   readonly folder: string
   /** The folder of `store`. */
   readonly keptFolder: string
+  /** The folder of this host's images. */
+  readonly images: string
   /** Returns the most space for the files of one machine, MiB. */
   readonly limitMiB: () => number
   readonly log: Log
@@ -136,6 +140,9 @@ export class CheckpointStore {
         // An unpacker would report damage as its own failure.
         for await (const _ of readVerified(folder, saved, signal)) continue
         await format.unpack(entry, readVerified(folder, saved, signal))
+        if (kind !== 'memory') continue
+        const setup = { entity: machine, images: this.#parts.images, acceleration: findAcceleration() }
+        await checkSaved(join(entry.folder, entry.name), setup)
       }
     }
   }

@@ -5,6 +5,7 @@ import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Settings } from '../local/settings.ts'
+import { imageFolder } from '../local/build.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -90,6 +91,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const checkpoints = new CheckpointStore({
     ...keeping,
     keptFolder,
+    images: imageFolder(dir),
     folder: join(dir, 'checkpoints')
   })
   const keptFiles = new KeptFiles({

@@ -68,8 +68,8 @@ function ownPart({
   return { acceleration, hardware }
 }
 
-/** Throws ViolinError `refused` unless a machine that was saved on one platform can continue on the other. */
-export function assertSamePlatform(name: string, saved: Platform, present: Platform): void {
+/** Throws ViolinError `refused` unless the host that saved a machine still has the same QEMU and kernel. */
+export function assertSameHost(name: string, saved: Platform, present: Platform): void {
   const refuse = (problem: string, remedy: string): never => {
     throw new ViolinError('refused', `the memory of ${name} was saved ${problem}`, remedy)
   }
@@ -80,12 +80,20 @@ export function assertSamePlatform(name: string, saved: Platform, present: Platf
   compare('version', 'QEMU', 'install that version again, or take a new checkpoint')
   compare('machineType', 'the machine type', 'install that QEMU again, or take a new checkpoint')
   compare('acceleration', 'the accelerator', 'restore the access to /dev/kvm and VIOLIN_ACCEL as they were')
-  for (const [word, value] of Object.entries(present.hardware))
-    if (!isDeepEqual(saved.hardware[word], value))
-      refuse(`with another \`${word}:\``, 'apply the topology of the checkpoint first')
   if (saved.layout !== present.layout)
     refuse(
       'with the kernel of another release of VIOLIN',
       'install that release again, or take a new checkpoint'
     )
+}
+
+/** Throws ViolinError `refused` unless a machine gets the hardware with which it was saved. */
+export function assertSameHardware(setup: PlatformSetup, saved: Platform): void {
+  for (const [word, value] of Object.entries(ownPart(setup).hardware))
+    if (!isDeepEqual(saved.hardware[word], value))
+      throw new ViolinError(
+        'refused',
+        `the memory of ${setup.entity.name} was saved with another \`${word}:\``,
+        'apply the topology of the checkpoint first'
+      )
 }

@@ -17,7 +17,13 @@ import type { SliceSpec } from '#slice/contract.ts'
 import type { Reports } from '../../virtual/lifecycle.ts'
 import type { GuestState } from '../guest.ts'
 import type { QemuNic } from '../nics.ts'
-import { assertSamePlatform, type Platform, type PlatformSetup, presentPlatform } from './platform.ts'
+import {
+  assertSameHardware,
+  assertSameHost,
+  type Platform,
+  type PlatformSetup,
+  presentPlatform
+} from './platform.ts'
 
 /** Increases with each change of this folder, and of the devices that QEMU gets. */
 const format = 1
@@ -80,33 +86,39 @@ export async function writeDescription(folder: string, machine: SavedMachine): P
   await writeFile(join(folder, savedNames.machine), `${line}\n${hashOf(line)}\n`, { mode: 0o600 })
 }
 
-/**
- * Returns the description of a saved machine, if all its files are whole and it can continue on this host. Changes nothing.
- * Throws ViolinError.
- */
-export async function verifySaved(folder: string, setup: PlatformSetup): Promise<SavedMachine> {
+/** Returns the description of a saved machine, if this host can run it. Reads no other file. Throws ViolinError. */
+export async function checkSaved(folder: string, setup: PlatformSetup): Promise<SavedMachine> {
   const { name } = setup.entity
-  const damaged = (file: string): ViolinError =>
-    new ViolinError(
-      'store-damaged',
-      `the saved ${file} of ${name} is missing or damaged`,
-      'use another checkpoint'
-    )
   const saved = await readDescription(folder).catch(() => null)
-  if (saved === null) throw damaged('description')
+  if (saved === null) throw damaged('description', name)
   if (saved.format !== format)
     throw new ViolinError(
       'refused',
       `the memory of ${name} was saved by another release of VIOLIN`,
       'install that release again, or take a new checkpoint'
     )
-  assertSamePlatform(name, saved.platform, await presentPlatform(setup))
+  assertSameHost(name, saved.platform, await presentPlatform(setup))
+  return saved
+}
+
+/** As {@link checkSaved}, and also verifies the machine's hardware and all files. */
+export async function verifySaved(folder: string, setup: PlatformSetup): Promise<SavedMachine> {
+  const saved = await checkSaved(folder, setup)
+  assertSameHardware(setup, saved.platform)
   for (const file of ['memory', 'overlay'] as const) {
     const digest = saved[file]
     if (digest !== null && !(await matches(join(folder, savedNames[file]), digest).catch(() => false)))
-      throw damaged(file)
+      throw damaged(file, setup.entity.name)
   }
   return saved
+}
+
+function damaged(file: string, name: string): ViolinError {
+  return new ViolinError(
+    'store-damaged',
+    `the saved ${file} of ${name} is missing or damaged`,
+    'use another checkpoint'
+  )
 }
 
 async function readDescription(folder: string): Promise<(SavedMachine & { readonly format: number }) | null> {
