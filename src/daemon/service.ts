@@ -140,10 +140,7 @@ export function createService(parts: ServiceParts): Service {
     delete: ({ name, timeoutMs }) => changes.delete(name, timeoutMs),
     migrate: ({ violin, lan, to }) => parts.moves.moveVswitch(violin, lan, to),
     move: ({ violin, entity, to, timeoutMs }) => parts.moves.moveEntity(violin, entity, to, timeoutMs),
-    addNic: ({ violin, entity, lan, ip, timeoutMs }) =>
-      parts.entityChanges.changeNics(violin, entity, { lan, ...(ip === undefined ? {} : { ip }) }, timeoutMs),
-    removeNic: ({ violin, entity, nic, timeoutMs }) =>
-      parts.entityChanges.changeNics(violin, entity, nic, timeoutMs),
+    ...entityMethods(parts),
     images: () => parts.images.rows(),
     pullImage: ({ image, from }) => parts.images.pull(image, from),
     removeImage: ({ image }) => parts.images.remove(image),
@@ -164,8 +161,6 @@ export function createService(parts: ServiceParts): Service {
     enableNetworkIpv6: ({ name }) => parts.networks.enableIpv6(name),
     rename: ({ name }) => unlessCloned(parts, renameHost(parts, name)),
     detach: async ({ violin, lan }) => ({ from: await parts.attachments.detach(violin, lan) }),
-    link: (request) => parts.entityChanges.link(request),
-    power: (request) => parts.entityChanges.power(request),
     drain: ({ off, timeoutMs }) => (off ? parts.departure.undrain() : parts.departure.drain(timeoutMs)),
     events: ({ follow, violin }) =>
       violin === undefined ? eventLog.read(follow) : parts.violinEvents.read(violins.find(violin, true)),
@@ -175,6 +170,19 @@ export function createService(parts: ServiceParts): Service {
     ...parts.deviceService,
     captureHosts: ({ violin, what }) => captureHosts(parts, violin, what),
     session: (request) => ('capture' in request ? capture(parts, request) : session(parts, request))
+  }
+}
+
+function entityMethods({
+  entityChanges
+}: ServiceParts): Pick<Service, 'addNic' | 'removeNic' | 'link' | 'power'> {
+  return {
+    addNic: ({ violin, entity, lan, ip, timeoutMs }) =>
+      entityChanges.changeNics(violin, entity, { lan, ...(ip === undefined ? {} : { ip }) }, timeoutMs),
+    removeNic: ({ violin, entity, nic, timeoutMs }) =>
+      entityChanges.changeNics(violin, entity, nic, timeoutMs),
+    link: (request) => entityChanges.link(request),
+    power: (request) => entityChanges.power(request)
   }
 }
 

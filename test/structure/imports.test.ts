@@ -44,6 +44,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     status: ['slices', 'local', 'events', 'records', 'peers', 'trunks', 'images', 'runtime'],
     violins: [
       'slices',
+      'files',
       'local',
       'events',
       'records',
