@@ -16,6 +16,14 @@ const tools = `/${toolsFolder}`
 const applyAttributes = `cd / && [ -e ${attributesPath} ] && . ./${attributesPath}`
 
 /**
+ * Returns the command that gives root the copies of an image's files. Root of the host has no id in a machine, so its
+ * files show the id of `nobody`, which `cp` preserves where that id exists.
+ */
+export function ownCopies(paths: string): string {
+  return `${tools}/find ${paths} -xdev -user 65534 -exec ${tools}/chown -h 0:0 {} +`
+}
+
+/**
  * Restores the modes of a container image's files, and gives all of its users and groups the id of root: the namespace
  * has no other, and programs that change their user would fail. Files in /usr cannot be changed.
  */
@@ -34,7 +42,8 @@ const containerWithUsers = String.raw`store=/usr/.owned copies=0
 copy() {
   [ $copies != 0 ] || { ${tools}/mkdir $store && ${tools}/mount -t tmpfs -o size=${maxOwnedMiB}m,mode=700 owned $store; }
   [ $((copies += 1)) -le ${maxOwnedCopies} ] || return
-  ${tools}/cp -a "$1" $store/$copies && ${tools}/mount -o bind $store/$copies "$1" && return
+  ${tools}/cp -a "$1" $store/$copies && ${ownCopies('$store/$copies')} &&
+    ${tools}/mount -o bind $store/$copies "$1" && return
   ${tools}/rm -rf $store/$copies
   return 1
 }

@@ -20,7 +20,7 @@ import { inheritedUsers, inNewUsers, inUsers, nestedIdMap } from '#process/subor
 import { readOnlyView } from '#slice/contract.ts'
 import { limitMemory, removeMemoryGroup } from '../control-groups.ts'
 import type { HostFolder } from '../stored-files.ts'
-import { accountsScript, unownedVariable } from './accounts.ts'
+import { accountsScript, ownCopies, unownedVariable } from './accounts.ts'
 import { keptMount, keptRootScript } from './kept-root.ts'
 import { memoryMounts, type SavedMemory } from './memory.ts'
 import { sharedHostsMount } from './shared-hosts.ts'
@@ -246,9 +246,11 @@ function imageRoot(image: string, options: JailOptions): string[] {
   const links = top.filter((entry) => entry.isSymbolicLink())
   const copied = top.filter((entry) => !entry.isSymbolicLink() && !notCopied.has(entry.name))
   const tools = `/${toolsFolder}`
+  const toCopies = `for path; do shift; set -- "$@" "\${path#${imageMount}}"; done`
   const script = [
     // The copy keeps hard links and times. It cannot keep the owner, who has no id in the namespace.
     `umask 022 && { ${tools}/cp -a "$@" / 2>&1 || echo 'cp failed'; } | { ! ${tools}/grep -v 'preserve ownership' >&2; }`,
+    ...(options.users ? [toCopies, ownCopies('"$@"')] : []),
     `${tools}/umount ${imageMount}`,
     `${tools}/rmdir ${imageMount}`,
     accountsScript(program === null ? 'debian' : 'container', options.users === true),
