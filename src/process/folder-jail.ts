@@ -23,7 +23,7 @@ export function inFolder(
   const asRoot =
     users === null
       ? ['--unshare-user', '--uid', '0', '--gid', '0']
-      : ['--cap-drop', 'ALL', '--cap-add', 'CAP_FOWNER', '--cap-add', 'CAP_CHOWN', '--cap-add', 'CAP_FSETID']
+      : ['--cap-drop', 'ALL', '--cap-add', 'CAP_FOWNER']
   const args = [
     ['--unshare-net', '--unshare-pid', '--unshare-ipc', '--die-with-parent', '--new-session'],
     isRoot

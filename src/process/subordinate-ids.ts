@@ -16,7 +16,7 @@ export interface IdRange {
 export const blockOwners: IdRange = { first: 0x7000_0000, last: 0x70ff_ffff }
 /** All blocks. Below the special ids, and below those that systemd reserves for foreign images. */
 const blocks: IdRange = { first: 0x7100_0000, last: 0x7ffd_ffff }
-const blockCount = (blocks.last + 1 - blocks.first) / machineIds
+export const blockCount: number = (blocks.last + 1 - blocks.first) / machineIds
 
 /** A slice inherits a user namespace with its user and its block as this descriptor, above those of its sockets. */
 export const usersDescriptor = 32

@@ -19,6 +19,7 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { usedBytes } from '#process/folder-jail.ts'
 import { sendOutput } from '#process/send-output.ts'
+import { hasSubordinateIds } from '#process/subordinate-ids.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import { keptFormatOf } from './kept-formats.ts'
@@ -110,8 +111,11 @@ export class KeptHandover {
   }
 
   /** Takes the files over from a host, for a machine that this host has claimed. Throws ViolinError. */
-  async fetch(from: HostId, id: KeptId, { driver }: SpecEntity, maxBytes: number): Promise<void> {
+  async fetch(from: HostId, id: KeptId, { driver, users }: SpecEntity, maxBytes: number): Promise<void> {
     const { mesh, store, records, claimOf } = this.#parts
+    // The host may have lost its ids since the machine was placed. tar would give all files to root.
+    if (users === true && !hasSubordinateIds())
+      throw new ViolinError('refused', 'this host has no ids for `users:`', 'move it to another host')
     // That host checks the request against the record.
     await records.sync.run(from, [id.violin], AbortSignal.timeout(answerTimeoutMs))
     const transfer = randomBytes(8).toString('hex')

@@ -13,6 +13,12 @@ import { inFolder } from '#process/folder-jail.ts'
 import { runSync } from '#process/spawn.ts'
 import { allocateUser, isSliceUser } from './user.ts'
 
+/** Gives files to the user `$1`. A change of the owner clears the set-ID bits, so these files get their mode again. */
+const giveFiles = String.raw`export owner=$1:$1; shift
+/busybox find "$@" -type f -perm /6000 -exec /busybox sh -ec 'for file; do
+  mode=$(/busybox stat -c %a "$file"); /busybox chown $owner "$file"; /busybox chmod $mode "$file"
+done' sh {} + && /busybox find "$@" ! -user ${'$'}{owner%:*} -exec /busybox chown -h $owner {} +`
+
 export function keptFilesFolder(folder: string, violin: ViolinId): string {
   return join(folder, violin, 'files')
 }
@@ -32,9 +38,9 @@ export function openKeptFolder(folder: string, violin: ViolinId, taken: Readonly
     (name) => statSync(keptFilesFolder(folder, name as ViolinId), { throwIfNoEntry: false })?.uid ?? []
   )
   const user = allocateUser(new Set([...taken, ...owners]))
-  // Files from a backup, or from a daemon of another user, have other owners.
+  // Files from a backup, an earlier release or a daemon of another user have other owners.
   const names = readdirSync(files).map((name) => `./${name}`)
-  if (names.length > 0) runSync(...inFolder(files, ['chown', '-hR', `${user}:${user}`, ...names], 0))
+  if (names.length > 0) runSync(...inFolder(files, ['sh', '-c', giveFiles, 'sh', String(user), ...names], 0))
   chownSync(files, user, user)
   return user
 }
