@@ -93,7 +93,7 @@ test('no id belongs to a user of the host or to another VIOLIN', async () => {
   }
   // A machine has a namespace of its own, and cannot make the host's files writable.
   const namespace =
-    'readlink /proc/self/ns/user; ! mount -o remount,bind,rw /bin 2>/dev/null || echo writable'
+    'readlink /proc/self/ns/user; ! mount -o remount,bind,rw none /bin 2>/dev/null || echo writable'
   const [kept, moved] = await Promise.all([sh('net/kept', namespace), sh('net/moved', namespace)])
   assert.notEqual(kept, moved)
   assert.match(moved, /^user:\[\d+\]$/)
@@ -142,7 +142,7 @@ test('private files of users count towards the limit, and are deleted', async ()
     until(
       'the stop of the machine',
       async () => (await show(home, 'net')).entities.find(({ name }) => name === 'kept')?.reason,
-      (reason) => /keptMiB/.test(reason ?? '')
+      (reason) => /exceeds 16 MiB|limit of 16 MiB/.test(reason ?? '')
     )
   const big = (): string => execFileSync('find', [home.folder, '-size', '+16M', '-name', 'a']).toString()
   await fill('/shared/bob')
@@ -210,6 +210,7 @@ routers:
   const script = `cat /data/user; stat -c '%u:%g %a' /data /usr/share/site /usr/share/site/page
     su web -c 'cat /etc/key /usr/share/key' 2>&1 | grep -c 'Permission denied'`
   assert.equal(await sh('net/web', script), '1000\n1000:1001 700\n1000:1001 750\n1000:1001 640\n2')
+  assert.match((await exec(home, 'net/web', 'touch', '/usr/share/site/new')).stderr, /Read-only/)
   const warnings = (await show(home, 'net')).entities.flatMap(({ name, warnings: all = [] }) =>
     all.map((text) => `${name}: ${text}`)
   )

@@ -60,7 +60,7 @@ own() {
   ${tools}/chmod $mode "$@"
 }
 ${applyAttributes}
-[ $copies = 0 ] || ${tools}/mount -o remount,ro $store`
+[ $copies = 0 ] || ${tools}/mount -o remount,ro owned $store`
 
 /**
  * Debian images give the users of services the id of root (images/debian/services.ts). This gives each its own: the one
