@@ -48,3 +48,9 @@ test('its words are refused for other drivers, and a script is refused without a
     /no files and no script reach the machine/
   )
 })
+
+test('`users:` changes only the record of a `netns` machine, because virtual machines always have users', () => {
+  for (const driver of ['qemu', 'uml'])
+    assert.deepEqual(specOf(`driver: ${driver}, users: true`), specOf(`driver: ${driver}`))
+  assert.deepEqual(recordVersionOf(specOf('driver: netns, users: true')).words, ['`users:` of a'])
+})
