@@ -70,12 +70,14 @@ for (const [name, words] of Object.entries(receivers))
 
     /** Rolls back from the end of the transfer, and completes it again. */
     async function rollBack(): Promise<void> {
+      const seconds = Math.floor(Date.now() / 1_000)
       await patiently(['rollback', 'net', '--yes'])
       assert.equal(await sh('receiver', 'ls /root/complete /root/last 2>/dev/null; cat /root/mark'), 'before')
       assert.equal(await sh('sender', 'ls /root/end /root/last 2>/dev/null; cat /root/mark'), 'before')
       const bytes = await receivedBytes()
       assert.ok(bytes >= bytesBefore)
       await until('more data', receivedBytes, (later) => later > bytes, timeoutMs)
+      assert.ok(Number(await sh('receiver', 'date +%s')) >= seconds)
       await completeTransfer()
       // News passes the same adjacency.
       await sh('sender', 'ip route | grep 10.0.2.0/24')

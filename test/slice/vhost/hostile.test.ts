@@ -406,7 +406,7 @@ const badRequests: Record<string, (guest: Guest) => void> = {
   },
   'a change of a running ring': (guest) => {
     guest.start(2, 0n)
-    guest.ask(request.setRingAddress, ringAddress(0))
+    guest.ask(request.setRingAddress, ringAddress(1).with(0, 0))
   },
   'a kick descriptor that epoll rejects': (guest) =>
     guest.ask(request.setKick, words32(0, 0), [guest.memoryFd]),

@@ -26,15 +26,12 @@ export async function saveState<Result>(
   store: (state: Readable) => Promise<Result>
 ): Promise<Result> {
   const server = createServer().listen({ fd: replaceSocket(sockets, socketName) })
-  const failed = new AbortController()
-  const stored = once(server, 'connection', { signal: failed.signal }).then(async ([socket]: Socket[]) => {
+  const ended = new AbortController()
+  const stored = once(server, 'connection', { signal: ended.signal }).then(async ([socket]: Socket[]) => {
     server.close()
     return await store(socket as Socket).finally(() => socket?.destroy())
   })
-  const sent = send(monitor).catch((error: unknown) => {
-    failed.abort()
-    throw error
-  })
+  const sent = send(monitor).finally(() => ended.abort())
   const [result, outcome] = await Promise.allSettled([stored, sent])
   server.close()
   // If the store fails, QEMU reports only a broken pipe.
