@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import type { CheckpointRow } from '#api/results.ts'
@@ -230,7 +230,19 @@ test('a committed rollback outlasts the reboot of a host, and a stopped machine 
   await home.violin('wait', 'net', '--for', 'running')
   await untilWorking()
   assert.deepEqual(await inBoth(describeFiles), saved)
-  await home.violin('rollback', 'net')
+  const python = `from violin import connect
+net = connect().violin("net")
+net.checkpoint("third")
+net.delete_checkpoint("third")
+assert [row["name"] for row in net.checkpoints()] == ["first", "second"]
+net.rollback()`
+  const env = {
+    PATH: process.env['PATH'] ?? '',
+    PYTHONPATH: resolve(import.meta.dirname, '../../python'),
+    PYTHONDONTWRITEBYTECODE: '1',
+    VIOLIN: home.violinArgv().join(' ')
+  }
+  succeeded(await home.run(['python3', '-c', python], { env }))
   assert.notEqual((await exec(home, 'net/n', 'true')).status, 0)
   await home.violin('start', 'net/n')
   assert.deepEqual(await inBoth('cat /data/text'), ['later', 'later'])

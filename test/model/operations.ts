@@ -281,6 +281,7 @@ function rollback({ model, world, machine }: Context): Action | null {
     run: async () => {
       if (!isSaved) await world.violin('checkpoint', violin, 'last', '--replace')
       isSaved = true
+      await world.violin('wait', violin, '--for', 'running')
       await world.exec(machine.name, `rm -rf /root/deep; echo later >/root/a; ${syncOf(machine)}`)
       await world.violin('rollback', violin)
     }

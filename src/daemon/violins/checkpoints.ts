@@ -87,7 +87,7 @@ export class Checkpoints {
     const id = operationId(version, randomBytes(8))
     await using hosts = new CheckpointHosts(this.#parts, violin, id, timeoutMs)
     yield* hosts.begin(machinesOn)
-    assertSettled(violin, await this.#parts.violins.statusesOf(violin))
+    yield* this.#waitFor(hosts, violin, machines.filter(hasState), isSettled)
     const pausedAt = performance.now()
     yield* hosts.all({ step: 'pause' }, 'pausing the machines')
     const at = Date.now()
@@ -168,8 +168,7 @@ export class Checkpoints {
   async #commit(hosts: CheckpointHosts, base: ViolinView, edit: (now: Running) => Spec): Promise<Running> {
     const signed = await this.#parts.changes.change(base.id, (_, now) => {
       hosts.signal.throwIfAborted()
-      if (now.hash !== base.hash)
-        throw new ViolinError('refused', `${base.name} has changed meanwhile`, 'try again')
+      if (now.hash !== base.hash) throw changedError(base)
       const spec = edit(now as Running)
       hosts.mayBeCommitted = true
       return spec
@@ -184,29 +183,40 @@ export class Checkpoints {
 
   /** Waits until all former machines have ended and all memory is loaded. Then releases the hosts. */
   async *#restore(hosts: CheckpointHosts, violin: Running, deadline: AbortSignal, timeoutMs: number): Steps {
-    const { changes, statuses, waiting } = this.#parts
+    const { changes, waiting } = this.#parts
     yield* changes.distribute(violin)
-    let awaited = ownMachinesOf(violin.spec)
-    const all = [...new Set(awaited.flatMap((one) => one.hosts))]
-    for await (const latest of statuses.follow(all, violin.id, hosts.signal)) {
-      changes.assertCurrent(violin)
-      awaited = awaited.filter((entity) => !isRestored(violin, entity, latest))
-      if (awaited.length === 0) break
-      yield {
-        kind: 'waiting',
-        text: `restoring ${listFirst(
-          awaited.map(({ name }) => name),
-          maxNamed
-        )}`
-      }
-    }
-    hosts.signal.throwIfAborted()
+    yield* this.#waitFor(hosts, violin, ownMachinesOf(violin.spec), isRestored)
     yield* hosts.all({ step: 'release' }, 'resuming the machines')
     yield* hosts.all({ step: 'finish' }, 'resuming the machines')
     const stopped = violin.spec.entities.flatMap((one) =>
       one.stopped === true ? [[one.name, ''] as const] : []
     )
     yield* waiting.waitUntilRunning(violin, new Map(stopped), deadline, timeoutMs)
+  }
+
+  async *#waitFor(
+    hosts: CheckpointHosts,
+    violin: Running,
+    machines: readonly SpecEntity[],
+    isReady: typeof isSettled
+  ): Steps {
+    const { statuses, records } = this.#parts
+    let awaited = machines
+    const all = [...new Set(machines.flatMap((one) => one.hosts))]
+    for await (const latest of statuses.follow(all, violin.id, hosts.signal)) {
+      // Hosts report only the version that they have.
+      if (records.view.violins.get(violin.id)?.hash !== violin.hash) throw changedError(violin)
+      awaited = awaited.filter((entity) => !isReady(violin, entity, latest))
+      if (awaited.length === 0) return
+      yield {
+        kind: 'waiting',
+        text: `waiting for ${listFirst(
+          awaited.map(({ name }) => name),
+          maxNamed
+        )}`
+      }
+    }
+    hosts.signal.throwIfAborted()
   }
 
   /** Reports what a checkpoint does not contain. */
@@ -245,18 +255,23 @@ async function* afterCommit(what: string, { name }: ViolinView, steps: Steps): S
   }
 }
 
-/** Throws ViolinError `refused` unless each machine with state is stopped, or runs where the records say. */
-function assertSettled(violin: Running, statuses: StatusMap): void {
-  for (const entity of ownMachinesOf(violin.spec).filter(hasState)) {
-    const { state, host } = entityState(violin, entity, statuses)
-    if (state === 'stopped' && entity.stopped === true) continue
-    if (state === 'running' && entity.stopped !== true && host === locationOf(entity, violin.runs)) continue
-    throw new ViolinError(
-      'refused',
-      `${entity.name} is ${state === 'running' ? 'changing' : state}`,
-      `wait for it, or stop it: violin stop ${violin.name}/${entity.name}`
-    )
-  }
+/** Returns whether a machine is stopped, or runs where the records say. Throws ViolinError `refused` if waiting is useless. */
+function isSettled(violin: Running, entity: SpecEntity, statuses: StatusMap): boolean {
+  const { state, host, again } = entityState(violin, entity, statuses)
+  if (
+    entity.stopped === true
+      ? state === 'stopped'
+      : state === 'running' && host === locationOf(entity, violin.runs)
+  )
+    return true
+  if (state === 'running' && entity.stopped !== true)
+    throw new ViolinError('refused', `${entity.name} is moving`, 'try again when it has arrived')
+  if (state !== 'refused' && (state !== 'failed' || again)) return false
+  throw new ViolinError(
+    'refused',
+    `${entity.name} does not run`,
+    `see \`violin show ${violin.name}\`, or stop it: violin stop ${violin.name}/${entity.name}`
+  )
 }
 
 /** Returns whether the former machine of an entity has ended, and the new one needs only its release. Throws ViolinError. */
@@ -274,6 +289,10 @@ function isRestored(violin: ViolinView, entity: SpecEntity, statuses: StatusMap)
   if (isBooted)
     throw new ViolinError('boot-failed', `${entity.name} could not load its memory, and boots`, '')
   return false
+}
+
+function changedError({ name }: ViolinView): ViolinError {
+  return new ViolinError('refused', `${name} has changed meanwhile`, 'try again')
 }
 
 function digestOf(spec: Spec): string {
