@@ -91,6 +91,20 @@ describe('a Kathará lab', () => {
     assert.deepEqual(lans, { wire: { switching: 'hub' }, pair: {} })
   })
 
+  it('keeps the entry point and the arguments of a device, which release 0.2.0 did not', () => {
+    const lab = folderOf({ 'lab.conf': 'a[entrypoint]=/sbin/init\na[args]="--unit x.target"\na[image]=os\n' })
+    const startOf = (read: (notes: Notes) => ForeignLab) =>
+      imported(read, () => []).topology.entities[0]?.container
+    assert.deepEqual(
+      startOf((all) => readKathara(lab, 'lab', all)),
+      { entrypoint: ['/sbin/init'], command: ['--unit', 'x.target'], services: 'none' }
+    )
+    assert.deepEqual(
+      startOf((all) => readKathara(lab, 'lab', all).readFormer?.() ?? assert.fail()),
+      { services: 'none' }
+    )
+  })
+
   it('keeps its devices, its collision domains and their addresses', () => {
     assert.equal(file.name, 'shop')
     assert.deepEqual(file.lans, {

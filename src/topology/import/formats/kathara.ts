@@ -4,6 +4,7 @@
  */
 import type { SharedFolder } from '#core/spec/spec.ts'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
+import { splitWords } from '#core/base/shell.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { isRouting, memoryMiBOf } from '../container.ts'
 import type {
@@ -43,6 +44,7 @@ interface Device {
   memoryMiB: number | null
   disablesIpv6: boolean
   image: ForeignImage
+  start: ForeignImage['settings']
 }
 
 /**
@@ -93,7 +95,7 @@ export function readKathara(
     name: device.name,
     place: device.place,
     kind: isRouting(device.image.reference) ? 'router' : null,
-    image: device.image,
+    image: { ...device.image, settings: device.start },
     definesRoutes: true,
     after: startOrder.get(device.name) ?? [],
     nics: nicsOf(device),
@@ -111,7 +113,13 @@ export function readKathara(
   const shared = sharedFolderOf(folder, nodes)
   if (shared !== null) notes.add(at('shared', 0), 'files', sharedNote(shared.path))
   const withShared = nodes.map((node) => (shared === null ? node : { ...node, shared: [shared] }))
-  return { name, title: `the Kathará lab ${name}`, tool: 'kathara', nodes: withShared }
+  const lab: ForeignLab = { name, title: `the Kathará lab ${name}`, tool: 'kathara', nodes: withShared }
+  return { ...lab, readFormer: () => ({ ...lab, nodes: withShared.map(withOwnProgram) }) }
+}
+
+/** Release 0.2.0 read neither `entrypoint` nor `args`. */
+function withOwnProgram(node: ForeignNode): ForeignNode {
+  return { ...node, image: node.image && { ...node.image, settings: {} } }
 }
 
 /** Returns the folder that Kathará mounts in all devices; null: the lab neither fills nor mentions it. */
@@ -176,6 +184,7 @@ function deviceOf(devices: Map<string, Device>, name: string, place: Place): Dev
     env: {},
     memoryMiB: null,
     disablesIpv6: false,
+    start: {},
     // One note about this image is enough.
     image: { reference: defaultImage, place: { ...place, line: 0 }, settings: {} }
   }
@@ -233,6 +242,11 @@ function applyArgument(device: Device, argument: string, value: string, place: P
       return
     case 'image':
       device.image = { reference: value, place, settings: {} }
+      return
+    case 'entrypoint':
+    case 'args':
+      if (value === '') return
+      device.start = { ...device.start, [argument === 'args' ? 'command' : 'entrypoint']: splitWords(value) }
       return
     case 'port':
       device.ports.push({ text: value.includes(':') ? value : `${defaultPort}:${value}`, place })
