@@ -94,7 +94,9 @@ class Tree {
     )
     for (const { name, path, stats } of found) {
       const key = `${stats.dev}:${stats.ino}`
-      const inode = this.#files.get(key) ?? this.add(Number(stats.mode), Number(stats.mtimeMs / 1_000n))
+      // The store has made the files read-only, but in a guest their owner can write them.
+      const mode = Number(stats.mode) | constants.S_IWUSR
+      const inode = this.#files.get(key) ?? this.add(mode, Number(stats.mtimeMs / 1_000n))
       entries.set(name, inode)
       if (stats.isDirectory()) {
         const names = (await readdir(path)).toSorted()

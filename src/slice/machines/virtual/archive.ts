@@ -150,6 +150,8 @@ if [ -e /run/violin/cables.pid ]; then kill "$(cat /run/violin/cables.pid)" || :
   return `${stop}[ -p /run/violin/idle ] || mkfifo /run/violin/idle
 (
   set +e
+  # An init may mount its own /run.
+  cd /run/violin
   reported=unknown
   while :; do
     down=
@@ -158,7 +160,7 @@ if [ -e /run/violin/cables.pid ]; then kill "$(cat /run/violin/cables.pid)" || :
       read -r flags <"/sys/class/net/$name/flags"
       [ $((flags & 1)) = 1 ] || down="$down $name"
     done
-    [ "$down" = "$reported" ] || echo "down$down" >/run/violin/out
+    [ "$down" = "$reported" ] || echo "down$down" >out
     reported=$down
     read -r -t ${cableCheckMs / 1_000} _
   done
