@@ -59,7 +59,8 @@ async function send(monitor: Commands): Promise<void> {
 export async function loadState(monitor: Commands, state: Readable, input: Writable): Promise<void> {
   // Otherwise QEMU sends frames in the name of the guest.
   await monitor.run('migrate-set-parameters', { 'announce-rounds': 0 })
-  await pipeline(state, input)
+  // QEMU may close the socket as soon as it has the last byte. After any other failure it lacks some, and ends.
+  await pipeline(state, input).catch(() => undefined)
   await untilOutOf(monitor, 'inmigrate')
 }
 
