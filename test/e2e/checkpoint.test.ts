@@ -248,6 +248,12 @@ net.rollback()`
   assert.deepEqual(await inBoth('cat /data/text'), ['later', 'later'])
 })
 
+test('a second owner rolls back, although the first signs copies of its versions meanwhile', async () => {
+  await home.violin('share', 'net', '--with', 'p2', '--role', 'owner')
+  await other.violin('rollback', 'net', 'first')
+  assert.deepEqual(await inBoth(describeFiles), saved)
+})
+
 test('deleting a checkpoint or its VIOLIN frees the space', async () => {
   refused(await other.runViolin(['leave']), /its part of the checkpoints first of net, second of net;/)
   await home.violin('checkpoint', 'net', 'first', '--delete')

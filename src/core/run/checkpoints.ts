@@ -166,6 +166,14 @@ function baseVersionOf(id: string): number {
   return Number.parseInt(id, 10)
 }
 
+/** Returns whether a VIOLIN still has a version. The owners of a shared one sign copies, which change only its hash. */
+export function hasVersion(
+  now: ViolinView | undefined,
+  { hash, version }: Pick<ViolinView, 'hash' | 'version'>
+): boolean {
+  return now?.spec != null && (now.sharing === null ? now.hash === hash : now.version === version)
+}
+
 /** Returns whether a record has committed a checkpoint or a rollback, and still refers to it. */
 export function isCommitted({ spec }: Pick<ViolinView, 'spec'>, id: string): boolean {
   if (spec === null) return false

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import { holdLeaseMs, isCommitted, ownMachinesOf, savesMemory } from '#core/run/checkpoints.ts'
+import { hasVersion, holdLeaseMs, isCommitted, ownMachinesOf, savesMemory } from '#core/run/checkpoints.ts'
 import { specLimits } from '#core/spec/limits.ts'
 import { type Checkpoint, operationIdPattern, type SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
@@ -20,9 +20,14 @@ import type { Slices } from '../slices/slices.ts'
 import { type Archive, assertSpace, type CheckpointStore, type Operation } from './checkpoint-store.ts'
 import type { KeptId } from './kept-store.ts'
 
-/** `hash`: the record on which the operation begins. `machines`: those whose state is on the asked host. */
+/** `hash`, `version`: the record on which the operation begins. `machines`: those whose state is on the asked host. */
 export type Step =
-  | { readonly step: 'begin'; readonly hash: string; readonly machines: readonly string[] }
+  | {
+      readonly step: 'begin'
+      readonly hash: string
+      readonly version: number
+      readonly machines: readonly string[]
+    }
   | { readonly step: 'stage'; readonly checkpoint: string }
   | { readonly step: (typeof plainSteps)[number] }
 type StepRequest = Step & { readonly id: string }
@@ -37,6 +42,7 @@ const stepRequest: z.ZodType<StepRequest> = z.union([
     id,
     step: z.literal('begin'),
     hash: z.string().max(128),
+    version: z.int(),
     machines: z.array(z.string().max(128)).max(specLimits.entities)
   }),
   z.object({ id, step: z.literal('stage'), checkpoint: id }),
@@ -117,13 +123,13 @@ export class CheckpointSteps {
 
   async #begin(
     violin: ViolinId,
-    { id, hash, machines }: Extract<StepRequest, { step: 'begin' }>
+    { id, machines, ...base }: Extract<StepRequest, { step: 'begin' }>
   ): Promise<void> {
     const { records, slices, checkpoints } = this.#parts
     const until = performance.now() + queueMs
     while (checkpoints.running.has(violin) && performance.now() < until) await sleep(queueCheckMs)
     const view = records.view.violins.get(violin)
-    if (view?.spec == null || view.hash !== hash)
+    if (view?.spec == null || !hasVersion(view, base))
       throw new ViolinError('refused', 'it has another version of the VIOLIN', 'try again')
     if (slices.get(violin)?.supports('checkpoints') === false)
       throw new ViolinError(

@@ -54,7 +54,7 @@ export class CheckpointHosts implements AsyncDisposable {
   /** Begins the operation on hosts, each with the machines whose state it has. Throws ViolinError. */
   async *begin(machinesOn: ReadonlyMap<HostId, readonly string[]>): AsyncGenerator<Progress, void, void> {
     const { self, records, peers } = this.#parts
-    const { id, hash, holders } = this.#violin
+    const { id, hash, version, holders } = this.#violin
     const hosts = [...machinesOn.keys()]
     const older = [...holders].filter((host) => {
       const isMember = host !== self && records.view.members.has(host) && !peers.isFormerMember(host)
@@ -71,7 +71,7 @@ export class CheckpointHosts implements AsyncDisposable {
         throw new ViolinError('refused', 'it is no longer a member', 'use a checkpoint without this host')
       const signal = AbortSignal.timeout(queueMs + holdLeaseMs)
       if (host !== self) await peers.connect(host).then(() => records.sync.run(host, [id], signal))
-      await this.#ask(host, { step: 'begin', hash, machines: machinesOn.get(host) ?? [] }, signal)
+      await this.#ask(host, { step: 'begin', hash, version, machines: machinesOn.get(host) ?? [] }, signal)
       this.#active.add(host)
     }
     const beginning = hosts.map((host) => this.#naming(host, begin(host)))

@@ -15,6 +15,7 @@ import {
   assertCanSave,
   findCheckpoint,
   hasState,
+  hasVersion,
   locationOf,
   operationId,
   ownMachinesOf,
@@ -136,7 +137,7 @@ export class Checkpoints {
       assertCanRollBack(now, checkpoint, digestOf(now.spec), (host) => peers.nameOf(host))
     assertWhole(violin)
     const draining = checkpoint.parts.find(
-      ({ host }) => records.view.members.get(host)?.body.draining === true
+      ({ host }) => records.view.members.get(host)?.body.draining === true && !peers.isFormerMember(host)
     )
     if (draining !== undefined)
       throw new ViolinError(
@@ -168,7 +169,7 @@ export class Checkpoints {
   async #commit(hosts: CheckpointHosts, base: ViolinView, edit: (now: Running) => Spec): Promise<Running> {
     const signed = await this.#parts.changes.change(base.id, (_, now) => {
       hosts.signal.throwIfAborted()
-      if (now.hash !== base.hash) throw changedError(base)
+      if (!hasVersion(now, base)) throw changedError(base)
       const spec = edit(now as Running)
       hosts.mayBeCommitted = true
       return spec
@@ -205,7 +206,7 @@ export class Checkpoints {
     const all = [...new Set(machines.flatMap((one) => one.hosts))]
     for await (const latest of statuses.follow(all, violin.id, hosts.signal)) {
       // Hosts report only the version that they have.
-      if (records.view.violins.get(violin.id)?.hash !== violin.hash) throw changedError(violin)
+      if (!hasVersion(records.view.violins.get(violin.id), violin)) throw changedError(violin)
       awaited = awaited.filter((entity) => !isReady(violin, entity, latest))
       if (awaited.length === 0) return
       yield {
