@@ -74,11 +74,9 @@ function readEntity(
   checkDriverWords(source, path, entity, driver)
   checkFailover(source, path, entity, settings)
   const snapshot = snapshotOf(source, path, entity, settings)
-  // Virtual machines always have users, so the word changes nothing in them.
-  const users = driver === 'netns' && settings.users === true
   const words = {
     ...readWords(source, path, placementWords, settings),
-    ...readEntityWords(source, kind, path, entity, { ...settings, snapshot, users })
+    ...readEntityWords(source, kind, path, entity, { ...usersIn(driver, settings), snapshot })
   }
   const image = imageOf(source, file, path, entity, words, nics, driver)
   checkImage(source, [...path, 'image'], image)
@@ -124,6 +122,11 @@ function readEntity(
       nicPaths
     }
   })
+}
+
+/** Virtual machines always have users, so `users:` changes nothing in them. */
+function usersIn(driver: DriverName, settings: FileSettings): FileSettings {
+  return driver === 'netns' ? settings : { ...settings, users: false }
 }
 
 function checkDriverWords(source: Source, path: Path, entity: FileEntity, driver: DriverName): void {
