@@ -90,7 +90,7 @@ test('hosts state their architecture and that they emulate', async () => {
     rows.map(({ architecture, acceleration }) => `${architecture} ${acceleration}`),
     ['amd64 tcg', 'amd64 tcg']
   )
-  assert.match(await home.violin('hosts', '--wide'), /^p2 +amd64 +emulated$/m)
+  assert.match(await home.violin('hosts', '--wide'), /^p2 +amd64 +emulated +yes$/m)
 })
 
 /** Resolves when a stream has had the text. */
