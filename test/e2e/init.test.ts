@@ -77,3 +77,9 @@ test('a restart and a `reboot` let the init stop its services, and kept files ke
   await until('the third start', log, ({ stdout }) => stdout === `${'started\nstopped\n'.repeat(2)}started\n`)
   assert.equal(await sh('stat -c "%U %a" /srv/new'), 'web 4710')
 })
+
+test('an init that cannot start is the reason of the failure', async () => {
+  await remove(home, 's')
+  const outcome = await home.runViolin(['apply', '-'], topology('command: /start, boot: init'))
+  refused(outcome, /its init ended with status 127: .*\/start: not found/)
+})

@@ -92,6 +92,7 @@ test('all formats and compressions of an image give the same image', async (t) =
     env: { PATH: '/app:/usr/sbin:/usr/bin:/sbin:/bin', A: 'b=c' },
     argv: ['run', 'a b'],
     entrypointWords: 2,
+    hasInitFiles: true,
     folder: '/srv',
     user: 'web',
     stopSignal: 'TERM',
