@@ -48,6 +48,11 @@ test('root in a guest sees only the jail of the host, and cannot write to it', p
   assert.match(stderr.toString(), /etc\/passwd': No such file/)
 })
 
+test('io_uring, with which Node would crash the kernel, is disabled', patience, async () => {
+  const { stdout } = await run(guest.machine, ['cat', '/proc/sys/kernel/io_uring_disabled'])
+  assert.equal(stdout.toString(), '2\n')
+})
+
 test('an entity fails with the last output of its failed `run` script', patience, async () => {
   await using failing = await world.start({
     name: 'failing',

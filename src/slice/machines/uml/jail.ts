@@ -125,6 +125,8 @@ function jailArguments({
     // Since Linux 6.16 the kernel can run programs with seccomp(2), which is faster than ptrace(2), but lets each of them
     // become root. With `auto` it uses ptrace on hosts that lack what it needs. Older kernels ignore this.
     kernel.isChosen ? ['seccomp=auto'] : [],
+    // The kernel panics when Node maps the rings of io_uring. Programs fall back to other calls.
+    ['sysctl.kernel.io_uring_disabled=2'],
     // No legacy terminals: the kernel starts a thread for /sbin/hotplug for each new device. With 512 legacy terminals,
     // one boot in ten failed to fork its first process.
     ['pty.legacy_count=0', `initcall_blacklist=${skippedInit.join(',')}`],
