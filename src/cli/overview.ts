@@ -79,7 +79,7 @@ export function overview(app: Application<Context>): Styled {
   const briefs = new Map(root.getAllEntries().map(({ name, target }) => [name.original, target.brief]))
   const rows = groups.flatMap(({ title, verbs }) => [
     line(emphasis('bold', title)),
-    ...verbs.map((verb) => line(`  ${verb.padEnd(10)}${briefs.get(verb) ?? ''}`))
+    ...verbs.map((verb) => line(`  ${verb.padEnd(11)}${briefs.get(verb) ?? ''}`))
   ])
   return styled(lines(intro), ...rows, lines(outro))
 }

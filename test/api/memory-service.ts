@@ -158,10 +158,7 @@ export function createMemoryService(): MemoryService {
     async *checkpoint({ violin }) {
       yield { kind: 'done', text: `saved a checkpoint of ${violin}` }
     },
-    checkpoints: () =>
-      Promise.resolve([
-        { name: 'clean', at: '2026-01-02T03:04:05.000Z', bytes: 1, hosts: ['alpha'], machines: ['a'] }
-      ]),
+    checkpoints: () => Promise.resolve([]),
     async *deleteCheckpoint({ name }) {
       yield { kind: 'done', text: `deleted the checkpoint ${name}` }
     },
