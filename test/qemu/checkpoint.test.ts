@@ -43,10 +43,15 @@ const eventually = (name: string, condition: string): Promise<string> =>
   sh(name, `for _ in $(seq 600); do ${condition} && exit; sleep 0.5; done; exit 1`)
 const receivedBytes = async (): Promise<number> => Number(await sh('receiver', 'wc -c </root/data'))
 
-/** Returns the state of the adjacency on both routers, and how often it has changed. */
-function adjacency(): Promise<string[]> {
-  const script = 'vtysh -c "show ip ospf neighbor detail" | grep -o "State is.*changes"'
-  return Promise.all(['sender', 'receiver'].map((name) => sh(name, script)))
+/** Asserts that the adjacency of each router is full, and older than its note of the uptime before the checkpoint. */
+async function assertSameAdjacency(): Promise<void> {
+  for (const name of ['sender', 'receiver']) {
+    const text = await sh(name, 'vtysh -c "show ip ospf neighbor detail json"; cat /proc/uptime /root/uptime')
+    const [now = NaN, noted = NaN] = text.split('\n').slice(-2).map(parseFloat)
+    const ageMs = Number(/"lastPrgrsvChangeMsec": ?(\d+)/.exec(text)?.[1])
+    assert.match(text, /"nbrState": ?"Full/)
+    assert.ok(now - ageMs / 1_000 < noted, text)
+  }
 }
 
 async function completeTransfer(): Promise<void> {
@@ -66,7 +71,6 @@ const receivers = {
 for (const [name, words] of Object.entries(receivers))
   describe(`a receiver with ${name}`, () => {
     let bytesBefore = 0
-    let established: string[] = []
 
     /** Rolls back from the end of the transfer, and completes it again. */
     async function rollBack(): Promise<void> {
@@ -83,7 +87,7 @@ for (const [name, words] of Object.entries(receivers))
       await sh('sender', 'ip route | grep 10.0.2.0/24')
       await sh('receiver', 'ip link set eth1 down')
       await eventually('sender', '! ip route | grep 10.0.2.0/24')
-      assert.deepEqual(await adjacency(), established)
+      await assertSameAdjacency()
     }
 
     test('a checkpoint disturbs neither the transfer nor the adjacency', async (t) => {
@@ -97,13 +101,12 @@ for (const [name, words] of Object.entries(receivers))
       await eventually('receiver', 'ss -ltn | grep -w 9')
       await sh('sender', detached('sh -c "$0" | /usr/lib/violin/bin/nc 10.0.1.2 9'), send)
       bytesBefore = await until('the first data', receivedBytes, (bytes) => bytes > 0, timeoutMs)
-      established = await adjacency()
-      for (const state of established) assert.match(state, /State is Full\S*, \d+ state changes/)
-      for (const one of ['sender', 'receiver']) await sh(one, 'echo before >/root/mark')
+      for (const one of ['sender', 'receiver'])
+        await sh(one, 'echo before >/root/mark; cat /proc/uptime >/root/uptime')
       t.diagnostic(await patiently(['checkpoint', 'net', 'middle']))
       for (const one of ['sender', 'receiver']) await sh(one, 'echo after >/root/mark; sync')
       await completeTransfer()
-      assert.deepEqual(await adjacency(), established)
+      await assertSameAdjacency()
     })
 
     test('both continue after a rollback', rollBack)
