@@ -176,3 +176,24 @@ test('a new host of a machine learns where it runs before claiming it, and signs
   await collect(owner.moves.moveEntity('net', 'vhost1', stranger.host.identity.name, timeoutMs))
   assert.deepEqual({ claimedBlindly, usedUnsigned }, { claimedBlindly: false, usedUnsigned: false })
 })
+
+test('an apply adds no spare host whose outdated claim would stop the running machine', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [owner, former, other] = (await meshOf(['a', 'b', 'c'], stack)) as [TestHost, TestHost, TestHost]
+  await collect(owner.changes.apply(oneLan('net', ['a']), true, timeoutMs))
+  const { id } = owner.violins.find('net')
+  // A host that an earlier version has dropped signs no further record.
+  const { chain, identity } = former.host
+  const { now } = former.records
+  const entities = [{ name: 'vhost1', claim: 2, state: 'running', reason: '' }] as const
+  const body = { violin: id, entities, switches: [] }
+  const times = { issuedAt: now, expiresAt: (now + 60_000) as typeof now }
+  const stale = former.records.sign({ kind: 'runs', version: 1, ...times, body, chain }, identity.host)
+  await owner.records.add([stale.bytes])
+
+  await collect(owner.changes.apply(unpinned('net'), true, timeoutMs))
+  const events = owner.eventLog.ofViolin(id).map(({ text }) => text)
+  assert.equal(events.filter((text) => text === 'vhost1 is running').length, 1, events.join('\n'))
+  const [vhost] = owner.violins.find('net').spec?.entities ?? []
+  assert.deepEqual(vhost?.hosts, [owner.host.identity.id, other.host.identity.id])
+})

@@ -7,8 +7,10 @@
  */
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
+import type { Placement } from '../layout/resolve.ts'
 import type { RunState } from '../records/format/bodies.ts'
 import type { RunsRecord } from '../records/record.ts'
+import type { Spec } from '../spec/spec.ts'
 import type { RestartPolicy } from '../spec/words.ts'
 
 /**
@@ -160,6 +162,27 @@ export function expectedRunner(
   entity: Pick<ClaimInput, 'name' | 'hosts' | 'generation'>
 ): HostId | null {
   return publishedClaimHolder(runs, entity) ?? entity.hosts[0] ?? null
+}
+
+/**
+ * Removes the new spare hosts that would seem to run their entity. A host that a version drops signs no further `runs`
+ * record, so its last claim would count again, and the running machine would stop.
+ */
+export function withoutOutdatedSpares(
+  placement: Placement,
+  previous: Spec | null,
+  runs: ReadonlyMap<HostId, RunsRecord>
+): Placement {
+  const entities = new Map(placement.entities)
+  for (const former of previous?.entities ?? []) {
+    const place = entities.get(former.name)
+    if (place === undefined || place.pinned) continue
+    const staying = place.hosts.filter((host, index) => index === 0 || former.hosts.includes(host))
+    const isOutdated = (host: HostId): boolean =>
+      !staying.includes(host) && publishedClaimHolder(runs, { ...former, hosts: [...staying, host] }) === host
+    entities.set(former.name, { ...place, hosts: place.hosts.filter((host) => !isOutdated(host)) })
+  }
+  return { ...placement, entities }
 }
 
 function claimsOn(entity: string, runs: ReadonlyMap<HostId, RunsRecord>): Map<HostId, PeerClaim> {

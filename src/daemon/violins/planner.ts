@@ -1,6 +1,6 @@
 /** Turns a topology into the specification of a VIOLIN's next version, and into the steps that lead there. */
 import { accessWarnings, withBoundAccess } from '#core/access/bind.ts'
-import { expectedRunner } from '#core/run/claims.ts'
+import { expectedRunner, withoutOutdatedSpares } from '#core/run/claims.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { withGuests } from '#core/layout/doors.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -131,7 +131,7 @@ export class Planner {
       const current = withInits(withInherited(completeTopology, inherited, formerSpec), programs, inherited)
       const wanted = withKeptDisks(current, formerSpec, needs)
       const placeOn = (some: readonly PlacementHost[]): Placement =>
-        placeEntities(wanted, some, formerSpec, rank, needs)
+        withoutOutdatedSpares(placeEntities(wanted, some, formerSpec, rank, needs), formerSpec, runs)
       const { among } = topology
       const placement = among ? placeWhole(among, candidates, formerSpec, placeOn) : placeOn(candidates)
       const spec = withBoundAccess(resolveTopology(wanted, placement, formerSpec, images), formerSpec)
