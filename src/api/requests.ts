@@ -107,6 +107,7 @@ const topologyParts = {
         image: name,
         memoryMiB,
         limitsPrograms: z.boolean().exactOptional(),
+        isMemoryStated: z.literal(true).exactOptional(),
         ...wordSchemas(placementWords),
         ...wordSchemas(entityWords),
         nics: z

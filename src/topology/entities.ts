@@ -6,7 +6,13 @@ import { defaultDriver, type DriverName, driverTraits } from '#core/spec/drivers
 import { tinyImage } from '#core/spec/image.ts'
 import { looksLikeReference, parseReference, referenceRemedy } from '#core/spec/image-reference.ts'
 import { cutOf, mergeLinkSettings, type LinkSettings, linkSettingsOrNull } from '#core/spec/link.ts'
-import { filesMemory, limitsProgramsField, parseMemoryMiB, standardMemory } from '#core/spec/memory.ts'
+import {
+  filesMemory,
+  hasStandardUmlMemory,
+  limitsProgramsField,
+  parseMemoryMiB,
+  standardMemory
+} from '#core/spec/memory.ts'
 import {
   noAddress,
   type EntityKind,
@@ -91,6 +97,7 @@ function readEntity(
     )
   const filesMiB = filesMemory({ ...ownFiles, ...words })
   const memoryMiB = readMemory(source, path, settings.memory, { image, driver, filesMiB })
+  const isStated = settings.memory !== undefined
   return names.map((entityName) => {
     checkName(source, path, entityName, kind === 'host' ? 'a vHost' : 'a vRouter', 'key')
     reserveName(source, usedNames, entityName, path)
@@ -102,7 +109,9 @@ function readEntity(
           driver,
           image,
           memoryMiB,
-          limitsPrograms: limitsProgramsField({ driver, image, memoryMiB }, settings.memory !== undefined),
+          limitsPrograms: limitsProgramsField({ driver, image, memoryMiB }, isStated),
+          isMemoryStated:
+            (isStated && hasStandardUmlMemory({ driver, image, memoryMiB }, filesMiB)) || undefined,
           nics,
           env: readEnv(source, [...path, 'env'], settings.env ?? {}),
           files: ownFiles.files,

@@ -113,6 +113,7 @@ function topologyEntity(
       image: image.name,
       memoryMiB,
       limitsPrograms: entity.limitsPrograms,
+      isMemoryStated: (driver === 'uml' && entity.container?.boot === 'init') || undefined,
       on: pinned && host !== undefined ? wordOf(host) : undefined,
       restart: restart === defaultRestart(pinned, entity.keptSince !== undefined) ? undefined : restart,
       keep: entity.keptSince === undefined ? undefined : true,

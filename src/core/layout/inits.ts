@@ -1,6 +1,6 @@
 /** Decides which machines start their container image as a system, with its init as the first process. */
 import { ViolinError } from '../base/errors.ts'
-import { filesMemory, standardMemory } from '../spec/memory.ts'
+import { filesMemory, hasStandardUmlMemory } from '../spec/memory.ts'
 import type { Topology, TopologyEntity } from '../spec/spec.ts'
 import type { Inherited } from './inherited.ts'
 
@@ -17,7 +17,7 @@ export type Programs = ReadonlyMap<string, 'init' | 'none'>
 export function withInits(topology: Topology, programs: Programs, inherited: readonly Inherited[]): Topology {
   const staying = new Set(inherited.map(({ entity }) => entity.name))
   const decide = (entity: TopologyEntity): TopologyEntity => {
-    const { name, driver, image, container } = entity
+    const { name, driver, container } = entity
     const isVirtual = driver === 'uml' || driver === 'qemu'
     const isFound = isVirtual && programs.get(name) === 'init' && !staying.has(name)
     const boot = container?.boot ?? (isFound ? 'init' : 'program')
@@ -35,8 +35,8 @@ export function withInits(topology: Topology, programs: Programs, inherited: rea
         'use a container image with `entrypoint: /sbin/init`, or omit `boot:`'
       )
     const filesMiB = filesMemory(entity)
-    const isStandard = entity.memoryMiB === standardMemory(image, driver) + filesMiB
-    const memoryMiB = isStandard ? Math.max(entity.memoryMiB, initMemoryMiB + filesMiB) : entity.memoryMiB
+    const isStandard = entity.isMemoryStated !== true && hasStandardUmlMemory(entity, filesMiB)
+    const memoryMiB = isStandard ? initMemoryMiB + filesMiB : entity.memoryMiB
     return { ...entity, memoryMiB, container: { ...container, boot } }
   }
   return { ...topology, entities: topology.entities.map(decide) }

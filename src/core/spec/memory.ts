@@ -50,6 +50,14 @@ export function limitsProgramsField(
   return size.driver !== 'netns' || limitsPrograms(size) === isLimit ? undefined : isLimit
 }
 
+/** Returns whether a `uml` entity has the memory that it would have without `memory:`, and without an init. */
+export function hasStandardUmlMemory(
+  entity: Pick<TopologyEntity, 'driver' | 'image' | 'memoryMiB'>,
+  filesMiB: number
+): boolean {
+  return entity.driver === 'uml' && entity.memoryMiB === standardMemory(entity.image, 'uml') + filesMiB
+}
+
 /** Size of a page. Each file in memory occupies whole ones. */
 const pageBytes = 4_096
 

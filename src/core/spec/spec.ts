@@ -113,6 +113,8 @@ export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly memoryMiB: number
   /** Whether the memory of a `netns` entity also limits its programs; absent: if it is not the default (memory.ts). */
   readonly limitsPrograms?: boolean
+  /** The memory of a `uml` entity stays with an init, even if it equals the default (layout/inits.ts). */
+  readonly isMemoryStated?: true
   readonly nics: readonly TopologyNic[]
   readonly env: Readonly<Record<string, string>>
   readonly files: readonly EntityFile[]

@@ -142,7 +142,7 @@ function fileEntity(entity: TopologyEntity, usualDriver: string, output: Output)
     // With a program that forwards, the default is another image.
     image: image === tinyImage.name && click === undefined ? undefined : image,
     ...writeWords(containerWords, container),
-    memory: limitsPrograms(entity) ? `${memoryMiB}M` : undefined,
+    memory: limitsPrograms(entity) || entity.isMemoryStated ? `${memoryMiB}M` : undefined,
     ...writeWords(entityWords, entity),
     // A router with its own FRR configuration has no other routing.
     routing: frr === undefined ? entity.routing : undefined,
