@@ -13,7 +13,11 @@ export interface Tasks {
   rejoin: [JoinOptions & { readonly token: string }, Rejoined]
   build: [{ readonly image: string; readonly own: object | null }, BuiltImage]
   kernel: [object, BuiltKernel]
-  import: [{ readonly file: string; readonly path: string; readonly name: string | null }, ImportResult]
+  /** `path: null`: the standard input of the caller. */
+  import: [
+    { readonly file: string; readonly path: string | null; readonly name: string | null },
+    ImportResult
+  ]
   /** Returns a line for the user. */
   pull: [{ readonly image: string }, string]
   /** Returns the images that cannot be pulled, with the reasons. */

@@ -43,7 +43,11 @@ const building = z.strictObject({
     })
     .nullable()
 })
-const importing = z.strictObject({ file: z.string(), path: z.string(), name: z.string().nullable() })
+const importing = z.strictObject({
+  file: z.string(),
+  path: z.string().nullable(),
+  name: z.string().nullable()
+})
 const checking = z.strictObject({ full: z.boolean().default(false) })
 const pulling = z.strictObject({ image: z.string() })
 const pullingLab = z.strictObject({ images: z.array(z.string()) })

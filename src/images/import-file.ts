@@ -1,5 +1,6 @@
 /** Imports the file that a user names: a disk image, or else a container image. */
 import { stat } from 'node:fs/promises'
+import type { Readable } from 'node:stream'
 import { ByteReader } from '#archive/byte-reader.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { DiskFormat, ImageHash } from '#core/spec/image.ts'
@@ -22,11 +23,13 @@ export async function importFile(
   name: string | null,
   store: ImageStore,
   report: (text: string) => void,
-  path: string = file
+  source: string | Readable = file
 ): Promise<ImportedImage | ImportedDisk> {
-  const info = await stat(path).catch(() => null)
-  if (info === null || info.isDirectory()) return importImage(file, name, store, report, path)
-  await using reader = new ByteReader(await openArchive(path))
+  if (typeof source === 'string') {
+    const info = await stat(source).catch(() => null)
+    if (info === null || info.isDirectory()) return importImage(file, name, store, report, source)
+  }
+  await using reader = new ByteReader(await openArchive(source))
   const failed = (error: unknown): never => {
     throw importError(file, error)
   }

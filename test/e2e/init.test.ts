@@ -25,9 +25,9 @@ const layer = await layerOf([
   ['srv/web/secret', 'secret', { uid: 33, gid: 33, mode: 0o600 }],
   ['usr/share/deep/file', '', { mode: 0o644 }]
 ])
-const archive = join(home.folder, 'image.tar')
-writeFileSync(archive, await dockerArchive({ layers: [layer], config: { Cmd: ['/sbin/init'] } }))
-await home.violin('image', 'import', archive, '--as', 'system')
+const archive = await dockerArchive({ layers: [layer], config: { Cmd: ['/sbin/init'] } })
+// The standard input of a lab's command is a socket, which has no path to open.
+succeeded(await home.runViolin(['image', 'import', '-', '--as', 'system'], { input: archive }))
 
 const topology = (words: string): { readonly input: string } => ({
   input: `name: s\nlans: { a: { subnet: 10.0.1.0/24 } }\nhosts: { m: { lan: a, image: system, ${words} } }\n`
@@ -39,7 +39,8 @@ const plan = async (words: string): Promise<string> =>
 
 test('`plan` says that an init gets a virtual machine with more memory, unless the file says otherwise', async () => {
   assert.match(await plan(''), /m: boots the init of its image in a virtual machine \(uml, 256 MiB\)/)
-  assert.match(await plan('memory: 80M'), /\(uml, 80 MiB\)/)
+  // 96M is the default of other machines with this image.
+  assert.match(await plan('memory: 96M'), /\(uml, 96 MiB\)/)
   assert.match(await plan('command: /start, boot: init'), /boots the init/)
   for (const words of ['boot: program', 'command: /start']) assert.doesNotMatch(await plan(words), /boots/)
 })

@@ -1,5 +1,7 @@
 /** Starts the other programs of this package: the daemon and the lab. */
+import type { ChildProcessByStdio } from 'node:child_process'
 import { existsSync } from 'node:fs'
+import type { Readable, Writable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import type { Tasks } from '#api/tasks.ts'
@@ -52,10 +54,11 @@ export async function runDaemonTask<T extends keyof Tasks>(
   signal?: AbortSignal
 ): Promise<Tasks[T][1]> {
   const child = spawn(process.execPath, [pathOf('daemon'), task, '--dir', dir], {
-    stdio: ['pipe', 'pipe', 'inherit'],
+    // An import can read this standard input as its descriptor 3.
+    stdio: ['pipe', 'pipe', 'inherit', ...(task === 'import' ? [0] : [])],
     // Downloads use the proxies and logins of the user.
     env: process.env
-  })
+  }) as ChildProcessByStdio<Writable, Readable, null>
   signal?.addEventListener('abort', () => child.kill('SIGTERM'), { once: true })
   child.stdin.on('error', () => {})
   child.stdin.end(JSON.stringify(options))

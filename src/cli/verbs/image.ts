@@ -115,8 +115,7 @@ const importCommand: Command<Context> = buildCommand<ImportFlags, [file: string]
     }
   },
   async func({ as: name = null, json }, file) {
-    const source =
-      file === '-' ? { file: 'standard input', path: `/proc/${process.pid}/fd/0` } : { file, path: file }
+    const source = file === '-' ? { file: 'standard input', path: null } : { file, path: file }
     const imported = await runDaemonTask('import', this.dir, { ...source, name })
     if (json === true) return printJson(imported)
     const { name: image, hash, command, ports, disk } = imported

@@ -1,4 +1,6 @@
 /** Builds a guest image in a host's folder, where a running daemon finds it. */
+import { fstatSync } from 'node:fs'
+import { Socket } from 'node:net'
 import { join } from 'node:path'
 import type { BuiltImage, BuiltKernel, ImportResult } from '#api/tasks.ts'
 import { errorData } from '#core/base/errors.ts'
@@ -59,14 +61,20 @@ export async function buildKernelImage(dir: string): Promise<BuiltKernel> {
 /** Imports an image, and prints its progress on standard error. Throws as {@link importFile} does. */
 export async function importFromFile(
   dir: string,
-  { file, name, path }: { readonly file: string; readonly name: string | null; readonly path: string }
+  { file, name, path }: { readonly file: string; readonly name: string | null; readonly path: string | null }
 ): Promise<ImportResult> {
   using progress = new ProgressLine()
   const store = new ImageStore(imageFolder(dir))
-  const imported = await importFile(file, name, store, (text) => progress.show(text), path)
+  const imported = await importFile(file, name, store, (text) => progress.show(text), path ?? callerInput())
   if ('disk' in imported) return { ...imported, env: {}, run: '', user: '', command: [], ports: [] }
   const { env, user, argv, ports } = imported.program
   return { name: imported.name, hash: imported.hash, env, run: '', user, command: argv, ports }
+}
+
+/** Returns the standard input of the command line (cli/base/program.ts). A socket cannot be opened by its path. */
+function callerInput(): string | Socket {
+  const fd = 3
+  return fstatSync(fd).isSocket() ? new Socket({ fd, writable: false }) : `/proc/self/fd/${fd}`
 }
 
 /**

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { pipeline } from 'node:stream'
+import { pipeline, type Readable } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { ViolinError } from '#core/base/errors.ts'
 import { imageLimits } from '#core/spec/image.ts'
@@ -69,8 +69,8 @@ export async function applyLayer(
 }
 
 /** Opens an archive, which may be compressed with gzip or zstd. Opens the path once only, because it may be a pipe. */
-export async function openArchive(path: string): Promise<AsyncIterable<Uint8Array>> {
-  const source = createReadStream(path, { highWaterMark: 256 * 1024 })
+export async function openArchive(file: string | Readable): Promise<AsyncIterable<Uint8Array>> {
+  const source = typeof file === 'string' ? createReadStream(file, { highWaterMark: 256 * 1024 }) : file
   await once(source, 'readable')
   const first = (source.read() as Buffer | null) ?? Buffer.alloc(0)
   if (first.length > 0) source.unshift(first)
