@@ -74,6 +74,7 @@ test('boots a machine of each driver beside a running VIOLIN', async () => {
   const [status, check] = await doctor('true')
   for (const name of ['identity', 'settings', 'slice', 'uml driver', 'netns driver', 'vLAN', 'networks'])
     assert.match(check(name), /^ok: /, name)
+  assert.match(check('netns users'), /^ok: /)
   assert.match(
     check('qemu driver'),
     /^limited: a machine ran a boot sector .*software emulation \(VIOLIN_ACCEL=tcg\)/

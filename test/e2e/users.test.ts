@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
+import type { Check } from '#api/tasks.ts'
 import { criuProblem } from '#daemon/slices/frozen-machine.ts'
 import type { LabHost } from '#lab/host.ts'
 import { busyboxPath } from '#process/guest-system.ts'
@@ -187,6 +188,8 @@ test('a container has the user and the owners of its image, and FRR drops its pr
   const entries: Entry[] = [
     ['etc/passwd', 'root:x:0:0::/root:/bin/sh\nweb:x:1000:1001::/data:/bin/sh\n', { mode: 0o644 }],
     ['data/', '', { ...web, mode: 0o700 }],
+    // Its owner is beyond the ids of a machine.
+    ['foreign/', '', { uid: 100_000, gid: 1001, mode: 0o755 }],
     ['etc/key', 'key', { mode: 0o600 }],
     ['usr/share/site/', '', { ...web, mode: 0o750 }],
     ['usr/share/site/page', 'page', { ...web, mode: 0o640 }],
@@ -210,6 +213,7 @@ routers:
   const script = `cat /data/user; stat -c '%u:%g %a' /data /usr/share/site /usr/share/site/page
     su web -c 'cat /etc/key /usr/share/key' 2>&1 | grep -c 'Permission denied'`
   assert.equal(await sh('net/web', script), '1000\n1000:1001 700\n1000:1001 750\n1000:1001 640\n2')
+  assert.equal(await sh('net/web', 'touch /foreign/new; stat -c %u:%g /foreign'), '0:1001')
   assert.match((await exec(home, 'net/web', 'touch', '/usr/share/site/new')).stderr, /Read-only/)
   const warnings = (await show(home, 'net')).entities.flatMap(({ name, warnings: all = [] }) =>
     all.map((text) => `${name}: ${text}`)
@@ -241,6 +245,9 @@ test('a host in a container with few ids refuses such machines, and their files 
   const input = topology('  x: { lan: a, on: p2, keep: true }')
   refused(await home.runViolin(['apply', '-'], { input }), /p2, which has no ids for `users:`/)
   await assertSeparate('net/x')
+  const { stdout } = await other.run(contained('doctor', '--json'))
+  const row = (JSON.parse(stdout) as { checks: Check[] }).checks.find(({ name }) => name === 'netns users')
+  assert.deepEqual([row?.limited, row?.detail.includes('too few ids')], [true, true])
   await other.stopDaemon()
   await home.violin('leave', '--yes')
   await until(

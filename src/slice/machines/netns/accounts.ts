@@ -4,6 +4,7 @@
  */
 import { attributesPath } from '#images/container/attributes.ts'
 import { toolsFolder } from '#images/layout.ts'
+import { machineIds } from '#process/subordinate-ids.ts'
 
 /** Most memory for copies of the files in /usr that need another owner or mode, and the most such copies. */
 export const maxOwnedMiB = 16
@@ -36,7 +37,7 @@ const containerOfRoot = [
 
 /**
  * Restores owners and modes. The files of /usr belong to the host, so a read-only copy is mounted over each one that
- * belongs to a user, or that others must not read.
+ * belongs to a user, or that others must not read. Root stands in for ids that the machine lacks.
  */
 const containerWithUsers = String.raw`store=/usr/.owned copies=0
 copy() {
@@ -48,7 +49,7 @@ copy() {
   return 1
 }
 own() {
-  owner=$1 mode=$2
+  owner=$((${'$'}{1%:*} < ${machineIds} ? ${'$'}{1%:*} : 0)):$((${'$'}{1#*:} < ${machineIds} ? ${'$'}{1#*:} : 0)) mode=$2
   shift 2
   ${tools}/chown $owner "$@" || case $owner/$mode in
     0:*/*[4-7]) ;;
