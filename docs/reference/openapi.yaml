@@ -3833,6 +3833,9 @@ components:
                 maximum: 1048576
               limitsPrograms:
                 type: boolean
+              isMemoryStated:
+                type: boolean
+                const: true
               on:
                 type: string
                 minLength: 1
@@ -4639,6 +4642,9 @@ components:
                     maximum: 1048576
                   limitsPrograms:
                     type: boolean
+                  isMemoryStated:
+                    type: boolean
+                    const: true
                   on:
                     type: string
                     minLength: 1

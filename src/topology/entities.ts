@@ -89,12 +89,7 @@ function readEntity(
   const container = readContainer(source, path, settings, image)
   const names = expandNames(source, path, entity.count, nics)
   const ownFiles = files.readFor(entity, path, file.defaults, names)
-  if (words.seed === 'none' && (ownFiles.files.length > 0 || (ownFiles.run ?? '') !== ''))
-    throw source.errorAt(
-      [...path, 'seed'],
-      'without a seed, no files and no script reach the machine',
-      'omit `seed:`, or `files:` and `run:`'
-    )
+  if (words.seed === 'none') checkNeedsNoSeed(source, path, ownFiles)
   const filesMiB = filesMemory({ ...ownFiles, ...words })
   const memoryMiB = readMemory(source, path, settings.memory, { image, driver, filesMiB })
   const isStated = settings.memory !== undefined
@@ -131,6 +126,19 @@ function readEntity(
       nicPaths
     }
   })
+}
+
+function checkNeedsNoSeed(
+  source: Source,
+  path: Path,
+  { files, run = '' }: { readonly files: readonly unknown[]; readonly run?: string | undefined }
+): void {
+  if (files.length > 0 || run !== '')
+    throw source.errorAt(
+      [...path, 'seed'],
+      'without a seed, no files and no script reach the machine',
+      'omit `seed:`, or `files:` and `run:`'
+    )
 }
 
 /** Virtual machines always have users, so `users:` changes nothing in them. */
