@@ -33,6 +33,11 @@ test('names what happens to a machine', () => {
   assert.equal(summarizeEdit(spec, spec), '')
 })
 
+test('a note of where the files of a machine are is no edit', () => {
+  const entities = spec.entities.map((one) => ({ ...one, keptOn: id('A') }))
+  assert.equal(summarizeEdit(spec, { ...spec, entities }), '')
+})
+
 test('counts the edits after the third', () => {
   assert.equal(summarizeEdit(spec, specOf('x y p q r s t'.split(' '))), 'adds p, adds q, adds r and 2 more')
 })

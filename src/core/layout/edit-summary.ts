@@ -44,7 +44,10 @@ function entityEdits(before: SpecEntity, after: SpecEntity): string[] {
     const former = findByName(before.nics, nic)?.link ?? {}
     return isDeepEqual(former, link) ? [] : linkEdit(`${name}:${nic}`, former, link)
   })
-  const [former, current] = [before, after].map((one) => ({ ...one, nics: withoutLinkSettings(one.nics) }))
+  const [former, current] = [before, after].map(({ keptOn: _, ...one }) => ({
+    ...one,
+    nics: withoutLinkSettings(one.nics)
+  }))
   return isDeepEqual(former, current) ? links : [`changes ${name}`, ...links]
 }
 

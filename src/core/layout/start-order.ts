@@ -1,5 +1,6 @@
 /** Computes the order in which `apply` starts entities, from the `after:` of the topology file. */
 import { findByName } from '../base/find-by-name.ts'
+import { isDeepEqual } from '../spec/equality.ts'
 import type { Spec, SpecEntity, Topology, TopologyEntity } from '../spec/spec.ts'
 
 type Ordered = Pick<TopologyEntity, 'name' | 'after'>
@@ -54,6 +55,15 @@ export function withStartOrder(
 /** Returns the entities that wait for others. */
 export function waitingIn(spec: Spec | null): SpecEntity[] {
   return (spec?.entities ?? []).filter(({ waitsFor }) => waitsFor !== undefined)
+}
+
+/** Returns whether two specs differ only in which entities wait. Each version also notes where kept files are by then. */
+export function differsOnlyInWaiting(one: Spec, other: Spec): boolean {
+  const [a, b] = [one, other].map((spec) => ({
+    ...spec,
+    entities: withoutWaiting(spec).entities.map(({ keptOn: _, ...entity }) => entity)
+  }))
+  return isDeepEqual(a, b)
 }
 
 /** Returns the spec in which waiting entities start: those in `names`, or all. */

@@ -1,8 +1,7 @@
 /** Waits until hosts have applied a VIOLIN's record, and reports the reasons for a delay. */
 import { listFirst } from '#core/base/list-first.ts'
 import { expectedEntities } from '#core/layout/doors.ts'
-import { startGroups, waitingIn, withoutWaiting } from '#core/layout/start-order.ts'
-import { isDeepEqual } from '#core/spec/equality.ts'
+import { differsOnlyInWaiting, startGroups, waitingIn } from '#core/layout/start-order.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -273,7 +272,7 @@ function inStartOrder({ spec }: ViolinView): SpecEntity[] {
 function continuesStart({ spec: later, sharing }: ViolinView, { spec }: ViolinView): boolean {
   if (later === null || spec === null) return false
   return sharing === null
-    ? isDeepEqual(withoutWaiting(later), withoutWaiting(spec))
+    ? differsOnlyInWaiting(later, spec)
     : spec.entities.every(({ name }) => findByName(later.entities, name) !== undefined)
 }
 
