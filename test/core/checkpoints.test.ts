@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import { withLink, withMove, withPower, withReset } from '#core/layout/edits.ts'
 import {
+  assertCanRollBack,
   assertCanSave,
   isCommitted,
   isUndecided,
@@ -78,6 +79,22 @@ test('the same file changes nothing after a rollback, but new files do not come 
   assert.equal(applied({}, rolledBack).entities[0]?.rollback, undefined)
 })
 
+const hosts = { nameOf: (): string => 'A', hasLeft: (): boolean => false }
+
+test('a machine is not sent back to a host that has left', () => {
+  const moved = { spec: withMove(saved, 'x', id('B')), runs }
+  assert.throws(() => assertCanRollBack(moved, checkpoint, '', { ...hosts, hasLeft: () => true }), {
+    remedy: /^use another checkpoint/
+  })
+})
+
+test('a stopped machine that has moved must also start, because only then its files move back', () => {
+  const entities = withPower(saved, 'x', false).entities.map((one) => ({ ...one, keptOn: id('B') }))
+  assert.throws(() => assertCanRollBack({ spec: { ...saved, entities }, runs }, checkpoint, '', hosts), {
+    remedy: 'move it back: violin migrate net/x --to A, then violin start net/x'
+  })
+})
+
 test('a host needs a part until it has a later version that does not list it', () => {
   const isNeeded = (one: Spec | null, version: number): boolean =>
     isCommitted({ spec: one }, checkpoint.id) || isUndecided({ spec: one, version }, checkpoint.id)
@@ -85,6 +102,14 @@ test('a host needs a part until it has a later version that does not list it', (
     [isNeeded(spec, 1), isNeeded(saved, 2), isNeeded(spec, 2), isNeeded(null, 1)],
     [true, true, false, false]
   )
+})
+
+test('a machine that waits because of `after:` is not saved as stopped', () => {
+  const entities = withPower(spec, 'y', false).entities.map((one) =>
+    one.name === 'y' ? { ...one, waitsFor: ['x'] } : one
+  )
+  assert.throws(() => assertCanSave({ ...spec, entities }, 'new', false), /y has not started yet/)
+  assertCanSave(withPower(spec, 'y', false), 'new', false)
 })
 
 test('a checkpoint is refused without state to save, and above the limit unless it replaces one', () => {

@@ -84,6 +84,14 @@ export function assertCanSave(spec: Spec, name: string, replaces: boolean): void
       `no machine of ${violin} has files or memory that a checkpoint could save`,
       'set `keep: true` or `driver: qemu`, and apply the file'
     )
+  // It counts as stopped, so it would stay stopped after a rollback.
+  const waiting = ownMachinesOf(spec).find(({ waitsFor }) => waitsFor !== undefined)
+  if (waiting !== undefined)
+    throw new ViolinError(
+      'refused',
+      `${waiting.name} has not started yet, because of \`after:\``,
+      `try again after \`violin wait ${violin} --for running\`, or stop it: violin stop ${violin}/${waiting.name}`
+    )
   const exists = findByName(checkpoints, name) !== undefined
   if (exists && !replaces)
     throw new ViolinError(
@@ -115,13 +123,20 @@ export function assertCanRollBack(
   { spec, runs }: { readonly spec: Spec; readonly runs: Runs },
   { name, id, topology, parts }: Checkpoint,
   digest: string,
-  nameOf: (host: HostId) => string
+  { nameOf, hasLeft }: { nameOf: (host: HostId) => string; hasLeft: (host: HostId) => boolean }
 ): void {
+  const lost = parts.find(({ host }) => hasLeft(host))
+  if (lost !== undefined)
+    throw new ViolinError(
+      'refused',
+      `a part of the checkpoint ${name} is on ${nameOf(lost.host)}, which is no longer a member`,
+      `use another checkpoint: violin checkpoint ${spec.name} --list`
+    )
   if (digest !== topology)
     throw new ViolinError(
       'refused',
       `the machines of ${spec.name} have changed since the checkpoint ${name}`,
-      `apply the topology of version ${baseVersionOf(id)} again; hosts and link conditions may differ`
+      `apply the topology of version ${baseVersionOf(id)} again, with the addresses of that time; hosts and link conditions may differ`
     )
   for (const { host, machines } of parts) {
     const moved = ownMachinesOf(spec).filter(
@@ -129,10 +144,12 @@ export function assertCanRollBack(
     )
     if (moved.length === 0) continue
     const names = moved.map((entity) => entity.name)
+    // The files of a stopped machine move only when it starts.
+    const start = moved[0]?.stopped === true ? `, then violin start ${spec.name}/${names[0]}` : ''
     throw new ViolinError(
       'refused',
       `${listFirst(names, maxNamed)} moved since the checkpoint ${name}, whose part is on ${nameOf(host)}`,
-      `move ${names.length === 1 ? 'it' : 'each'} back: violin migrate ${spec.name}/${names[0]} --to ${nameOf(host)}`
+      `move ${names.length === 1 ? 'it' : 'each'} back: violin migrate ${spec.name}/${names[0]} --to ${nameOf(host)}${start}`
     )
   }
 }

@@ -68,7 +68,11 @@ export class CheckpointHosts implements AsyncDisposable {
       )
     const begin = async (host: HostId): Promise<void> => {
       if (peers.isFormerMember(host))
-        throw new ViolinError('refused', 'it is no longer a member', 'use a checkpoint without this host')
+        throw new ViolinError(
+          'refused',
+          'it is no longer a member',
+          'give its machines other hosts, and apply the file'
+        )
       const signal = AbortSignal.timeout(queueMs + holdLeaseMs)
       if (host !== self) await peers.connect(host).then(() => records.sync.run(host, [id], signal))
       await this.#ask(host, { step: 'begin', hash, version, machines: machinesOn.get(host) ?? [] }, signal)

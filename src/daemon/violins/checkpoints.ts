@@ -134,10 +134,13 @@ export class Checkpoints {
     const violin = violins.findOwned(target) as Running
     const checkpoint = findCheckpoint(violin.spec, name)
     const assertWhole = (now: Running): void =>
-      assertCanRollBack(now, checkpoint, digestOf(now.spec), (host) => peers.nameOf(host))
+      assertCanRollBack(now, checkpoint, digestOf(now.spec), {
+        nameOf: (host) => peers.nameOf(host),
+        hasLeft: (host) => peers.isFormerMember(host)
+      })
     assertWhole(violin)
     const draining = checkpoint.parts.find(
-      ({ host }) => records.view.members.get(host)?.body.draining === true && !peers.isFormerMember(host)
+      ({ host }) => records.view.members.get(host)?.body.draining === true
     )
     if (draining !== undefined)
       throw new ViolinError(
