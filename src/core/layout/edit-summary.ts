@@ -44,8 +44,9 @@ function entityEdits(before: SpecEntity, after: SpecEntity): string[] {
     const former = findByName(before.nics, nic)?.link ?? {}
     return isDeepEqual(former, link) ? [] : linkEdit(`${name}:${nic}`, former, link)
   })
-  const [former, current] = [before, after].map(({ keptOn: _, ...one }) => ({
+  const [former, current] = [before, after].map((one) => ({
     ...one,
+    keptOn: null,
     nics: withoutLinkSettings(one.nics)
   }))
   return isDeepEqual(former, current) ? links : [`changes ${name}`, ...links]

@@ -61,7 +61,7 @@ export function waitingIn(spec: Spec | null): SpecEntity[] {
 export function differsOnlyInWaiting(one: Spec, other: Spec): boolean {
   const [a, b] = [one, other].map((spec) => ({
     ...spec,
-    entities: withoutWaiting(spec).entities.map(({ keptOn: _, ...entity }) => entity)
+    entities: withoutWaiting(spec).entities.map((entity) => ({ ...entity, keptOn: null }))
   }))
   return isDeepEqual(a, b)
 }
