@@ -14,9 +14,9 @@ export interface IdRange {
 
 /** The users of slices that have a block. Above the ids of users and containers (subuid(5)). */
 export const blockOwners: IdRange = { first: 0x7000_0000, last: 0x70ff_ffff }
-/** All blocks. Below the special ids, and below those that systemd reserves for foreign images. */
-const blocks: IdRange = { first: 0x7100_0000, last: 0x7ffd_ffff }
-export const blockCount: number = (blocks.last + 1 - blocks.first) / machineIds
+/** The blocks end below the special ids, and below those that systemd reserves for foreign images (0x7ffe0000). */
+export const blockCount = 3_838
+const blocks: IdRange = { first: blockOwners.last + 1, last: blockOwners.last + blockCount * machineIds }
 
 /** A slice inherits a user namespace with its user and its block as this descriptor, above those of its sockets. */
 export const usersDescriptor = 32
