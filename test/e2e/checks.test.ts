@@ -129,13 +129,15 @@ test('a firewall that drops one port makes only that port unreachable', async ()
 })
 
 test('a replaced ping passes no check', async () => {
+  // For IPv6, a `uml` machine has a Debian image. A `qemu` machine has `tiny`.
+  const tools = vmDriver === 'uml' ? toolsFolder : 'bin'
   const replace = (body: string): Promise<string> =>
     inside(
       user,
       'net/vm',
       'sh',
       '-ec',
-      `cd /${toolsFolder}; rm ping; printf '#!/bin/sh\\n${body}\\n' >ping; chmod +x ping`
+      `cd /${tools}; rm ping; printf '#!/bin/sh\\n${body}\\n' >ping; chmod +x ping`
     )
   await replace('exit 0')
   assert.match(

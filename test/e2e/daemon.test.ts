@@ -170,7 +170,10 @@ test('an unprivileged user can run a host, a slice and a virtual machine', async
       await second.run(as('apply', '-', '--timeout', '20s'), { input: door }),
       /out cannot run on mine, which cannot create network devices, because its daemon does not run as root; /
     )
-    assert.match(await run('doctor'), /✔ uml driver: a machine booted.*\n! netns driver: .* root/)
+    assert.match(
+      await run('doctor'),
+      /✔ uml driver: a machine booted.*\n.*qemu driver.*\n! netns driver: .* root/
+    )
     await run('delete', 'net', '--yes')
     assert.deepEqual(readdirSync(join(folder, 'kept')), [])
   } finally {

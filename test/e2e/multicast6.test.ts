@@ -199,9 +199,9 @@ test('smcroute is restarted after changes that it cannot apply', { skip }, async
   await remove(home, 'ring')
 })
 
-test('reports virtual machines that cannot forward IPv6 multicast', async () => {
+test('reports `uml` machines, which cannot forward IPv6 multicast', async () => {
   const file = (lans: string): string =>
-    `name: none\n${lans}\nrouters: { r: { nics: [{ lan: a }, { lan: b }], multicast: pim, driver: ${vmDriver} } }\n`
+    `name: none\n${lans}\nrouters: { r: { nics: [{ lan: a }, { lan: b }], multicast: pim, driver: uml } }\n`
   const both =
     "lans: { a: { ipv6: 'fd00:a::/64', subnet: 10.0.1.0/24 }, b: { ipv6: 'fd00:b::/64', subnet: 10.0.2.0/24 } }"
   const output = await home.runViolin(['apply', '-', '--no-wait'], { input: file(both) })

@@ -52,8 +52,9 @@ test('no decoder does more for an input than its length allows', async () => {
   }
 })
 
-/** Decoders of input from this host's own user. */
+/** Decoders of input from this host's own user, and of files that only their writer reads. */
 const own = new Set([
+  'slice/machines/qemu/saving/saved-folder.ts verifySaved',
   'cli/experiment/measured.ts parseMeasurements',
   'cli/streams/capture.ts parseCaptureTarget',
   'cli/classroom/address.ts parseAddress',
