@@ -105,9 +105,13 @@ test('reports a change that a concurrent version replaced', async () => {
   const says = `version ${version + 1}, signed here at .*, was replaced by version ${version + 2}, which other signed at`
   assert.match(lost ?? '', new RegExp(`^${says}`))
   assert.match(await owner.violin('show', 'net'), new RegExp(`^${says}`, 'm'))
-  const events = (await other.violin('events', 'net'))
-    .split('\n')
-    .filter((line) => new RegExp(says).test(line))
+  // The versions can arrive through the third host before these two are connected again.
+  const answered = await until(
+    'the events of all hosts',
+    () => other.violin('events', 'net'),
+    (text) => !text.includes('its events are missing')
+  )
+  const events = answered.split('\n').filter((line) => new RegExp(says).test(line))
   assert.equal(events.length, 1)
   assert.match(events[0] as string, /owner: version/)
   await owner.violin('link', 'set', 'net/a:eth0', '--delay', '33ms')

@@ -62,10 +62,10 @@ test('a ring of twelve routers, three of them virtual machines, converges in bot
   await reaches('ring/a', '10.2.0.1')
   await reaches('ring/a', 'fd02::1')
   t.diagnostic(`converged ${Math.round(performance.now() - startedAt)} ms after the last was up`)
-  assert.deepEqual(await pathTo('ring/a', '10.2.0.1'), [
-    '10.1.0.2',
-    ...[0, 1, 2, 3, 4].map((lan) => `10.0.${lan}.2`)
-  ])
+  // The long way around the ring can be complete first.
+  const shortWay = ['10.1.0.2', ...[0, 1, 2, 3, 4].map((lan) => `10.0.${lan}.2`)]
+  const isShort = (way: string[]): boolean => way.join() === shortWay.join()
+  await until('the short way', () => pathTo('ring/a', '10.2.0.1'), isShort, convergedMs)
 })
 
 test('`show --config` prints the running configuration', async () => {
