@@ -29,8 +29,10 @@ import {
 const format = 1
 export const savedNames = { memory: 'memory', overlay: 'overlay', machine: 'machine' } as const
 const maxDescriptionBytes = 16 * 2 ** 20
-/** The state of devices, with the memory of the display and the firmware, and 8 bytes before each page. */
-const maxStateBytes = (memoryMiB: number): number => (memoryMiB * 1.01 + 64) * 2 ** 20
+/** The state of devices, with the memory of the display and the firmware. */
+const maxDeviceStateMiB = 64
+/** QEMU writes 8 bytes before each page. */
+const maxStateBytes = (memoryMiB: number): number => (memoryMiB * 1.01 + maxDeviceStateMiB) * 2 ** 20
 const chunkBytes = 2 ** 20
 
 export interface Digest {
