@@ -3936,6 +3936,10 @@ components:
                   type: string
                   minLength: 1
                   maxLength: 256
+              alias:
+                type: string
+                minLength: 1
+                maxLength: 256
               users:
                 type: boolean
                 const: true
@@ -4745,6 +4749,10 @@ components:
                       type: string
                       minLength: 1
                       maxLength: 256
+                  alias:
+                    type: string
+                    minLength: 1
+                    maxLength: 256
                   users:
                     type: boolean
                     const: true

@@ -67,13 +67,17 @@ test('the new rules of the import apply only to new and changed machines', async
   assert.deepEqual(await restarted(edited), [])
 })
 
-test('an unchanged lab gets no hubs, cables or larger MTU, which hosts of release 0.2.0 cannot run', async () => {
+test('an unchanged lab gets no hubs, cables, aliases or larger MTU, which hosts of release 0.2.0 cannot run', async () => {
   const links = Array.from(
     { length: 17 },
     (_, nic) => `    - endpoints: [a:eth${nic + 2}, b:eth${nic + 2}]\n`
   )
   const labs = {
     hub: { 'lab.conf': 'a[0]=wire\nb[0]=wire\nc[0]=wire\n' },
+    names: {
+      'names.clab.yml':
+        'name: names\ntopology:\n  nodes: { PC_1: { exec: [ip -6 route] }, b: {} }\n  links: [endpoints: [PC_1:eth1, b:eth1]]\n'
+    },
     cables: {
       'cables.clab.yml': `name: cables
 topology:

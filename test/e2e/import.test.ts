@@ -255,6 +255,28 @@ brctl addbr br0 && brctl setageing br0 600
   )
 })
 
+test('a device keeps its name and /hostlab, shares /shared, and runs FRR only after a command starts it', async () => {
+  await apply(
+    lay('manual', {
+      'lab.conf': 'R_1[0]=A\nb[0]=A\nc[0]=A\n',
+      'R_1.startup': 'cp /hostlab/R_1/etc/motd /shared\n',
+      'R_1/etc/motd': 'welcome\n',
+      'R_1/etc/quagga/ripd.conf': 'router rip\n network 10.7.0.0/16\n',
+      'b.startup': 'systemctl start frr\n',
+      'c.startup': 'ifup eth0 && touch /configured\nsystemctl start frr\n',
+      'c/etc/network/interfaces': 'iface eth0 inet static\n address 10.7.0.3/24\n',
+      'c/etc/frr/frr.conf': 'interface eth0\n ip address 10.7.0.3/24\n'
+    })
+  )
+  await inside(home, 'manual/R_1', 'sh', '-c', 'ping -c 1 $(hostname) && ! pidof zebra')
+  await inside(home, 'R_1', 'systemctl', 'start', 'quagga')
+  assert.match(await inside(home, 'manual/R_1', 'vtysh', '-c', 'show running-config'), /network 10\.7\./)
+  await inside(home, 'manual/b', 'pidof', 'zebra')
+  await inside(home, 'manual/c', 'cat', '/configured')
+  for (const name of ['b', 'c'])
+    assert.equal(await inside(home, `manual/${name}`, 'cat', '/shared/motd'), 'welcome')
+})
+
 test('a Kathará lab with IPv6 is imported and routes', async () => {
   const files = {
     'lab.conf': 'pc1[0]=A\nr1[0]=A\nr1[1]=B\npc2[0]=B\n',
@@ -346,7 +368,8 @@ test('a containerlab file is imported and routes', async () => {
     await inside(home, 'frr01/router1', 'ip', 'route'),
     /192\.168\.12\.0\/24.*via 192\.168\.1\.2.*proto ospf/
   )
-  assert.equal(await inside(home, 'frr01/pc1', 'cat', '/hello'), 'hello')
+  assert.equal(await inside(home, 'clab-frr01-PC1', 'cat', '/hello'), 'hello')
+  assert.match(await inside(home, 'frr01/PC1', 'cat', '/etc/hosts'), /\tPC1 clab-frr01-PC1$/m)
 })
 
 const reaches = (machine: string, address: string): Promise<unknown> =>

@@ -4,7 +4,7 @@ import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { isName } from '#core/base/name.ts'
+import { isAlias, isName, toValidName } from '#core/base/name.ts'
 import { closestMatch, someOf } from '#core/base/suggest.ts'
 import { parseTarget } from '../streams/session.ts'
 
@@ -67,7 +67,7 @@ export async function resolvePart(
 ): Promise<Target> {
   if (text === '' || text.includes('/')) {
     const { violin, entity } = parseTarget(text)
-    return { violin: await resolveViolin(service, violin), entity }
+    return { violin: await resolveViolin(service, violin), entity: validNameOf(entity) }
   }
   const parts = await listParts(service, kind)
   const named = parts.filter((part) => isNamed(part, text))
@@ -94,7 +94,7 @@ export async function resolveViolinOrEntity(
   service: Service,
   text: string
 ): Promise<{ readonly violin: string; readonly entity?: string }> {
-  if (!isName(text)) {
+  if (!/^[\w-]+$/.test(text)) {
     const isFile = existsSync(text) || !text.includes('/') || /\.ya?ml$/.test(text)
     const violin = isFile ? await resolveViolin(service, text) : text
     return violin.includes('/') ? resolvePart(service, text) : { violin }
@@ -140,9 +140,14 @@ export async function resolveNic(service: Service, text: string): Promise<Target
 
 type Part = Target & { readonly name: string; readonly mine: boolean }
 
+/** Returns the name that the import gives a node of a lab, such as pc-1 for PC_1. */
+function validNameOf(text: string): string {
+  return isAlias(text) ? toValidName(text) : text
+}
+
 /** containerlab names its containers clab-LAB-NODE. */
 function isNamed({ name, entity }: Part, text: string): boolean {
-  return text === entity || text === `clab-${name}-${entity}`
+  return [entity, `clab-${name}-${entity}`].includes(validNameOf(text))
 }
 
 async function listParts(service: Service, kind: PartKind): Promise<Part[]> {

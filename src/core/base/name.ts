@@ -17,3 +17,22 @@ export function isName(text: string): boolean {
 export function isInterface(text: string): boolean {
   return /^[A-Za-z0-9][A-Za-z0-9_.-]{0,14}$/.test(text)
 }
+
+/** Reduces a text to lower-case letters, digits and hyphens: é becomes e, other characters a hyphen. */
+export function toValidName(text: string, maxLength: number = maxNameLength): string {
+  if (isName(text) && text.length <= maxLength) return text
+  return text
+    .slice(0, 4 * maxLength)
+    .normalize('NFKD')
+    .replaceAll(/\p{Mark}/gu, '')
+    .toLowerCase()
+    .replaceAll(/[^a-z0-9]+/g, '-')
+    .replaceAll(/^-|-$/g, '')
+    .slice(0, maxLength)
+    .replaceAll(/-$/g, '')
+}
+
+/** Returns whether a text can be the name of a node in another tool, and so a host name: it can also have capitals, `_` and `.`. */
+export function isAlias(text: string): boolean {
+  return text.length <= maxNameLength && /^[A-Za-z0-9][\w.-]*$/.test(text)
+}

@@ -211,7 +211,7 @@ export function selfAssigned({ assigns = [] }: Pick<SpecEntity, 'assigns'>, nic:
   return assigns.flatMap((text) => (text.startsWith(`${nic}=`) ? [text.slice(nic.length + 1)] : []))
 }
 
-/** Returns the addresses of all names inside a VIOLIN (each entity by its first vNIC), for /etc/hosts. */
+/** Returns the addresses of all names inside a VIOLIN (each entity by its first vNIC). */
 export function namesOf(spec: Spec): { name: string; ip: string }[] {
   return spec.entities.flatMap((entity) =>
     entity.nics
@@ -219,4 +219,12 @@ export function namesOf(spec: Spec): { name: string; ip: string }[] {
       .flatMap(({ name, ips }) => [...ips, ...selfAssigned(entity, name)])
       .map((address) => ({ name: entity.name, ip: withoutPrefixLength(address) }))
   )
+}
+
+/** Returns the rows of /etc/hosts. Aliases are last, so that an address resolves to the name of its entity. */
+export function hostsRowsOf(spec: Spec): { name: string; ip: string }[] {
+  const aliased = spec.entities.flatMap((entity) =>
+    entity.alias === undefined ? [] : [{ ...entity, name: entity.alias }]
+  )
+  return namesOf({ ...spec, entities: [...spec.entities, ...aliased] })
 }

@@ -165,6 +165,11 @@ export function clickStart(program: string): string[] {
   ]
 }
 
+/** Returns the commands that start FRR in a machine with `services: none`. `conf`: its configuration. */
+export function laterFrrStart(conf: Uint8Array): string[] {
+  return [`printf '${vtyshConf}' >${vtyshPath}`, ...frrStart(frrDaemons(latin1Text(conf)), true, false)]
+}
+
 /** Starts FRR's daemons, then configures them. */
 function frrStart(daemons: readonly string[], isOwn: boolean, hasUsers: boolean): string[] {
   // Without `users:`, root is the only user of a `netns` entity.

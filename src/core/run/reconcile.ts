@@ -15,7 +15,7 @@ import { slowdownOf } from './slowdown.ts'
 import { mayRest } from '../records/quiet.ts'
 import { hostsNamedIn } from '../records/view.ts'
 import { fullMeshHosts } from '../layout/limits.ts'
-import { namesOf } from '../layout/addresses.ts'
+import { hostsRowsOf } from '../layout/addresses.ts'
 import type { Spec, SpecEntity, SpecLan, SpecNic } from '../spec/spec.ts'
 
 /** Candidates of a large vLAN to which every edge has a trunk. */
@@ -132,7 +132,7 @@ export function localPart(
       return { ...withoutUnknownFields(lan), hosts, members, ports, ...(access && { access }) }
     }),
     entities,
-    names: namesOf(spec),
+    names: hostsRowsOf(spec),
     peers: [...peers].toSorted(),
     ...(spec.threads === undefined ? {} : { threads: spec.threads }),
     ...(mayRest(spec) ? { mayRest: true } : {}),

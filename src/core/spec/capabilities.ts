@@ -38,6 +38,8 @@ export const hostCapabilities = {
   checkpoints: { release: '0.3.0', name: 'record', version: 16 },
   /** Older hosts would run a machine with `users:` with root as its only user. */
   machineUsers: { release: '0.3.0', name: 'record', version: 17 },
+  /** Older hosts would not list the `alias:` of a machine in /etc/hosts. */
+  aliases: { release: '0.3.0', name: 'record', version: 18 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Images have hard links, times and capabilities of files. */

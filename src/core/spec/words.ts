@@ -5,7 +5,7 @@
  * A new word is a field of an interface and an entry of its table. It needs a new record format (capabilities.ts).
  */
 import { isAddress, isPrefix } from '../ip/address.ts'
-import { isName } from '../base/name.ts'
+import { isAlias, isName } from '../base/name.ts'
 import { type Access, accessWords } from './access/words.ts'
 import { hostCapabilities } from './capabilities.ts'
 import { maxSnapshotMs, minSnapshotMs, specLimits } from './limits.ts'
@@ -166,6 +166,7 @@ export interface EntityWords {
   readonly anycast?: readonly string[]
   /** Each as `eth0=10.0.0.1/24`. */
   readonly assigns?: readonly string[]
+  readonly alias?: string
   /** Only `netns` machines have it. Absent: root is their only user. */
   readonly users?: true
   /** Absent: BIOS. */
@@ -241,6 +242,11 @@ export const entityWords: Words<EntityWords> = {
       'Addresses that the machine sets itself, such as eth0=10.0.0.1/24: shown, listed in /etc/hosts, and not chosen for others',
     // Hosts of release 0.2.0 ignore it.
     format: 2
+  },
+  alias: {
+    type: { ...text(isAlias), hint: 'is not a host name: use letters, digits, `_`, `.` and `-`' },
+    brief: 'Another name of the machine in /etc/hosts, such as PC_1',
+    format: hostCapabilities.aliases.version
   },
   users: {
     type: { kind: 'flag' },

@@ -145,3 +145,10 @@ export function configuresIpv6(line: string): boolean {
 export function isCommand(line: string): boolean {
   return /^\s*[^\s#:]/.test(line)
 }
+
+/** Splits a line of a script at `;` and `&&`, and removes its comment. Lines with quotes stay whole. */
+export function simpleCommands(command: ForeignCommand): ForeignCommand[] {
+  const line = command.text.replace(/(?:^|\s)#.*/, '')
+  if (command.words !== undefined || /["']/.test(line)) return [command]
+  return line.split(/;|&&/).flatMap((text) => (text.trim() === '' ? [] : [{ ...command, text }]))
+}

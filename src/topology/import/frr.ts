@@ -1,6 +1,6 @@
 /** Finds the configuration of FRR, Quagga or Zebra among the files of a node. */
 import { frrPath } from '#core/routing/config-paths.ts'
-import type { ForeignFile, ForeignNode, Notes } from './foreign.ts'
+import type { ForeignFile, ForeignNode, Notes, Place } from './foreign.ts'
 import { type Address, type Address6, parseAddress, parseAddress6 } from './subnets.ts'
 
 /** Folders of the configuration, and daemons with a file of their own. */
@@ -39,7 +39,7 @@ const ignoredFiles: ReadonlySet<string> = new Set([
   'support_bundle_commands.conf'
 ])
 /** Names of FRR's services in labs. */
-const services = /^(frr|quagga|zebra)$/
+export const frrServices: readonly string[] = ['frr', 'quagga', 'zebra']
 
 export interface FoundFrr {
   /** Null: none. */
@@ -97,8 +97,17 @@ export function findFrr(node: ForeignNode, notes: Notes, isFormer: boolean): Fou
 function emptyConfig(file: ForeignFile): ForeignFile {
   const enabled = new TextDecoder().decode(file.data).matchAll(/^\s*(\w+d)\s*=\s*["']?(?:yes|1)\b/gm)
   const names = Array.from(enabled, ([, name = '']) => name).filter((name) => name !== 'zebra')
-  const data = new TextEncoder().encode(`! daemons: ${names.join(' ')}\n`)
-  return { path: frrPath, mode: 0o644, data, place: file.place }
+  return configOfDaemons(names, file.place)
+}
+
+/** Returns a configuration that only starts zebra and these daemons. */
+export function configOfDaemons(names: readonly string[], place: Place): ForeignFile {
+  return {
+    path: frrPath,
+    mode: 0o644,
+    data: new TextEncoder().encode(`! daemons: ${names.join(' ')}\n`),
+    place
+  }
 }
 
 /** Returns the first address of each vNIC and family. */
@@ -136,7 +145,7 @@ function* addressLines(
 
 /** Returns whether a service is FRR. */
 export function isFrr(service: string): boolean {
-  return services.test(service)
+  return frrServices.includes(service)
 }
 
 /** Joins files as latin1, because comments may have any encoding. */

@@ -1,5 +1,5 @@
 /** Converts names of a lab to unique valid names. */
-import { isName, maxNameLength } from '#core/base/name.ts'
+import { maxNameLength, toValidName } from '#core/base/name.ts'
 
 /** Linux: IFNAMSIZ minus the final zero. */
 const maxNicNameLength = 15
@@ -10,7 +10,7 @@ export class NameAllocator {
 
   /** Returns a name for an entity, a vLAN or a VIOLIN. */
   entityName(preferred: string, fallback: string): string {
-    return this.#allocate(toValidName(preferred, maxNameLength) || fallback, maxNameLength)
+    return this.#allocate(toValidName(preferred) || fallback, maxNameLength)
   }
 
   /** Returns a name for a vNIC, which starts with a letter. */
@@ -29,18 +29,4 @@ export class NameAllocator {
       return name
     }
   }
-}
-
-/** Reduces a text to lower-case letters, digits and hyphens: é becomes e, other characters a hyphen. */
-function toValidName(text: string, maxLength: number): string {
-  if (isName(text) && text.length <= maxLength) return text
-  return text
-    .slice(0, 4 * maxLength)
-    .normalize('NFKD')
-    .replaceAll(/\p{Mark}/gu, '')
-    .toLowerCase()
-    .replaceAll(/[^a-z0-9]+/g, '-')
-    .replaceAll(/^-|-$/g, '')
-    .slice(0, maxLength)
-    .replaceAll(/-$/g, '')
 }

@@ -9,10 +9,11 @@ import { type Commands, readCommands } from './commands.ts'
 import { imageReference, type MissingImages } from './container.ts'
 import { withDisk } from './disk.ts'
 import { type ForeignFile, type ForeignNode, Notes } from './foreign.ts'
-import { findFrr } from './frr.ts'
+import { configOfDaemons, findFrr, isFrr } from './frr.ts'
 import { withInterfaces } from './ifupdown.ts'
 import { NameAllocator } from './name-allocator.ts'
 import { portNetwork } from './real-network.ts'
+import { startsService } from './services.ts'
 import type { Address, Address6 } from './subnets.ts'
 
 export interface Node {
@@ -87,11 +88,14 @@ export function readNode(
   // The topology gets the originals, so that `plan` lists the files that it converts.
   const originals = new Map(files.map((file, index) => [file, writable[index]]))
   // The programs of its own image read all files.
-  const { conf, addresses, ipv6, rest } = findFrr(
-    { ...foreign, files },
-    image === null ? notes : new Notes(),
-    isFormer === true
-  )
+  const {
+    conf: own,
+    addresses,
+    ipv6,
+    rest
+  } = findFrr({ ...foreign, files }, image === null ? notes : new Notes(), isFormer === true)
+  const startsBare = isFormer !== true && image === null && startsService(foreign.commands, isFrr)
+  const conf = own ?? (startsBare ? configOfDaemons([], foreign.place) : null)
   const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
   const commands = readCommands([...withInterfaces(foreign), ...(foreign.implied ?? [])], names)
   return {

@@ -18,7 +18,7 @@ const behaviourKinds = [
   'invalid lines'
 ] as const
 /** Parts that look different but behave the same. */
-const otherKinds = ['names', 'addresses', 'unused files'] as const
+const otherKinds = ['names'] as const
 
 export type NoteKind = (typeof behaviourKinds)[number] | (typeof otherKinds)[number]
 

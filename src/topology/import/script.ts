@@ -1,4 +1,5 @@
 /** Writes the start-up script of a node. It runs the commands of the lab unchanged, by the rules of the lab's tool. */
+import { isAlias } from '#core/base/name.ts'
 import { quote } from '#core/base/shell.ts'
 import { labFunctionsPath } from '#core/spec/stored-files.ts'
 import { configuresIpv6, readCommands } from './commands.ts'
@@ -34,7 +35,7 @@ export function labScript(
   const scripts = scriptCalls(commands)
   return [
     `. ${labFunctionsPath}`,
-    ...(node.name === node.foreign.name ? [] : [`run hostname ${asWord(node.foreign.name)}`]),
+    ...nameLines(node, tool),
     ...(disablesIpv6 ? [disableIpv6] : []),
     ...[...tools].flatMap(([name, lines]) => hereDocument(`tool ${name}`, lines)),
     ...(needsIfconfig ? ['ifconfig_tool'] : []),
@@ -44,6 +45,17 @@ export function labScript(
     ...(scripts.length === 0 ? [] : [...scripts, 'scripts']),
     // Other tools ignore the status of a script. In VIOLIN, a script that fails is a failed boot.
     'true'
+  ]
+}
+
+/** Returns the commands that give a renamed node its host name. In containerlab, its `alias:` makes that name resolve. */
+function nameLines({ name, foreign, files }: Node, tool: LabTool): string[] {
+  if (name === foreign.name) return []
+  const isListed =
+    tool === 'containerlab' || !isAlias(foreign.name) || files.some(({ path }) => path === '/etc/hosts')
+  return [
+    `run hostname ${asWord(foreign.name)}`,
+    ...(isListed ? [] : [`echo 127.0.1.1 ${foreign.name} >>/etc/hosts`])
   ]
 }
 

@@ -1,5 +1,7 @@
 /** Services and programs of imported labs that the image `router` contains and `tiny` lacks. */
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
+import { parseCommand, simpleCommands } from './commands.ts'
+import type { ForeignCommand } from './foreign.ts'
 import { isFrr } from './frr.ts'
 import type { Node } from './node.ts'
 
@@ -48,6 +50,26 @@ export function exceedsBusybox({ foreign, files }: Node): boolean {
 /** Returns whether a script has a bash shebang. */
 export function isBashScript(script: string): boolean {
   return bashShebang.test(script)
+}
+
+/** Returns whether one of the commands starts a service for which `isWanted` holds. */
+export function startsService(
+  commands: readonly ForeignCommand[],
+  isWanted: (service: string) => boolean
+): boolean {
+  return commands.flatMap(simpleCommands).some(({ text }) => {
+    const parsed = parseCommand(text)
+    return parsed.kind === 'service' && isWanted(parsed.service)
+  })
+}
+
+/** Returns whether no service may start before the script: a node has the configuration of one that no command starts. */
+export function hasUnstartedService({ image, frr, files, foreign: { commands } }: Node): boolean {
+  if (image !== null) return false
+  if (frr !== null) return !startsService(commands, isFrr)
+  return (
+    files.some(({ path }) => path === dnsmasqPath) && !startsService(commands, (one) => one === 'dnsmasq')
+  )
 }
 
 /** Returns whether VIOLIN starts a service before the script, because the node has its configuration. */

@@ -1,4 +1,5 @@
 /** Converts an imported lab to a topology file and the files that it needs. */
+import { isAlias, toValidName } from '#core/base/name.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import { type EntityKind, maxCableEnds, noAddress, noGateway } from '#core/spec/spec.ts'
 import { lanMtu, type LanWords } from '#core/spec/words.ts'
@@ -6,6 +7,7 @@ import { maxRecordBytes } from '#core/records/record.ts'
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
 import { featuresOf } from '#core/run/kernel-needs.ts'
 import { specLimits } from '#core/spec/limits.ts'
+import { filesMemory } from '#core/spec/memory.ts'
 import { formatYaml } from '../output/format.ts'
 import { maxEntities } from '../schema.ts'
 import { chooseBudget, type RecordBudget, tooLarge } from './budget.ts'
@@ -15,13 +17,19 @@ import { chooseGateway } from './former/gateways.ts'
 import { formerScript } from './former/script.ts'
 import { AddressPool } from './address-pool.ts'
 import { OutputFiles } from './output-files.ts'
-import { labFunctions } from './startup/lab-functions.ts'
+import { labFunctions, pathWithTools } from './startup/lab-functions.ts'
 import { NameAllocator } from './name-allocator.ts'
 import { type Node, type NodeOptions, readNode } from './node.ts'
 import { addressesOf, ipv4Of, ipv6Of, type Networks, networksOf, statedNetworks } from './numbering.ts'
 import { jetwaysOf, noteOutsideLinks, portNetwork } from './real-network.ts'
 import { execPlaces, labScript, usesIpv6 } from './script.ts'
-import { exceedsBusybox, isBashScript, needsRouterImage, startCommandOf } from './services.ts'
+import {
+  exceedsBusybox,
+  hasUnstartedService,
+  isBashScript,
+  needsRouterImage,
+  startCommandOf
+} from './services.ts'
 import { noteMissingPrograms } from './stand-in.ts'
 import { startOrderOf } from './startup/start-order.ts'
 import {
@@ -33,8 +41,10 @@ import {
   formatSubnet6
 } from './subnets.ts'
 
-/** Minimum memory of a virtual machine, MiB. */
-const minMemoryMiB = 64
+/** Memory that FRR needs in an image of VIOLIN, and that release 0.2.0 gave each node at least, MiB. */
+const usualMemoryMiB = 64
+/** Memory that the files and the shell of an image of VIOLIN need in a `netns` machine, MiB. */
+const smallMemoryMiB = 16
 
 export interface WriteOptions extends NodeOptions {
   /** Name of the VIOLIN; absent: that of the lab. */
@@ -120,6 +130,7 @@ function writeDraft(
   const functions = isDefault ? { files: labFiles } : {}
   const addressPool = new AddressPool(lab, addressesOf(nodes, lanNames))
   const startOrder = startOrderOf(nodes, notes)
+  const nearness = nearnessOf(nodes)
   const draft = { lab, options, tool, networks, lanNames, addressPool, files, notes }
   const entities = entitiesOf(nodes, draft, isDefault ? {} : labFiles)
   const ordered = isGrouped ? groupedByFields(entities) : nodes
@@ -127,16 +138,14 @@ function writeDraft(
     Object.fromEntries(
       ordered
         .filter((node) => node.kind === kind)
-        .map((node) => [node.name, { ...entities.get(node), ...startOrder.get(node.name) }])
+        .map((node) => [
+          node.name,
+          { ...entities.get(node), ...startOrder.get(node.name), ...nearness.get(node) }
+        ])
     )
   const [routers, hosts] = [section('router'), section('host')]
-  const renamed = nodes.filter((node) => node.name !== node.foreign.name)
-  for (const node of renamed)
-    notes.add(
-      node.foreign.place,
-      'names',
-      `${JSON.stringify(node.foreign.name.slice(0, 100))} is renamed to ${node.name}`
-    )
+  for (const { name: entity, foreign } of nodes.filter((node) => !keepsName(node, tool)))
+    notes.add(foreign.place, 'names', `${JSON.stringify(foreign.name.slice(0, 100))} is renamed to ${entity}`)
   const hasRouters = Object.keys(routers).length > 0
   const defaults = { ...(routing === null || !hasRouters ? {} : { routing }), ...functions }
   const yaml = formatYaml(`From ${lab.title}.`, {
@@ -152,16 +161,29 @@ function writeDraft(
   return { name, yaml, execPlaces: places, files: files.all }
 }
 
+/** Returns whether the lab's name of a node works as its host name, in /etc/hosts, and in commands (cli/input/names.ts). */
+function keepsName(node: Node, tool: LabTool | null): boolean {
+  const { name } = node.foreign
+  const isUsable = tool !== null && isConfigured(node) && isAlias(name) && toValidName(name) === node.name
+  return name === node.name || isUsable
+}
+
 /** Returns whether files and a script reach a node. */
 function isConfigured({ foreign }: Node): boolean {
   return foreign.disk?.hasSeed !== false
 }
 
+/** Returns the `near:` of each node with a shared folder, which only machines on one host have in common. */
+function nearnessOf(nodes: readonly Node[]): Map<Node, { readonly near: readonly string[] }> {
+  const [first, ...others] = nodes.filter(({ foreign }) => (foreign.shared ?? []).length > 0)
+  return new Map(first === undefined ? [] : others.map((node) => [node, { near: [first.name] }]))
+}
+
 /** Groups the nodes by their optional fields: a packed record repeats all files of an entity that lacks a field of the one before. */
 function groupedByFields(entities: ReadonlyMap<Node, Record<string, unknown>>): Node[] {
   const groups = Map.groupBy(entities.keys(), (node) => {
-    const { assigns, memory } = entities.get(node) ?? {}
-    return [node.kind, node.image, assigns === undefined, memory === undefined].join()
+    const { assigns, alias, memory } = entities.get(node) ?? {}
+    return [node.kind, node.image, ...[assigns, alias, memory].map((field) => field === undefined)].join()
   })
   return [...groups.values()].flat()
 }
@@ -295,18 +317,15 @@ function entityOf(
   const { lab, tool, networks, files, notes } = draft
   const { nics, replaced, assigns } = nicsOf(node, draft)
   const entity: Record<string, unknown> = { nics, ...(assigns.length === 0 ? {} : { assigns }) }
-  if (foreign.memoryMiB !== null) {
-    if (foreign.memoryMiB < minMemoryMiB)
-      notes.add(
-        foreign.place,
-        'memory',
-        `${node.name} gets ${minMemoryMiB} MiB of memory instead of ${foreign.memoryMiB}`
-      )
-    entity['memory'] = `${Math.max(minMemoryMiB, Math.min(foreign.memoryMiB, 999_999))}M`
-  }
+  // Only in containerlab do nodes know each other's names.
+  if (tool === 'containerlab' && foreign.name !== node.name && isAlias(foreign.name))
+    entity['alias'] = foreign.name
+  if (foreign.memoryMiB !== null) entity['memory'] = `${memoryOf(node, foreign.memoryMiB, draft)}M`
   noteMissingPrograms(node, tool, notes)
-  const env = variablesOf(node, notes)
-  if (env !== null) entity['env'] = env
+  const startsByHand = tool === 'kathara' && hasUnstartedService(node)
+  const env = { ...(startsByHand ? { PATH: pathWithTools } : {}), ...variablesOf(node, notes) }
+  if (Object.keys(env).length > 0) entity['env'] = env
+  if (startsByHand) entity['services'] = 'none'
   const hasPrefix = node.nics.some(({ network }) => networks.prefixes.has(network))
   const script =
     tool === null ? formerScript(node, lab.tool, replaced, hasPrefix) : labScript(node, tool, replaced, notes)
@@ -315,6 +334,20 @@ function entityOf(
   if (frr !== null) entity['frr'] = frr
   if (run !== null) entity['run'] = run
   return { entity, script: run === null ? [] : script }
+}
+
+/** Returns the memory of a node for which the lab states `statedMiB`, and adds a note if it needs more. */
+function memoryOf(node: Node, statedMiB: number, { tool, options, notes }: Draft): number {
+  const filesMiB = filesMemory({ files: node.files })
+  const isSmall = tool !== null && options.driver === 'netns' && node.frr === null && filesMiB === 0
+  const leastMiB = isSmall && node.foreign.disk === undefined ? smallMemoryMiB : usualMemoryMiB
+  if (statedMiB < leastMiB)
+    notes.add(
+      node.foreign.place,
+      'memory',
+      `${node.name} gets ${leastMiB} MiB of memory instead of ${statedMiB}`
+    )
+  return Math.max(leastMiB, Math.min(statedMiB, 999_999))
 }
 
 /** Returns the `image:` of a node without its own one, if it needs more programs than the default image has. */

@@ -43,7 +43,7 @@ interface Imported {
 function imported(
   read: (notes: Notes) => ForeignLab,
   missing: (images: readonly string[]) => readonly string[] = (images) => images,
-  options: { readonly isFormer?: true } = {}
+  options: { readonly isFormer?: true; readonly driver?: 'netns' } = {}
 ): Imported {
   const notes = new Notes()
   const lab = read(notes)
@@ -203,10 +203,7 @@ true
       /^labs\/shop\/lab.conf:8: an image of VIOLIN replaces kathara\/quagga: no registry; import it$/,
       /^labs\/shop\/lab.conf:18: is not a valid line of lab.conf: "what is this"/,
       /^labs\/shop\/lab.dep:1: lab.conf has no device pc9$/,
-      /^labs\/shop\/r1.startup:5: zebra is not started: it has no configuration$/,
-      /zebra.conf:0: FRR runs in r2, although no command starts it$/,
       /^labs\/shop\/pc2.shutdown:0: /,
-      /^labs\/shop\/pc3.startup:0: .*no device pc3/,
       /^labs\/shop\/shared:0: only machines on the same host /
     ])
   })
@@ -418,20 +415,29 @@ iface eth1 inet static
     assert.equal(formerly(read).scripts['lab.files/r/frr.conf'], lab['r/etc/quagga/bgpd.conf'])
   })
 
-  it('lists files that Kathará ignores too as the same behaviour', () => {
-    const notes = new Notes()
-    readKathara(
-      folderOf({ 'lab.conf': 'a[0]=A\n', 'images/a.png': '', 'b.startup': '', 'a.shutdown': '' }),
-      'lab',
-      notes
-    )
-    assert.deepEqual(
-      notes.groups.map(({ kind, count }) => [kind, count]),
-      [
-        ['files', 1],
-        ['unused files', 2]
-      ]
-    )
+  it('has no note about files and settings without effect in Kathará', () => {
+    const conf = 'a[0]=A\na[bridged]=false\na[num_terms]=0\n'
+    const lab = folderOf({ 'lab.conf': conf, 'images/a.png': '', 'b.startup': '', 'a.shutdown': '' })
+    noted(imported((all) => readKathara(lab, 'lab', all)).notes, [/a\.shutdown/])
+  })
+
+  it('notes a name only if commands cannot use it', () => {
+    const lab = folderOf({ 'lab.conf': 'PC_1[0]=A\npc_1[0]=A\n' })
+    noted(imported((all) => readKathara(lab, 'lab', all)).notes, [/"pc_1" is renamed to pc-1-2/])
+  })
+
+  it('has less than 64 MiB only in a namespace without FRR, and not in release 0.2.0', () => {
+    const lab = folderOf({
+      'lab.conf': 'a[mem]=24\na[0]=A\nr[mem]=24\nr[0]=A\n',
+      'r.startup': 'service frr start\n'
+    })
+    const memory = (options: Parameters<typeof imported>[2]): unknown[] => {
+      const { topology, notes } = imported((all) => readKathara(lab, 'lab', all), undefined, options)
+      return [...topology.entities.map(({ memoryMiB }) => memoryMiB).toSorted((a, b) => a - b), notes.length]
+    }
+    assert.deepEqual(memory({ driver: 'netns' }), [24, 64, 1])
+    assert.deepEqual(memory({}), [64, 64, 2])
+    assert.deepEqual(memory({ driver: 'netns', isFormer: true }), [64, 64, 2])
   })
 
   it('keeps the BGP defaults of Quagga or FRR', () => {
@@ -640,7 +646,6 @@ topology:
       /yml:10: an image of VIOLIN replaces alpine:3: /,
       /yml:13: an image of VIOLIN replaces quay.io\/frrouting\/frr:8.4.1: /,
       /yml:21: \/lib\/modules:\/lib\/modules:ro is not imported: it is outside/,
-      /yml:31: "PC1" is renamed to pc1/,
       /yml:42: srl is of kind nokia_srlinux, whose image we cannot test/,
       /yml:43: the `startup-config` of srl is not imported/,
       /yml:49: ethernet-1\/1 of srl is renamed to ethernet-1-1/,
@@ -762,6 +767,24 @@ topology:
     assert.equal(read('ipv4-subnet: 10.9.0.0/29, ipv4-gw: 10.9.0.6', 1), '10.9.0.0/29 10.9.0.6 10.9.0.1')
     assert.equal(read('', 300), '172.20.0.0/16 172.20.0.1 172.20.0.2 172.20.0.3 172.20.0.4')
     assert.throws(() => read('ipv4-subnet: 10.9.0.0/29', 6), /yml:2:7: has too few addresses/)
+  })
+
+  it('has IPv6 on its management network if it mentions IPv6, unless it states only an IPv4 subnet', () => {
+    const read = (management: string, settings: string): unknown[] => {
+      const text = `name: x\nmgmt: { ${management} }\ntopology:\n  nodes: { a: {}, b: { ${settings} } }\n`
+      const { file, scripts } = imported((all) => readContainerlab(text, 'x.clab.yml', folderOf({}), all))
+      const gateway = /-6 route add default via (\S+)/.exec(Object.values(scripts).join())?.[1]
+      return [gateway, ...Object.values(file.hosts).map(({ nics }) => nics?.[0]?.ipv6)].filter(Boolean)
+    }
+    const command = 'exec: [ip -6 route del default]'
+    assert.deepEqual(read('', command), ['3fff:172:20:20::1', '3fff:172:20:20::2', '3fff:172:20:20::3'])
+    assert.deepEqual(read('ipv6-subnet: "fd00::/64"', 'mgmt-ipv6: "fd00::2"'), [
+      'fd00::1',
+      'fd00::3',
+      'fd00::2'
+    ])
+    assert.deepEqual(read('ipv4-subnet: 10.9.0.0/24', command), [])
+    assert.deepEqual(read('', ''), [])
   })
 
   it('keeps the management addresses that it states', () => {
@@ -945,7 +968,8 @@ topology:
       user: '1000',
       services: 'none'
     })
-    assert.equal(file.hosts['old']?.image, undefined)
+    // The management network has IPv6, whose module only this image contains.
+    assert.equal(file.hosts['old']?.image, 'router')
   })
 
   it('of Kathará keeps them, and starts services only by its scripts', () => {

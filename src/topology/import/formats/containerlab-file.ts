@@ -54,7 +54,8 @@ const schema = z.looseObject({
     .looseObject({
       'ipv4-subnet': z.string().nullish(),
       'ipv6-subnet': z.string().nullish(),
-      'ipv4-gw': z.string().nullish()
+      'ipv4-gw': z.string().nullish(),
+      'ipv6-gw': z.string().nullish()
     })
     .nullish(),
   topology: z.looseObject({
@@ -123,6 +124,7 @@ interface Content {
   readonly prefix?: Optional<string>
   readonly mgmt?: Optional<{
     readonly 'ipv4-gw'?: Optional<string>
+    readonly 'ipv6-gw'?: Optional<string>
     readonly 'ipv4-subnet'?: Optional<string>
     readonly 'ipv6-subnet'?: Optional<string>
   }>
@@ -141,7 +143,9 @@ export const nodeKeys: ReadonlySet<string> = new Set(Object.keys(settings.shape)
 /** Keys without effect on the behaviour of a node or link. */
 const ignoredKeys: ReadonlySet<string> = new Set([
   ...['labels', 'vars', 'runtime', 'image-pull-policy', 'auto-remove', 'restart-policy', 'cpu-set'],
-  ...['enforce-startup-config', 'suppress-startup-config']
+  ...['enforce-startup-config', 'suppress-startup-config'],
+  // Every machine has all capabilities, as a privileged container of containerlab has.
+  'cap-add'
 ])
 /** Former spellings of keys. */
 const formerKeys: readonly (readonly [string, string])[] = [

@@ -1,5 +1,7 @@
 /** The management network of a containerlab file: `eth0` of every node, with its address and the default route. */
 import { formatIpv4, hostRange, parseSubnet, type Subnet } from '#core/ip/ipv4.ts'
+import { formatIpv6, isHostAddress6, parseIpv6, parseSubnet6 } from '#core/ip/ipv6.ts'
+import { configuresIpv6 } from '../commands.ts'
 import type { ForeignCommand } from '../foreign.ts'
 import { portNetwork } from '../real-network.ts'
 import type { ContainerlabFile } from './containerlab-file.ts'
@@ -28,6 +30,7 @@ export function managementOf(lab: ContainerlabFile, nodes: readonly string[]): M
     while (taken.has(formatIpv4(next))) next++
     return next > last ? null : formatIpv4(next++)
   }
+  const ipv6 = ipv6LinesOf(lab, nodes)
   return new Map(
     nodes.map((node) => {
       const { nics, commands } = statedManagementOf(lab, node, subnet.prefix)
@@ -40,11 +43,47 @@ export function managementOf(lab: ContainerlabFile, nodes: readonly string[]): M
         )
       const lines = [
         ...(chosen === undefined ? [] : [`ip address add ${chosen}/${subnet.prefix} dev ${nic}`]),
-        ...(/^[\d.]+$/.test(gateway) ? [`ip route add default via ${gateway} dev ${nic}`] : [])
+        ...(/^[\d.]+$/.test(gateway) ? [`ip route add default via ${gateway} dev ${nic}`] : []),
+        ...(ipv6.get(node) ?? [])
       ]
       const place = lab.at(['topology', 'nodes', node])
       const added = lines.map((text): ForeignCommand => ({ text, place, role: 'setting' }))
       return [node, { nics, commands: [...commands, ...added] }]
+    })
+  )
+}
+
+/**
+ * Returns the commands for the IPv6 address and default route of each node. containerlab has none if a file states only an
+ * IPv4 subnet. A lab that never mentions IPv6 gets none either, because virtual machines would need the larger image for it.
+ */
+function ipv6LinesOf(lab: ContainerlabFile, nodes: readonly string[]): Map<string, string[]> {
+  const { 'ipv4-subnet': ipv4, 'ipv6-subnet': stated, 'ipv6-gw': statedGateway } = lab.content.mgmt ?? {}
+  const isMentioned = nodes.some(
+    (node) =>
+      statedAddress(lab, node, 'ipv6') !== null ||
+      lab.all(node, 'exec').some(({ value }) => configuresIpv6(value))
+  )
+  const subnet = parseSubnet6(stated ?? (ipv4 == null && isMentioned ? defaultSubnets.ipv6 : ''))
+  if (subnet === null) return new Map()
+  const addresses = new Map(nodes.map((node) => [node, parseIpv6(statedAddress(lab, node, 'ipv6') ?? '')]))
+  // Such an address belongs to a network that exists in Docker, and has an unknown gateway.
+  if ([...addresses.values()].some((one) => one !== null && !isHostAddress6(subnet, one))) return new Map()
+  const gateway = parseIpv6(statedGateway ?? '') ?? subnet.base + 1n
+  const taken = new Set([gateway, ...addresses.values()])
+  const route = `ip -6 route add default via ${formatIpv6(gateway)} dev ${nic}`
+  let next = subnet.base + 1n
+  return new Map(
+    Array.from(addresses, ([node, address]) => {
+      if (address !== null) return [node, [route]]
+      while (taken.has(next)) next++
+      if (!isHostAddress6(subnet, next))
+        throw lab.source.errorAt(
+          ['mgmt'],
+          'has too few addresses for the nodes',
+          'choose a larger `ipv6-subnet`'
+        )
+      return [node, [`ip address add ${formatIpv6(next++)}/${subnet.prefix} dev ${nic}`, route]]
     })
   )
 }

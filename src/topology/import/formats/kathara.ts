@@ -113,8 +113,20 @@ export function readKathara(
   const shared = sharedFolderOf(folder, nodes)
   if (shared !== null) notes.add(at('shared', 0), 'files', sharedNote(shared.path))
   const withShared = nodes.map((node) => (shared === null ? node : { ...node, shared: [shared] }))
-  const lab: ForeignLab = { name, title: `the Kathará lab ${name}`, tool: 'kathara', nodes: withShared }
+  const lab: ForeignLab = {
+    name,
+    title: `the Kathará lab ${name}`,
+    tool: 'kathara',
+    nodes: withShared.map(withHostlab)
+  }
   return { ...lab, readFormer: () => ({ ...lab, nodes: withShared.map(withOwnProgram) }) }
+}
+
+/** Adds the copy of a device's files that Kathará keeps in /hostlab, if a command mentions it. */
+function withHostlab(node: ForeignNode): ForeignNode {
+  if (!node.commands.some(({ text }) => /^[^#]*\bhostlab\//.test(text))) return node
+  const copies = node.files.map((file) => ({ ...file, path: `/hostlab/${node.name}${file.path}` }))
+  return { ...node, files: [...node.files, ...copies] }
 }
 
 /** Release 0.2.0 read neither `entrypoint` nor `args`. */
@@ -251,14 +263,18 @@ function applyArgument(device: Device, argument: string, value: string, place: P
     case 'port':
       device.ports.push({ text: value.includes(':') ? value : `${defaultPort}:${value}`, place })
       return
+    case 'num_terms':
+      // VIOLIN opens no windows: `violin console` gives any number of terminals.
+      return
     case 'bridged':
+      if (/^(?:false|f|no?|off|0)$/i.test(value)) return
       return skip('use a jetway to connect to the real network', 'real network')
     default:
       return skip('VIOLIN has no such setting')
   }
 }
 
-/** Returns the files of each device, and adds notes for files that belong to no device. */
+/** Returns the files of each device. Kathará ignores those that belong to no device. */
 function filesOf(
   folder: Folder,
   devices: ReadonlyMap<string, Device>,
@@ -266,7 +282,10 @@ function filesOf(
   notes: Notes
 ): Map<string, ForeignFile[]> {
   const files = new Map<string, ForeignFile[]>()
-  for (const { path, why } of folder.skipped) notes.add(at(path, 0), 'files', `is not imported: ${why}`)
+  const isUsed = (name: string = ''): boolean => devices.has(name) || name === 'shared'
+  for (const { path, why } of folder.skipped)
+    if (isUsed(path.split('/')[0]?.replace(/\.(?:startup|shutdown)$/, '')) || path === depName)
+      notes.add(at(path, 0), 'files', `is not imported: ${why}`)
   for (const path of folder.files) {
     const [top, ...rest] = path.split('/')
     const place = at(path, 0)
@@ -277,19 +296,8 @@ function filesOf(
       deviceFiles.push({ path: `/${rest.join('/')}`, place, ...readFile(folder, path) })
       continue
     }
-    const [base, ending] = [path.replace(/\.\w+$/, ''), path.slice(path.lastIndexOf('.') + 1)]
-    if (ending === 'startup' && (devices.has(base) || base === 'shared')) continue
-    if (ending === 'startup' || ending === 'shutdown')
-      notes.add(
-        place,
-        devices.has(base) || base === 'shared' ? 'files' : 'unused files',
-        devices.has(base) || base === 'shared'
-          ? 'is not imported: entities have no shutdown script'
-          : `is not imported: lab.conf has no device ${base}`
-      )
-    else if (path === depName) continue
-    else if (rest.length > 0)
-      notes.add(place, 'unused files', `is not imported: lab.conf has no device ${top}`)
+    if (isUsed(/^(.*)\.shutdown$/.exec(path)?.[1]))
+      notes.add(place, 'files', 'is not imported: entities have no shutdown script')
   }
   return files
 }

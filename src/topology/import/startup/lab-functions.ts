@@ -9,6 +9,8 @@ const maxScriptMs = 20_000
 
 const folder = '/run/violin'
 export const toolsFolder: string = `${folder}/bin`
+/** PATH of a node whose user starts a service, with `systemctl` or `service`. */
+export const pathWithTools: string = `${toolsFolder}:/bin:/sbin:/usr/bin:/usr/sbin`
 
 const forwardIpv6 = 'echo 1 >ipv6/conf/all/forwarding'
 /**

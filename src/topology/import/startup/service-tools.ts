@@ -1,11 +1,16 @@
 /** Gives a node with an image of VIOLIN `systemctl`, `service`, `ifup` and /etc/init.d, as far as its commands need them. */
 import { quote } from '#core/base/shell.ts'
-import { isCommand, parseCommand, plainWords } from '../commands.ts'
+import { laterFrrStart } from '#core/routing/services.ts'
+import { isCommand, parseCommand, plainWords, simpleCommands } from '../commands.ts'
 import type { ForeignCommand, LabTool, Notes } from '../foreign.ts'
-import { isFrr } from '../frr.ts'
+import { frrServices, isFrr } from '../frr.ts'
 import { dhcpInterfaces, withInterfaces } from '../ifupdown.ts'
 import type { Node } from '../node.ts'
-import { isStartedByFiles, startCommandOf } from '../services.ts'
+import { hasUnstartedService, isStartedByFiles, startCommandOf } from '../services.ts'
+import { toolsFolder } from './lab-functions.ts'
+
+/** Starts FRR in a node whose lab leaves that to the user. */
+const frrTool = 'start-frr'
 
 /** Programs by their names or paths in the lab, each with the lines of a shell script. */
 export type Tools = ReadonlyMap<string, readonly string[]>
@@ -13,33 +18,34 @@ export type Tools = ReadonlyMap<string, readonly string[]>
 export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
   const { foreign } = node
   const calls = new Map<string, string>()
-  let startsFrr = false
   let previous = ''
   for (const command of foreign.commands.flatMap(simpleCommands)) {
     const parsed = parseCommand(command.text)
     const service = parsed.kind === 'service' ? parsed.service : null
-    startsFrr ||= isFrr(service ?? '')
     const start = interfacesStart(node, command) ?? (service === null ? null : startOf(node, service))
     const call = plainWords(command.text).join(' ')
     if (start !== null && call !== '') {
       // `stop` and then `start` is a restart.
       if (previous === call.replace(/\bstart\b/, 'stop')) calls.set(previous, ':')
       calls.set(call, start)
-    } else if (service !== null) {
-      const why = isFrr(service) ? 'it has no configuration' : 'no image has such a service'
-      notes.add(command.place, 'services', `${service} is not started: ${why}`)
-    }
+    } else if (service !== null)
+      notes.add(command.place, 'services', `${service} is not started: no image has such a service`)
     previous = call
   }
-  if (tool === 'kathara' && node.frr !== null && !startsFrr)
-    notes.add(node.frr.place, 'services', `FRR runs in ${node.name}, although no command starts it`)
+  const tools = new Map<string, readonly string[]>()
+  if (tool === 'kathara' && hasUnstartedService(node)) {
+    if (node.frr !== null)
+      tools.set(frrTool, ['! pidof zebra >/dev/null || exit 0', ...laterFrrStart(node.frr.data)])
+    for (const name of node.frr === null ? ['dnsmasq'] : frrServices)
+      for (const call of [`systemctl start ${name}`, `service ${name} start`, `/etc/init.d/${name} start`])
+        calls.set(call, isFrr(name) ? `${toolsFolder}/${frrTool}` : name)
+  }
   for (const { nic, place } of tool === 'gns3' ? [] : dhcpInterfaces(foreign))
     notes.add(
       place,
       'services',
       `${nic.slice(0, 60)} of ${node.name} gets no address: no DHCP client is started`
     )
-  const tools = new Map<string, readonly string[]>()
   for (const [program, own] of Map.groupBy(calls, ([call]) => call.replace(/ .*/, ''))) {
     const cases = own.map(([call, start]) => `${quote(call.slice(program.length + 1))}) ${start}\n;;`)
     tools.set(program, ['case "$*" in', ...cases, '*) exit 127', 'esac'])
@@ -47,18 +53,14 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
   return tools
 }
 
-/** Splits a line of a script at `;` and `&&`, and removes its comment. Lines with quotes stay whole. */
-function simpleCommands(command: ForeignCommand): ForeignCommand[] {
-  const line = command.text.replace(/(?:^|\s)#.*/, '')
-  if (command.words !== undefined || /["']/.test(line)) return [command]
-  return line.split(/;|&&/).flatMap((text) => (text.trim() === '' ? [] : [{ ...command, text }]))
-}
-
 /** Returns the commands that configure interfaces, which continue after a failure; null: it is another command. */
-function interfacesStart({ foreign }: Node, command: ForeignCommand): string | null {
+function interfacesStart({ foreign, frr }: Node, command: ForeignCommand): string | null {
   const steps = withInterfaces({ commands: [command], files: foreign.files })
   if (steps[0] === command) return null
-  const lines = steps.map(({ text }) => text).filter(isCommand)
+  // FRR starts before the script, and can have set the same address.
+  const lines = steps
+    .map(({ text }) => (frr === null ? text : text.replace(/^ip address add /, 'ip address replace ')))
+    .filter(isCommand)
   return ['s=0', ...lines.map((line) => `${line}\ns=$((s|$?))`), 'exit $s'].join('\n')
 }
 
