@@ -10,9 +10,8 @@ const patterns = [
     /no image has such a service|ended with status 127:|status 1: service \S+ start$|which the images of VIOLIN lack/
   ],
   ['names', / is renamed to |become one vLAN/],
-  ['unused files', /is not imported: lab\.conf has no device/],
   ['size', /exceed the limit|larger than \d+ bytes|too large to run|at most \d+ files/],
-  ['shared folder', new RegExp(`shared folder|/shared:0: |${failed}/shared/`)],
+  ['shared folder', new RegExp(`shared folder|see each other's changes|${failed}/shared/`)],
   [
     'kernel',
     new RegExp(
@@ -26,7 +25,7 @@ const patterns = [
   ['real network', /use a jetway|add a jetway|violin attach|is not published/],
   ['memory', /MiB of memory instead/],
   ['setting', /no such setting|no shutdown script/],
-  ['routing', /FRR|has no configuration/],
+  ['routing', /FRR/],
   ['failed command', /ended with status|ended early|still runs|more warnings/]
 ] as const
 

@@ -88,9 +88,10 @@ function invented({ facts, files, commands, isManaged }: Machine, observed: Obse
     if (kind === 'address' && values.includes('static'))
       return text.includes(address.replace(/\/.*/, '')) ? [] : [key]
     if (kind !== 'route' && kind !== 'route6') return []
-    const [, gateway] = /^address eth0 ([\d.]+\.)\d+\//m.exec([...observed.keys()].join('\n')) ?? []
+    const own = kind === 'route' ? /^address eth0 ([\d.]+\.)\d+\//m : /^address eth0 ((?!fe80)\S+::)\w+\//m
+    const [, gateway] = own.exec([...observed.keys()].join('\n')) ?? []
     return values
-      .filter((via) => !(management === 'eth0' && key === 'route default' && via === `${gateway}1`))
+      .filter((via) => !(management === 'eth0' && nic === 'default' && via === `${gateway}1`))
       .filter((via) => via !== 'automatic' && !text.includes(via))
       .map((via) => `${key} via ${via}`)
   })

@@ -5,7 +5,7 @@
  *
  * Ends with status 1 if a lab does not run, or differs without a note. Needs root and the bundle (`npm run build`).
  */
-import { globSync, mkdirSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { meshOf } from '../e2e/world.ts'
@@ -40,7 +40,7 @@ function refuse(text: string): never {
 
 function report(path: string, result: LabResult): void {
   const causes = [...new Set(causesOf(result).values())].join(', ')
-  console.log(`${isWrong(result) ? '✖' : '✔'} ${path} (${result.seconds} s): ${causes}`)
+  console.log(`${isWrong(result) ? '✖' : '✔'} ${path} (${result.driver}, ${result.seconds} s): ${causes}`)
   if (result.failure !== null) console.log(`    ${result.failure}`)
   for (const { machine, text } of result.differences.filter(({ note }) => note === null).slice(0, 3))
     console.log(`    ${machine}: ${text}`)
@@ -61,12 +61,17 @@ const results: LabResult[] = []
   const host = lab.host('labs')
   await giveRouterImage(host.folder)
   const queue = paths.entries()
+  // Labs that publish ports run one after the other, because many use the same port.
+  let portsFree: Promise<unknown> = Promise.resolve()
   const work = async (): Promise<void> => {
     for (const [index, path] of queue) {
-      const result = await runLab(
-        { host, name: `lab${index}`, timeoutMs: seconds * 1_000 },
-        resolve(folder, path)
-      )
+      const file = resolve(folder, path)
+      const run = (): Promise<LabResult> =>
+        runLab({ host, name: `lab${index}`, timeoutMs: seconds * 1_000 }, file)
+      const hasPorts = /\[port\]|\bports:/.test(readFileSync(file, 'utf8'))
+      const running = hasPorts ? portsFree.then(run) : run()
+      if (hasPorts) portsFree = running
+      const result = await running
       results.push(result)
       report(path, result)
       save()

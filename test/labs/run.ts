@@ -15,6 +15,8 @@ import { readLab } from './read.ts'
 
 export interface LabResult {
   readonly lab: string
+  /** `uml`, the default: a note or warning of the faster `netns` advised it. */
+  readonly driver: 'netns' | 'uml'
   readonly seconds: number
   readonly machines: number
   /** Number of compared facts. */
@@ -45,10 +47,17 @@ export async function runLab(run: Run, path: string, machines?: readonly Machine
   const differences: Difference[] = []
   const logs: Record<string, readonly string[]> = {}
   let [expected, failure]: [readonly Machine[], string | null] = [[], null]
+  let driver: LabResult['driver'] = 'netns'
   try {
     expected = machines ?? readLab(path)
     addNeighbours(expected)
-    await start(run, path, notes)
+    await start(run, path, notes, ['--driver', 'netns'])
+    if (notes.some((note) => note.includes('--driver uml'))) {
+      driver = 'uml'
+      notes.length = 0
+      await remove(run)
+      await start(run, path, notes, [])
+    }
     const observations = new Map<Machine, Observed>()
     for (const machine of expected) {
       const observed = readProbe(await probe(run, machine))
@@ -61,16 +70,25 @@ export async function runLab(run: Run, path: string, machines?: readonly Machine
   } catch (error: unknown) {
     failure = reasonOf(error)
   }
-  const service = connectApi(run.host.api)
-  if ((await service.list({})).some(({ name }) => name === run.name))
-    await Readable.from(service.delete({ name: run.name, timeoutMs: deleteTimeoutMs })).toArray()
+  await remove(run)
   const facts = failure === null ? expected.reduce((sum, machine) => sum + machine.facts.size, 0) : 0
   const seconds = Math.round((performance.now() - began) / 1_000)
-  return { lab: path, seconds, machines: expected.length, facts, failure, notes, differences, logs }
+  return { lab: path, driver, seconds, machines: expected.length, facts, failure, notes, differences, logs }
+}
+
+async function remove({ host, name }: Run): Promise<void> {
+  const service = connectApi(host.api)
+  if ((await service.list({})).some((row) => row.name === name))
+    await Readable.from(service.delete({ name, timeoutMs: deleteTimeoutMs })).toArray()
 }
 
 /** Imports and applies a lab, and adds its notes and warnings to `notes`. Throws if either fails. */
-async function start({ host, name, timeoutMs }: Run, path: string, notes: string[]): Promise<void> {
+async function start(
+  { host, name, timeoutMs }: Run,
+  path: string,
+  notes: string[],
+  flags: readonly string[]
+): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'violin-labs-'))
   const file = join(folder, 'lab.violin.yaml')
   const violin = async (...args: string[]): Promise<string> => {
@@ -85,11 +103,13 @@ async function start({ host, name, timeoutMs }: Run, path: string, notes: string
     // As the note about such a bind advises.
     const parent = /(?:\.\.\/)+(?=\S*:\/)/.exec(readFileSync(path, 'utf8'))?.[0]
     const root = parent === undefined ? [] : ['--lab-root', join(dirname(path), parent)]
-    const imported = JSON.parse(await violin('import', path, '-o', file, '--driver', 'netns', ...root)) as {
+    const imported = JSON.parse(await violin('import', path, '-o', file, ...flags, ...root)) as {
       notes: { file: string; line: number; text: string }[]
     }
     notes.push(...imported.notes.map((note) => `${note.file}:${note.line}: ${note.text}`))
-    for (const line of (await violin('apply', path, '--name', name, '--driver', 'netns', ...root))
+    for (const line of (
+      await violin('apply', path, '--name', name, '--timeout', `${timeoutMs / 1_000}s`, ...flags, ...root)
+    )
       .trim()
       .split('\n')) {
       const row = JSON.parse(line) as Progress

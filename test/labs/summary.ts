@@ -24,7 +24,7 @@ export function summaryOf(results: readonly LabResult[]): Record<string, number>
     'differ without a note': results.filter((result) => result.failure === null && isWrong(result)).length,
     'no note beyond their image': only(...imageCauses),
     '  and none about a missing program': only('image'),
-    'also notes under "Same behaviour"': only(...imageCauses, 'names', 'unused files'),
+    'ran as virtual machines': results.filter(({ driver }) => driver === 'uml').length,
     ...Object.fromEntries(
       [...byCause]
         .toSorted(([, a], [, b]) => b.length - a.length)
