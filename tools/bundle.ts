@@ -6,6 +6,7 @@
  */
 import { execFileSync } from 'node:child_process'
 import { cp, glob, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { isBuiltin } from 'node:module'
 import { basename, join, resolve } from 'node:path'
 import { build, type BuildOptions, type Plugin } from 'esbuild'
 import { nativeModules } from '#process/native-modules.ts'
@@ -28,8 +29,23 @@ const programs = {
   library: 'src/cli/library/index.ts'
 } as const
 
-/** Loads Node's module `http` without its fetch library. */
-const http = join(root, 'tools/node-http.cjs')
+/**
+ * Loads a module of Node when the code that needs it first runs. An `import` would load all of them at the start of every
+ * command, and read all their exports. The export WebSocket of `http` alone loads Node's whole fetch library.
+ */
+const lazyBuiltIns: Plugin = {
+  name: 'lazy-built-ins',
+  setup(builder) {
+    builder.onResolve({ filter: /^(node:)?[a-z_/]+$/ }, ({ path, kind }) =>
+      kind === 'import-statement' && isBuiltin(path)
+        ? { path: path.replace(/^node:/, ''), namespace: 'built-in' }
+        : null
+    )
+    builder.onLoad({ filter: /./, namespace: 'built-in' }, ({ path }) => ({
+      contents: `module.exports = process.getBuiltinModule('node:${path}')`
+    }))
+  }
+}
 
 /** Bundled CommonJS packages load modules of Node by `require`. */
 const banner = `import { createRequire as $createRequire } from 'node:module'
@@ -61,8 +77,7 @@ const options: BuildOptions = {
   keepNames: false,
   legalComments: 'none',
   external: [...nativeModules],
-  alias: { 'node:http': http, http },
-  plugins: [ssdpVersion],
+  plugins: [lazyBuiltIns, ssdpVersion],
   banner: { js: banner },
   define: { violinCommit: JSON.stringify(commit()) },
   logLevel: 'warning'

@@ -49,7 +49,7 @@ export function asSlug(text: string): string {
   const plain = text
     .normalize('NFKD')
     .toLowerCase()
-    .replaceAll(/[\p{M}'’]/gu, '')
+    .replaceAll(/[\p{M}'\u2019]/gu, '')
     .replaceAll(/[^a-z]/g, (letter) => latinLetters[letter] ?? letter)
   return (plain.match(/[a-z0-9]+/g) ?? []).join('-')
 }

@@ -84,7 +84,8 @@ export function readQuantity(
   { scales, max, least }: Pick<Unit, 'scales' | 'max' | 'least'>
 ): number | null {
   if (text === '0') return 0
-  const [, number, written = ''] = /^(\d{1,12}(?:\.\d{1,6})?)(?: ?([A-Za-zµμ%/]+))?$/.exec(text) ?? []
+  const [, number, written = ''] =
+    /^(\d{1,12}(?:\.\d{1,6})?)(?: ?([A-Za-z\u00b5\u03bc%/]+))?$/.exec(text) ?? []
   const unit = Object.hasOwn(scales, written) ? written : standardUnit(written)
   if (number === undefined || !Object.hasOwn(scales, unit)) return null
   const value = Math.round(Number(number) * (scales[unit] as number))
@@ -96,7 +97,7 @@ function standardUnit(unit: string): string {
   return unit
     .replace(/(?:bps|b\/s|[Bb]its?\/s(?:ec)?)$/, 'bit')
     .toLowerCase()
-    .replace(/^[µμ]/, 'u')
+    .replace(/^[\u00b5\u03bc]/, 'u')
     .replace(/sec$/, 's')
 }
 

@@ -1,0 +1,26 @@
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { test } from 'node:test'
+import { violinProgram } from '#lab/host.ts'
+
+test('the programs are ASCII, because one other character doubles the memory for their source', () => {
+  for (const name of ['violin.js', 'daemon.js', 'slice.js']) {
+    const source = readFileSync(join(dirname(violinProgram()), name), 'utf8')
+    assert.equal(/[^\0-\x7f].{0,40}/.exec(source)?.[0], undefined, `write an escape in the source of ${name}`)
+  }
+})
+
+test('a command loads no module of Node that only other commands need', () => {
+  const report = `
+    const write = process.stderr.write.bind(process.stderr)
+    process.stderr.write = () => write(process.moduleLoadList.join('\\n') + '\\n')`
+  const { stderr } = spawnSync(
+    process.execPath,
+    ['--import', `data:text/javascript,${encodeURIComponent(report)}`, violinProgram(), 'list'],
+    { encoding: 'utf8', env: { VIOLIN_DIR: '/nonexistent' } }
+  )
+  assert.match(stderr, /^NativeModule http$/m)
+  assert.doesNotMatch(stderr, /^NativeModule (https|tls|zlib)$/m)
+})
