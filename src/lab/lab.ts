@@ -5,14 +5,14 @@
 import type { ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
-import { fileURLToPath } from 'node:url'
 import { ViolinError } from '#core/base/errors.ts'
 import { spawn } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
 import { controlGroupsOf } from './control-groups.ts'
-import { asRoot, LabHost } from './host.ts'
+import { asRoot, LabHost, violinProgram } from './host.ts'
 import { removeLab } from './keeper.ts'
 import { type LabPlan, type LabState, type HostSite, planLab, readStates, processScopeOf } from './plan.ts'
 import { argumentsOf, processesIn } from './processes.ts'
@@ -195,6 +195,7 @@ async function waitUntilReady(keeper: ChildProcess): Promise<void> {
   }
 }
 
+/** The keeper is part of the same bundle as the hosts' `violin`. */
 function labProgram(): string {
-  return fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? './main.ts' : './lab.js', import.meta.url))
+  return join(dirname(violinProgram()), 'lab.js')
 }
