@@ -5,6 +5,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import * as z from 'zod'
 import { hex } from '#core/base/derive.ts'
 import { errorData } from '#core/base/errors.ts'
@@ -22,6 +23,9 @@ import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
+
+/** Pause after a write, for each machine in the file. Otherwise each start of thousands would write all of them. */
+const pausePerMachineMs = 1
 
 /** The last run of a machine on this host, and the run with the highest claim, which can be on another host. */
 interface LastRuns {
@@ -65,7 +69,8 @@ export class FileLosses {
   readonly #expected = new Map<string, string>()
   readonly #unsaved = new Set<ViolinId>()
   #saving: Promise<void> = Promise.resolve()
-  #isClosed = false
+  #pausesUntil = 0
+  readonly #closing = new AbortController()
 
   constructor(parts: FileLossesParts) {
     this.#parts = parts
@@ -81,7 +86,7 @@ export class FileLosses {
 
   /** Resolves when all runs are stored. Stores no later ones. */
   close(): Promise<void> {
-    this.#isClosed = true
+    this.#closing.abort()
     return this.#saving
   }
 
@@ -190,15 +195,18 @@ export class FileLosses {
 
   /** Stores the runs of a VIOLIN. Changes during one write share the next. */
   #save(violin: ViolinId): void {
-    if (this.#isClosed || this.#unsaved.has(violin)) return
+    if (this.#closing.signal.aborted || this.#unsaved.has(violin)) return
     this.#unsaved.add(violin)
     this.#saving = this.#saving.then(() => this.#write(violin))
   }
 
   async #write(violin: ViolinId): Promise<void> {
     const { folder, log } = this.#parts
+    const pauseMs = this.#pausesUntil - performance.now()
+    if (pauseMs > 0) await sleep(pauseMs, null, { signal: this.#closing.signal }).catch(() => undefined)
     this.#unsaved.delete(violin)
     const runs = this.#runs.get(violin)
+    this.#pausesUntil = performance.now() + pausePerMachineMs * (runs?.size ?? 0)
     try {
       if (runs === undefined) return await rm(join(folder, violin), { force: true })
       await makeFolder(folder, 0o700)
