@@ -1,5 +1,6 @@
 /** Measures how long large VIOLINs take to start on five hosts, and how much memory they use. */
 import assert from 'node:assert/strict'
+import { createHash, randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { LabHost } from '#lab/host.ts'
@@ -7,7 +8,7 @@ import { Lab } from '#lab/lab.ts'
 import { inside, nearMs, show, succeeded, until } from '../e2e/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { printReport, type Row, row } from './report.ts'
-import { bgpRouters, machinesOnLans, type SizedTopology } from './size/topologies.ts'
+import { bgpRouters, machinesOnLans, machineWithFile, type SizedTopology } from './size/topologies.ts'
 import { json, numberOption, numbersOption, readOptions } from './usage.ts'
 
 const options = readOptions({
@@ -17,7 +18,8 @@ const options = readOptions({
     json,
     machines: numbersOption('vHosts; 0: none', [1000, 5000], 0),
     lan: numberOption('vHosts on each vLAN', 250),
-    routers: numbersOption('FRR routers that speak BGP; 0: none', [300], 0)
+    routers: numbersOption('FRR routers that speak BGP; 0: none', [300], 0),
+    files: numbersOption('MiB of files for a machine on another host; 0: none', [1024], 0)
   }
 })
 
@@ -114,7 +116,19 @@ async function measureRouters(count: number): Promise<Row[]> {
   ]
 }
 
+async function measureFiles(mebibytes: number): Promise<Row[]> {
+  await using lab = await createLab()
+  const host = lab.host('h1')
+  const data = randomBytes(mebibytes * 2 ** 20)
+  const topology = machineWithFile(data, 'h2')
+  const seconds = await start(host, topology)
+  const sum = await inside(host, `${topology.name}/m`, 'sha256sum', '/data')
+  assert.equal(sum.slice(0, 64), createHash('sha256').update(data).digest('hex'))
+  return [row(`a machine runs with ${mebibytes} MiB of files`, 's', [seconds])]
+}
+
 const rows: Row[] = []
 for (const count of options.machines) if (count > 0) rows.push(...(await measureMachines(count)))
 for (const count of options.routers) if (count > 0) rows.push(...(await measureRouters(count)))
+for (const size of options.files) if (size > 0) rows.push(...(await measureFiles(size)))
 printReport(rows, options.json)

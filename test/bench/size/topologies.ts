@@ -3,7 +3,7 @@
 export interface SizedTopology {
   readonly name: string
   /** The topology file, and the files that it names. */
-  readonly files: Readonly<Record<string, string>>
+  readonly files: Readonly<Record<string, string | Uint8Array>>
   readonly entities: number
   /** Pairs of an entity and a name or address that it must reach. */
   readonly pings: readonly (readonly [string, string])[]
@@ -27,6 +27,22 @@ export function machinesOnLans(count: number, lanSize: number): SizedTopology {
     files: { 'machines.violin.yaml': JSON.stringify(topology) },
     entities: count,
     pings
+  }
+}
+
+/** Returns one machine on a host, with a file at /data. */
+export function machineWithFile(data: Uint8Array, on: string): SizedTopology {
+  const topology = {
+    name: 'files',
+    driver: 'netns',
+    lans: { lan: { subnet: '10.0.0.0/24' } },
+    hosts: { m: { lan: 'lan', on, files: { '/data': 'data' } } }
+  }
+  return {
+    name: 'files',
+    files: { data, 'files.violin.yaml': JSON.stringify(topology) },
+    entities: 1,
+    pings: []
   }
 }
 
