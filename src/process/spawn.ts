@@ -109,7 +109,7 @@ export function runSync(program: string, args: readonly string[], timeoutMs = 0)
 }
 
 /** Returns the command that starts a program with only its first `descriptors` open. */
-function launchCommand(
+export function launchCommand(
   program: string,
   args: readonly string[],
   descriptors: number,

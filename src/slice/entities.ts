@@ -335,7 +335,7 @@ export class Entities {
       throw new ViolinError('refused', `this host has no driver ${spec.driver}`, 'use another driver')
     this.#setState(entry, 'booting', '')
     entry.hasFailed = false
-    await rm(folder, { recursive: true, force: true })
+    if (existsSync(folder)) await rm(folder, { recursive: true, force: true })
     await mkdir(folder, { recursive: true, mode: 0o700 })
     const kept = await this.#measureKeptFiles(spec)
     const contents = join(options.contents, entry.name)

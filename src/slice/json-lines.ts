@@ -14,6 +14,8 @@ function replaceBytes(this: Record<string, unknown>, key: string, value: unknown
 
 /** Decodes a line. Throws SyntaxError for invalid JSON. */
 export function decodeLine(line: string): unknown {
+  // A reviver makes parsing several times slower.
+  if (!line.includes('"$base64"')) return JSON.parse(line)
   return JSON.parse(line, (_key, value: unknown) => {
     const base64 = typeof value === 'object' && value !== null && '$base64' in value ? value.$base64 : null
     return typeof base64 === 'string' ? new Uint8Array(Buffer.from(base64, 'base64')) : value

@@ -1,6 +1,7 @@
 /**
  * Generates the scripts and files that configure a machine from inside, for all drivers. Pure.
  */
+import { findByName } from '#core/base/find-by-name.ts'
 import { quote } from '#core/base/shell.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { frrChange } from '#core/routing/frr-change.ts'
@@ -21,6 +22,9 @@ const changePath = '/run/frr/change.conf'
 
 export const hostsPath = '/etc/hosts'
 
+/** All machines of a slice get the same rows. */
+const hostsRows = new WeakMap<SliceSpec['names'], string>()
+
 /** PATH inside a machine. */
 export const guestPath = '/bin:/sbin:/usr/bin:/usr/sbin'
 
@@ -29,18 +33,28 @@ export function environmentOf(entity: SpecEntity, program: ImageProgram | null):
   return { PATH: guestPath, HOME: '/root', USER: 'root', TERM: 'xterm', ...program?.env, ...entity.env }
 }
 
-/** Returns a shell script (`sh -e`) that configures addresses, routes and forwarding. */
+/** One step in the configuration of a machine's network. */
+export type NetworkStep =
+  | { readonly kind: 'up'; readonly device: string }
+  | { readonly kind: 'address'; readonly device: string; readonly address: string }
+  | ({ readonly kind: 'route' } & SpecRoute)
+  | { readonly kind: 'setting'; readonly path: string; readonly value: '0' | '1' }
+
+/** Returns the steps that configure addresses, routes and forwarding. */
+export function networkSteps(entity: SpecEntity): NetworkStep[] {
+  const anycast = (entity.anycast ?? []).map((address) => `${address}/${isIpv6(address) ? 128 : 32}`)
+  return [
+    { kind: 'up', device: 'lo' },
+    ...entity.nics.flatMap(nicSteps),
+    ...anycast.map((address) => ({ kind: 'address', device: 'lo', address }) as const),
+    ...entity.routes.map(({ to, via }) => ({ kind: 'route', to, via }) as const),
+    ...forwardingSteps(entity)
+  ]
+}
+
+/** Returns {@link networkSteps} as a shell script (`sh -e`). */
 export function networkScript(entity: SpecEntity): string {
-  const lines = ['ip link set lo up']
-  for (const nic of entity.nics) lines.push(...nicCommands(nic))
-  for (const address of entity.anycast ?? [])
-    lines.push(
-      isIpv6(address)
-        ? `ip -6 addr add ${quote(`${address}/128`)} dev lo`
-        : `ip addr add ${quote(`${address}/32`)} dev lo`
-    )
-  for (const route of entity.routes) lines.push(routeCommand('add', route))
-  return script([...lines, ...forwardingCommands(entity)])
+  return script(networkSteps(entity).map(commandOf))
 }
 
 /**
@@ -56,19 +70,20 @@ export function changeScript(before: SpecEntity, after: SpecEntity): string {
   for (const nic of after.nics) {
     const formerNic = before.nics.find(({ name, lan }) => name === nic.name && lan === nic.lan)
     if (formerNic === undefined) {
-      lines.push(...nicCommands(nic))
+      lines.push(...nicSteps(nic).map(commandOf))
       continue
     }
     const dev = `dev ${quote(nic.name)}`
     for (const ip of formerNic.ips)
       if (!nic.ips.includes(ip)) lines.push(`ip ${isIpv6(ip) ? '-6 ' : ''}addr del ${quote(ip)} ${dev}`)
-    lines.push(...nicCommands({ ...nic, ips: nic.ips.filter((ip) => !formerNic.ips.includes(ip)) }))
+    const added = nic.ips.filter((ip) => !formerNic.ips.includes(ip))
+    lines.push(...nicSteps({ ...nic, ips: added }).map(commandOf))
   }
   // Set all routes again, because the kernel has removed those that used a removed vNIC or address.
   for (const route of after.routes) lines.push(routeCommand('replace', route))
   return script([
     ...lines,
-    ...forwardingCommands(after),
+    ...forwardingSteps(after).map(commandOf),
     ...frrCommands(before, after),
     ...rulesCommands(after),
     ...multicast6Commands(before, after),
@@ -125,33 +140,53 @@ function frrCommands(before: SpecEntity, after: SpecEntity): string[] {
   ]
 }
 
-function nicCommands({ name, ips }: SpecNic): string[] {
+function nicSteps({ name: device, ips }: SpecNic): NetworkStep[] {
   const [ipv4, ipv6] = [ips.filter((ip) => !isIpv6(ip)), ips.filter(isIpv6)]
+  const add = (address: string): NetworkStep => ({ kind: 'address', device, address })
   return [
-    ...ipv4.map((address) => `ip addr add ${quote(address)} broadcast + dev ${quote(name)}`),
+    ...ipv4.map(add),
     // Disable duplicate address detection: the addresses are known to be unique, and detection would take a second.
-    ...(ipv6.length > 0 ? [`echo 0 > /proc/sys/net/ipv6/conf/${quote(name)}/accept_dad`] : []),
-    ...ipv6.map((address) => `ip -6 addr add ${quote(address)} dev ${quote(name)}`),
-    `ip link set ${quote(name)} up`
+    ...(ipv6.length > 0 ? [setting(`ipv6/conf/${device}/accept_dad`, '0')] : []),
+    ...ipv6.map(add),
+    { kind: 'up', device }
   ]
+}
+
+function setting(name: string, value: '0' | '1'): NetworkStep {
+  return { kind: 'setting', path: `/proc/sys/net/${name}`, value }
+}
+
+function commandOf(step: NetworkStep): string {
+  switch (step.kind) {
+    case 'up':
+      return `ip link set ${quote(step.device)} up`
+    case 'address':
+      return isIpv6(step.address)
+        ? `ip -6 addr add ${quote(step.address)} dev ${quote(step.device)}`
+        : `ip addr add ${quote(step.address)} broadcast + dev ${quote(step.device)}`
+    case 'route':
+      return routeCommand('add', step)
+    case 'setting':
+      return `echo ${step.value} > ${quote(step.path)}`
+  }
 }
 
 function routeCommand(verb: 'add' | 'del' | 'replace', { to, via }: SpecRoute): string {
   return `ip ${isIpv6(via) ? '-6 ' : ''}route ${verb} ${quote(to)} via ${quote(via)}`
 }
 
-function forwardingCommands({ kind, nics, click }: SpecEntity): string[] {
+function forwardingSteps({ kind, nics, click }: SpecEntity): NetworkStep[] {
   // If a program forwards packets, the kernel must not forward them too: each packet would arrive twice.
   if (kind !== 'router' || click !== undefined) return []
   const ipv6 = nics.some(({ ips }) => ips.some(isIpv6))
   return [
-    'echo 1 > /proc/sys/net/ipv4/ip_forward',
+    setting('ipv4/ip_forward', '1'),
     // Send no ICMP redirects: a host would keep using the other router after that has failed, and this router could not
     // correct it.
-    ...['all', ...nics.map(({ name }) => quote(name))].map(
-      (where) => `echo 0 > /proc/sys/net/ipv4/conf/${where}/send_redirects`
+    ...['all', ...nics.map(({ name }) => name)].map((where) =>
+      setting(`ipv4/conf/${where}/send_redirects`, '0')
     ),
-    ...(ipv6 ? ['echo 1 > /proc/sys/net/ipv6/conf/all/forwarding'] : [])
+    ...(ipv6 ? [setting('ipv6/conf/all/forwarding', '1')] : [])
   ]
 }
 
@@ -164,7 +199,8 @@ function script(lines: readonly string[]): string {
  * if there is one. `self` is null for a file that machines share.
  */
 export function hostsFile(self: string | null, names: SliceSpec['names']): string {
-  const rows = names.map(({ name, ip }) => `${ip}\t${name}`)
-  const ownLine = self === null || names.some(({ name }) => name === self) ? [] : [`127.0.1.1\t${self}`]
-  return ['127.0.0.1\tlocalhost', ...ownLine, '::1\tlocalhost', ...rows, ''].join('\n')
+  const rows = hostsRows.get(names) ?? names.map(({ name, ip }) => `${ip}\t${name}\n`).join('')
+  hostsRows.set(names, rows)
+  const ownLine = self === null || findByName(names, self) !== undefined ? [] : [`127.0.1.1\t${self}`]
+  return ['127.0.0.1\tlocalhost', ...ownLine, '::1\tlocalhost', rows].join('\n')
 }

@@ -191,14 +191,14 @@ test('quotes addresses and routes for the shell', () => {
   } as unknown as SpecEntity
   assert.equal(quote("it's"), "'it'\\''s'")
   assert.deepEqual(networkScript(entity).trim().split('\n'), [
-    'ip link set lo up',
+    "ip link set 'lo' up",
     "ip addr add '10.0.0.1/24' broadcast + dev 'e'\\''0'",
     "ip addr add '10.0.1.1/24' broadcast + dev 'e'\\''0'",
     "ip link set 'e'\\''0' up",
     "ip route add 'default' via '10.0.0.254'",
-    'echo 1 > /proc/sys/net/ipv4/ip_forward',
-    'echo 0 > /proc/sys/net/ipv4/conf/all/send_redirects',
-    `echo 0 > /proc/sys/net/ipv4/conf/${quote("e'0")}/send_redirects`
+    "echo 1 > '/proc/sys/net/ipv4/ip_forward'",
+    "echo 0 > '/proc/sys/net/ipv4/conf/all/send_redirects'",
+    "echo 0 > '/proc/sys/net/ipv4/conf/e'\\''0/send_redirects'"
   ])
   assert.match(hostsFile('m', [{ name: 'n', ip: '1.2.3.4' }]), /^1\.2\.3\.4\tn$/m)
 })
@@ -232,6 +232,65 @@ test(
     await again.end()
     assert.match(again.stdout.toString(), /renamed/)
     assert.doesNotMatch(again.stdout.toString(), /other/)
+  }
+)
+
+test(
+  'system calls configure the same network as the script of virtual machines',
+  needsTaps,
+  async (context) => {
+    const network = {
+      kind: 'router',
+      nics: [
+        { name: 'eth0', lan: 'a', ips: ['192.168.9.1/24', '192.168.9.2/24', 'fd00:a::1/64'] },
+        { name: 'fifteen-letters', lan: 'b', ips: ['10.1.0.0/31', '10.2.0.1/30', '10.3.0.1/32'] },
+        { name: 'bare', lan: 'c', ips: [] }
+      ],
+      anycast: ['10.9.9.9', 'fd00:9::9'],
+      routes: [
+        { to: 'default', via: '10.1.0.1' },
+        { to: '172.16.0.0/12', via: '192.168.9.254' },
+        { to: 'default', via: 'fd00:a::fe' },
+        { to: 'fd00:b::/48', via: 'fd00:a::2' }
+      ]
+    } as const
+    const bare = network.nics.map((nic) => ({ ...nic, ips: [] }))
+    const down = bare.map(({ name }) => `ip link set ${name} down\n`).join('')
+    const run = `set -e\n${down}${networkScript(specEntity('m1', network))}`
+    const state = `ip addr; ip route show table all; ip -6 route
+cd /proc/sys/net; grep . ipv4/ip_forward ipv4/conf/*/send_redirects ipv6/conf/*/accept_dad ipv6/conf/*/forwarding`
+    const states: string[] = []
+    for (const entity of [network, { nics: bare, run }]) {
+      const { machine, settled } = await start(context, entity)
+      assert.deepEqual(await settled, { state: 'running', reason: '' })
+      const caller = await Caller.open(machine, { argv: ['sh', '-c', state] })
+      assert.equal(await caller.end(), 0)
+      // The kernel adds routes to its own IPv6 addresses a moment later.
+      states.push(caller.stdout.toString().replaceAll(/ tentative|^(local|anycast) \S*:.*\n/gm, ''))
+    }
+    assert.match(states[0] as string, /^fd00:b::\/48 via fd00:a::2/m)
+    assert.equal(states[0], states[1])
+  }
+)
+
+test('an entity fails with the route that the kernel rejects', needs, async (context) => {
+  const { settled } = await start(context, { routes: [{ to: '10.5.0.0/16', via: '10.4.0.1' }] })
+  const reason = 'its network cannot be configured: add the route to 10.5.0.0/16 via 10.4.0.1: ENETUNREACH'
+  assert.deepEqual(await settled, { state: 'failed', reason })
+})
+
+test(
+  'the first process of an entity inherits no descriptor and no ignored signal',
+  needs,
+  async (context) => {
+    const { machine, settled } = await start(context)
+    await settled
+    const script =
+      'until [ /proc/1/fd/2 -ef /dev/null ]; do :; done; ls /proc/1/fd; grep SigIgn /proc/1/status'
+    const caller = await Caller.open(machine, { argv: ['sh', '-c', script] })
+    await caller.end()
+    // The shell itself ignores SIGQUIT.
+    assert.match(caller.stdout.toString(), /^0\n1\n2\nSigIgn:\s+0+[04]\n$/)
   }
 )
 

@@ -24,7 +24,7 @@ export interface ProgramContext {
   /** The standard streams are a terminal, which becomes the controlling one. */
   readonly hasTerminal?: true
   /** A program with pipes gets a copy of this descriptor as number 3. */
-  readonly descriptor?: number
+  readonly descriptor?: number | undefined
 }
 
 /** Starts a program in the jail, in its own process group ({@link signalGroup}). The caller must end it. */

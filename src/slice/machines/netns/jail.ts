@@ -3,21 +3,21 @@
  * busybox, or an image's /usr and a copy of the image's other files. Its first process is a shell that reaps the
  * processes of ended programs.
  */
-import type { ChildProcessByStdio } from 'node:child_process'
 import { closeSync, constants, existsSync, openSync, readdirSync, readlinkSync } from 'node:fs'
 import { mkdir, rename, rm, symlink } from 'node:fs/promises'
+import { Socket } from 'node:net'
 import { join } from 'node:path'
-import type { Readable } from 'node:stream'
-import { ViolinError } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import { busyboxCommands } from '#images/busybox.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import { toolsFolder } from '#images/layout.ts'
 import { busyboxPath, usualBusyboxPath } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
-import { spawnInGroups } from '#process/spawn.ts'
+import { type Child, spawnWithoutFork } from '#process/spawn-without-fork.ts'
 import { stallTimer } from '#process/stall.ts'
 import { inheritedUsers, inNewUsers, inUsers, nestedIdMap } from '#process/subordinate-ids.ts'
 import { readOnlyView } from '#slice/contract.ts'
+import { openPipe } from '#syscalls/files/pipe.ts'
 import { limitMemory, removeMemoryGroup } from '../control-groups.ts'
 import type { HostFolder } from '../stored-files.ts'
 import { accountsScript, ownCopies, unownedVariable } from './accounts.ts'
@@ -37,7 +37,10 @@ const imageMount = '/.image'
 /** Top-level folders of an image that are not copied. */
 const notCopied: ReadonlySet<string> = new Set(['usr', 'proc', 'sys', 'dev', 'tmp'])
 
-type Init = ChildProcessByStdio<null, Readable, Readable>
+/** The process of bubblewrap, with its standard output, its standard error and its report. */
+interface Init extends Child {
+  readonly outputs: readonly [Socket, Socket, Socket]
+}
 
 export interface Jail {
   /** Process id of the jail's first process, as seen in this process's PID namespace. */
@@ -91,26 +94,12 @@ export async function startJail(options: JailOptions): Promise<Jail> {
   const enter = options.users ? withUsers() : []
   const [program, ...args] = [...enter, programPath('bwrap'), ...jailArguments(options)]
   const groups = limitMemory(options.hostname, options.limitMiB)
-  const init = spawnInGroups(groups, program as string, args, {
-    stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
-    cwd: '/'
-  }) as unknown as Init
-  let exited = false
-  const ended = new Promise<void>((resolve) => {
-    const end = (): void => {
-      exited = true
-      resolve()
-    }
-    init.once('exit', end)
-    init.once('error', end)
-  })
+  const init = spawnInit(groups, program as string, args)
   try {
     const { pid, unowned } = await firstProcess(init)
-    // A slice has thousands of jails, and each start of a program copies its descriptors.
-    for (const stream of init.stdio) stream?.destroy()
     const network = openSync(`/proc/${pid}/ns/net`, 'r')
     const terminals = openSync(`/proc/${pid}/root/dev/pts`, constants.O_RDONLY | constants.O_DIRECTORY)
-    const closed = ended.then(() => {
+    const closed = init.ended.then(() => {
       closeAll(network, terminals)
       return removeMemoryGroup(options.hostname)
     })
@@ -118,7 +107,7 @@ export async function startJail(options: JailOptions): Promise<Jail> {
     let isKilled = false
     const kill = (): void => {
       isKilled = true
-      if (!exited) killPid(pid)
+      if (init.isRunning()) killPid(pid)
     }
     return {
       pid,
@@ -133,10 +122,33 @@ export async function startJail(options: JailOptions): Promise<Jail> {
       isKilled: () => isKilled
     }
   } catch (error: unknown) {
-    init.kill('SIGKILL')
-    await ended
+    if (init.isRunning()) killPid(init.pid)
+    await init.ended
     throw error
+  } finally {
+    // A slice has thousands of jails, and each start of a program copies its descriptors.
+    for (const output of init.outputs) output.destroy()
   }
+}
+
+function spawnInit(groups: readonly string[], program: string, args: readonly string[]): Init {
+  const pipes = [openPipe(), openPipe(), openPipe()]
+  const childEnds = pipes.map(({ write }) => write)
+  try {
+    const child = spawnWithoutFork(groups, program, args, childEnds)
+    const outputs = pipes.map(({ read }) => new Socket({ fd: read, writable: false }))
+    return { ...child, outputs: outputs as [Socket, Socket, Socket] }
+  } catch (error: unknown) {
+    closeAll(...pipes.map(({ read }) => read))
+    throw notCreated(`bwrap: ${errorData(error).message}`, error)
+  } finally {
+    closeAll(...childEnds)
+  }
+}
+
+function notCreated(reason: string, cause?: unknown): ViolinError {
+  const message = `the entity's namespaces were not created: ${reason}`
+  return new ViolinError('boot-failed', message, 'run `violin doctor`', { cause })
 }
 
 /**
@@ -297,15 +309,7 @@ async function firstProcess(init: Init): Promise<Pick<Jail, 'pid' | 'unowned'>> 
   let info = ''
   let errorOutput = ''
   const { promise, resolve, reject } = Promise.withResolvers<Pick<Jail, 'pid' | 'unowned'>>()
-  const fail = (reason: string, cause?: unknown): void =>
-    reject(
-      new ViolinError(
-        'boot-failed',
-        `the entity's namespaces were not created: ${reason}`,
-        'run `violin doctor`',
-        { cause }
-      )
-    )
+  const fail = (reason: string): void => reject(notCreated(reason))
   using _timer = stallTimer(
     startTimeoutMs,
     () => [init.pid],
@@ -317,20 +321,21 @@ async function firstProcess(init: Init): Promise<Pick<Jail, 'pid' | 'unowned'>> 
     const pid = /"child-pid": (\d+)/.exec(info)?.[1]
     if (unowned !== null && pid !== undefined) resolve({ pid: Number(pid), unowned })
   }
-  const infoPipe = init.stdio[3] as unknown as Readable
+  const [stdout, stderr, infoPipe] = init.outputs
   infoPipe.on('data', (chunk: Buffer) => {
     info += chunk.toString()
     check()
   })
-  init.stderr.on('data', (chunk: Buffer) => {
+  stderr.on('data', (chunk: Buffer) => {
     if (errorOutput.length < maxErrorLength) errorOutput += chunk.toString()
   })
-  init.stdout.on('data', (chunk: Buffer) => {
+  stdout.on('data', (chunk: Buffer) => {
     unowned ??= /^up \.(.*)/.exec(chunk.toString())?.[1] ?? ''
     check()
   })
-  init.once('error', (error) => fail(`bwrap: ${error.message}`, error))
-  init.once('close', () => fail(errorOutput.trim().split('\n')[0] ?? 'bubblewrap ended'))
+  const failAtEnd = (): void =>
+    void init.ended.then(() => fail(errorOutput.trim().split('\n')[0] || 'bubblewrap ended'))
+  stderr.once('end', failAtEnd)
   return await promise
 }
 

@@ -27,6 +27,8 @@ import { keptOutputLength, type ProgramContext, runInside } from './inside.ts'
 import { type Jail, makeTools, startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { PausedProcesses } from '../paused-processes.ts'
+import { configureNetwork } from './network.ts'
+import { canEnter } from '#syscalls/jails/enter.ts'
 import { serveSession } from './session.ts'
 import { sharedHostsPath, usesSharedHosts, writeSharedHosts } from './shared-hosts.ts'
 import { failSession } from '#process/fail-session.ts'
@@ -173,7 +175,7 @@ class NetnsMachine implements Machine {
     this.#setup.attach(nic, { kind: 'tap', fd })
   }
 
-  /** Configures the vNICs and mounts /sys. One program does both, because each start of a program slows the boot. */
+  /** Configures the vNICs and mounts /sys. */
   async #setUpNetwork(jail: Jail): Promise<void> {
     const { entity, sysfs } = this.#setup
     const descriptor = await sysfs?.(jail.network).catch((error: unknown) => {
@@ -181,17 +183,13 @@ class NetnsMachine implements Machine {
       process.stderr.write(`/sys of ${entity.name}: ${errorData(error).message}\n`)
       return undefined
     })
-    const step = { env: this.#env, timeoutMs: stepTimeoutMs }
-    if (descriptor === undefined) {
-      await runInside(jail, ['/bin/sh', '-ec', networkScript(entity)], step)
-      return
-    }
-    // A machine with `keep:` may have removed the mount point.
-    const script = `${jail.tools}/mount -o move /proc/self/fd/3 /sys || :\n${networkScript(entity)}`
     try {
-      await runInside(jail, ['/bin/sh', '-ec', script], { ...step, descriptor })
+      if (canEnter) return configureNetwork(jail, entity, descriptor)
+      const mount = descriptor === undefined ? '' : `${jail.tools}/mount -o move /proc/self/fd/3 /sys || :\n`
+      const step = { env: this.#env, timeoutMs: stepTimeoutMs, descriptor }
+      await runInside(jail, ['/bin/sh', '-ec', mount + networkScript(entity)], step)
     } finally {
-      closeSync(descriptor)
+      if (descriptor !== undefined) closeSync(descriptor)
     }
   }
 

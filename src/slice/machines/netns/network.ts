@@ -1,0 +1,46 @@
+/**
+ * Configures the network and /sys of a new jail by system calls. A script there would start ten programs, which take longer
+ * than the jail itself.
+ */
+import { closeSync } from 'node:fs'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import { attachMount, openRouteSocket, writeNetworkSetting } from '#syscalls/jails/enter.ts'
+import { addAddress, addRoute, setLinkUp } from '#syscalls/jails/rtnetlink.ts'
+import { type NetworkStep, networkSteps } from '../guest-setup.ts'
+import type { Jail } from './jail.ts'
+
+/** Applies the steps of an entity, and attaches the detached mount `sysfs`. Throws ViolinError `boot-failed`. */
+export function configureNetwork({ pid }: Jail, entity: SpecEntity, sysfs: number | undefined): void {
+  try {
+    if (sysfs !== undefined) attachMount(pid, sysfs, '/sys')
+  } catch {
+    // A machine with `keep:` may have removed the mount point.
+  }
+  const socket = openRouteSocket(pid)
+  try {
+    for (const step of networkSteps(entity)) apply(pid, socket, step)
+  } catch (error: unknown) {
+    throw new ViolinError(
+      'boot-failed',
+      `its network cannot be configured: ${errorData(error).message}`,
+      'correct the topology file and apply it again',
+      { cause: error }
+    )
+  } finally {
+    closeSync(socket)
+  }
+}
+
+function apply(pid: number, socket: number, step: NetworkStep): void {
+  switch (step.kind) {
+    case 'up':
+      return setLinkUp(socket, step.device)
+    case 'address':
+      return addAddress(socket, step.device, step.address)
+    case 'route':
+      return addRoute(socket, step.to, step.via)
+    case 'setting':
+      return writeNetworkSetting(pid, step.path, step.value)
+  }
+}

@@ -1,0 +1,83 @@
+/* Makes system calls in the namespaces of a jail. `npm run native` compiles this file; enter.ts calls it. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/netlink.h>
+#include <sched.h>
+#include <signal.h>
+#include <sys/mount.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* Of this file, so that a test notices a library that was compiled from another one. */
+const char source_hash[] = SOURCE_HASH;
+
+struct task {
+    /* Descriptors of the user namespace, and of a namespace that it owns. */
+    int users, namespace;
+    int (*call)(const struct task *);
+    const char *path;
+    int fd;
+    /* A negative errno after a failure. */
+    int result;
+};
+
+static int child(void *argument)
+{
+    struct task *task = argument;
+    int result = setns(task->users, CLONE_NEWUSER) || setns(task->namespace, 0) ? -1 : task->call(task);
+    task->result = result < 0 ? -errno : result;
+    return 0;
+}
+
+/*
+ * A process with threads cannot enter a user namespace. So a child does, which shares memory and descriptors, and has
+ * ended on return. It stays outside of the jail's PID namespace, so no program of the jail can reach it.
+ */
+static int run(struct task task)
+{
+    _Alignas(16) char stack[32768];
+    sigset_t all, before;
+    sigfillset(&all);
+    sigprocmask(SIG_SETMASK, &all, &before);
+    task.result = -EINTR;
+    int pid = clone(child, stack + sizeof stack, CLONE_VM | CLONE_FILES | CLONE_VFORK, &task);
+    if (pid < 0)
+        task.result = -errno;
+    else
+        waitpid(pid, 0, __WALL);
+    sigprocmask(SIG_SETMASK, &before, 0);
+    return task.result;
+}
+
+static int route_socket(const struct task *task)
+{
+    (void)task;
+    return socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+}
+
+static int open_for_writing(const struct task *task)
+{
+    return open(task->path, O_WRONLY | O_CLOEXEC);
+}
+
+static int move(const struct task *task)
+{
+    return fchdir(task->fd) ? -1 : mount(".", task->path, 0, MS_MOVE, 0);
+}
+
+int open_route_socket(int users, int network)
+{
+    return run((struct task){users, network, route_socket, 0, -1, 0});
+}
+
+int open_setting(int users, int network, const char *path)
+{
+    return run((struct task){users, network, open_for_writing, path, -1, 0});
+}
+
+int attach_mount(int users, int mounts, int detached, const char *path)
+{
+    return run((struct task){users, mounts, move, path, detached, 0});
+}
