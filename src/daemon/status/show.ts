@@ -194,9 +194,10 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
   )
   // If the claim's holder does not answer, its machine may still run, because machines keep running without a daemon.
   // So ignore a stopped copy on another host, which had the entity earlier.
-  const claimant = publishedClaimHolder(violin.runs, entity)
+  const isSettled = preferred !== undefined && preferred.report.state !== 'stopped'
+  const claimant = isSettled ? null : publishedClaimHolder(violin.runs, entity)
   const isSilent = claimant !== null && statuses.get(claimant) == null
-  if (preferred !== undefined && !(isSilent && preferred.report.state === 'stopped')) {
+  if (preferred !== undefined && !isSilent) {
     const { state, reason, bootMs, again, warnings = [] } = preferred.report
     const nics = new Map(preferred.report.nics.map((nic) => [nic.name, nic]))
     return { host: preferred.host, state, reason, bootMs, nics, again: state === 'failed' && again, warnings }
