@@ -91,6 +91,8 @@ function factsOf(section: string, line: string): (readonly [string, string | und
     case 'route6': {
       const via = after(words, 'via') ?? ''
       const key = routeKey(words.find((word) => /^default$|[.:]/.test(word)) ?? '', via, section === 'route6')
+      // Without IPv6 in the kernel, busybox prints the routes of IPv4 instead.
+      if (section === 'route6' && !line.includes(':')) return []
       // Routes of the kernel and of routing daemons state their protocol.
       return /^\s/.test(line) ? [] : [[key, via === '' || words.includes('proto') ? 'automatic' : via]]
     }

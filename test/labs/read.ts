@@ -64,6 +64,7 @@ interface Topology {
   readonly groups?: Readonly<Record<string, Settings | null>>
   readonly links?: readonly {
     readonly endpoints?: readonly (string | { readonly node: string; readonly interface: string })[]
+    readonly endpoint?: { readonly node: string; readonly interface: string }
     readonly mtu?: number
   }[]
 }
@@ -83,7 +84,9 @@ function readContainerlab(path: string): Machine[] {
   }
   for (const name of Object.keys(topology.nodes))
     if (!kindOf(name).endsWith('bridge')) machines.set(name, { ...newMachine(name), isManaged: true })
-  for (const [index, { endpoints = [], mtu = 9_500 }] of (topology.links ?? []).entries()) {
+  for (const [index, { endpoint, endpoints = endpoint ? [endpoint] : [], mtu = 9_500 }] of (
+    topology.links ?? []
+  ).entries()) {
     const ends = endpoints.map((end) =>
       typeof end === 'string' ? end.split(':') : [end.node, end.interface]
     )
@@ -91,7 +94,8 @@ function readContainerlab(path: string): Machine[] {
     for (const [node = '', nic = ''] of ends) {
       const [machine, origin] = [machines.get(node), at('links', index)]
       if (machine !== undefined) addInterface(machine, nic, bridge ?? `link ${index}`, origin)
-      if (bridge === undefined) machine?.facts.set(`mtu ${nic}`, { value: String(mtu), origin })
+      if (bridge === undefined && endpoint === undefined)
+        machine?.facts.set(`mtu ${nic}`, { value: String(mtu), origin })
     }
   }
   for (const [name, machine] of machines) {

@@ -95,5 +95,12 @@ export const kernelFeatures: Readonly<Record<string, KernelFeature>> = {
   htb: queue('htb'),
   prio: queue('prio'),
   sfq: queue('sfq'),
-  fq_codel: queue('fq_codel')
+  fq_codel: queue('fq_codel'),
+  police: {
+    label: 'the action police',
+    module: 'act_police',
+    command: /\bpolice\s+rate\s/,
+    probe:
+      '! command -v tc || { tc qdisc add dev probe ingress && tc filter add dev probe ingress u32 match u32 0 0 police rate 1mbit burst 10k; }'
+  }
 }

@@ -290,8 +290,9 @@ function nicsOf(node: Node, { tool, networks, lanNames, addressPool }: Draft) {
       text: known === undefined ? null : noAddress,
       replaces: null
     })
-    // Other tools assign addresses only on their management network.
-    const isNumbered = tool === null || network === portNetwork
+    // Other tools assign addresses only on their management network, and containerlab not to links that lead there.
+    const isManaged = network === portNetwork && (tool !== 'containerlab' || isGiven(v4) || isGiven(v6))
+    const isNumbered = tool === null || isManaged
     const ipv4 = isNumbered ? ipv4Of(isGiven(v4) ? v4 : undefined, subnet, lan, addressPool) : none(subnet)
     const ipv6 = isNumbered ? ipv6Of(isGiven(v6) ? v6 : undefined, prefix, lan, addressPool) : none(prefix)
     for (const { replaces } of [ipv4, ipv6]) if (replaces !== null) replaced.add(replaces)

@@ -787,6 +787,12 @@ topology:
     assert.deepEqual(read('', ''), [])
   })
 
+  it('gives no address to a link to its management network', () => {
+    const text = 'name: x\ntopology:\n  nodes: { a: {} }\n  links: [endpoints: [a:eth1, mgmt-net:a]]\n'
+    const { file } = imported((all) => readContainerlab(text, 'x.clab.yml', folderOf({}), all))
+    assert.deepEqual(file.routers['a']?.nics?.[1], { lan: 'mgmt', ip: 'none' })
+  })
+
   it('keeps the management addresses that it states', () => {
     const text = `name: x
 mgmt: { network: net, ipv4_subnet: 172.100.100.0/24 }
