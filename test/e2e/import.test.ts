@@ -236,7 +236,7 @@ brctl addbr br0 && brctl setageing br0 600
       'log file /var/log/quagga/bgpd.log\ndebug bgp\ndebug bgp filters\nrouter bgp 1\n',
     'slow.startup': 'ip address add 10.0.0.4/24 dev eth0\nwhile sleep 1; do echo waiting; done\n'
   })
-  const run = { host: home, name: 'habits', timeoutMs: 120_000 }
+  const run = { host: home, name: 'habits', timeoutMs: 120_000, driver: 'netns' } as const
   const expected = readLab(join(folder, 'lab.conf'))
   writeFileSync(
     join(folder, 'slow.startup'),
@@ -256,13 +256,14 @@ brctl addbr br0 && brctl setageing br0 600
 })
 
 test('a device keeps its name and /hostlab, shares /shared, and runs FRR only after a command starts it', async () => {
-  await apply(
+  const output = await apply(
     lay('manual', {
       'lab.conf': 'R_1[0]=A\nb[0]=A\nc[0]=A\n',
       'R_1.startup': 'cp /hostlab/R_1/etc/motd /shared\n',
       'R_1/etc/motd': 'welcome\n',
       'R_1/etc/quagga/ripd.conf': 'router rip\n network 10.7.0.0/16\n',
-      'b.startup': 'systemctl start frr\n',
+      'b.startup': 'ifconfig eth0 10.7.0.2/24\npidof zebra || touch /later\nsystemctl restart frr\n',
+      'b/etc/frr/frr.conf': 'no such line\n',
       'c.startup': 'ifup eth0 && touch /configured\nsystemctl start frr\n',
       'c/etc/network/interfaces': 'iface eth0 inet static\n address 10.7.0.3/24\n',
       'c/etc/frr/frr.conf': 'interface eth0\n ip address 10.7.0.3/24\n'
@@ -271,7 +272,8 @@ test('a device keeps its name and /hostlab, shares /shared, and runs FRR only af
   await inside(home, 'manual/R_1', 'sh', '-c', 'ping -c 1 $(hostname) && ! pidof zebra')
   await inside(home, 'R_1', 'systemctl', 'start', 'quagga')
   assert.match(await inside(home, 'manual/R_1', 'vtysh', '-c', 'show running-config'), /network 10\.7\./)
-  await inside(home, 'manual/b', 'pidof', 'zebra')
+  await inside(home, 'manual/b', 'sh', '-c', 'cat /later && pidof zebra')
+  assert.match(output, /b: FRR refused \S+ line 1/)
   await inside(home, 'manual/c', 'cat', '/configured')
   for (const name of ['b', 'c'])
     assert.equal(await inside(home, `manual/${name}`, 'cat', '/shared/motd'), 'welcome')

@@ -34,6 +34,8 @@ interface Run {
   /** Name of the VIOLIN. */
   readonly name: string
   readonly timeoutMs: number
+  /** The lab runs in namespaces, even if a note advises virtual machines. */
+  readonly driver?: 'netns'
 }
 
 const deleteTimeoutMs = 60_000
@@ -52,7 +54,7 @@ export async function runLab(run: Run, path: string, machines?: readonly Machine
     expected = machines ?? readLab(path)
     addNeighbours(expected)
     await start(run, path, notes, ['--driver', 'netns'])
-    if (notes.some((note) => note.includes('--driver uml'))) {
+    if (run.driver === undefined && notes.some((note) => note.includes('--driver uml'))) {
       driver = 'uml'
       notes.length = 0
       await remove(run)

@@ -63,10 +63,14 @@ export function startsService(
   })
 }
 
-/** Returns whether no service may start before the script: a node has the configuration of one that no command starts. */
-export function hasUnstartedService({ image, frr, files, foreign: { commands } }: Node): boolean {
+/**
+ * Returns whether no service may start before the script: no command starts one that has a configuration, or FRR would see
+ * `ifconfig`. That sets a classful prefix for a moment, whose route can crash zebra.
+ */
+export function startsServicesLater({ image, frr, files, foreign: { commands } }: Node): boolean {
   if (image !== null) return false
-  if (frr !== null) return !startsService(commands, isFrr)
+  if (frr !== null)
+    return !startsService(commands, isFrr) || commands.some(({ text }) => /\bifconfig\s/.test(text))
   return (
     files.some(({ path }) => path === dnsmasqPath) && !startsService(commands, (one) => one === 'dnsmasq')
   )

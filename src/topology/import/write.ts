@@ -25,7 +25,7 @@ import { jetwaysOf, noteOutsideLinks, portNetwork } from './real-network.ts'
 import { execPlaces, labScript, usesIpv6 } from './script.ts'
 import {
   exceedsBusybox,
-  hasUnstartedService,
+  startsServicesLater,
   isBashScript,
   needsRouterImage,
   startCommandOf
@@ -323,10 +323,10 @@ function entityOf(
     entity['alias'] = foreign.name
   if (foreign.memoryMiB !== null) entity['memory'] = `${memoryOf(node, foreign.memoryMiB, draft)}M`
   noteMissingPrograms(node, tool, notes)
-  const startsByHand = tool === 'kathara' && hasUnstartedService(node)
-  const env = { ...(startsByHand ? { PATH: pathWithTools } : {}), ...variablesOf(node, notes) }
+  const startsLater = tool === 'kathara' && startsServicesLater(node)
+  const env = { ...(startsLater ? { PATH: pathWithTools } : {}), ...variablesOf(node, notes) }
   if (Object.keys(env).length > 0) entity['env'] = env
-  if (startsByHand) entity['services'] = 'none'
+  if (startsLater) entity['services'] = 'none'
   const hasPrefix = node.nics.some(({ network }) => networks.prefixes.has(network))
   const script =
     tool === null ? formerScript(node, lab.tool, replaced, hasPrefix) : labScript(node, tool, replaced, notes)

@@ -83,6 +83,15 @@ export function labFunctions(tool: LabTool): string {
   return [settings, runProgram, addScript, runScripts, installTool, ...withPrefixes, ''].join('\n')
 }
 
+/** Returns commands of a tool whose output also becomes warnings of the script that calls it. */
+export function withWarnings(lines: readonly string[]): string[] {
+  return [
+    '{',
+    ...lines,
+    `} 2>&1 | while read -r l; do echo "$l"; echo "violin: $l" >>${folder}/warnings; done`
+  ]
+}
+
 export function hereDocument(command: string, lines: readonly string[]): string[] {
   const taken = new Set(lines)
   let end = 'END'

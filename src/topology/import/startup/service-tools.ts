@@ -6,10 +6,10 @@ import type { ForeignCommand, LabTool, Notes } from '../foreign.ts'
 import { frrServices, isFrr } from '../frr.ts'
 import { dhcpInterfaces, withInterfaces } from '../ifupdown.ts'
 import type { Node } from '../node.ts'
-import { hasUnstartedService, isStartedByFiles, startCommandOf } from '../services.ts'
-import { toolsFolder } from './lab-functions.ts'
+import { startsServicesLater, isStartedByFiles, startCommandOf } from '../services.ts'
+import { toolsFolder, withWarnings } from './lab-functions.ts'
 
-/** Starts FRR in a node whose lab leaves that to the user. */
+/** Starts FRR in a node where it does not run before the script. */
 const frrTool = 'start-frr'
 
 /** Programs by their names or paths in the lab, each with the lines of a shell script. */
@@ -22,7 +22,7 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
   for (const command of foreign.commands.flatMap(simpleCommands)) {
     const parsed = parseCommand(command.text)
     const service = parsed.kind === 'service' ? parsed.service : null
-    const start = interfacesStart(node, command) ?? (service === null ? null : startOf(node, service))
+    const start = interfacesStart(node, command) ?? (service === null ? null : startOf(node, tool, service))
     const call = plainWords(command.text).join(' ')
     if (start !== null && call !== '') {
       // `stop` and then `start` is a restart.
@@ -33,9 +33,12 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
     previous = call
   }
   const tools = new Map<string, readonly string[]>()
-  if (tool === 'kathara' && hasUnstartedService(node)) {
+  if (tool === 'kathara' && startsServicesLater(node)) {
     if (node.frr !== null)
-      tools.set(frrTool, ['! pidof zebra >/dev/null || exit 0', ...laterFrrStart(node.frr.data)])
+      tools.set(frrTool, [
+        '! pidof zebra >/dev/null || exit 0',
+        ...withWarnings(laterFrrStart(node.frr.data))
+      ])
     for (const name of node.frr === null ? ['dnsmasq'] : frrServices)
       for (const call of [`systemctl start ${name}`, `service ${name} start`, `/etc/init.d/${name} start`])
         calls.set(call, isFrr(name) ? `${toolsFolder}/${frrTool}` : name)
@@ -65,10 +68,11 @@ function interfacesStart({ foreign, frr }: Node, command: ForeignCommand): strin
 }
 
 /** Returns the command that starts a service; null: the node cannot run it. */
-function startOf(node: Node, service: string): string | null {
+function startOf(node: Node, tool: LabTool, service: string): string | null {
   // Without an interfaces file, this service has nothing to do.
   if (service === 'networking') return ':'
   if (!isStartedByFiles(node, service)) return startCommandOf(service) ?? null
+  if (isFrr(service) && tool === 'kathara' && startsServicesLater(node)) return `${toolsFolder}/${frrTool}`
   // FRR follows new addresses. dnsmasq can have failed to bind to one that the script had not set yet.
   return isFrr(service) ? ':' : 'killall -q -HUP dnsmasq || dnsmasq'
 }
