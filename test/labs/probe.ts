@@ -14,7 +14,10 @@ export function addNeighbours(machines: readonly Machine[]): void {
       const isPlain = machine.facts.get(`state ${nic}`)?.value === 'up' && !machine.facts.has(`master ${nic}`)
       const bits = address.split('.').reduce((sum, byte) => sum * 256 + Number(byte), 0)
       const subnet = `${network} ${Math.floor(bits / 2 ** (32 - Number(length)))}/${length}`
-      const usesArp = !machine.facts.has('sysctl net.ipv4.conf.all.arp_ignore')
+      // netem can lose the request or its answer.
+      const usesArp =
+        !machine.facts.has('sysctl net.ipv4.conf.all.arp_ignore') &&
+        machine.facts.get(`queue ${nic}`)?.value !== 'netem'
       return network !== undefined && isPlain && usesArp ? [{ machine, nic, address, subnet, origin }] : []
     })
   )
