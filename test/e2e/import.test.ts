@@ -414,9 +414,14 @@ sysctl -w net.mpls.platform_labels=1000 net.mpls.conf.v10.input=1
 ip route add 10.2.0.${other} encap mpls 10${other} via 10.1.0.${other}
 ip -f mpls route add 10${own} dev lo
 `
-  const files = { 'lab.conf': 'a[0]=w\nb[0]=w\n', 'a.startup': script(1, 2), 'b.startup': script(2, 1) }
+  const files = {
+    'lab.conf': 'a[0]=w\nb[0]=w\n',
+    'a.startup': script(1, 2),
+    'b.startup': `${script(2, 1)}systemctl start quagga\n`,
+    'b/etc/quagga/zebra.conf': 'log file /var/log/quagga/zebra.log\n'
+  }
   const { stderr } = succeeded(await home.runViolin(['apply', lay('labels', files), '--pull', 'never']))
-  assert.doesNotMatch(stderr, /startup:\d/)
+  assert.doesNotMatch(stderr, /startup:\d|FRR refused/)
   await reaches('labels/a', '10.2.0.2')
   await remove(home, 'labels')
 })

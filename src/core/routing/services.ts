@@ -178,6 +178,8 @@ function frrStart(daemons: readonly string[], isOwn: boolean, hasUsers: boolean)
     ...(daemons.includes('pimd') ? [multicastCheck] : []),
     'mkdir -p /run/frr',
     ...(hasUsers ? [`chown -R frr:frr ${frrFolders.join(' ')} 2>/dev/null || :`] : []),
+    // In a virtual machine the image's folders have another owner, and FRR drops the capability to write there.
+    ...(isOwn && !hasUsers ? [`chown 0:0 ${frrFolders.join(' ')} 2>/dev/null || :`] : []),
     `for daemon in ${configurationDaemon} ${daemons.join(' ')}; do /usr/lib/frr/$daemon -d${account} >${startLog} 2>&1 || echo "FRR's $daemon did not start:" $(cat ${startLog}); done`,
     'load=-b',
     ...(isOwn ? [keepBlocks] : []),
