@@ -45,6 +45,8 @@ async function untilCopied(host: LabHost, text: string, pattern?: string): Promi
 
 test('after a killed slice, a machine starts with its copy, and one without a copy reports the loss', async () => {
   await apply(home, topology)
+  // The move then lies between two copies. One from its first moment would be newer than the moved files, and be set aside.
+  for (const host of lab.hosts) await untilCopied(host, '')
   succeeded(await home.runViolin(['migrate', 'net/m', '--to', 'p1']))
   await inside(home, 'net/m', 'sh', '-c', 'echo precious >/root/file')
   for (const host of lab.hosts) await untilCopied(host, 'precious')
