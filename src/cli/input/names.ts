@@ -67,13 +67,15 @@ export async function resolvePart(
 ): Promise<Target> {
   if (text === '' || text.includes('/')) {
     const { violin, entity } = parseTarget(text)
-    return { violin: await resolveViolin(service, violin), entity: validNameOf(entity) }
+    const target = { violin: await resolveViolin(service, violin), entity: validNameOf(entity) }
+    return checkConverted(service, entity, target, kind)
   }
   const parts = await listParts(service, kind)
   const named = parts.filter((part) => isNamed(part, text))
   const found = named.some(({ mine }) => mine) ? named.filter(({ mine }) => mine) : named
   const [only] = found
-  if (only !== undefined && found.length === 1) return { violin: only.violin, entity: only.entity }
+  if (only !== undefined && found.length === 1)
+    return checkConverted(service, text, { violin: only.violin, entity: only.entity }, kind)
   if (only !== undefined)
     throw new ViolinError('usage', `${found.length} VIOLINs have ${text}`, `write ${choices(found)}`)
   const inside = parts.filter(({ name }) => name === text)
@@ -143,6 +145,24 @@ type Part = Target & { readonly name: string; readonly mine: boolean }
 /** Returns the name that the import gives a node of a lab, such as pc-1 for PC_1. */
 function validNameOf(text: string): string {
   return isAlias(text) ? toValidName(text) : text
+}
+
+/** Rejects a converted name that several nodes of a lab may have had. The import numbers all but one of them. */
+async function checkConverted(
+  service: Service,
+  text: string,
+  target: Target,
+  kind: PartKind
+): Promise<Target> {
+  if (validNameOf(text) === text) return target
+  const second = { ...target, entity: `${target.entity}-2` }
+  const show = await service.show({ name: target.violin, here: true })
+  if (!partKinds[kind](show).some(({ name }) => name === second.entity)) return target
+  throw new ViolinError(
+    'usage',
+    `${text} can mean several parts of ${target.violin}`,
+    `write ${choices([target, second])}`
+  )
 }
 
 /** containerlab names its containers clab-LAB-NODE. */
