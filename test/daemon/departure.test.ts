@@ -47,9 +47,10 @@ test('remaining members tell a returning host to stop the VIOLINs of an owner th
     /washington did not get the version: .*; princeton will pass on the deletion/
   )
   await until([stays], () => stays.records.view.violins.get(id)?.ended != null)
+  // A starting host dials the members that it knows, so it may learn of the deletion before its start ends.
+  assert.deepEqual([...away.slices.specs.keys()], [id])
   const back = await startHost(away.dir, away.slices)
   stack.defer(() => back.close())
-  assert.deepEqual([...back.slices.specs.keys()], [id])
   await back.mesh.dial(stays.mesh.addresses(), AbortSignal.timeout(10_000)).catch(() => undefined)
   await back.reconciled(() => back.slices.specs.size === 0)
   assert.equal(stays.slices.specs.size, 0)
