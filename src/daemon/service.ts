@@ -130,7 +130,7 @@ export function createService(parts: ServiceParts): Service {
     putFiles: (request) => parts.images.topologyFiles.put(request.parts).then(() => ({})),
     plan: ({ topology, update }) => changes.plan(topology, update),
     apply: ({ topology, wait, timeoutMs, update }) => changes.apply(topology, wait, timeoutMs, update),
-    topology: ({ name }) => Promise.resolve(topologyWithChecks(parts, name)),
+    topology: ({ name }) => Promise.resolve(localTopology(parts, name)),
     list: () => violins.list(),
     show: ({ name, here = false }) => (here ? violins.show(name) : show(parts, name)),
     watch: ({ name }) => watchViolin(parts, name),
@@ -228,9 +228,15 @@ function exitMethods(
   }
 }
 
-function topologyWithChecks({ violins, changes }: ServiceParts, name: string): Topology {
-  const checks = changes.checksOf(violins.findOwned(name).id)
-  return { ...violins.topology(name), ...(checks.length === 0 ? {} : { checks }) }
+/** Returns a topology with the parts that only this host stores. */
+function localTopology({ violins, changes }: ServiceParts, name: string): Topology {
+  const { id } = violins.findOwned(name)
+  const [checks, labFolder] = [changes.checksOf(id), changes.labFolderOf(id)]
+  return {
+    ...violins.topology(name),
+    ...(checks.length === 0 ? {} : { checks }),
+    ...(labFolder === undefined ? {} : { labFolder })
+  }
 }
 
 function settingsMethods(

@@ -1,5 +1,5 @@
 /** Imports labs of other tools, applies them, and checks that their hosts reach each other through the routers. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import assert from 'node:assert/strict'
@@ -277,6 +277,28 @@ test('a device keeps its name and /hostlab, shares /shared, and runs FRR only af
   await inside(home, 'manual/c', 'cat', '/configured')
   for (const name of ['b', 'c'])
     assert.equal(await inside(home, `manual/${name}`, 'cat', '/shared/motd'), 'welcome')
+})
+
+test('shutdown scripts run, and /shared reaches the lab at `save`, `stop`, a changed `apply` and `down`', async () => {
+  const folder = lay('diary', {
+    'lab.conf': 'a[0]=A\nb[0]=A\n',
+    'a.shutdown': 'echo "it\'s a" >>/shared/log\nexit 1\n',
+    'shared.shutdown': 'echo all >>/shared/$(hostname).log\n'
+  })
+  const shared = (name: string): string => readFileSync(join(folder, 'shared', name), 'utf8')
+  await apply(folder, '--local')
+  await inside(home, 'diary/a', 'sh', '-c', 'echo 1 >/shared/one; ln -s /etc/passwd /shared/link')
+  const { stdout, stderr } = succeeded(await home.runViolin(['save', 'diary', folder]))
+  assert.equal(stdout, `${folder}/shared/one: from a\n`)
+  assert.match(stderr, /not saved: \/shared\/link: only plain files/)
+  await home.violin('stop', 'diary/a')
+  assert.deepEqual([shared('log'), shared('a.log')], ["it's a\n", 'all\n'])
+  await inside(home, 'diary/b', 'sh', '-c', 'echo 2 >/shared/two')
+  lay('diary', { 'shared/three': '3\n' })
+  await apply(folder, '--local')
+  assert.equal(await inside(home, 'diary/b', 'sh', '-c', 'cd /shared; cat one two three'), '1\n2\n3')
+  await home.violin('down', 'diary')
+  assert.equal(shared('b.log'), 'all\n')
 })
 
 test('a Kathará lab with IPv6 is imported and routes', async () => {

@@ -57,7 +57,9 @@ export async function copyReader(
     const options = { ...images, variables, labRoot, keep: true, ...(driver && { driver }) } as const
     const topology = topologies.get(key) ?? readTopology(file, service, options)
     topologies.set(key, topology)
-    const copy = { ...(await topology), name: student.copy, among }
+    // The shared folders of a student must not reach the exercise.
+    const { labFolder: _, ...lab } = await topology
+    const copy = { ...lab, name: student.copy, among }
     return checks === undefined ? copy : { ...copy, checks: readCopyChecks(stored, student) }
   }
 }

@@ -13,13 +13,13 @@ import type { Folder, ForeignLab, Notes } from '#topology/import/foreign.ts'
 import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { readKathara } from '#topology/import/formats/kathara.ts'
 import { readTopotest } from '#topology/import/formats/topotest.ts'
+import { asideFolder, maxLabEntries } from '#topology/import/startup/lab-paths.ts'
 import { readZipFolder } from './zip-folder.ts'
 import { readLocal } from '../base/user-file.ts'
 
 /** Maximum size of the main file of a lab; the largest graph of the Topology Zoo has half a MiB. */
 const maxSourceBytes: number = 4 * 1024 * 1024
-/** Maximum number of files and folders, and their maximum depth. */
-const maxEntries = 10_000
+/** Maximum depth of folders. */
 const maxDepth = 24
 
 const remedy = 'choose a Kathará folder, a *.clab.yml, a GNS3 project, a CORE scenario or a .graphml file'
@@ -169,11 +169,11 @@ function readFolder(root: string): Folder {
   const walk = (folder: string, depth: number): void => {
     for (const name of readdirSync(join(root, folder)).toSorted()) {
       const path = folder === '' ? name : `${folder}/${name}`
-      if (name === '.git') continue
-      if (++entries > maxEntries || depth > maxDepth)
+      if (name === '.git' || name === asideFolder) continue
+      if (++entries > maxLabEntries || depth > maxDepth)
         throw new ViolinError(
           'too-large',
-          `${root} has more than ${maxEntries} files, or folders ${maxDepth} deep`,
+          `${root} has more than ${maxLabEntries} files, or folders ${maxDepth} deep`,
           'import a folder that contains only the lab'
         )
       const why = rejectionReason(join(root, path), real)

@@ -21,6 +21,7 @@ import {
 import { type ForeignLab, Notes } from '#topology/import/foreign.ts'
 import { withFormerFiles } from '#topology/import/former/files.ts'
 import { imagesOf } from '#topology/import/container.ts'
+import { appliedFilesFolder } from '#topology/import/startup/lab-paths.ts'
 import { violinNameOf, type WriteOptions, writeTopology } from '#topology/import/write.ts'
 import { type ParseOptions, parseTopology } from '#topology/parse.ts'
 import { openSource } from '#topology/include.ts'
@@ -72,6 +73,8 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   readonly labRoot?: string | undefined
   /** Gets the places of a lab's `exec` lines. */
   readonly onLab?: (places: ExecPlaces) => void
+  /** Saves the running lab if the topology would reset its shared folders, and returns whether that changed the lab's files. */
+  readonly saveLab?: (next: Topology) => Promise<boolean>
   /** Replaces the name in the file. */
   readonly name?: string | undefined
 }
@@ -83,7 +86,17 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
 export async function readTopology(
   file: string | InlineTopology | undefined,
   service?: Pick<Service, 'images'>,
-  { pullImage, buildImage, getImages, labRoot, onLab, name, ...settings }: ReadOptions = {}
+  { saveLab, ...options }: ReadOptions = {}
+): Promise<Topology> {
+  const topology = await readOnce(file, service, options, reportNotes)
+  return (await saveLab?.(topology)) === true ? readOnce(file, service, options, () => undefined) : topology
+}
+
+async function readOnce(
+  file: string | InlineTopology | undefined,
+  service: Pick<Service, 'images'> | undefined,
+  { pullImage, buildImage, getImages, labRoot, onLab, name, ...settings }: Omit<ReadOptions, 'saveLab'>,
+  onNotes: (notes: Notes) => void
 ): Promise<Topology> {
   const opened =
     typeof file === 'object'
@@ -99,14 +112,14 @@ export async function readTopology(
   const images = service ?? { images: () => Promise.resolve([]) }
   const missingImages = await (getImages ?? findImages(images))(imagesOf(opened.lab))
   const options = {
-    filesFolder: 'files',
+    filesFolder: appliedFilesFolder,
     ...(name === undefined ? {} : { name }),
     missingImages,
     ...(settings.driver === undefined ? {} : { driver: settings.driver })
   }
   const { execPlaces, ...converted } = convertLab(opened, options)
   onLab?.(execPlaces)
-  reportNotes(opened.notes)
+  onNotes(opened.notes)
   const topology = {
     ...(await parse(converted)),
     ...(opened.folder === undefined ? {} : { labFolder: opened.folder })

@@ -11,6 +11,7 @@ import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { findImages, type GetImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { pullImage } from '../input/pull-container.ts'
 import { readTopology } from '../input/topology-file.ts'
+import { saveBeforeChange } from '../lab-folder/running-lab.ts'
 import { readObject, type Variables, variablesOf } from './objects.ts'
 
 type EntityObject = Omit<FileEntity, 'nics'> & { readonly nics?: readonly (string | FileNic)[] }
@@ -80,7 +81,8 @@ export async function applySource(
   let execPlaces: ExecPlaces = new Map()
   const request = await requestOf(host.service, source, options, {
     ...imageSources(host, pull, false),
-    onLab: (places) => void (execPlaces = places)
+    onLab: (places) => void (execPlaces = places),
+    saveLab: (next) => saveBeforeChange(host.service, next)
   })
   const clash = replace ? null : await findOtherLab(host.service, request)
   if (clash !== null)

@@ -5,6 +5,7 @@ import { errorData } from '#core/base/errors.ts'
 import type { CheckReport } from '#core/spec/check.ts'
 import type { Trace } from '#core/trace/result.ts'
 import { resolveNic } from '../input/names.ts'
+import { RunningLab } from '../lab-folder/running-lab.ts'
 import { copyIn, type CopyOptions, copyOut } from '../streams/copy.ts'
 import { type Capture, type CaptureOptions, type CaptureOutput, startCapture } from './capture.ts'
 import type { CheckOptions, ChecksSource } from './checks.ts'
@@ -122,6 +123,7 @@ export class Violin implements AsyncDisposable {
 
   /** Stops an entity. Without `keep:` it loses its files. */
   async stop(entity: string, { timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
+    await (await RunningLab.open(this.#service, this.#id)).prepareStop([entity])
     await this.#service.power({ violin: this.#id, entity, on: false, timeoutMs })
   }
 
@@ -194,6 +196,7 @@ export class Violin implements AsyncDisposable {
   async delete({ timeoutMs = defaultTimeoutMs }: TimeoutOptions = {}): Promise<void> {
     try {
       await this.#resources.close()
+      await (await RunningLab.open(this.#service, this.#id)).prepareStop()
     } finally {
       await collect(this.#service.delete({ name: this.#id, timeoutMs }))
       this.#isDeleted = true

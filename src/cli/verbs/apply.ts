@@ -17,6 +17,7 @@ import { showProgress } from '../base/progress.ts'
 import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { getBuiltImage, type PullPolicy } from '../input/lab-images.ts'
 import { readTopology } from '../input/topology-file.ts'
+import { saveBeforeChange } from '../lab-folder/running-lab.ts'
 import { findOtherLab, imageSources, planRequest } from '../library/apply.ts'
 import {
   durationFlag,
@@ -108,6 +109,7 @@ export async function applyFile(
     { images: () => withHost(() => service.images({})) },
     {
       onLab: (places) => void (execPlaces = places),
+      saveLab: (next) => withHost(() => saveBeforeChange(service, next)),
       name,
       labRoot,
       ...topologySettings(settings),

@@ -1,6 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
+import { RunningLab } from '../lab-folder/running-lab.ts'
 import { durationFlag, type JsonFlag, jsonFlag, violinArgument, yesFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
@@ -16,6 +17,7 @@ export const deleteVerb: Command<Context> = buildCommand<Flags, [name: string], 
   },
   async func({ yes = false, timeout, json = false }, name) {
     await confirm(`delete ${name} and all files in its entities?`, yes)
+    await (await RunningLab.open(this.service, name)).prepareStop()
     await showProgress(this.service.delete({ name, timeoutMs: timeout }), json, `deleting ${name}`)
   }
 })

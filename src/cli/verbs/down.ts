@@ -7,6 +7,7 @@ import { ensureDaemon } from '../base/setup.ts'
 import { isMember } from '../base/systemd.ts'
 import { resolveViolin } from '../input/names.ts'
 import { topologyFilesIn } from '../input/topology-file.ts'
+import { RunningLab } from '../lab-folder/running-lab.ts'
 import {
   durationFlag,
   type JsonFlag,
@@ -26,12 +27,13 @@ interface Flags extends JsonFlag, ViolinNameFlag, Pick<TopologyFlags, 'set'> {
 
 /** Names that a question or an error lists. */
 const maxNamed = 5
+const copyRemedy = 'copy them with `violin cp`, or delete them with --yes'
 
 export const down: Command<Context> = buildCommand<Flags, [target?: string], Context>({
   docs: {
     brief: 'Remove a VIOLIN; ask first if it keeps files',
     fullDescription:
-      'Deletes a VIOLIN from all hosts. If it has checkpoints, or machines with `keep:` or shared folders, it asks first, and without a terminal it needs --yes. With a file, repeat the --set or --name of `violin up`. The daemon keeps running: `violin daemon --stop` ends it.'
+      'Deletes a VIOLIN from all hosts. If it has checkpoints, or machines with `keep:` or shared folders, it asks first, and without a terminal it needs --yes. The shared folders of a lab are saved in its folder instead. With a file, repeat the --set or --name of `violin up`. The daemon keeps running: `violin daemon --stop` ends it.'
   },
   parameters: {
     flags: {
@@ -61,11 +63,14 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
     const target = chosen ?? given ?? (topologyFilesIn('.').length > 0 ? '.' : null)
     const name =
       target === null ? await onlyViolin(this) : await resolveViolin(this.service, target, new Map(set))
-    const keepers = await machinesWithKeptFiles(this, name)
+    const lab = await RunningLab.open(this.service, name)
+    const keepers = await machinesWithKeptFiles(this, name, lab)
     const hasCheckpoints = keepers.length === 0 && (await checkpointsOf(this, name)).length > 0
     if (keepers.length > 0) await confirmKeptFiles(name, keepers, yes)
     else if (hasCheckpoints) await confirmLoss(`${name} has checkpoints`, 'delete them with --yes', yes)
     else if (target === null) await confirm(`remove ${name}?`, yes)
+    if (!(await lab.prepareStop()))
+      await confirmLoss(`${name} has shared files that are not saved`, copyRemedy, yes)
     await showProgress(this.service.delete({ name, timeoutMs: timeout }), json, `deleting ${name}`)
   }
 })
@@ -86,10 +91,14 @@ async function onlyViolin({ service }: Context): Promise<string> {
   )
 }
 
-async function machinesWithKeptFiles({ service }: Context, name: string): Promise<readonly string[]> {
+async function machinesWithKeptFiles(
+  { service }: Context,
+  name: string,
+  lab: RunningLab
+): Promise<readonly string[]> {
   try {
     const { entities } = await service.topology({ name })
-    return entities.flatMap((one) => (one.keep === true || (one.shared ?? []).length > 0 ? one.name : []))
+    return entities.flatMap((one) => (one.keep === true || !lab.savesAllOf(one) ? one.name : []))
   } catch (error: unknown) {
     // This host lacks large files of the topology, which list the shared folders.
     if (errorData(error).code === 'refused') return ['its machines']
@@ -99,7 +108,7 @@ async function machinesWithKeptFiles({ service }: Context, name: string): Promis
 
 function confirmKeptFiles(name: string, keepers: readonly string[], yes: boolean): Promise<void> {
   const fact = `${name} keeps files of ${listFirst(keepers, maxNamed)}`
-  return confirmLoss(fact, 'copy them with `violin cp`, or delete them with --yes', yes)
+  return confirmLoss(fact, copyRemedy, yes)
 }
 
 /** A running daemon of an older release has no such method, and no checkpoints. */

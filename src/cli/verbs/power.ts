@@ -5,6 +5,7 @@ import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { resolvePart, resolveViolinOrEntity, type Target } from '../input/names.ts'
+import { RunningLab } from '../lab-folder/running-lab.ts'
 import { durationFlag, entityArgument, type JsonFlag, jsonFlag, yesFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
@@ -108,6 +109,7 @@ async function switchPower(
   steps: readonly Step[],
   timeout: number
 ): Promise<{ readonly state: string; readonly version: number }> {
+  if (steps.some(({ on }) => !on)) await (await RunningLab.open(service, violin)).prepareStop(entities)
   const deadline = performance.now() + timeout
   let version = 0
   const entity = entities.length === 1 ? (entities[0] as string) : entities

@@ -3,6 +3,7 @@ import { dirname, isAbsolute, join } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { printable } from '#core/base/printable.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { frrPath, startedPath } from '#core/routing/config-paths.ts'
 import { contentAt } from '#core/spec/line-ends.ts'
@@ -13,11 +14,14 @@ import { isSameFrrConfig, withoutAddedLines } from '#topology/output/frr-config.
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { resolveViolin } from '../input/names.ts'
+import { RunningLab } from '../lab-folder/running-lab.ts'
 import { readOutput } from '../streams/entity-output.ts'
 import {
   findTopologyFile,
   readTopologyPaths,
+  readVariableNames,
   readVariablesOfName,
+  topologyFilesIn,
   type TopologyPath
 } from '../input/topology-file.ts'
 import { type JsonFlag, jsonFlag, setFlag, type TopologyFlags, violinArgument } from './common.ts'
@@ -38,7 +42,7 @@ export const save: Command<Context> = buildCommand<
   docs: {
     brief: 'Write changes inside entities back to the topology',
     fullDescription:
-      'Writes files that changed inside running entities back to the files of the topology, so that the next `apply` begins with them: `files:`, `firewall:`, and the running configuration of FRR. For a router without `frr:`, saves the configuration that `write` in vtysh stored.'
+      'Writes files that changed inside running entities back to the files of the topology, so that the next `apply` begins with them: `files:`, `firewall:`, and the running configuration of FRR. For a router without `frr:`, saves the configuration that `write` in vtysh stored. For a lab of another tool, saves its shared folders in the folder of the lab.'
   },
   parameters: {
     flags: {
@@ -68,10 +72,14 @@ export const save: Command<Context> = buildCommand<
   async func({ json, force, set }, given, folder) {
     const name = await resolveViolin(this.service, given, new Map(set))
     const place = folder ?? (name === given ? '.' : given)
-    const file =
-      statSync(place, { throwIfNoEntry: false })?.isFile() === true
-        ? place
-        : findTopologyFile(place, `violin save ${name}`)
+    const info = statSync(place, { throwIfNoEntry: false })
+    const lab = await RunningLab.open(this.service, name)
+    const isLab = (): boolean =>
+      info?.isFile() === true
+        ? readVariableNames(place, undefined) === null
+        : info !== undefined && topologyFilesIn(place).length === 0
+    if (lab.hasFolders && isLab()) return saveLab(lab, name, json)
+    const file = info?.isFile() === true ? place : findTopologyFile(place, `violin save ${name}`)
     const { entities, name: running } = await this.service.show({ name })
     const variables = new Map([...readVariablesOfName(file, running), ...(set ?? [])])
     const { topology, paths } = readTopologyPaths(file, variables)
@@ -103,12 +111,27 @@ export const save: Command<Context> = buildCommand<
         ...generated.skipped
       ]
     }
-    if (json === true) return printJson(saved)
-    for (const reason of saved.skipped) reportLine(`not saved: ${reason}`)
-    for (const { file: path, entities: from } of saved.files) printLine(`${path}: from ${from.join(', ')}`)
-    if (saved.files.length === 0) printLine(`${running}: nothing changed`)
+    printSaved(running, saved, json)
   }
 })
+
+function printSaved(violin: string, saved: Saved, json: boolean | undefined): void {
+  if (json === true) return printJson(saved)
+  for (const reason of saved.skipped) reportLine(`not saved: ${reason}`)
+  for (const { file, entities } of saved.files) printLine(printable(`${file}: from ${entities.join(', ')}`))
+  if (saved.files.length === 0) printLine(`${violin}: nothing changed`)
+}
+
+async function saveLab(lab: RunningLab, violin: string, json: boolean | undefined): Promise<void> {
+  const { isComplete, ...saved } = await lab.save()
+  printSaved(violin, saved, json)
+  if (!isComplete)
+    throw new ViolinError(
+      'refused',
+      `shared files of ${violin} are not saved`,
+      'correct the cause above, or use `violin cp`'
+    )
+}
 
 /** The files of the image are older than the start, which a machine with `keep:` may not mark. */
 const listFiles = `find "$1" -xdev -type f $([ ! -e ${startedPath} ] || echo -newer ${startedPath})`

@@ -109,6 +109,11 @@ export class ViolinEditor {
     return { ...plan, steps: [step, ...plan.steps.filter(({ what }) => what !== 'violin')] }
   }
 
+  /** Returns the folder of the lab that this host applied last; undefined: none. */
+  labFolderOf(violin: ViolinId): string | undefined {
+    return this.#labFolders.get(violin)
+  }
+
   /** Returns the checks of the topology that this host applied last. */
   checksOf(violin: ViolinId): readonly Check[] {
     return JSON.parse(this.#checks.get(violin) ?? '[]') as Check[]

@@ -123,6 +123,8 @@ export interface ForeignNode {
   /** Ports of the host that lead to this node, which then has a vNIC on {@link portNetwork}; absent: none. */
   readonly ports?: readonly ForeignPort[]
   readonly commands: readonly ForeignCommand[]
+  /** Lines of the scripts that run before it stops; absent: none. */
+  readonly shutdown?: readonly ForeignCommand[]
   /** Commands that its commands cause, such as those of `ifup`. They are read, but not run. */
   readonly implied?: readonly ForeignCommand[]
   /** Absent: the node has IPv6. */

@@ -13,6 +13,7 @@ import { configOfDaemons, findFrr, isFrr } from './frr.ts'
 import { withInterfaces } from './ifupdown.ts'
 import { NameAllocator } from './name-allocator.ts'
 import { portNetwork } from './real-network.ts'
+import { shutdownFile } from './script.ts'
 import { startsService } from './services.ts'
 import type { Address, Address6 } from './subnets.ts'
 
@@ -98,6 +99,7 @@ export function readNode(
   const conf = own ?? (startsBare ? configOfDaemons([], foreign.place) : null)
   const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
   const commands = readCommands([...withInterfaces(foreign), ...(foreign.implied ?? [])], names)
+  const shutdown = isFormer === true ? null : shutdownFile(foreign)
   return {
     foreign,
     name: naming.entityName(foreign.name, 'node'),
@@ -108,7 +110,10 @@ export function readNode(
     addresses: new Map([...addresses, ...commands.addresses]),
     ipv6: new Map([...ipv6, ...commands.ipv6]),
     frr: image === null ? conf : null,
-    files: (image === null ? rest : files.map(withoutComments)).map((file) => originals.get(file) ?? file)
+    files: [
+      ...(image === null ? rest : files.map(withoutComments)).map((file) => originals.get(file) ?? file),
+      ...(shutdown === null ? [] : [shutdown])
+    ]
   }
 }
 

@@ -6,6 +6,7 @@ import { isEntityPath, labFunctionsPath, maxScriptBytes } from '#core/spec/store
 import type { LocalFile } from '../files.ts'
 import type { ForeignFile, Notes } from './foreign.ts'
 import type { Node } from './node.ts'
+import { sharedFilesPath } from './startup/lab-paths.ts'
 
 /** The files of an imported topology. */
 export class OutputFiles {
@@ -29,10 +30,10 @@ export class OutputFiles {
     return { [labFunctionsPath]: this.#put('lab.sh', new TextEncoder().encode(text), 0o644) }
   }
 
-  /** Adds the shared folders of a node, and returns them as `shared:`. No entity has a dot at the start of its name. */
+  /** Adds the shared folders of a node, and returns them as `shared:`. */
   addShared({ foreign: { shared = [], place } }: Node): { readonly shared?: Record<string, string> } {
     const folders = shared.map(({ path: inside, source, files }) => {
-      const folder = `.shared/${source.replaceAll('../', '_../')}`
+      const folder = sharedFilesPath(source)
       const valid = files.filter(({ path }) => isEntityPath(`${inside}${path}`))
       for (const { path, data, mode } of valid) this.#put(`${folder}${path}`, data, mode)
       if (valid.length < files.length)

@@ -3,8 +3,9 @@ import { isAlias } from '#core/base/name.ts'
 import { quote } from '#core/base/shell.ts'
 import { labFunctionsPath } from '#core/spec/stored-files.ts'
 import { configuresIpv6, readCommands } from './commands.ts'
-import type { ForeignCommand, LabTool, Notes, Place } from './foreign.ts'
+import type { ForeignCommand, ForeignFile, ForeignNode, LabTool, Notes, Place } from './foreign.ts'
 import { hereDocument, toolsFolder } from './startup/lab-functions.ts'
+import { shutdownPath } from './startup/lab-paths.ts'
 import { macLines } from './mac.ts'
 import type { Node } from './node.ts'
 import { type Tools, toolsOf } from './startup/service-tools.ts'
@@ -46,6 +47,16 @@ export function labScript(
     // Other tools ignore the status of a script. In VIOLIN, a script that fails is a failed boot.
     'true'
   ]
+}
+
+/** Returns the script that runs the shutdown scripts of a node, each in a shell of its own; null: it has none. */
+export function shutdownFile({ shutdown = [], place }: ForeignNode): ForeignFile | null {
+  const scripts = [...Map.groupBy(shutdown, (line) => line.place.file).values()]
+  const calls = scripts.map(
+    (lines) => `$(command -v bash || echo sh) -c ${quote(lines.map(({ text }) => text).join('\n'))}\n`
+  )
+  if (calls.length === 0) return null
+  return { path: shutdownPath, mode: 0o644, data: new TextEncoder().encode(calls.join('')), place }
 }
 
 /** Returns the commands that give a renamed node its host name. In containerlab, its `alias:` makes that name resolve. */

@@ -43,6 +43,7 @@ export function exceedsBusybox({ foreign, files }: Node): boolean {
   const called = files
     .filter(({ path }) => path.endsWith('.sh') && all.includes(path))
     .flatMap(({ data }) => new TextDecoder().decode(data).split('\n'))
+    .concat((foreign.shutdown ?? []).map(({ text }) => text))
   const isBeyond = (line: string): boolean => beyondBusybox.test(line.slice(0, 300))
   return lines.some(isBeyond) || called.some((line) => isBeyond(line) || needsRouterImage(line.slice(0, 300)))
 }

@@ -203,7 +203,6 @@ true
       /^labs\/shop\/lab.conf:8: an image of VIOLIN replaces kathara\/quagga: no registry; import it$/,
       /^labs\/shop\/lab.conf:18: is not a valid line of lab.conf: "what is this"/,
       /^labs\/shop\/lab.dep:1: lab.conf has no device pc9$/,
-      /^labs\/shop\/pc2.shutdown:0: /,
       /^labs\/shop\/shared:0: only machines on the same host /
     ])
   })
@@ -418,7 +417,7 @@ iface eth1 inet static
   it('has no note about files and settings without effect in Kathará', () => {
     const conf = 'a[0]=A\na[bridged]=false\na[num_terms]=0\n'
     const lab = folderOf({ 'lab.conf': conf, 'images/a.png': '', 'b.startup': '', 'a.shutdown': '' })
-    noted(imported((all) => readKathara(lab, 'lab', all)).notes, [/a\.shutdown/])
+    noted(imported((all) => readKathara(lab, 'lab', all)).notes, [])
   })
 
   it('notes a name only if commands cannot use it', () => {

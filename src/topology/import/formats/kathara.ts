@@ -105,13 +105,14 @@ export function readKathara(
       ...commandsOf(folder, `${device.name}.startup`, at),
       ...device.commands
     ],
+    shutdown: [`${device.name}.shutdown`, 'shared.shutdown'].flatMap((path) => commandsOf(folder, path, at)),
     disablesIpv6: device.disablesIpv6,
     env: device.env,
     memoryMiB: device.memoryMiB,
     files: files.get(device.name) ?? []
   }))
   const shared = sharedFolderOf(folder, nodes)
-  if (shared !== null) notes.add(at('shared', 0), 'files', sharedNote(shared.path))
+  if (shared !== null) notes.add(at('shared', 0), 'files', sharedNote(shared.path, shared.source))
   const withShared = nodes.map((node) => (shared === null ? node : { ...node, shared: [shared] }))
   const lab: ForeignLab = {
     name,
@@ -139,8 +140,8 @@ function sharedFolderOf(folder: Folder, nodes: readonly ForeignNode[]): SharedFo
   const files = folder.files
     .filter((path) => path.startsWith('shared/'))
     .map((path) => ({ path: path.slice('shared'.length), ...readFile(folder, path) }))
-  const isMentioned = nodes.some(({ commands }) =>
-    commands.some(({ text }) => /^[^#]*(?<![\w./])\/shared\b/.test(text))
+  const isMentioned = nodes.some(({ commands, shutdown = [] }) =>
+    [...commands, ...shutdown].some(({ text }) => /^[^#]*(?<![\w./])\/shared\b/.test(text))
   )
   return files.length > 0 || isMentioned ? { path: '/shared', source: 'shared', files } : null
 }
@@ -294,10 +295,7 @@ function filesOf(
       const deviceFiles = files.get(top as string) ?? []
       files.set(top as string, deviceFiles)
       deviceFiles.push({ path: `/${rest.join('/')}`, place, ...readFile(folder, path) })
-      continue
     }
-    if (isUsed(/^(.*)\.shutdown$/.exec(path)?.[1]))
-      notes.add(place, 'files', 'is not imported: entities have no shutdown script')
   }
   return files
 }

@@ -3,10 +3,12 @@ import type { SharedFolder } from '#core/spec/spec.ts'
 import { isEntityPath, maxSharedFolders } from '#core/spec/stored-files.ts'
 import { systemFolders } from '../../files.ts'
 import type { ForeignFile, ForeignNode, Notes } from '../foreign.ts'
+import { takesChanges } from '../startup/lab-paths.ts'
 
 /** Returns how a shared folder differs from that of the lab's tool. */
-export function sharedNote(path: string): string {
-  return `only machines on the same host see each other's changes in ${path}, and the lab's folder gets none`
+export function sharedNote(path: string, source: string): string {
+  const when = takesChanges(source) ? 'them only at `violin save`, `stop` and `down`' : 'none'
+  return `only machines on the same host see each other's changes in ${path}, and the lab's folder gets ${when}`
 }
 
 /** Makes a shared folder of each folder that several nodes bind for writing. Other binds are copies. */
@@ -34,7 +36,9 @@ export function withSharedBinds(nodes: readonly ForeignNode[], notes: Notes): Fo
         inside.length === count &&
         files.length === count &&
         shared.length < maxSharedFolders
-      const text = isPossible ? sharedNote(path) : `each machine has its own copy of ${path.slice(0, 200)}`
+      const text = isPossible
+        ? sharedNote(path, source)
+        : `each machine has its own copy of ${path.slice(0, 200)}`
       if (!noted.has(text)) notes.add(place, 'files', text)
       noted.add(text)
       const below = files.map((file) => ({

@@ -1,0 +1,35 @@
+/** Paths by which a command finds the parts of a lab in its running VIOLIN. */
+import type { SharedFolder, TopologyEntity } from '#core/spec/spec.ts'
+import { isEntityPath, labFunctionsPath } from '#core/spec/stored-files.ts'
+
+/** The script that runs in a machine before a command stops it. */
+export const shutdownPath = '/etc/violin/shutdown'
+
+/** Maximum number of files and folders in a lab. */
+export const maxLabEntries = 10_000
+
+/** Folder in a lab for the versions of files that changes of machines replaced. */
+export const asideFolder = '.violin-replaced'
+
+/** Folder of the files of a lab that is applied without `violin import`. */
+export const appliedFilesFolder = 'files'
+
+/** Returns the place of a shared folder among the files of a topology. No entity has a dot at the start of its name. */
+export function sharedFilesPath(source: string): string {
+  return `.shared/${source.replaceAll('../', '_../')}`
+}
+
+/** Returns whether a folder of the lab can get the changes of machines: it is inside the lab's folder, and not hidden. */
+export function takesChanges(source: string): boolean {
+  return isEntityPath(`/${source}`) && !/(?:^|\/)\.|\.\.\//.test(source)
+}
+
+/** Returns the folder of the lab that gets the changes in a shared folder; null: none does. */
+export function labSourceOf({ files }: TopologyEntity, { path, source }: SharedFolder): string | null {
+  if (!files.some((file) => file.path === labFunctionsPath)) return null
+  // Only the folder of Kathará can begin empty.
+  if (source === '') return path === '/shared' ? 'shared' : null
+  const prefix = `${appliedFilesFolder}/${sharedFilesPath('')}`
+  const local = source.slice(prefix.length)
+  return source.startsWith(prefix) && takesChanges(local) ? local : null
+}
