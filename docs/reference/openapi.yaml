@@ -4497,6 +4497,9 @@ components:
                 type: string
                 minLength: 1
                 maxLength: 256
+              optional:
+                type: boolean
+                const: true
               jetway:
                 type: object
                 properties:
@@ -5310,6 +5313,9 @@ components:
                     type: string
                     minLength: 1
                     maxLength: 256
+                  optional:
+                    type: boolean
+                    const: true
                   jetway:
                     type: object
                     properties:

@@ -137,6 +137,7 @@ const topologyParts = {
           .exactOptional(),
         container: z.strictObject(wordSchemas(containerWords)).exactOptional(),
         click: name.exactOptional(),
+        optional: z.literal(true).exactOptional(),
         jetway: z
           .strictObject({
             mode: z.enum(jetwayModes),

@@ -115,6 +115,7 @@ function readEntity(
           written: ownFiles.written,
           container,
           jetway: undefined,
+          optional: undefined,
           by: undefined,
           device: undefined,
           keptRoutes: undefined,

@@ -79,7 +79,16 @@ export function readJetways(
     reserveName(source, usedNames, jetwayName, path)
     checkLan(source, file, path, jetway.lan)
     checkMode(source, path, jetway, file.lans[jetway.lan] as FileLan)
-    const { lan, on, mode, bridge = '', ports, ip, enabled } = jetway
+    const {
+      lan,
+      on,
+      mode,
+      bridge = '',
+      ports,
+      ip,
+      optional = false,
+      enabled = optional || undefined
+    } = jetway
     return {
       entity: {
         name: jetwayName,
@@ -88,6 +97,7 @@ export function readJetways(
         image: tinyImage.name,
         memoryMiB: 1,
         ...(on === undefined ? {} : { on }),
+        ...(optional ? { optional } : {}),
         nics: [{ name: 'lan', lan, ...(ip === undefined ? {} : { ip }) }],
         env: {},
         files: [],
@@ -115,7 +125,14 @@ const ownWords = {
 } as const
 
 function checkMode(source: Source, path: Path, jetway: FileJetway, lan: FileLan): void {
-  const { mode, bridge, on, ip } = jetway
+  const { mode, bridge, on, ip, optional = false } = jetway
+  if (optional && (mode !== 'nat' || on !== undefined || jetway.enabled !== undefined))
+    throw source.errorAt(
+      [...path, 'optional'],
+      '`optional:` is for mode nat without `on:` and `enabled:`',
+      'omit one of them',
+      'key'
+    )
   if (mode === 'nat' && lan.subnet === undefined)
     throw source.errorAt(
       [...path, 'mode'],
@@ -147,7 +164,8 @@ function checkMode(source: Source, path: Path, jetway: FileJetway, lan: FileLan)
       'omit `on:`, and apply the file on that host',
       'key'
     )
-  if (mode !== 'ports' && on === undefined) throw source.errorAt(path, '`on:` is missing', 'add it')
+  if (mode !== 'ports' && !optional && on === undefined)
+    throw source.errorAt(path, '`on:` is missing', 'add it')
   if (mode === 'bridge' && ip !== undefined)
     throw source.errorAt(
       [...path, 'ip'],

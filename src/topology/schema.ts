@@ -244,6 +244,10 @@ const jetway = z.strictObject({
   enabled: booleanScalar.exactOptional().meta({
     description:
       'Open or closed (default: last state set by `violin jetway on|off`, initially closed, but open in mode ports)'
+  }),
+  optional: booleanScalar.exactOptional().meta({
+    description:
+      'For mode nat, instead of `on` and `enabled`: open on the host that applies the file if that permits it, and otherwise left out with a warning'
   })
 } satisfies Shape<FileJetway>)
 
@@ -350,6 +354,7 @@ export interface FileJetway {
   readonly ports?: readonly string[]
   readonly ip?: string
   readonly enabled?: boolean
+  readonly optional?: boolean
 }
 
 /** The content of a topology file. */

@@ -4,8 +4,11 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { readTopology } from '#cli/input/topology-file.ts'
+import { findInherited, withInherited } from '#core/layout/inherited.ts'
+import { resolveTopology } from '#core/layout/resolve.ts'
 import type { Spec, Topology } from '#core/spec/spec.ts'
 import { recordVersionOf } from '#core/records/format/versions.ts'
+import { nobody } from '../core/topologies.ts'
 import { collect, meshOf, oneLan, type TestHost } from './hosts.ts'
 
 const stack = new AsyncDisposableStack()
@@ -109,4 +112,21 @@ test('an unchanged lab keeps the order of its machines', async () => {
   assert.equal(lab.entities[1]?.name, 'd2')
   const before = await applyAsFormer(lab)
   assert.deepEqual(await apply(lab), before)
+})
+
+test('an unchanged lab with `bridged` and a shutdown script stays as it is', async () => {
+  const lab = await read(
+    { 'lab.conf': 'a[0]=wire\na[bridged]=true\nb[0]=wire\n', 'a.shutdown': ':\n' },
+    'bridged'
+  )
+  const before = await applyAsFormer(lab)
+  assert.deepEqual(await apply(lab), before)
+})
+
+test('the jetway for the ports of such a lab keeps its address', async () => {
+  const lab = await read({ 'lab.conf': 'a[0]=wire\na[bridged]=true\na[port]=127.0.0.1:48099:80\n' }, 'ports')
+  const former = { name: lab.name, ...(lab.former ?? assert.fail('no former topology')) }
+  const running = resolveTopology(former, nobody, null)
+  const next = withInherited(lab, findInherited(lab, running.entities, new Map()), running)
+  assert.deepEqual(resolveTopology(next, nobody, running), running)
 })

@@ -10,6 +10,7 @@ import { containerlab, containerlabFiles, kathara } from '../topology/import/sam
 import { giveRouterImage } from '../images/router-image.ts'
 import { readLab } from '../labs/read.ts'
 import { runLab } from '../labs/run.ts'
+import { Outside, serverAddress } from './outside.ts'
 import { exec, inside, meshOf, remove, show, succeeded, until } from './world.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-import-'))
@@ -301,6 +302,34 @@ test('shutdown scripts run, and /shared reaches the lab at `save`, `stop`, a cha
   assert.equal(shared('b.log'), 'all\n')
 })
 
+test('a device with `bridged` reaches the outside only while its host permits that', async () => {
+  await using outside = await Outside.create()
+  outside.connect(home)
+  succeeded(await home.run(['sysctl', '-w', 'net.ipv4.ip_forward=1']))
+  const folder = lay('door', {
+    'lab.conf': 'a[0]=mgmt\na[bridged]=true\na[port]=8099:80\nb[0]=mgmt\n',
+    'b.startup': 'ip address add 172.17.0.9/16 dev eth0\nip route add default via 172.17.0.1\n'
+  })
+  const passes = async (machine: string): Promise<boolean> =>
+    (await exec(home, machine, 'ping', '-c', '1', '-W', '1', serverAddress)).status === 0
+  assert.match(
+    await apply(folder),
+    /no connection to the real network through bridged: [^]*violin\s+jetway\s+allow\s+p1/
+  )
+  assert.match(
+    await inside(home, 'door/a', 'ip', 'route'),
+    /default via 172\.17\.0\.1 dev eth1[^]*src 172\.17\.0\.2/
+  )
+  assert.equal(await passes('door/a'), false)
+  await home.violin('jetway', 'allow', 'p1')
+  assert.doesNotMatch(await apply(folder), /no connection|restart/)
+  await reaches('door/a', serverAddress)
+  assert.equal(await passes('door/b'), false)
+  await home.violin('jetway', 'forbid', 'p1')
+  assert.match(await apply(folder), /no connection/)
+  await remove(home, 'door')
+})
+
 test('a Kathará lab with IPv6 is imported and routes', async () => {
   const files = {
     'lab.conf': 'pc1[0]=A\nr1[0]=A\nr1[1]=B\npc2[0]=B\n',
@@ -396,12 +425,13 @@ test('a containerlab file is imported and routes', async () => {
   assert.match(await inside(home, 'frr01/PC1', 'cat', '/etc/hosts'), /\tPC1 clab-frr01-PC1$/m)
 })
 
-const reaches = (machine: string, address: string): Promise<unknown> =>
-  until(
+function reaches(machine: string, address: string): Promise<unknown> {
+  return until(
     `an answer of ${address}`,
     () => exec(home, machine, 'ping', '-c', '1', '-W', '1', address),
     ({ status }) => status === 0
   )
+}
 
 test('a portable GNS3 project runs: a container routes between virtual PCs on a switch and a hub', async () => {
   const file = join(work, 'campus.gns3project')

@@ -22,7 +22,7 @@ const patterns = [
     'file or user of the image',
     new RegExp(`${failed}(?:/etc/(?:apache2|bind|exim4|init\\.d|nginx|samba|squid|ssl)\\b|/\\.bashrc|chown )`)
   ],
-  ['real network', /use a jetway|add a jetway|violin attach|is not published/],
+  ['real network', /no connection to the real network|add a jetway|violin attach|is not published/],
   ['memory', /MiB of memory instead/],
   ['setting', /no such setting|no shutdown script/],
   ['routing', /FRR/],

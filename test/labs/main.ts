@@ -8,7 +8,8 @@
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { meshOf } from '../e2e/world.ts'
+import { Outside } from '../e2e/outside.ts'
+import { meshOf, succeeded } from '../e2e/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { causesOf, missingPrograms } from './causes.ts'
 import { type LabResult, runLab } from './run.ts'
@@ -57,8 +58,13 @@ function save(): void {
 
 const results: LabResult[] = []
 {
+  await using outside = await Outside.create()
   await using lab = await meshOf('labs')
   const host = lab.host('labs')
+  // Devices with `bridged` reach only this namespace, which leads nowhere.
+  outside.connect(host)
+  succeeded(await host.run(['sysctl', '-w', 'net.ipv4.ip_forward=1']))
+  await host.violin('jetway', 'allow', 'labs')
   await giveRouterImage(host.folder)
   const queue = paths.entries()
   // Labs that publish ports run one after the other, because many use the same port.

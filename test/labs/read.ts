@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { isMap, isNode, LineCounter, parseDocument } from 'yaml'
 import { readFiles, readRouting, readScript, readSysctl } from './commands.ts'
-import { addInterface, type Machine, newMachine } from './facts.ts'
+import { addInterface, type Machine, newMachine, present } from './facts.ts'
 
 /** `path`: a lab.conf or a *.clab.yml. */
 export function readLab(path: string): Machine[] {
@@ -22,6 +22,7 @@ function addFiles(machine: Machine, from: string, to: string): void {
 function readKathara(path: string): Machine[] {
   const machines = new Map<string, Machine>()
   const later: (() => void)[] = []
+  const bridged = new Map<Machine, string>()
   for (const [index, line] of readFileSync(path, 'utf8').split('\n').entries()) {
     const [, name, key = '', value = ''] = /^\s*([\w.-]+)\[(\w+)\]\s*=\s*["']?([^"'#]*)/.exec(line) ?? []
     if (name === undefined) continue
@@ -34,8 +35,15 @@ function readKathara(path: string): Machine[] {
       addInterface(machine, `eth${key}`, network, origin)
       if (mac !== undefined) machine.facts.set(`mac eth${key}`, { value: mac.toLowerCase(), origin })
     } else if (key === 'sysctl') readSysctl(machine, value.trim(), origin)
-    else if (key === 'port' || key === 'bridged') machine.isManaged = true
+    else if (key === 'bridged' && /true/i.test(value)) bridged.set(machine, origin)
+    else if (key === 'port') machine.isManaged = true
     else if (key === 'exec') later.push(() => readScript(machine, value, () => origin))
+  }
+  for (const [machine, origin] of bridged) {
+    // Docker's bridge. The script can change both.
+    machine.facts.set(`interface eth${machine.networks.size}`, { value: present, origin })
+    machine.facts.set('route default', { value: '172.17.0.1', origin })
+    machine.commands.push(`172.17.0.${2 + [...bridged.keys()].indexOf(machine)}`)
   }
   for (const machine of machines.values()) {
     addFiles(machine, join(dirname(path), machine.name), '/')

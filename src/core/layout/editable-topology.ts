@@ -142,6 +142,7 @@ function topologyEntity(
       container: entity.container,
       click: entity.click,
       jetway: entity.jetway,
+      optional: undefined,
       device: entity.device,
       by: entity.by,
       imageHash: undefined,

@@ -120,16 +120,29 @@ export function withInherited(
   const withoutNewAddresses = (entity: TopologyEntity): TopologyEntity => ({
     ...entity,
     nics: entity.nics.map((nic) => {
-      if (!keptLans.has(nic.lan) || !isMachine(entity)) return nic
+      if (!keptLans.has(nic.lan)) return nic
       const { subnet, ipv6 } = findByName(topology.lans, nic.lan) ?? {}
+      const { ip, ...unnumbered } = nic
+      const fits = ip === noAddress || subnet === findByName(allLans, nic.lan)?.subnet
+      if (!isMachine(entity)) return fits ? nic : unnumbered
       return {
-        ...nic,
+        ...(fits ? nic : unnumbered),
         ...(subnet === undefined ? { ip: noAddress } : {}),
         ...(ipv6 === undefined ? { ipv6: noAddress } : {})
       }
     })
   })
-  const entities = topology.entities.map((entity) => {
+  // That release connected no machine to the real network.
+  const newLans = new Set(
+    topology.entities.flatMap((one) =>
+      isMachine(one) && !findByName(imported, one.name) ? one.nics.map(({ lan }) => lan) : []
+    )
+  )
+  const isNeeded = ({ optional, nics }: TopologyEntity): boolean =>
+    optional !== true ||
+    imported.length === 0 ||
+    nics.some(({ lan }) => newLans.has(lan) && !keptLans.has(lan))
+  const entities = topology.entities.filter(isNeeded).map((entity) => {
     const one = kept.get(entity.name) ?? entity
     return findByName(imported, one.name) === one ? one : withoutNewAddresses(one)
   })

@@ -126,6 +126,8 @@ export interface TopologyEntity extends EntityWords, PlacementWords {
   readonly click?: string
   /** For jetways. Without `enabled`, an existing jetway stays open or closed, and a new one is closed. */
   readonly jetway?: Omit<Jetway, 'enabled'> & { readonly enabled?: boolean }
+  /** For a jetway of mode `nat`: it opens on the host that applies the topology, and is left out if that host cannot open it. */
+  readonly optional?: true
   readonly device?: Device
   /** The host of another owner, if that owner added the entity through an offer. */
   readonly by?: HostId

@@ -222,7 +222,7 @@ class NatDoor implements Door {
   }
 }
 
-async function assertForwarding(): Promise<void> {
+export async function assertForwarding(): Promise<void> {
   const [route] = defaultRoutes.parse(await ipJson('-4', 'route', 'show', 'default'))
   if (route === undefined)
     throw new ViolinError(

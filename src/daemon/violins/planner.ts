@@ -21,10 +21,11 @@ import { withFileSets } from '#core/spec/stored-files.ts'
 import type { Plan } from '#api/results.ts'
 import { checkFile } from '#slice/machines/virtual/archive.ts'
 import { hostAboveLoadedBytes, maxHostLoadedBytes } from '#core/run/file-index.ts'
-import { ViolinError } from '#core/base/errors.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
 import { someOf } from '#core/base/suggest.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Doors } from '../doors/doors.ts'
+import { assertForwarding } from '../doors/nat.ts'
 import type { Host } from '../peers/host.ts'
 import type { Images } from '../images/images.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
@@ -99,7 +100,36 @@ export class Planner {
   }
 
   /** Throws ViolinError if the topology cannot be placed. */
-  async resolve(
+  async resolve(opened: OpenedTopology, existing: ViolinView | null, update: boolean): Promise<Planned> {
+    const { topology } = opened
+    const optional = new Set(topology.entities.flatMap((one) => (one.optional === true ? one.name : [])))
+    if (optional.size === 0) return this.#resolve(opened, existing, update)
+    let problem = await this.#findNatProblem()
+    if (problem === null) {
+      const planned = await this.#resolve(opened, existing, update)
+      const entities = planned.spec.entities.filter(({ name }) => optional.has(name))
+      const refusal = await this.#parts.loads.findRefusal(existing?.id ?? null, { ...planned.spec, entities })
+      if (refusal === null) return planned
+      problem = `${refusal.reason}; permit it: violin jetway allow ${this.#parts.peers.nameOf(refusal.host)}`
+    }
+    const entities = topology.entities.filter(({ name }) => !optional.has(name))
+    const planned = await this.#resolve({ ...opened, topology: { ...topology, entities } }, existing, update)
+    const warning = `no connection to the real network through ${[...optional].join(', ')}: ${problem}, then apply again`
+    return { ...planned, warnings: [...planned.warnings, warning] }
+  }
+
+  /** Returns why this host cannot translate addresses, with the remedy; null: it can. */
+  async #findNatProblem(): Promise<string | null> {
+    const [own] = await this.#parts.loads.placementHosts([this.#parts.host.identity.id])
+    if (own?.available !== true || !own.drivers.includes('tap'))
+      return 'this host opens no jetways; see `violin doctor`'
+    return assertForwarding().then(
+      () => null,
+      (error: unknown) => `${errorData(error).message}; ${errorData(error).remedy}`
+    )
+  }
+
+  async #resolve(
     { topology, fileSets }: OpenedTopology,
     existing: ViolinView | null,
     update: boolean
@@ -185,11 +215,11 @@ export class Planner {
       : [`${violin.name} also belongs to ${others.join(', ')}; the file replaces their earlier changes`]
   }
 
-  /** Places the jetways that publish ports on this host. */
+  /** Places the jetways that publish ports, and optional ones, on this host. */
   #publishHere(topology: Topology): Topology {
     const on = this.#parts.host.identity.id
     const entities = topology.entities.map((entity) =>
-      entity.jetway?.mode === 'ports' ? { ...entity, on } : entity
+      entity.jetway?.mode === 'ports' || entity.optional === true ? { ...entity, on } : entity
     )
     return { ...topology, entities }
   }

@@ -122,6 +122,8 @@ export interface ForeignNode {
   readonly nics: readonly ForeignNic[]
   /** Ports of the host that lead to this node, which then has a vNIC on {@link portNetwork}; absent: none. */
   readonly ports?: readonly ForeignPort[]
+  /** Its vNIC on {@link portNetwork} also leads to the real network; absent: it does not. */
+  readonly isBridged?: boolean
   readonly commands: readonly ForeignCommand[]
   /** Lines of the scripts that run before it stops; absent: none. */
   readonly shutdown?: readonly ForeignCommand[]

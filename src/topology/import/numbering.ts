@@ -3,7 +3,7 @@ import { formatIpv4, isHostAddress, type Subnet } from '#core/ip/ipv4.ts'
 import { formatIpv6, type Subnet6 } from '#core/ip/ipv6.ts'
 import type { AddressPool } from './address-pool.ts'
 import type { Node } from './node.ts'
-import { portNetwork } from './real-network.ts'
+import { hasBridge, portNetwork } from './real-network.ts'
 import {
   type Address,
   type Address6,
@@ -51,6 +51,8 @@ export function addressesOf(
 
 function subnetsOf(nodes: readonly Node[], prefixes: ReadonlyMap<string, Subnet6>): Map<string, Subnet> {
   const requests = new Map<string, { network: string; addresses: Address[]; nics: number }>()
+  // Of overlapping subnets the first stays, and the jetways of a bridge need theirs.
+  if (hasBridge(nodes)) requests.set(portNetwork, { network: portNetwork, addresses: [], nics: 2 })
   for (const { nics, addresses } of nodes) {
     for (const { foreign, network } of nics) {
       // The jetway that publishes ports needs an address, too.

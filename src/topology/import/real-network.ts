@@ -1,6 +1,6 @@
 /**
- * Connections between a lab and the machine that runs it: published ports become a jetway. An import opens no other
- * connection, but names the command that does.
+ * Connections between a lab and the machine that runs it: published ports become a jetway, and so does Docker's bridge if the
+ * host permits that. An import opens no other connection, but names the command that does.
  */
 import {
   isSamePort,
@@ -8,7 +8,7 @@ import {
   parsePublishedPort,
   type PublishedPort
 } from '#core/spec/published-port.ts'
-import type { ForeignLab, Notes, Place } from './foreign.ts'
+import type { ForeignCommand, ForeignLab, Notes, Place } from './foreign.ts'
 import type { NameAllocator } from './name-allocator.ts'
 import type { Node } from './node.ts'
 
@@ -31,9 +31,31 @@ export interface OutsideLink {
 /** Network on which the published ports of all nodes are. */
 export const portNetwork = 'mgmt'
 
+/** Addresses on Docker's default bridge, 172.17.0.0/16: its gateway, and one that no container of a lab gets. */
+const bridgeGateway = '172.17.0.1'
+const portsAddress = '172.17.255.254'
+
+/** Returns the commands that give a container its address on Docker's bridge. `index` counts the containers from 0. */
+export function bridgeCommands(
+  nic: string,
+  index: number,
+  hasRoute: boolean,
+  place: Place
+): ForeignCommand[] {
+  const address = `172.17.${(index + 2) >> 8}.${(index + 2) & 255}/16`
+  const route = hasRoute ? [`ip route add default via ${bridgeGateway} dev ${nic}`] : []
+  return [`ip address add ${address} dev ${nic}`, ...route].map((text) => ({ text, place, role: 'setting' }))
+}
+
+export function hasBridge(nodes: readonly Node[]): boolean {
+  return nodes.some(
+    ({ foreign, nics }) => foreign.isBridged === true && nics.some(({ network }) => network === portNetwork)
+  )
+}
+
 const pattern = /^((?:[\d.]+|\[[\da-fA-F:.]+\]):)?(\d+)(?:-(\d+))?:(\d+)(?:-(\d+))?(\/\w+)?$/
 
-/** Returns the jetway that publishes the ports of all nodes; empty: there are none. */
+/** Returns the jetways for the ports of all nodes, and for their way to the real network; empty: there are none. */
 export function jetwaysOf(
   nodes: readonly Node[],
   lanNames: ReadonlyMap<string, string>,
@@ -59,9 +81,18 @@ export function jetwaysOf(
         }
       }
     }
-  if (ports.length === 0) return {}
-  const lan = lanNames.get(portNetwork)
-  return { jetways: { [naming.entityName('ports', 'ports')]: { lan, mode: 'ports', ports } } }
+  const [lan, isBridged] = [lanNames.get(portNetwork), hasBridge(nodes)]
+  const jetways: Record<string, unknown> = {}
+  if (ports.length > 0)
+    jetways[naming.entityName('ports', 'ports')] = {
+      lan,
+      mode: 'ports',
+      ports,
+      ...(isBridged ? { ip: portsAddress } : {})
+    }
+  if (isBridged)
+    jetways[naming.entityName('bridged', 'bridged')] = { lan, mode: 'nat', ip: bridgeGateway, optional: true }
+  return Object.keys(jetways).length === 0 ? {} : { jetways }
 }
 
 /** Adds a note for each link to the outside, with the command that connects it. */

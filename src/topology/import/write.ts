@@ -21,7 +21,7 @@ import { labFunctions, pathWithTools } from './startup/lab-functions.ts'
 import { NameAllocator } from './name-allocator.ts'
 import { type Node, type NodeOptions, readNode } from './node.ts'
 import { addressesOf, ipv4Of, ipv6Of, type Networks, networksOf, statedNetworks } from './numbering.ts'
-import { jetwaysOf, noteOutsideLinks, portNetwork } from './real-network.ts'
+import { hasBridge, jetwaysOf, noteOutsideLinks, portNetwork } from './real-network.ts'
 import { execPlaces, labScript, usesIpv6 } from './script.ts'
 import {
   exceedsBusybox,
@@ -200,7 +200,8 @@ function lansOf(
       const hasRouter = nodes.some(
         ({ kind, nics }) => kind === 'router' && nics.some((nic) => nic.network === network)
       )
-      const noRoute = hasRouter && (subnet ?? prefix) !== undefined ? noGateway : undefined
+      const hasWayOut = hasRouter || (network === portNetwork && hasBridge(nodes))
+      const noRoute = hasWayOut && (subnet ?? prefix) !== undefined ? noGateway : undefined
       const gateway = tool === null ? chooseGateway(network, nodes, networks) : noRoute
       return [
         lan,

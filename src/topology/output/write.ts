@@ -189,7 +189,7 @@ function fileLink(link: LinkSettings, { folder, files }: TraceOutput): FileLink 
   })
 }
 
-function fileJetway({ on, nics, jetway }: TopologyEntity): FileJetway {
+function fileJetway({ on, nics, jetway, optional }: TopologyEntity): FileJetway {
   const [nic] = nics
   const { mode = 'nat', bridge = '', ports, enabled } = jetway ?? {}
   return defined<FileJetway>({
@@ -200,6 +200,7 @@ function fileJetway({ on, nics, jetway }: TopologyEntity): FileJetway {
     bridge: mode === 'bridge' ? bridge : undefined,
     ports,
     ip: mode === 'bridge' ? undefined : nic?.ip,
-    enabled
+    enabled: optional ? undefined : enabled,
+    optional
   })
 }

@@ -21,7 +21,7 @@ import type {
 import { sharedNote } from './shared-folders.ts'
 import { parseMac } from '../mac.ts'
 import type { NoteKind } from '../note-kinds.ts'
-import { type ForeignPort, portNetwork } from '../real-network.ts'
+import { bridgeCommands, type ForeignPort, portNetwork } from '../real-network.ts'
 
 const confName = 'lab.conf'
 /** File with the devices that start before others: `pc2: pc1 r1`. */
@@ -43,6 +43,7 @@ interface Device {
   readonly env: Record<string, string>
   memoryMiB: number | null
   disablesIpv6: boolean
+  isBridged: boolean
   image: ForeignImage
   start: ForeignImage['settings']
 }
@@ -118,9 +119,31 @@ export function readKathara(
     name,
     title: `the Kathará lab ${name}`,
     tool: 'kathara',
-    nodes: withShared.map(withHostlab)
+    nodes: withBridge(withShared, devices).map(withHostlab)
   }
   return { ...lab, readFormer: () => ({ ...lab, nodes: withShared.map(withOwnProgram) }) }
+}
+
+/** Connects the devices with `bridged` to Docker's bridge, by their last interface. Published ports use the same network. */
+function withBridge(
+  nodes: readonly ForeignNode[],
+  devices: ReadonlyMap<string, Device>
+): readonly ForeignNode[] {
+  const all = [...devices.values()]
+  if (!all.some(({ isBridged }) => isBridged)) return nodes
+  const connected = all.filter(({ isBridged, ports }) => isBridged || ports.length > 0)
+  return nodes.map((node) => {
+    const device = devices.get(node.name) as Device
+    const index = connected.indexOf(device)
+    // A collision domain with the name of that network must not lead outside.
+    const own = node.nics
+      .slice(0, device.nics.size)
+      .map((nic) => (nic.network === portNetwork ? { ...nic, network: `${portNetwork} of the lab` } : nic))
+    if (index < 0) return { ...node, nics: own }
+    const nic = extraNic(device)
+    const commands = [...bridgeCommands(nic.name, index, device.isBridged, node.place), ...node.commands]
+    return { ...node, isBridged: device.isBridged, nics: [...own, nic], commands }
+  })
 }
 
 /** Adds the copy of a device's files that Kathará keeps in /hostlab, if a command mentions it. */
@@ -147,11 +170,13 @@ function sharedFolderOf(folder: Folder, nodes: readonly ForeignNode[]): SharedFo
 }
 
 /** Returns the interfaces in their order. As in Kathará, the one for published ports is the last. */
-function nicsOf({ nics, ports, place }: Device): ForeignNic[] {
-  const sorted = [...nics].toSorted(([a], [b]) => a - b)
-  const number = (sorted.at(-1)?.[0] ?? -1) + 1
-  const forPorts = ports.length === 0 ? [] : [{ name: `eth${number}`, network: portNetwork, place }]
-  return [...sorted.map(([, nic]) => nic), ...forPorts]
+function nicsOf(device: Device): ForeignNic[] {
+  const sorted = [...device.nics].toSorted(([a], [b]) => a - b).map(([, nic]) => nic)
+  return device.ports.length === 0 ? sorted : [...sorted, extraNic(device)]
+}
+
+function extraNic({ nics, place }: Device): ForeignNic {
+  return { name: `eth${Math.max(-1, ...nics.keys()) + 1}`, network: portNetwork, place }
 }
 
 /** Returns the devices that start before each device. */
@@ -197,6 +222,7 @@ function deviceOf(devices: Map<string, Device>, name: string, place: Place): Dev
     env: {},
     memoryMiB: null,
     disablesIpv6: false,
+    isBridged: false,
     start: {},
     // One note about this image is enough.
     image: { reference: defaultImage, place: { ...place, line: 0 }, settings: {} }
@@ -268,8 +294,10 @@ function applyArgument(device: Device, argument: string, value: string, place: P
       // VIOLIN opens no windows: `violin console` gives any number of terminals.
       return
     case 'bridged':
-      if (/^(?:false|f|no?|off|0)$/i.test(value)) return
-      return skip('use a jetway to connect to the real network', 'real network')
+      if (!/^(?:true|t|y(?:es)?|on|1|false|f|no?|off|0)$/i.test(value))
+        return skip('it is neither true nor false')
+      device.isBridged = /^(?:[ty1]|on)/i.test(value)
+      return
     default:
       return skip('VIOLIN has no such setting')
   }
