@@ -11,7 +11,8 @@ import {
 } from './checks/features.ts'
 import { checkFolder } from './checks/folder.ts'
 import { runTrial } from './checks/trial.ts'
-import { findMissingDrivers } from './peers/drivers.ts'
+import { allowsNetnsByDefault } from './local/settings.ts'
+import { findMissingDrivers, withSettings } from './peers/drivers.ts'
 
 const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
@@ -23,7 +24,7 @@ export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
   // The user of the slice must read the copies of images.
   process.umask(0o022)
   const { checks, settings } = await checkFolder(dir)
-  const missing = findMissingDrivers()
+  const missing = withSettings(findMissingDrivers(), settings?.limits.netns ?? allowsNetnsByDefault)
   // An emulated boot of Linux takes longer than all other checks. The guest system has a kernel only for x86-64.
   const bootsLinux = process.arch === 'x64' && (isFull || findAcceleration() === 'kvm')
   const trial = await runTrial({ dir, missing, limits: settings?.groupLimits(1) ?? null, bootsLinux, signal })

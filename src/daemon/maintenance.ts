@@ -53,12 +53,14 @@ export async function startMaintenance(
     settings,
     eventLog
   })
-  const publishMappings = (): void => {
+  const publishSoon = (): void => {
     publish().catch((error: unknown) =>
-      log.debug('forwarded ports not published', { reason: errorData(error).message })
+      log.debug('host record not published', { reason: errorData(error).message })
     )
   }
-  cleanup.defer(mappings.keep(() => forwardedPorts(parts), publishMappings))
+  cleanup.defer(mappings.keep(() => forwardedPorts(parts), publishSoon))
+  // The record names the drivers that the settings allow.
+  cleanup.defer(settings.onChange(publishSoon))
   const timer = setInterval(() => {
     maintain(parts, publish)
     checkMembership()

@@ -11,7 +11,7 @@ import { EventLog } from './events/event-log.ts'
 import { findReadableSecrets, loadIdentity } from './local/identity.ts'
 import { Settings } from './local/settings.ts'
 import { nextGeneration } from './local/start-counter.ts'
-import { type Host, loadHost } from './peers/host.ts'
+import { hostMemoryMiB, type Host, loadHost } from './peers/host.ts'
 import { renewExpiredMembership } from './membership/renewal.ts'
 import { Records } from './records/records.ts'
 import { finishRestore } from './recovery/restore.ts'
@@ -42,7 +42,6 @@ export async function openHost(
   cleanup: AsyncDisposableStack
 ): Promise<OpenHost> {
   const identity = await loadIdentity(dir)
-  const host = await loadHost(dir, identity)
   const { store, repair } = await openOrRepair(join(dir, 'store'))
   cleanup.adopt(store, (one) => one.close())
   await finishRestore(dir, identity, store)
@@ -51,7 +50,8 @@ export async function openHost(
   const programs = await copyPrograms(join(dir, 'programs'))
   const eventLog = openEventLog(dir, daemonLog)
   const log = limitRepeats(daemonLog, () => performance.now())
-  const settings = await Settings.load(dir, host.memoryMiB)
+  const settings = await Settings.load(dir, hostMemoryMiB)
+  const host = await loadHost(dir, identity, () => settings.limits.netns)
   if (settings.notice !== null) eventLog.add('settings', null, settings.notice)
   if (repair !== null) eventLog.add('store-mended', null, `${repair}; other members send the missing records`)
   const exposed = await findReadableSecrets(dir)

@@ -1,14 +1,16 @@
 /**
  * Runs a command of busybox on a folder that guests have written. The jail contains nothing else, so links in the folder
  * lead nowhere. The command may ignore the modes of files that belong to the folder's owner, or to the users of
- * its machines (subordinate-ids.ts), whose ids it sees as those machines do.
+ * its machines (ids/subordinate-ids.ts), whose ids it sees as those machines do.
  */
 import { statSync } from 'node:fs'
-import { statfs } from 'node:fs/promises'
+import { rm, statfs } from 'node:fs/promises'
+import { basename, dirname } from 'node:path'
 import { busyboxPath } from './guest-system.ts'
 import { programPath } from './programs.ts'
 import { run } from './spawn.ts'
-import { idMapOf, inheritedUsers, inNewUsers, inUsers } from './subordinate-ids.ts'
+import { grantedIds, idMapOf } from './ids/subordinate-ids.ts'
+import { inheritedUsers, inNewUsers, inUsers } from './ids/user-namespace.ts'
 
 const busybox = '/busybox'
 
@@ -19,11 +21,15 @@ export function inFolder(
   user: number = statSync(folder).uid
 ): [program: string, args: string[]] {
   const isRoot = process.getuid?.() === 0
-  const users = isRoot ? null : inheritedUsers()
+  const enter = isRoot ? [] : withMachineIds()
   const asRoot =
-    users === null
+    enter.length === 0
       ? ['--unshare-user', '--uid', '0', '--gid', '0']
-      : ['--cap-drop', 'ALL', '--cap-add', 'CAP_FOWNER']
+      : [
+          '--cap-drop',
+          'ALL',
+          ...['CAP_CHOWN', 'CAP_FOWNER', 'CAP_FSETID'].flatMap((one) => ['--cap-add', one])
+        ]
   const args = [
     ['--unshare-net', '--unshare-pid', '--unshare-ipc', '--die-with-parent', '--new-session'],
     isRoot
@@ -45,9 +51,16 @@ export function inFolder(
     // Only root can reach the folder, so it builds the jail before it becomes the user.
     ['--', ...(isRoot && user !== 0 ? become(user) : []), busybox, ...command]
   ]
-  const enter = users === null ? [] : inUsers(busyboxPath, users)
   const [program, ...rest] = [...enter, programPath('bwrap'), ...args.flat()] as [string, ...string[]]
   return [program, rest]
+}
+
+/** Returns the start of a command that has the ids of the machines of this slice or ordinary user; empty: they have one. */
+function withMachineIds(): string[] {
+  const users = inheritedUsers()
+  if (users !== null) return inUsers(busyboxPath, users)
+  const granted = grantedIds()
+  return granted === null ? [] : inNewUsers(busyboxPath, granted.asRoot, null)
 }
 
 /** Returns the start of a command that runs as a user, who is root of a new user namespace. */
@@ -55,6 +68,17 @@ function become(user: number): string[] {
   const map = idMapOf(user)
   if (map !== null) return inNewUsers(busybox, map, user)
   return [busybox, 'nsenter', '-G', String(user), '-S', String(user), busybox, 'unshare', '-r']
+}
+
+/** Removes a folder if it exists. It can have files of machines, which no longer run. Throws as `rm` or `run` does. */
+export async function removeGuestFiles(path: string): Promise<void> {
+  try {
+    await rm(path, { recursive: true, force: true })
+  } catch (error: unknown) {
+    // Their owners and modes can keep an ordinary user out.
+    if (process.getuid?.() === 0) throw error
+    await run(...inFolder(dirname(path), ['rm', '-rf', `./${basename(path)}`]))
+  }
 }
 
 /** Returns the disk space of an entry of the folder, bytes. Throws as `run` does. */

@@ -50,7 +50,7 @@ export interface SliceStart {
    * addresses in each key share.
    */
   readonly candidates: KeyShare['candidates']
-  /** Folder of the daemon's socket for descriptors; absent: the daemon provides no TAPs. */
+  /** Folder of the daemon's socket for descriptors; absent: a daemon of an older release, without root. */
   readonly daemon?: string
   /**
    * Folder with the changed files of machines that move here, by the entity's name: archives of cpio, compressed. Absent:
@@ -76,7 +76,7 @@ export interface ThreadSockets {
 }
 
 /**
- * In a request for a TAP, this name stands for the /sys of the namespace (syscalls/sysfs.ts). No interface can have it, so
+ * In a request for a TAP, this name stands for the /sys of the namespace (syscalls/jails/enter.ts). No interface can have it, so
  * a daemon of an older release refuses the request.
  */
 export const sysfsRequest = '/sys'

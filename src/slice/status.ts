@@ -211,7 +211,7 @@ export const sliceEvent = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('trunk'), peer: hostId, up: z.boolean(), direct: z.boolean().exactOptional() }),
   // The slice needs a new session with a peer.
   z.object({ kind: z.literal('trunk-wanted'), peer: hostId }),
-  // An entity needs a TAP, which only a root daemon can create. For a netns entity, the slice has sent the network namespace
+  // An entity needs a TAP, which only the daemon can create. For a netns entity, the slice has sent the network namespace
   // to the daemon's `fd.sock` with the text `netns VIOLIN ENTITY`. A daemon that connects later gets the event again.
   z.object({
     kind: z.literal('tap-wanted'),

@@ -1,5 +1,5 @@
 /**
- * Requests TAPs in the namespaces of entities from the daemon, because only root can create them. The slice sends the
+ * Requests TAPs in the namespaces of entities from the daemon, because a slice has no /dev/net/tun. The slice sends the
  * namespace as an open descriptor and receives the TAP as one (unix(7), SCM_RIGHTS). For the TAP of a door, the daemon
  * chooses the namespace.
  */
@@ -55,8 +55,8 @@ export class TapRequests {
     if (this.#options.daemon === null)
       throw new ViolinError(
         'needs-root',
-        `${entity} needs a TAP, which only a root daemon can create`,
-        'run the daemon as root, or use `driver: uml`'
+        `${entity} needs a TAP, but an earlier release has started its VIOLIN on this host without root`,
+        'use `driver: uml`, or delete the VIOLIN and apply it again'
       )
     const { promise, resolve, reject } = Promise.withResolvers<number>()
     const key = keyOf(entity, nic)

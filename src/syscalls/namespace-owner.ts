@@ -15,11 +15,16 @@ export function isNetworkNamespace(fd: number): boolean {
 }
 
 /**
- * Returns the user who created the user namespace that owns the namespace `fd`. Throws SyscallError: EPERM if that
- * user namespace is outside the caller's, ENOTTY if `fd` is not a namespace.
+ * Opens the user namespace that owns the namespace `fd`. Throws SyscallError: EPERM if that user namespace is outside
+ * the caller's, ENOTTY if `fd` is not a namespace.
  */
+export function openUserNamespace(fd: number): number {
+  return check(ioctlCall(fd, NS_GET_USERNS, 0) as number, 'NS_GET_USERNS')
+}
+
+/** Returns the user who created that user namespace. Throws as {@link openUserNamespace} does. */
 export function namespaceOwner(fd: number): number {
-  const userNamespace = check(ioctlCall(fd, NS_GET_USERNS, 0) as number, 'NS_GET_USERNS')
+  const userNamespace = openUserNamespace(fd)
   try {
     check(ioctlCall(userNamespace, NS_GET_OWNER_UID, scratch.address) as number, 'NS_GET_OWNER_UID')
     return scratch.view.getUint32(0, true)

@@ -65,6 +65,11 @@ export interface TapOptions {
  */
 export function openTap(name: string, { offload = false }: TapOptions = {}): number {
   const fd = check(openCall('/dev/net/tun', O_RDWR_NONBLOCK_CLOEXEC) as number, 'open /dev/net/tun')
+  return createTap(fd, name, { offload })
+}
+
+/** Does the same for an open /dev/net/tun, in the namespace in which it was opened. Closes it after an error. */
+export function createTap(fd: number, name: string, { offload = false }: TapOptions): number {
   try {
     nameRequest(name)
     request.view.setUint16(16, IFF_TAP_NO_PI | (offload ? IFF_VNET_HDR : 0), true)

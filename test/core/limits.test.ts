@@ -73,6 +73,7 @@ const anyLimits: fc.Arbitrary<Limits> = fc.record({
   cpus: fc.constant(1),
   allow: fc.option(fc.array(anyOwner, { maxLength: 3 })),
   refuse: fc.array(anyOwner, { maxLength: 2 }),
+  netns: fc.constant(true),
   jetways: fc.constant([])
 })
 

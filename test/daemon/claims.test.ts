@@ -62,6 +62,7 @@ class HostRun {
         publicImages: [],
         allow: null,
         refuse: [],
+        netns: true,
         jetways: []
       }),
       { mayRun: () => true, hasArrived: () => false }

@@ -14,7 +14,7 @@ import { silentLog } from '#core/base/log.ts'
 import { EventLog } from '#daemon/events/event-log.ts'
 import { foundMesh, joinMesh } from '#daemon/membership/founding.ts'
 import { Doors } from '#daemon/doors/doors.ts'
-import { loadHost, publishHostRecord, type Host } from '#daemon/peers/host.ts'
+import { hostMemoryMiB, loadHost, publishHostRecord, type Host } from '#daemon/peers/host.ts'
 import { loadIdentity } from '#daemon/local/identity.ts'
 import { createControlPlane, createHostMesh, type ControlPlane } from '#daemon/control-plane.ts'
 import { PathRates } from '#daemon/trunks/path-rates.ts'
@@ -203,7 +203,8 @@ export async function meshOf(
 export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSlices()): Promise<TestHost> {
   await using undo = new AsyncDisposableStack()
   const identity = await loadIdentity(dir)
-  const host = await loadHost(dir, identity)
+  const settings = await Settings.load(dir, hostMemoryMiB)
+  const host = await loadHost(dir, identity, () => settings.limits.netns)
   const store = undo.adopt(await openStore(joinPath(dir, 'store')), (one) => one.close())
   const warned: string[] = []
   const warn = (line: string): void => {
@@ -222,7 +223,6 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
     (one) => one.close()
   )
   records.attach(mesh)
-  const settings = await Settings.load(dir, host.memoryMiB)
   const doors = new Doors({
     self: identity.id,
     folder: dir,

@@ -8,7 +8,7 @@ import { test } from 'node:test'
 import type { ViolinId } from '#core/base/ids.ts'
 import { keptFilesFolder, openKeptFolder } from '#daemon/slices/kept-folder.ts'
 import { allocateUser } from '#daemon/slices/user.ts'
-import { blockCount, blockOf, blockOwners, hasSubordinateIds } from '#process/subordinate-ids.ts'
+import { blockCount, blockOf, blockOwners, hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 
 const options = { skip: hasSubordinateIds() ? false : 'needs root with all ids' }
 

@@ -543,27 +543,6 @@ test(
   }
 )
 
-test('an unprivileged user can run slices, but TAPs need root', needs.jails, async (context) => {
-  const folder = await mkdtemp(join(tmpdir(), 'vu-'))
-  context.after(() => rm(folder, { recursive: true, force: true }))
-  const script = fileURLToPath(new URL('./slices-user.ts', import.meta.url))
-  let command = [process.execPath, script, folder]
-  if (root) {
-    const nobody = ['--reuid', '65534', '--regid', '65534', '--clear-groups']
-    // Other users cannot read a checkout in root's home.
-    if (spawnSync('setpriv', [...nobody, 'test', '-r', script]).status !== 0)
-      return context.skip('not readable')
-    await chown(folder, 65_534, 65_534)
-    command = ['setpriv', ...nobody, ...command]
-  }
-  const { stdout, stderr } = spawnSync(command[0] as string, command.slice(1), { encoding: 'utf8' })
-  assert.notEqual(stdout, '', stderr)
-  const { user, reason } = JSON.parse(stdout) as { user: number | null; reason: string }
-  assert.equal(user, null)
-  assert.match(reason, /root/)
-  assert.deepEqual(await readdir(join(folder, 'slices')), [])
-})
-
 test('a slice has no network but the UDP socket of its trunks', needs.jails, async (context) => {
   const host = await Host.make(context)
   const slice = await host.slices.ensure(first)

@@ -12,7 +12,7 @@ import type { Check } from '#api/tasks.ts'
 import { criuProblem } from '#daemon/slices/frozen-machine.ts'
 import type { LabHost } from '#lab/host.ts'
 import { busyboxPath } from '#process/guest-system.ts'
-import { inNewUsers } from '#process/subordinate-ids.ts'
+import { commonMap, inNewUsers } from '#process/ids/user-namespace.ts'
 import { maxOwnedCopies } from '#slice/machines/netns/accounts.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { dockerArchive, type Entry, layerOf } from '../images/saved-image.ts'
@@ -230,7 +230,7 @@ test('a host in a container with few ids refuses such machines, and their files 
   await sh('net/x', addUsers)
   await other.stopDaemon()
   const contained = (...args: string[]): string[] => [
-    ...inNewUsers(busyboxPath, '0 0 65536', null),
+    ...inNewUsers(busyboxPath, commonMap('0 0 65536'), null),
     ...other.violinArgv(...args)
   ]
   const daemon = other.spawn(contained('daemon', '--dir', other.folder))

@@ -15,6 +15,7 @@ const installCommands: Readonly<Record<PackageManager, string>> = {
 type Package = { readonly name: string } & Readonly<Partial<Record<PackageManager, string | null>>>
 
 const utilLinux = { name: 'util-linux', apk: 'util-linux-misc' } as const
+const uidmap = { name: 'shadow', 'apt-get': 'uidmap', dnf: 'shadow-utils', apk: 'shadow-subids' } as const
 const systemd = { name: 'systemd', apk: null } as const
 
 export type HostProgram =
@@ -27,6 +28,8 @@ export type HostProgram =
   | 'journalctl'
   | 'mke2fs'
   | 'mmdebstrap'
+  | 'newgidmap'
+  | 'newuidmap'
   | 'nft'
   | 'nice'
   | 'nsenter'
@@ -59,6 +62,8 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   journalctl: systemd,
   mke2fs: { name: 'e2fsprogs' },
   mmdebstrap: { name: 'mmdebstrap', dnf: null, pacman: null, zypper: null, apk: null },
+  newgidmap: uidmap,
+  newuidmap: uidmap,
   nft: { name: 'nftables' },
   nice: { name: 'coreutils' },
   nsenter: utilLinux,

@@ -29,6 +29,8 @@ export interface Limits {
   readonly allow: readonly (PublicKey | HostId)[] | null
   /** Owners whose VIOLINs cannot run, even if `allow` names them. */
   readonly refuse: readonly (PublicKey | HostId)[]
+  /** Whether machines can share the kernel of this host. */
+  readonly netns: boolean
   /** Owners who can open jetways here. */
   readonly jetways: readonly JetwayPermission[]
 }
@@ -66,9 +68,12 @@ export function defaultLimits(machine: { readonly memoryMiB: number; readonly cp
     publicImages: defaultPublicImages,
     allow: null,
     refuse: [],
+    netns: true,
     jetways: []
   }
 }
+
+const netnsRefusal = 'the operator of this host allows no `netns` machines'
 
 interface Owner {
   /** Its owner keys. */
@@ -219,7 +224,9 @@ export function refusals(
     const reasons = refused.get(claim.violin) ?? new Map<string, string>()
     for (const entity of claim.entities) {
       const jetwayReason = entity.jetway === undefined ? null : jetwayRefusal(claim, entity.jetway, limits)
-      const reason = ownerReason ?? jetwayReason ?? reserveCapacity(used, claim, entity, limits)
+      const driverReason = entity.driver === 'netns' && !limits.netns ? netnsRefusal : null
+      const reason =
+        ownerReason ?? driverReason ?? jetwayReason ?? reserveCapacity(used, claim, entity, limits)
       if (reason !== null) reasons.set(entity.name, reason)
     }
     if (reasons.size > 0) refused.set(claim.violin, reasons)

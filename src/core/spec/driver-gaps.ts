@@ -5,10 +5,21 @@ import { type DriverName, isMachine } from './drivers.ts'
 const programGaps = ['bwrap', 'setpriv', 'nsenter', 'nice', 'setarch'] as const
 /** A program of the host that a driver needs. */
 export type ProgramGap = (typeof programGaps)[number]
-export type DriverGap = 'root' | 'tun' | 'processor' | 'nested' | 'kernel' | 'qemu' | ProgramGap
+export type DriverGap =
+  | 'root'
+  | 'off'
+  | 'tun'
+  | 'tun-closed'
+  | 'processor'
+  | 'nested'
+  | 'kernel'
+  | 'qemu'
+  | ProgramGap
 export const driverGaps: readonly DriverGap[] = [
   'root',
+  'off',
   'tun',
+  'tun-closed',
   'processor',
   'nested',
   'kernel',
@@ -25,10 +36,15 @@ export interface GapText {
 const useNetns = 'use `driver: netns`'
 const texts: Readonly<Record<Exclude<DriverGap, ProgramGap>, GapText>> = {
   root: { cause: 'its daemon does not run as root', remedy: 'run the daemon as root' },
+  off: {
+    cause: 'its setting `netns` is false, which is the default without root',
+    remedy: 'violin settings set netns true'
+  },
   tun: {
     cause: '/dev/net/tun cannot be opened',
     remedy: 'modprobe tun (a container needs --device /dev/net/tun)'
   },
+  'tun-closed': { cause: 'only root may open /dev/net/tun', remedy: 'as root: chmod 666 /dev/net/tun' },
   processor: { cause: 'there is no User-Mode Linux for its processor', remedy: useNetns },
   nested: { cause: 'User-Mode Linux does not run inside itself', remedy: useNetns },
   qemu: { cause: 'QEMU is not installed', remedy: 'install qemu-system-x86 and qemu-utils' },

@@ -6,7 +6,7 @@ import { describeGap, type DriverGap } from '#core/spec/driver-gaps.ts'
 import { kernelFeatures } from '#core/spec/kernel-features.ts'
 import { findProgram, installRemedy } from '#process/programs.ts'
 import { findAcceleration, findUefi, kvmDevice } from '#process/qemu.ts'
-import { hasSubordinateIds } from '#process/subordinate-ids.ts'
+import { idsProblem } from '#process/ids/subordinate-ids.ts'
 import { isResolvedHere } from '../dns/resolved.ts'
 import { testNat } from '../doors/nat.ts'
 import { OwnedTable } from '../doors/tools.ts'
@@ -78,11 +78,12 @@ export async function checkKernel(): Promise<Check> {
 /** Never fails: only machines with `users:` need the ids. */
 export function checkUsers(): Check {
   const name = 'netns users'
-  if (hasSubordinateIds()) return passed(name, 'machines with `users: true` get ids of their own')
+  const problem = idsProblem()
+  if (problem === null) return passed(name, 'machines with `users: true` get ids of their own')
   return limited(
     name,
-    'this container has too few ids, so machines with `users: true` run on other hosts',
-    'run the daemon where it has all user ids, or use `driver: uml`'
+    `${problem.cause}, so machines with \`users: true\` run on other hosts`,
+    `${problem.remedy}, or use \`driver: uml\``
   )
 }
 

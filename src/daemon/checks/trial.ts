@@ -37,7 +37,7 @@ const reportRemedy = 'report this, with the file that `violin bugreport` writes'
 /** The AppArmor profile in the Debian package, which has no folder `config`. */
 const debianProfile = '/usr/share/violin/violin.apparmor'
 /** Gaps that no operator has to mend. */
-const limitations: ReadonlySet<DriverGap> = new Set(['root', 'processor', 'nested'])
+const limitations: ReadonlySet<DriverGap> = new Set(['root', 'off', 'processor', 'nested'])
 
 export interface TrialOptions {
   readonly dir: string

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import { constants, lstatSync } from 'node:fs'
-import { chown, type FileHandle, mkdir, open, readdir, rm, stat } from 'node:fs/promises'
+import { chown, type FileHandle, mkdir, open, readdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
@@ -12,7 +12,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { type DriverName, driverTraits } from '#core/spec/drivers.ts'
 import { renameDurably, syncFileSystem, syncPath } from '#process/durable.ts'
-import { inFolder } from '#process/folder-jail.ts'
+import { inFolder, removeGuestFiles } from '#process/folder-jail.ts'
 import { programPath } from '#process/programs.ts'
 import { run, spawn } from '#process/spawn.ts'
 import { nextData } from '#syscalls/files/sparse-file.ts'
@@ -82,7 +82,7 @@ async function* outputOf(folder: string, args: readonly string[]): AsyncGenerato
 /** Removes an entry if it exists, and what an interrupted write of it has left. */
 export async function removeEntry(entry: KeptEntry): Promise<void> {
   // No guest can change these files while they are deleted.
-  await rm(stagingPath(entry), { recursive: true, force: true })
+  await removeGuestFiles(stagingPath(entry))
   if (lstatSync(join(entry.folder, entry.name), { throwIfNoEntry: false }) === undefined) return
   await run(...inFolder(entry.folder, ['rm', '-rf', `./${entry.name}`]))
 }

@@ -18,6 +18,7 @@ import { hex256, type HostId, type PublicKey, type Signer } from '#core/base/ids
 import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
 import { parseJson } from '#core/base/json.ts'
 import { bodyLimits } from '#core/records/format/bodies.ts'
+import { removeGuestFiles } from '#process/folder-jail.ts'
 import { settingsCopyName } from './settings.ts'
 import { crypto, signerOf } from './crypto.ts'
 
@@ -446,7 +447,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     eventsFolderName,
     settingsCopyName
   ])
-    await rm(join(dir, name), { recursive: true, force: true })
+    await removeGuestFiles(join(dir, name))
   return savedKey
 }
 

@@ -35,6 +35,7 @@ export interface SettingsFile {
   readonly cpus?: number
   readonly allow?: readonly OwnerRef[] | null
   readonly refuse?: readonly OwnerRef[]
+  readonly netns?: boolean
   readonly relay?: boolean
   readonly mapPorts?: boolean
   readonly exit?: boolean
@@ -118,6 +119,10 @@ const fields = {
   refuse: z.array(owner).max(maxListed).exactOptional().meta({
     description:
       'Owners whose VIOLINs cannot run here, even if `allow` names them; default: none. `violin refuse OWNER` adds one'
+  }),
+  netns: z.boolean().exactOptional().meta({
+    description:
+      'Whether this host runs `netns` machines, which share its kernel; default: true if the daemon runs as root. False also stops those that run now'
   }),
   relay: z.boolean().exactOptional().meta({
     description:

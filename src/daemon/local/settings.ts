@@ -18,6 +18,9 @@ import { checkSettings, type OwnerRef, type SettingsFile } from './settings-file
 /** The copy of the last valid settings, in the host's folder. */
 export const settingsCopyName = 'settings.last-valid.json'
 
+/** Without root, the kernel does not limit the memory and the processes of such machines. */
+export const allowsNetnsByDefault: boolean = process.getuid?.() === 0
+
 /** Used if the file is missing. */
 const emptySettings = '{}\n'
 
@@ -29,6 +32,7 @@ export class Settings {
   #file: SettingsFile = {}
   #limits: Limits
   #isReadOnly = false
+  readonly #listeners = new Set<() => void>()
   /** Content of the copy; null: unknown. */
   #savedCopy: string | null = null
   /** The mistake in the file as last read; null: it is valid. */
@@ -189,6 +193,13 @@ export class Settings {
     this.#text = text
     this.#file = file
     this.#limits = this.#limitsOf(file)
+    for (const listener of this.#listeners) listener()
+  }
+
+  /** Calls a listener after each change of the settings in force. Returns the function that ends this. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
   }
 
   /** Applies the copy of the last valid settings; returns whether there is one. */
@@ -324,6 +335,7 @@ export class Settings {
       publicImages: publicImages ?? standard.publicImages,
       allow: allow ?? null,
       refuse: refuse ?? [],
+      netns: file.netns ?? allowsNetnsByDefault,
       jetways: (jetways ?? []).map((one) => ({
         owner: one.owner,
         bridges: one.bridges ?? [],

@@ -15,15 +15,16 @@ import { type Acceleration, type DriverName, drivers } from '#core/spec/drivers.
 import { findGuestSystem } from '#images/system.ts'
 import { findProgram, installRemedy } from '#process/programs.ts'
 import { qemuProgram } from '#process/qemu.ts'
+import { canEnter } from '#syscalls/jails/enter.ts'
 
 /** The drivers that a host lacks, each with the cause. */
 export type MissingDrivers = ReadonlyMap<DriverName, DriverGap>
 
 const findGap: Readonly<Record<DriverName, () => DriverGap | null>> = {
   uml: () => kernelGap() ?? programGap('nice', 'setarch'),
-  netns: () => deviceGap() ?? programGap('nsenter'),
+  netns: () => (canEnter ? null : rootGap()) ?? deviceGap() ?? programGap('nsenter'),
   qemu: () => qemuGap() ?? programGap('nice'),
-  tap: () => deviceGap() ?? programGap()
+  tap: () => rootGap() ?? deviceGap() ?? programGap()
 }
 
 /** Returns the drivers that this process cannot use. */
@@ -39,6 +40,11 @@ export function stillMissing(missing: MissingDrivers): MissingDrivers {
   return collect([...missing.keys()], (driver) =>
     missing.get(driver) === 'kernel' ? 'kernel' : findGap[driver]()
   )
+}
+
+/** Adds the driver that the operator has not allowed. */
+export function withSettings(missing: MissingDrivers, allowsNetns: boolean): MissingDrivers {
+  return allowsNetns ? missing : new Map([...missing, ['netns', 'off']])
 }
 
 /** Throws ViolinError `needs-root` or `no-placement` if this host lacks a driver. */
@@ -104,14 +110,17 @@ function qemuGap(): DriverGap | null {
   return findProgram(qemuProgram) === null || findProgram('qemu-img') === null ? 'qemu' : null
 }
 
+function rootGap(): DriverGap | null {
+  return process.getuid?.() === 0 ? null : 'root'
+}
+
 function deviceGap(): DriverGap | null {
-  if (process.getuid?.() !== 0) return 'root'
   try {
     // The file can exist without the module. Opening it loads the module, if the kernel has it.
     closeSync(openSync('/dev/net/tun', 'r+'))
     return null
-  } catch {
-    return 'tun'
+  } catch (error: unknown) {
+    return (error as NodeJS.ErrnoException).code === 'EACCES' && rootGap() !== null ? 'tun-closed' : 'tun'
   }
 }
 

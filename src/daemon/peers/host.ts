@@ -12,17 +12,25 @@ import { isUpToDate } from '#core/records/republish.ts'
 import { announcements } from '#core/spec/capabilities.ts'
 import { isLoopback } from '#mesh/addresses.ts'
 import { isIpv6Off } from '#syscalls/sockets/interfaces.ts'
-import { hasSubordinateIds } from '#process/subordinate-ids.ts'
+import { hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 import { signerOf } from '../local/crypto.ts'
 import { type Identity, saveAddresses, saveMembership, saveName, saveOwnerKey } from '../local/identity.ts'
 import { hasLastBackup, type LastBackup, loadLastBackup } from '../local/last-backup.ts'
 import type { Records } from '../records/records.ts'
 import { criuProblem } from '../slices/frozen-machine.ts'
-import { driverProtocols, findMissingDrivers, type MissingDrivers, stillMissing } from './drivers.ts'
+import {
+  driverProtocols,
+  findMissingDrivers,
+  type MissingDrivers,
+  stillMissing,
+  withSettings
+} from './drivers.ts'
 import { findOwnerKey, issueOwnerKeys, type OwnerKey, type OwnerKeys } from './owner-keys.ts'
 import manifest from '../../../package.json' with { type: 'json' }
 
 export const softwareVersion: string = manifest.version
+
+export const hostMemoryMiB: number = Math.floor(totalmem() / 2 ** 20)
 
 export interface Host {
   readonly identity: Identity
@@ -56,7 +64,7 @@ export interface Host {
 }
 
 /** Derives the owner chain from the stored membership. An expired membership is accepted. */
-export async function loadHost(dir: string, identity: Identity): Promise<Host> {
+export async function loadHost(dir: string, identity: Identity, allowsNetns: () => boolean): Promise<Host> {
   const { chain } = identity
   let missing = findMissingDrivers()
   let further = identity.furtherOwners
@@ -76,10 +84,10 @@ export async function loadHost(dir: string, identity: Identity): Promise<Host> {
     },
     lastBackup: () => loadLastBackup(dir),
     hasBackup: () => hasLastBackup(dir),
-    missingDrivers: () => (missing = stillMissing(missing)),
+    missingDrivers: () => withSettings((missing = stillMissing(missing)), allowsNetns()),
     acceleration: findAcceleration,
     savesMemory: (await criuProblem()) === null,
-    memoryMiB: Math.floor(totalmem() / 2 ** 20),
+    memoryMiB: hostMemoryMiB,
     addresses: identity.addresses,
     async saveAddresses(addresses: readonly string[]): Promise<void> {
       await saveAddresses(dir, addresses)
@@ -118,6 +126,7 @@ export interface HostState {
 /** Returns the body of this host's record. */
 export function hostBody({ identity, ...host }: Host, records: Records, state: HostState): HostBody {
   const [own, ...further] = host.ownerKeys
+  const missing = host.missingDrivers()
   const announce = ({ signer }: OwnerKey): LocalOwnerKey => ({
     key: signer.publicKey,
     proof: signer.sign(ownerProofBytes(identity.mesh, identity.host.publicKey))
@@ -133,13 +142,13 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
       ...announcements([
         ...(host.savesMemory ? [] : (['movedMemory'] as const)),
         ...(host.acceleration() === 'kvm' ? [] : (['kvm'] as const)),
-        ...(hasSubordinateIds() ? [] : (['subordinateIds'] as const)),
+        ...(!missing.has('netns') && hasSubordinateIds() ? [] : (['subordinateIds'] as const)),
         ...(host.hasBackup() ? [] : (['backedUp'] as const)),
         ...(isIpv6Off() ? [] : (['ipv6Off'] as const)),
         ...((state.isQuiet ?? records.isQuiet) ? [] : (['quiet'] as const))
       ]),
       announceArchitecture(hostArchitecture),
-      ...driverProtocols(host.missingDrivers())
+      ...driverProtocols(missing)
     ],
     draining: state.draining,
     left: state.left,

@@ -8,7 +8,7 @@ import { run } from '#process/spawn.ts'
 const probeTimeoutMs = 5_000
 
 /**
- * Returns the names of the missing features. Needs root. A module that the kernel would load counts as present without a
+ * Returns the names of the missing features. A module that the kernel would load counts as present without a
  * test, because modules such as `bonding` add devices to the host. Throws if there is no namespace with a TAP device.
  */
 export async function probeKernel(): Promise<string[]> {
@@ -19,7 +19,8 @@ export async function probeKernel(): Promise<string[]> {
     )
     .map(([name, { probe }]) => `{ ${probe}; } >/dev/null 2>&1 || echo ${name}`)
   const script = ['ip tuntap add probe mode tap && ip link set probe up || exit', ...tests].join('\n')
-  const output = await run(programPath('unshare'), ['--net', programPath('sh'), '-c', script], {
+  const asRoot = process.getuid?.() === 0 ? [] : ['--map-root-user']
+  const output = await run(programPath('unshare'), [...asRoot, '--net', programPath('sh'), '-c', script], {
     timeoutMs: probeTimeoutMs
   })
   return output.split('\n').filter((name) => name !== '')

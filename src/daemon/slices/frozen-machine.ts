@@ -13,7 +13,7 @@ import { busyboxPath } from '#process/guest-system.ts'
 import { findProgram, installRemedy, programPath } from '#process/programs.ts'
 import { run, spawn } from '#process/spawn.ts'
 import { frozenMs } from '#slice/machines/netns/memory.ts'
-import { networkFolders } from '#syscalls/sysfs.ts'
+import { networkFolders } from '#syscalls/jails/enter.ts'
 
 /** The slice's user has all capabilities in the namespaces of its machines, but needs these on the host. */
 const capabilities = '+dac_read_search,+setgid,+sys_admin,+sys_chroot,+sys_ptrace'

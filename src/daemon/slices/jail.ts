@@ -8,10 +8,11 @@ import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { tinyNames } from '#images/layout.ts'
 import { busyboxPath, systemFiles, usualBusyboxPath } from '#process/guest-system.ts'
-import { findProgram } from '#process/programs.ts'
+import { findProgram, programPath } from '#process/programs.ts'
 import { kvmDevice, kvmGroup } from '#process/qemu.ts'
 import { moduleFolders } from '#process/native-modules.ts'
-import { idMapOf, openUsersScript } from '#process/subordinate-ids.ts'
+import { grantedIds, idMapOf } from '#process/ids/subordinate-ids.ts'
+import { type IdMap, openUsersScript, usersDescriptor } from '#process/ids/user-namespace.ts'
 import { readOnlyView, type SliceStart } from '#slice/contract.ts'
 import { groupsFolder } from '#slice/machines/control-groups.ts'
 import { jailNode, libraryFolders, nodeArguments } from './node-runtime.ts'
@@ -22,6 +23,9 @@ import { systemCallFilter } from './seccomp.ts'
 const hostPrograms = ['bwrap', 'criu', 'nice', 'nsenter', 'setarch', 'setpriv'] as const
 /** Heap sizes of a slice, MiB: its state is small, and the default young generation would triple its memory. */
 const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=256'] as const
+
+/** Options of setpriv. */
+const dropCapabilities = ['--inh-caps=-all', '--ambient-caps=-all', '--bounding-set=-all', '--no-new-privs']
 
 /** Paths inside the jail, and the descriptor of the UDP socket. */
 export const inside = {
@@ -83,13 +87,27 @@ export function defaultProgram(): SliceProgram {
   return { root, parts: [folder, 'package.json'], main: join(folder, 'slice.js'), modules }
 }
 
-/** Returns the arguments of bubblewrap, which reports the jail's first process on descriptor 3. */
-export function jailArguments(options: SliceJailOptions): string[] {
+/** Returns the command that starts bubblewrap, which reports the jail's first process on descriptor 3. */
+export function jailCommand(options: SliceJailOptions): string[] {
+  const bwrap = programPath('bwrap')
+  const granted = options.user === null ? grantedIds() : null
+  if (granted === null) {
+    const users = options.user === null ? ['--unshare-user', '--cap-drop', 'ALL'] : []
+    return [bwrap, ...users, ...jailArguments(options, null)]
+  }
+  // A process can enter only user namespaces below its own. So that of the slice has the ids of its machines, too.
+  const script = `${openUsersScript(busyboxPath, granted.unchanged, null)} && exec "$@"`
+  const capabilities = ['SETUID', 'SETGID', 'SETPCAP'].flatMap((name) => ['--cap-add', `CAP_${name}`])
+  const users = ['--userns', String(usersDescriptor), '--cap-drop', 'ALL', ...capabilities]
+  return [busyboxPath, 'sh', '-c', script, 'sh', bwrap, ...users, ...jailArguments(options, granted.asRoot)]
+}
+
+/** `map`: the ids for machines with `users:`, if the caller is not root. */
+function jailArguments(options: SliceJailOptions, map: IdMap | null): string[] {
   const { folder, daemon, images, kept, tiny, groups, start, user, program } = options
   const run = [jailNode, ...nodeFlags, join(inside.program, program.main)]
   const hasKvm = start.acceleration === 'kvm'
   return [
-    user === null ? ['--unshare-user', '--cap-drop', 'ALL'] : [],
     ['--unshare-net', '--unshare-pid', '--unshare-ipc', '--unshare-uts', '--new-session'],
     systemCallFilter(process.arch) === null ? [] : ['--seccomp', String(inside.filter)],
     ['--info-fd', '3', '--hostname', 'slice', '--clearenv', '--setenv', 'PATH', '/usr/bin:/bin'],
@@ -116,7 +134,7 @@ export function jailArguments(options: SliceJailOptions): string[] {
     ['--ro-bind-try', images, inside.images, '--chdir', '/'],
     tiny === null ? [] : ['--ro-bind', tiny, join(inside.images, 'tiny')],
     user === null
-      ? ['--proc', '/proc', '--', ...run]
+      ? ['--proc', '/proc', '--', ...(map === null ? run : withUsers(map, run))]
       : ['--dir', '/proc', '--', ...dropToUser(user, run, hasKvm ? kvmGroup() : null)]
   ].flat()
 }
@@ -155,7 +173,6 @@ function systemFolder(path: string): string[] {
  * namespace for machines with `users:`. If the kernel refuses that, only such machines fail.
  */
 export function dropToUser(user: number, run: readonly string[], group: number | null = null): string[] {
-  const drop = ['--inh-caps=-all', '--ambient-caps=-all', '--bounding-set=-all', '--no-new-privs']
   const become = [
     '/usr/bin/setpriv',
     '--reuid',
@@ -163,10 +180,16 @@ export function dropToUser(user: number, run: readonly string[], group: number |
     '--regid',
     String(user),
     group === null ? '--clear-groups' : `--groups=${group}`,
-    ...drop
+    ...dropCapabilities
   ]
   const map = idMapOf(user)
   const openUsers = map === null ? '' : openUsersScript(usualBusyboxPath, map, user)
   const script = `${usualBusyboxPath} mount -t proc proc /proc || exit\n${openUsers}\nexec "$@"`
   return [usualBusyboxPath, 'sh', '-c', script, 'sh', ...become, '--', ...run]
+}
+
+/** Does the same for an ordinary user, who has capabilities in the slice's own user namespace until then. */
+function withUsers({ users, groups }: IdMap, run: readonly string[]): string[] {
+  const script = `exec ${usersDescriptor}<&-\n${openUsersScript(usualBusyboxPath, { users, groups }, null)}\nexec "$@"`
+  return [usualBusyboxPath, 'sh', '-c', script, 'sh', '/usr/bin/setpriv', ...dropCapabilities, '--', ...run]
 }

@@ -1,11 +1,10 @@
 /** Controls one slice from the daemon: the process of its jail, the connection and the folder. */
-import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { SliceSessionRequest } from '#core/base/session.ts'
-import { unmountScratch } from '#syscalls/sysfs.ts'
+import { removeGuestFiles } from '#process/folder-jail.ts'
 import { sliceCapabilities, type SliceCapability } from '#core/spec/capabilities.ts'
 import { contractVersion, type SliceMethods, type SliceSpec } from '#slice/contract.ts'
 import type { SliceEvent, SliceStatus, KeyShare } from '#slice/status.ts'
@@ -45,7 +44,7 @@ export class Slice {
   readonly user: number | null
   readonly #options: SliceOptions
   readonly #process: ProcessId
-  readonly #taps: TapMaker | null
+  readonly #taps: TapMaker
   #connection: SliceConnection | null = null
   #listener: SliceListener | null = null
   /** Events that arrived before the first listener. */
@@ -59,16 +58,12 @@ export class Slice {
     this.#options = options
     this.#process = { pid: jail.pid, startTicks: jail.startTicks }
     const { home, run } = pathsOf(options)
-    this.#taps =
-      jail.user === null
-        ? null
-        : new TapMaker({
-            violin: options.violin,
-            user: jail.user,
-            folder: join(home, 'daemon'),
-            scratch: pathsOf(options).scratch,
-            sliceFolder: run
-          })
+    this.#taps = new TapMaker({
+      violin: options.violin,
+      user: jail.user ?? (process.getuid?.() as number),
+      folder: join(home, 'daemon'),
+      sliceFolder: run
+    })
   }
 
   /** Id of the jail's first process. When this process ends, the whole slice ends. */
@@ -152,8 +147,7 @@ export class Slice {
     const jail = await readJail(pathsOf(options).home)
     if (jail !== null && !(await killProcess(jail)))
       throw new ViolinError('internal', `process ${jail.pid} of a slice cannot be killed`, 'reboot this host')
-    unmountScratch(pathsOf(options).scratch)
-    await rm(pathsOf(options).home, { recursive: true, force: true })
+    await removeGuestFiles(pathsOf(options).home)
     await options.groups?.remove(options.violin)
   }
 
@@ -218,7 +212,7 @@ export class Slice {
     this.#isEnding = true
     this.#connection?.close()
     this.#connection = null
-    this.#taps?.close()
+    this.#taps.close()
   }
 
   async #connect(): Promise<void> {
@@ -252,12 +246,6 @@ export class Slice {
     const { entity, nic } = event
     const answer = async (): Promise<unknown> => {
       try {
-        if (this.#taps === null)
-          throw new ViolinError(
-            'needs-root',
-            `${entity} needs a TAP device, which only root can create`,
-            'run the daemon as root, or use `driver: uml`'
-          )
         const door = this.#options.door(event)
         if (door === null) this.#taps.make(event)
         else this.#taps.send(entity, nic, await door)
@@ -284,7 +272,7 @@ export class Slice {
     }
     if (this.#isEnding) return
     this.#isEnding = true
-    this.#taps?.close()
+    this.#taps.close()
     this.#listener?.died(isAlive(this.#process) ? 'its connection broke' : 'its process exited')
   }
 

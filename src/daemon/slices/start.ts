@@ -13,7 +13,6 @@ import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { linkTiny } from '#images/tiny.ts'
 import { replaceFile } from '#process/durable.ts'
-import { programPath } from '#process/programs.ts'
 import { findAcceleration } from '#process/qemu.ts'
 import { spawn } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
@@ -21,7 +20,7 @@ import { close } from '#syscalls/libc.ts'
 import { sliceFiles, type SliceStart, type ThreadSockets } from '#slice/contract.ts'
 import type { SliceEvent } from '#slice/status.ts'
 import { type ControlGroups, unbounded } from './control-groups.ts'
-import { inside, jailArguments, type SliceProgram } from './jail.ts'
+import { inside, jailCommand, type SliceProgram } from './jail.ts'
 import { keptFilesFolder } from './kept-folder.ts'
 import { findProcess, killProcess, type ProcessId } from '#process/process-id.ts'
 import { linkProgram } from './program-copy.ts'
@@ -83,7 +82,6 @@ export function pathsOf(options: Pick<SliceOptions, 'folder' | 'violin'>): {
   readonly run: string
   readonly control: string
   readonly record: string
-  readonly scratch: string
 } {
   const home = join(options.folder, options.violin.slice(0, 16))
   const run = join(home, 'run')
@@ -91,8 +89,7 @@ export function pathsOf(options: Pick<SliceOptions, 'folder' | 'violin'>): {
     home,
     run,
     control: join(run, sliceFiles.control),
-    record: join(home, recordName),
-    scratch: join(home, 'sysfs')
+    record: join(home, recordName)
   }
 }
 
@@ -148,13 +145,13 @@ export async function spawnJail(
       moved: join(inside.daemon, movedFolder),
       contents: join(inside.daemon, contentsFolder),
       ...(kept === null ? {} : { kept: inside.kept }),
-      ...(user === null ? {} : { daemon: inside.daemon })
+      daemon: inside.daemon
     }
     const daemon = join(home, 'daemon')
     const { prefix, machines: groups } = options.groups?.open(violin, user, options.name) ?? unbounded
-    const args = jailArguments({ folder: run, daemon, images, kept, tiny, groups, start, user, program })
+    const jailed = jailCommand({ folder: run, daemon, images, kept, tiny, groups, start, user, program })
     // Detached, so that the slice keeps running after this daemon and gets no signals from the terminal.
-    const [command, ...rest] = [...prefix, programPath('bwrap'), ...args] as [string, ...string[]]
+    const [command, ...rest] = [...prefix, ...jailed] as [string, ...string[]]
     const child = spawn(command, rest, {
       detached: true,
       stdio: ['ignore', 'pipe', log.fd, 'pipe', first.shared, 'pipe', ...others.flatMap(descriptorsOf)],

@@ -1,5 +1,5 @@
 /**
- * Creates TAPs for entities that are network namespaces, which only a root daemon can do. The slice sends its network
+ * Creates TAPs for entities that are network namespaces, because a slice has no /dev/net/tun. The slice sends the network
  * namespace, and the daemon creates the TAP inside if the namespace belongs to that slice.
  */
 import { rmSync } from 'node:fs'
@@ -11,8 +11,9 @@ import type { SliceEvent } from '#slice/status.ts'
 import { close } from '#syscalls/libc.ts'
 import { isNetworkNamespace, namespaceOwner } from '#syscalls/namespace-owner.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
-import { openNetworkSysfs } from '#syscalls/sysfs.ts'
-import { configureInterface, openTap } from '#syscalls/tap.ts'
+import { openNetworkSysfs, openRouteSocket, openTunDevice } from '#syscalls/jails/enter.ts'
+import { configureLink } from '#syscalls/jails/rtnetlink.ts'
+import { configureInterface, createTap, openTap } from '#syscalls/tap.ts'
 import { bindDescriptorSocket, receiveDescriptor, sendDescriptor } from '#syscalls/sockets/descriptors.ts'
 
 /**
@@ -30,8 +31,6 @@ export interface TapMakerOptions {
   /** Folders of the daemon's socket and of the slice's socket. */
   readonly folder: string
   readonly sliceFolder: string
-  /** A mount point that the slice cannot reach. */
-  readonly scratch: string
 }
 
 export interface TapDescriptors {
@@ -74,9 +73,7 @@ export class TapMaker {
     try {
       this.#assertOwned(namespace, wanted.entity)
       const tap =
-        wanted.nic === sysfsRequest
-          ? openNetworkSysfs(namespace, this.#options.scratch)
-          : inNetworkNamespaceFd(namespace, () => openConfigured(wanted))
+        wanted.nic === sysfsRequest ? openNetworkSysfs(namespace) : openConfigured(namespace, wanted)
       this.send(wanted.entity, wanted.nic, { tap })
     } finally {
       close(namespace)
@@ -127,7 +124,7 @@ export class TapMaker {
     if (fd !== undefined) close(fd)
   }
 
-  /** Root creates interfaces only in namespaces that belong to a user namespace of this slice. */
+  /** The daemon creates interfaces only in namespaces that belong to a user namespace of this slice. */
   #assertOwned(namespace: number, entity: string): void {
     if (isNetworkNamespace(namespace) && namespaceOwner(namespace) === this.#options.user) return
     throw new ViolinError(
@@ -138,18 +135,23 @@ export class TapMaker {
   }
 }
 
-function openConfigured(wanted: {
-  readonly nic: string
-  readonly mac: string
-  readonly mtu: number
-  readonly offload?: boolean
-}): number {
-  const fd = openTap(wanted.nic, wanted)
+/** Root enters the namespace itself, which is faster, and needs no compiled code. */
+function openConfigured(namespace: number, wanted: Extract<SliceEvent, { kind: 'tap-wanted' }>): number {
+  const { nic, mac, mtu } = wanted
+  const settings = { mac, mtu, txQueueLength }
+  const isRoot = process.getuid?.() === 0
+  let socket: number | null = null
+  const fd = isRoot
+    ? inNetworkNamespaceFd(namespace, () => openTap(nic, wanted))
+    : createTap(openTunDevice(namespace), nic, wanted)
   try {
-    configureInterface(wanted.nic, { mac: wanted.mac, mtu: wanted.mtu, txQueueLength })
+    if (isRoot) inNetworkNamespaceFd(namespace, () => configureInterface(nic, settings))
+    else configureLink((socket = openRouteSocket(namespace)), nic, settings)
     return fd
   } catch (error: unknown) {
     close(fd)
     throw error
+  } finally {
+    if (socket !== null) close(socket)
   }
 }

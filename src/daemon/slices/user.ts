@@ -2,7 +2,7 @@
 import { randomInt } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
 import { ViolinError } from '#core/base/errors.ts'
-import { blockOf, blockOwners, type IdRange, isMapped } from '#process/subordinate-ids.ts'
+import { blockOf, blockOwners, type IdRange, isMapped } from '#process/ids/subordinate-ids.ts'
 
 /** For containers that map few ids: Debian keeps these free for local use (policy 9.2.2). */
 const smallRange = { first: 61_184, last: 64_999 } as const

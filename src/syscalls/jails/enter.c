@@ -7,6 +7,8 @@
 #include <signal.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -14,7 +16,7 @@
 const char source_hash[] = SOURCE_HASH;
 
 struct task {
-    /* Descriptors of the user namespace, and of a namespace that it owns. */
+    /* Descriptors of the user namespace, and of a namespace that it owns. Root needs no user namespace: -1. */
     int users, namespace;
     int (*call)(const struct task *);
     const char *path;
@@ -26,7 +28,8 @@ struct task {
 static int child(void *argument)
 {
     struct task *task = argument;
-    int result = setns(task->users, CLONE_NEWUSER) || setns(task->namespace, 0) ? -1 : task->call(task);
+    int failed = (task->users >= 0 && setns(task->users, CLONE_NEWUSER)) || setns(task->namespace, 0);
+    int result = failed ? -1 : task->call(task);
     task->result = result < 0 ? -errno : result;
     return 0;
 }
@@ -62,6 +65,29 @@ static int open_for_writing(const struct task *task)
     return open(task->path, O_WRONLY | O_CLOEXEC);
 }
 
+static int open_tun(const struct task *task)
+{
+    (void)task;
+    return open("/dev/net/tun", O_RDWR | O_NONBLOCK | O_CLOEXEC);
+}
+
+/* Works in a mount namespace that ends with the child. There it covers /proc, which every host has. */
+static int build_sysfs(const struct task *task)
+{
+    (void)task;
+    const int flags = MS_NOSUID | MS_NODEV | MS_NOEXEC;
+    umask(0);
+    if (unshare(CLONE_NEWNS) || mount(0, "/proc", 0, MS_PRIVATE, 0) || mount("sysfs", "/proc", "tmpfs", flags, 0) ||
+        chdir("/proc") || mkdir("whole", 0700) || mount("sysfs", "whole", "sysfs", flags, 0) || mkdir("view", 0755) ||
+        mkdir("view/class", 0755) || mkdir("view/class/net", 0755) || mkdir("view/devices", 0755) ||
+        mkdir("view/devices/virtual", 0755) || mkdir("view/devices/virtual/net", 0755) ||
+        mount("whole/class/net", "view/class/net", 0, MS_BIND, 0) ||
+        mount("whole/devices/virtual/net", "view/devices/virtual/net", 0, MS_BIND, 0))
+        return -1;
+    /* The C library has a function for this call only from version 2.36 on. */
+    return syscall(SYS_open_tree, AT_FDCWD, "view", OPEN_TREE_CLONE | AT_RECURSIVE | O_CLOEXEC);
+}
+
 static int move(const struct task *task)
 {
     return fchdir(task->fd) ? -1 : mount(".", task->path, 0, MS_MOVE, 0);
@@ -75,6 +101,16 @@ int open_route_socket(int users, int network)
 int open_setting(int users, int network, const char *path)
 {
     return run((struct task){users, network, open_for_writing, path, -1, 0});
+}
+
+int open_tun_device(int users, int network)
+{
+    return run((struct task){users, network, open_tun, 0, -1, 0});
+}
+
+int open_sysfs(int users, int network)
+{
+    return run((struct task){users, network, build_sysfs, 0, -1, 0});
 }
 
 int attach_mount(int users, int mounts, int detached, const char *path)

@@ -1,27 +1,47 @@
 /**
- * Makes system calls in the namespaces of a jail that this user has created, without starting a program there. All
- * functions throw SyscallError.
+ * Makes system calls in the namespaces of a jail, without starting a program there. The caller is root, or the user who
+ * has created the jail. It closes the descriptors that it gets. All functions throw SyscallError.
  */
 import { closeSync, openSync, writeSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { loadLibrary, SyscallError } from '../libc.ts'
+import { openUserNamespace } from '../namespace-owner.ts'
 
 const library = loadLibrary(fileURLToPath(new URL(`enter-${process.arch}.so`, import.meta.url)))
 const socketCall = library?.func('int open_route_socket(int users, int network)')
 const settingCall = library?.func('int open_setting(int users, int network, const char *path)')
+const tunCall = library?.func('int open_tun_device(int users, int network)')
+const sysfsCall = library?.func('int open_sysfs(int users, int network)')
 const mountCall = library?.func('int attach_mount(int users, int mounts, int detached, const char *path)')
+const ENOSYS = 38
 
 /** False on processors without a compiled enter.c. */
 export const canEnter: boolean = library !== null
 
-/** Returns a socket of rtnetlink(7) for the network namespace of a process. The caller closes it. */
-export function openRouteSocket(pid: number): number {
-  return enter(pid, 'net', 'netlink socket', (users, network) => socketCall?.(users, network))
+/** The folders of sysfs that list only the interfaces of one network namespace. */
+export const networkFolders: readonly string[] = ['class/net', 'devices/virtual/net']
+
+/** Returns a socket of rtnetlink(7) for a network namespace. */
+export function openRouteSocket(network: number): number {
+  return enter(network, 'netlink socket', (users) => socketCall?.(users, network))
 }
 
-/** Writes a file below /proc/sys/net for the network namespace of a process. */
-export function writeNetworkSetting(pid: number, path: string, value: string): void {
-  const fd = enter(pid, 'net', `open ${path}`, (users, network) => settingCall?.(users, network, path))
+/** Opens /dev/net/tun, so that its interface is created in a network namespace. */
+export function openTunDevice(network: number): number {
+  return enter(network, 'open /dev/net/tun', (users) => tunCall?.(users, network))
+}
+
+/**
+ * Returns a detached mount with the {@link networkFolders} of a network namespace. A whole sysfs lists all devices of the
+ * host, and the kernel permits no new one in a jail that has none. So the caller must be outside of the jail.
+ */
+export function openNetworkSysfs(network: number): number {
+  return enter(network, 'mount sysfs', (users) => sysfsCall?.(users, network))
+}
+
+/** Writes a file below /proc/sys/net for a network namespace. */
+export function writeNetworkSetting(network: number, path: string, value: string): void {
+  const fd = enter(network, `open ${path}`, (users) => settingCall?.(users, network, path))
   try {
     writeSync(fd, value)
   } finally {
@@ -31,22 +51,22 @@ export function writeNetworkSetting(pid: number, path: string, value: string): v
 
 /** Attaches a detached mount at a path in the mount namespace of a process. */
 export function attachMount(pid: number, detached: number, path: string): void {
-  enter(pid, 'mnt', `mount ${path}`, (users, mounts) => mountCall?.(users, mounts, detached, path))
+  const mounts = openSync(`/proc/${pid}/ns/mnt`, 'r')
+  try {
+    enter(mounts, `mount ${path}`, (users) => mountCall?.(users, mounts, detached, path))
+  } finally {
+    closeSync(mounts)
+  }
 }
 
-function enter(
-  pid: number,
-  kind: 'net' | 'mnt',
-  name: string,
-  call: (users: number, namespace: number) => unknown
-): number {
-  const fds: number[] = []
+function enter(namespace: number, name: string, call: (users: number) => unknown): number {
+  // Root has the capabilities already, and must not put a process into the user namespace of a guest.
+  const users = process.getuid?.() === 0 ? null : openUserNamespace(namespace)
   try {
-    for (const one of ['user', kind]) fds.push(openSync(`/proc/${pid}/ns/${one}`, 'r'))
-    const result = call(...(fds as [number, number])) as number
+    const result = (call(users ?? -1) ?? -ENOSYS) as number
     if (result < 0) throw new SyscallError(name, -result)
     return result
   } finally {
-    for (const fd of fds) closeSync(fd)
+    if (users !== null) closeSync(users)
   }
 }

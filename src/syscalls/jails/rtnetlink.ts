@@ -9,6 +9,9 @@ const RTM_NEWROUTE = 24
 const NLM_F_REQUEST_ACK = 1 | 4
 const NLM_F_CREATE_EXCL = 0x400 | 0x200
 const IFF_UP = 1
+const IFLA_ADDRESS = 1
+const IFLA_MTU = 4
+const IFLA_TXQLEN = 13
 const IFA_ADDRESS = 1
 const IFA_LOCAL = 2
 const IFA_BROADCAST = 4
@@ -34,6 +37,20 @@ interface Prefix {
 export function setLinkUp(socket: number, device: string): void {
   // struct ifinfomsg: family and type 4, index 4, flags 4, changed flags 4.
   request(socket, `set ${device} up`, RTM_NEWLINK, 0, [words(0, indexOf(socket, device), IFF_UP, IFF_UP)])
+}
+
+/** Unlike the requests of netdevice(7), this sets the length of the queue without a capability of the host. */
+export function configureLink(
+  socket: number,
+  device: string,
+  { mac, mtu, txQueueLength }: { readonly mac: string; readonly mtu: number; readonly txQueueLength: number }
+): void {
+  request(socket, `configure ${device}`, RTM_NEWLINK, 0, [
+    words(0, indexOf(socket, device), 0, 0),
+    attribute(IFLA_ADDRESS, Buffer.from(mac.replaceAll(':', ''), 'hex')),
+    attribute(IFLA_MTU, words(mtu)),
+    attribute(IFLA_TXQLEN, words(txQueueLength))
+  ])
 }
 
 /** Adds an address. An IPv4 address gets the broadcast address of its subnet, if that has one. */
@@ -100,9 +117,9 @@ function ipv4Bytes(address: number): Buffer {
   return words(address).swap32()
 }
 
-/** Encodes struct rtattr with a value whose length is a multiple of four. */
+/** Encodes struct rtattr, padded to a multiple of four bytes. */
 function attribute(type: number, value: Buffer): Buffer {
-  return Buffer.concat([words((type << 16) | (4 + value.length)), value])
+  return Buffer.concat([words((type << 16) | (4 + value.length)), value, Buffer.alloc(-value.length & 3)])
 }
 
 function words(...values: readonly number[]): Buffer {

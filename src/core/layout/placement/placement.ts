@@ -225,7 +225,8 @@ function driverRemedy(entity: EntitySize, rooms: readonly Room[]): string | null
   const host = hosts.find(({ missingDrivers }) => missingDrivers?.has(driver) === true) ?? hosts[0]
   if (host === undefined) return null
   const gap = host.missingDrivers?.get(driver)
-  const instead = gap === 'root' && driver === 'netns' ? 'use `--driver uml` or `driver: uml`, or ' : ''
+  const instead =
+    (gap === 'root' || gap === 'off') && driver === 'netns' ? 'use `--driver uml` or `driver: uml`, or ' : ''
   return `${instead}on ${host.name}: ${gap === undefined ? 'run `violin doctor`' : describeGap(gap).remedy}`
 }
 

@@ -4,7 +4,7 @@
  */
 import { attributesPath } from '#images/container/attributes.ts'
 import { toolsFolder } from '#images/layout.ts'
-import { machineIds } from '#process/subordinate-ids.ts'
+import { machineIds } from '#process/ids/subordinate-ids.ts'
 
 /** Most memory for copies of the files in /usr that need another owner or mode, and the most such copies. */
 export const maxOwnedMiB = 16

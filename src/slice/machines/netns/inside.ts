@@ -23,8 +23,6 @@ export interface ProgramContext {
   readonly folder?: string
   /** The standard streams are a terminal, which becomes the controlling one. */
   readonly hasTerminal?: true
-  /** A program with pipes gets a copy of this descriptor as number 3. */
-  readonly descriptor?: number | undefined
 }
 
 /** Starts a program in the jail, in its own process group ({@link signalGroup}). The caller must end it. */
@@ -66,9 +64,8 @@ export function spawnWithPipes(jail: Jail, argv: readonly string[], context: Pro
   ]
   const childEnds = [input.read, output.write, errors.write]
   const readRest = (): Buffer[] => [readPipe(stdout, output.read), readPipe(stderr, errors.read)]
-  const stdio = context.descriptor === undefined ? childEnds : [...childEnds, context.descriptor]
   try {
-    return { child: spawnInside(jail, argv, context, stdio), stdin, stdout, stderr, readRest }
+    return { child: spawnInside(jail, argv, context, childEnds), stdin, stdout, stderr, readRest }
   } catch (error: unknown) {
     for (const stream of [stdin, stdout, stderr]) stream.destroy()
     throw error

@@ -15,7 +15,8 @@ import { busyboxPath, usualBusyboxPath } from '#process/guest-system.ts'
 import { programPath } from '#process/programs.ts'
 import { type Child, spawnWithoutFork } from '#process/spawn-without-fork.ts'
 import { stallTimer } from '#process/stall.ts'
-import { inheritedUsers, inNewUsers, inUsers, nestedIdMap } from '#process/subordinate-ids.ts'
+import { nestedIdMap } from '#process/ids/subordinate-ids.ts'
+import { inheritedUsers, inNewUsers, inUsers } from '#process/ids/user-namespace.ts'
 import { readOnlyView } from '#slice/contract.ts'
 import { openPipe } from '#syscalls/files/pipe.ts'
 import { limitMemory, removeMemoryGroup } from '../control-groups.ts'
@@ -174,7 +175,11 @@ export async function makeTools(folder: string): Promise<string> {
 function withUsers(): string[] {
   const users = inheritedUsers()
   if (users === null)
-    throw new ViolinError('boot-failed', 'this host has no ids for `users:`', 'run `violin doctor` there')
+    throw new ViolinError(
+      'boot-failed',
+      'this host had no ids for `users:` when the VIOLIN started there',
+      'run `violin doctor` there; if it finds ids, delete the VIOLIN and apply it again'
+    )
   return [...inUsers(busyboxPath, users), ...inNewUsers(busyboxPath, nestedIdMap, null)]
 }
 

@@ -178,16 +178,17 @@ class NetnsMachine implements Machine {
   /** Configures the vNICs and mounts /sys. */
   async #setUpNetwork(jail: Jail): Promise<void> {
     const { entity, sysfs } = this.#setup
+    if (!canEnter) {
+      const step = { env: this.#env, timeoutMs: stepTimeoutMs }
+      return void (await runInside(jail, ['/bin/sh', '-ec', networkScript(entity)], step))
+    }
     const descriptor = await sysfs?.(jail.network).catch((error: unknown) => {
       // A daemon of an older release refuses, and so does the kernel in some containers.
       process.stderr.write(`/sys of ${entity.name}: ${errorData(error).message}\n`)
       return undefined
     })
     try {
-      if (canEnter) return configureNetwork(jail, entity, descriptor)
-      const mount = descriptor === undefined ? '' : `${jail.tools}/mount -o move /proc/self/fd/3 /sys || :\n`
-      const step = { env: this.#env, timeoutMs: stepTimeoutMs, descriptor }
-      await runInside(jail, ['/bin/sh', '-ec', mount + networkScript(entity)], step)
+      configureNetwork(jail, entity, descriptor)
     } finally {
       if (descriptor !== undefined) closeSync(descriptor)
     }

@@ -2,7 +2,7 @@
  * Configures the network and /sys of a new jail by system calls. A script there would start ten programs, which take longer
  * than the jail itself.
  */
-import { closeSync } from 'node:fs'
+import { closeSync, openSync } from 'node:fs'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { attachMount, openRouteSocket, writeNetworkSetting } from '#syscalls/jails/enter.ts'
@@ -11,15 +11,18 @@ import { type NetworkStep, networkSteps } from '../guest-setup.ts'
 import type { Jail } from './jail.ts'
 
 /** Applies the steps of an entity, and attaches the detached mount `sysfs`. Throws ViolinError `boot-failed`. */
-export function configureNetwork({ pid }: Jail, entity: SpecEntity, sysfs: number | undefined): void {
+export function configureNetwork(jail: Jail, entity: SpecEntity, sysfs: number | undefined): void {
   try {
-    if (sysfs !== undefined) attachMount(pid, sysfs, '/sys')
+    if (sysfs !== undefined) attachMount(jail.pid, sysfs, '/sys')
   } catch {
     // A machine with `keep:` may have removed the mount point.
   }
-  const socket = openRouteSocket(pid)
+  // `jail.network` is closed when the jail ends, and its number may then be that of another jail.
+  const network = openSync(`/proc/${jail.pid}/ns/net`, 'r')
+  let socket: number | null = null
   try {
-    for (const step of networkSteps(entity)) apply(pid, socket, step)
+    socket = openRouteSocket(network)
+    for (const step of networkSteps(entity)) apply(network, socket, step)
   } catch (error: unknown) {
     throw new ViolinError(
       'boot-failed',
@@ -28,11 +31,12 @@ export function configureNetwork({ pid }: Jail, entity: SpecEntity, sysfs: numbe
       { cause: error }
     )
   } finally {
-    closeSync(socket)
+    if (socket !== null) closeSync(socket)
+    closeSync(network)
   }
 }
 
-function apply(pid: number, socket: number, step: NetworkStep): void {
+function apply(network: number, socket: number, step: NetworkStep): void {
   switch (step.kind) {
     case 'up':
       return setLinkUp(socket, step.device)
@@ -41,6 +45,6 @@ function apply(pid: number, socket: number, step: NetworkStep): void {
     case 'route':
       return addRoute(socket, step.to, step.via)
     case 'setting':
-      return writeNetworkSetting(pid, step.path, step.value)
+      return writeNetworkSetting(network, step.path, step.value)
   }
 }
