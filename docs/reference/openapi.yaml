@@ -3940,6 +3940,10 @@ components:
                 type: string
                 minLength: 1
                 maxLength: 256
+              waitSeconds:
+                type: integer
+                minimum: 1
+                maximum: 3600
               users:
                 type: boolean
                 const: true
@@ -4756,6 +4760,10 @@ components:
                     type: string
                     minLength: 1
                     maxLength: 256
+                  waitSeconds:
+                    type: integer
+                    minimum: 1
+                    maximum: 3600
                   users:
                     type: boolean
                     const: true

@@ -316,12 +316,26 @@ export class Entities {
     }
     if (run !== null || desired === null || entry.retryTimer !== null || entry.failedVersion !== null)
       return false
+    if (this.#waits(entry, desired)) return false
     const isHeld = this.hold.delaysStart(entry, desired)
     if (isHeld || this.#countBooting() >= maxBoots) {
       this.#setState(entry, 'pending', isHeld ? heldNotice : 'waits for other machines to boot')
       return false
     }
     await this.#startMachine(entry, desired)
+    return true
+  }
+
+  /** Returns whether the `wait:` of an entity still delays its start. The first call begins that time. */
+  #waits(entry: EntityEntry, { waitSeconds }: SliceEntity): boolean {
+    if (waitSeconds === undefined || entry.wait === 'over') return false
+    this.#setState(entry, 'pending', `waits ${waitSeconds} s before its start`)
+    if (entry.wait === 'running') return true
+    entry.wait = 'running'
+    setTimeout(() => {
+      entry.wait = 'over'
+      if (this.#entries.get(entry.name) === entry) void this.#reconcile(entry)
+    }, waitSeconds * 1_000).unref()
     return true
   }
 

@@ -42,6 +42,8 @@ export interface EntityEntry {
   bootMs: number | null
   failures: number
   retryTimer: NodeJS.Timeout | null
+  /** Progress of its `wait:`. */
+  wait: 'ahead' | 'running' | 'over'
 }
 
 /** Returns the state of an entity that has not started. */
@@ -58,7 +60,8 @@ export function createEntry(name: string): EntityEntry {
     reason: '',
     bootMs: null,
     failures: 0,
-    retryTimer: null
+    retryTimer: null,
+    wait: 'ahead'
   }
 }
 

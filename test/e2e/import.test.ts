@@ -70,7 +70,7 @@ test('a Kathará lab is imported and runs: routes, files, scripts and variables'
 
 test('apply imports and runs a Kathará folder in one step', async () => {
   const folder = lay('pair', {
-    'lab.conf': 'pc1[0]=A\npc2[0]=A\n',
+    'lab.conf': 'pc1[0]=A\npc2[0]=A\npc2[mem]=24m\n',
     'pc1.startup': 'ifconfig eth0 10.0.0.1/24 up\ncat /missing\n',
     'pc2.startup': 'ifup eth0\n',
     'pc2/etc/network/interfaces': 'iface eth0 inet static\n  address 10.0.0.2/24\n'
@@ -78,6 +78,9 @@ test('apply imports and runs a Kathará folder in one step', async () => {
   const { stderr } = succeeded(await home.runViolin(['apply', folder, '--pull', 'never']))
   assert.deepEqual(stderr.match(/\w+\.startup:\d+/g), ['pc1.startup:2'])
   await inside(home, 'pair/pc1', 'ping', '-c', '1', '-W', '10', '10.0.0.2')
+  const allocate = async (size: string): Promise<number | null> =>
+    (await exec(home, 'pair/pc2', 'dd', 'if=/dev/zero', 'of=/dev/null', 'count=1', `bs=${size}`)).status
+  assert.deepEqual([await allocate('16M'), await allocate('26M'), await allocate('1M')], [0, 137, 0])
 })
 
 test('a Kathará lab with a switch is imported, and connects its hosts', async () => {
@@ -182,6 +185,39 @@ topology:
     () => inside(home, 'rules/r', 'ip', 'link', 'show', 'eth1'),
     (link) => link.includes('NO-CARRIER')
   )
+})
+
+test('nodes of containerlab have their delay, health check, names, network mode and own bridge', async () => {
+  const folder = lay('extras', {
+    'extras.clab.yml': `name: extras
+topology:
+  defaults: { kind: linux }
+  nodes:
+    web:
+      aliases: [www.example.com]
+      dns: { servers: [192.0.2.53], search: [example.com] }
+      exec: ["sh -c '(sleep 0.5; touch /ready) &'", ip address add 10.4.0.1/24 dev br0]
+      healthcheck: { test: [CMD-SHELL, test -e /ready] }
+      stages: { healthy: { exec: [{ command: cp /ready /healthy }] } }
+    br0|web: { kind: bridge, network-mode: "container:web" }
+    late: { startup-delay: 1, exec: [ip address add 10.4.0.2/24 dev eth1] }
+    alone:
+      network-mode: none
+      cpu: 1
+      healthcheck: { test: [CMD, "false"], interval: 1, retries: 1 }
+  links:
+    - endpoints: [late:eth1, "br0|web:port1"]
+`
+  })
+  const output = await apply(folder, '--local')
+  assert.deepEqual(output.match(/\w+: extras\.clab\.yml:\d+/g), ['alone: extras.clab.yml:16'])
+  assert.match(output, /`cpu` is not imported: alone can use all processors/)
+  assert.equal(
+    await inside(home, 'extras/web', 'cat', '/healthy', '/etc/resolv.conf'),
+    'nameserver 192.0.2.53\nsearch example.com'
+  )
+  await inside(home, 'extras/late', 'sh', '-c', 'ping -c 1 -W 10 www.example.com && ping -c 1 -W 10 10.4.0.1')
+  assert.doesNotMatch(await inside(home, 'extras/alone', 'ip', 'link'), /eth0/)
 })
 
 test('a lab replaces one of the same name from another folder only on request', async () => {
@@ -313,7 +349,7 @@ test('a device with `bridged` reaches the outside only while its host permits th
   const passes = async (machine: string): Promise<boolean> =>
     (await exec(home, machine, 'ping', '-c', '1', '-W', '1', serverAddress)).status === 0
   assert.match(
-    await apply(folder),
+    await apply(folder, '--local'),
     /no connection to the real network through bridged: [^]*violin\s+jetway\s+allow\s+p1/
   )
   assert.match(
@@ -322,11 +358,11 @@ test('a device with `bridged` reaches the outside only while its host permits th
   )
   assert.equal(await passes('door/a'), false)
   await home.violin('jetway', 'allow', 'p1')
-  assert.doesNotMatch(await apply(folder), /no connection|restart/)
+  assert.doesNotMatch(await apply(folder, '--local'), /no connection|restart/)
   await reaches('door/a', serverAddress)
   assert.equal(await passes('door/b'), false)
   await home.violin('jetway', 'forbid', 'p1')
-  assert.match(await apply(folder), /no connection/)
+  assert.match(await apply(folder, '--local'), /no connection/)
   await remove(home, 'door')
 })
 

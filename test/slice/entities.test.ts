@@ -15,7 +15,7 @@ import { specEntity } from '../core/topologies.ts'
 const folder = mkdtempSync(join(tmpdir(), 'violin-entities-'))
 after(() => rmSync(folder, { recursive: true, force: true }))
 
-test('a failed machine that is started again during its shutdown no longer counts as failed', async () => {
+function slice() {
   const starts = new EventEmitter<{ start: [MachineSetup] }>()
   const shutdown = Promise.withResolvers<void>()
   const ignore = (): Promise<void> => Promise.resolve()
@@ -35,6 +35,11 @@ test('a failed machine that is started again during its shutdown no longer count
     onChange: () => undefined,
     log: silentLog
   })
+  return { entities, starts, shutdown }
+}
+
+test('a failed machine that is started again during its shutdown no longer counts as failed', async () => {
+  const { entities, starts, shutdown } = slice()
   const machine = { ...specEntity('vm', { driver: 'uml', restart: 'never', nics: [] }), claim: 1 }
   const state = (): string | undefined => entities.statuses()[0]?.state
   entities.configure({ entities: [machine], names: [], version: 1 })
@@ -47,5 +52,21 @@ test('a failed machine that is started again during its shutdown no longer count
   shutdown.resolve()
   await once(starts, 'start')
   assert.equal(state(), 'booting')
+  await entities.stop()
+})
+
+test('a machine with `wait:` starts after that time, which a new version does not restart', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const { entities, starts, shutdown } = slice()
+  const machine = { ...specEntity('vm', { driver: 'uml', nics: [] }), waitSeconds: 10, claim: 1 }
+  entities.configure({ entities: [machine], names: [], version: 1 })
+  t.mock.timers.tick(9_999)
+  await new Promise(setImmediate)
+  entities.configure({ entities: [machine], names: [], version: 2 })
+  await new Promise(setImmediate)
+  assert.equal(entities.statuses()[0]?.reason, 'waits 10 s before its start')
+  t.mock.timers.tick(1)
+  await once(starts, 'start')
+  shutdown.resolve()
   await entities.stop()
 })

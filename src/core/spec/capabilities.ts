@@ -40,6 +40,8 @@ export const hostCapabilities = {
   machineUsers: { release: '0.3.0', name: 'record', version: 17 },
   /** Older hosts would not list the `alias:` of a machine in /etc/hosts. */
   aliases: { release: '0.3.0', name: 'record', version: 18 },
+  /** Older hosts would start a machine with `wait:` at once. */
+  delayedStarts: { release: '0.3.0', name: 'record', version: 19 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
   /** Images have hard links, times and capabilities of files. */
@@ -92,6 +94,7 @@ export const sliceCapabilities = {
   qemuMachines: { release: '0.3.0', flag: 'runsQemu' },
   initMachines: { release: '0.3.0', flag: 'runsInits' },
   machineUsers: { release: '0.3.0', flag: 'runsUsers' },
+  delayedStarts: { release: '0.3.0', flag: 'delaysStarts' },
   probes: { release: '0.3.0', flag: 'watchesProbes' },
   checkpoints: { release: '0.3.0', flag: 'holdsMachines' },
   /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */

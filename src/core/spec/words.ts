@@ -27,6 +27,8 @@ const maxAnycast = 8
 
 /** Maximum number of processors of a `qemu` machine. */
 export const maxCpus = 64
+/** Longest `wait:` of a machine. */
+export const maxWaitSeconds = 3_600
 
 const text = (...forms: ((text: string) => boolean)[]) =>
   ({ kind: 'text', isValid: (value: string) => forms.some((isValid) => isValid(value)) }) as const
@@ -167,6 +169,7 @@ export interface EntityWords {
   /** Each as `eth0=10.0.0.1/24`. */
   readonly assigns?: readonly string[]
   readonly alias?: string
+  readonly waitSeconds?: number
   /** Only `netns` machines have it. Absent: root is their only user. */
   readonly users?: true
   /** Absent: BIOS. */
@@ -247,6 +250,12 @@ export const entityWords: Words<EntityWords> = {
     type: { ...text(isAlias), hint: 'is not a host name: use letters, digits, `_`, `.` and `-`' },
     brief: 'Another name of the machine in /etc/hosts, such as PC_1',
     format: hostCapabilities.aliases.version
+  },
+  waitSeconds: {
+    key: 'wait',
+    type: { kind: 'seconds', min: 1, max: maxWaitSeconds },
+    brief: 'Time that a host waits before it first starts the machine, such as 10s; it begins after `after:`',
+    format: hostCapabilities.delayedStarts.version
   },
   users: {
     type: { kind: 'flag' },

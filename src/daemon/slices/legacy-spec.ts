@@ -24,7 +24,14 @@ export function legacySpec(spec: SliceSpec): SliceSpec {
 }
 
 /** The capabilities of slices for words of the topology. */
-const wordCapabilities = ['labWiring', 'linkModels', 'qemuMachines', 'initMachines', 'machineUsers'] as const
+const wordCapabilities = [
+  'labWiring',
+  'linkModels',
+  'qemuMachines',
+  'initMachines',
+  'machineUsers',
+  'delayedStarts'
+] as const
 
 /** Describes a setting of the desired state that the release of a slice cannot run; empty: there is none. */
 export function describeSliceGap(

@@ -119,6 +119,10 @@ export interface ForeignNode {
   readonly definesRoutes: boolean
   /** Names of the nodes that start first; absent: none. */
   readonly after?: readonly string[]
+  /** Time before its start; absent: none. */
+  readonly waitSeconds?: number
+  /** The processors that it may use at most; absent: all. */
+  readonly cpuLimit?: { readonly cpus: number; readonly place: Place }
   readonly nics: readonly ForeignNic[]
   /** Ports of the host that lead to this node, which then has a vNIC on {@link portNetwork}; absent: none. */
   readonly ports?: readonly ForeignPort[]

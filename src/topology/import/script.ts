@@ -13,11 +13,15 @@ import type { Address, Address6 } from './subnets.ts'
 
 const disableIpv6 = 'echo 1 2>/dev/null >/proc/sys/net/ipv6/conf/all/disable_ipv6'
 
-/** Returns the lines of the script. `assigned`: the addresses of the tool's settings that the vNICs already have. */
+/**
+ * Returns the lines of the script. `assigned`: the addresses of the tool's settings that the vNICs already have.
+ * `programsMiB`: the limit of its programs; null: none.
+ */
 export function labScript(
   node: Node,
   tool: LabTool,
   assigned: ReadonlySet<Address | Address6>,
+  programsMiB: number | null,
   notes: Notes
 ): string[] {
   const { commands, disablesIpv6 = false } = node.foreign
@@ -36,6 +40,7 @@ export function labScript(
   const scripts = scriptCalls(commands)
   return [
     `. ${labFunctionsPath}`,
+    ...(programsMiB === null ? [] : limitLines(programsMiB)),
     ...nameLines(node, tool),
     ...(disablesIpv6 ? [disableIpv6] : []),
     ...[...tools].flatMap(([name, lines]) => hereDocument(`tool ${name}`, lines)),
@@ -46,6 +51,16 @@ export function labScript(
     ...(scripts.length === 0 ? [] : [...scripts, 'scripts']),
     // Other tools ignore the status of a script. In VIOLIN, a script that fails is a failed boot.
     'true'
+  ]
+}
+
+/** Returns the commands that move all programs of a virtual machine into a control group. */
+function limitLines(memoryMiB: number): string[] {
+  return [
+    '(mkdir -p /run/violin/groups && mount -t cgroup2 none /run/violin/groups && cd /run/violin/groups &&',
+    `  echo +memory >cgroup.subtree_control && mkdir lab && echo ${memoryMiB}M >lab/memory.max &&`,
+    '  for p in $(cat cgroup.procs); do [ ! -e /proc/$p/exe ] || echo $p >lab/cgroup.procs || :; done) ||',
+    `  echo 'violin: its programs are not limited to ${memoryMiB} MiB'`
   ]
 }
 

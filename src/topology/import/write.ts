@@ -7,7 +7,6 @@ import { maxRecordBytes } from '#core/records/record.ts'
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
 import { featuresOf } from '#core/run/kernel-needs.ts'
 import { specLimits } from '#core/spec/limits.ts'
-import { filesMemory } from '#core/spec/memory.ts'
 import { formatYaml } from '../output/format.ts'
 import { maxEntities } from '../schema.ts'
 import { chooseBudget, type RecordBudget, tooLarge } from './budget.ts'
@@ -31,6 +30,7 @@ import {
   startCommandOf
 } from './services.ts'
 import { noteMissingPrograms } from './stand-in.ts'
+import { memoryOf, noteCpuLimit } from './startup/resources.ts'
 import { startOrderOf } from './startup/start-order.ts'
 import {
   type Address,
@@ -40,11 +40,6 @@ import {
   formatSubnet,
   formatSubnet6
 } from './subnets.ts'
-
-/** Memory that FRR needs in an image of VIOLIN, and that release 0.2.0 gave each node at least, MiB. */
-const usualMemoryMiB = 64
-/** Memory that the files and the shell of an image of VIOLIN need in a `netns` machine, MiB. */
-const smallMemoryMiB = 16
 
 export interface WriteOptions extends NodeOptions {
   /** Name of the VIOLIN; absent: that of the lab. */
@@ -316,13 +311,16 @@ function entityOf(
   draft: Draft
 ): { readonly entity: Record<string, unknown>; readonly script: readonly string[] } {
   const { foreign } = node
-  const { lab, tool, networks, files, notes } = draft
+  const { lab, tool, networks, files, options, notes } = draft
   const { nics, replaced, assigns } = nicsOf(node, draft)
   const entity: Record<string, unknown> = { nics, ...(assigns.length === 0 ? {} : { assigns }) }
   // Only in containerlab do nodes know each other's names.
   if (tool === 'containerlab' && foreign.name !== node.name && isAlias(foreign.name))
     entity['alias'] = foreign.name
-  if (foreign.memoryMiB !== null) entity['memory'] = `${memoryOf(node, foreign.memoryMiB, draft)}M`
+  const { machineMiB, programsMiB } = memoryOf(node, tool !== null, options, notes)
+  if (machineMiB !== null) entity['memory'] = `${machineMiB}M`
+  noteCpuLimit(node, options, notes)
+  if (foreign.waitSeconds !== undefined) entity['wait'] = `${foreign.waitSeconds}s`
   noteMissingPrograms(node, tool, notes)
   const startsLater = tool === 'kathara' && startsServicesLater(node)
   const env = { ...(startsLater ? { PATH: pathWithTools } : {}), ...variablesOf(node, notes) }
@@ -330,26 +328,14 @@ function entityOf(
   if (startsLater) entity['services'] = 'none'
   const hasPrefix = node.nics.some(({ network }) => networks.prefixes.has(network))
   const script =
-    tool === null ? formerScript(node, lab.tool, replaced, hasPrefix) : labScript(node, tool, replaced, notes)
+    tool === null
+      ? formerScript(node, lab.tool, replaced, hasPrefix)
+      : labScript(node, tool, replaced, programsMiB, notes)
   const run = script.length === 0 || !isConfigured(node) ? null : files.addScript(node, script)
   const frr = node.frr === null ? null : files.addFrr(node, node.frr)
   if (frr !== null) entity['frr'] = frr
   if (run !== null) entity['run'] = run
   return { entity, script: run === null ? [] : script }
-}
-
-/** Returns the memory of a node for which the lab states `statedMiB`, and adds a note if it needs more. */
-function memoryOf(node: Node, statedMiB: number, { tool, options, notes }: Draft): number {
-  const filesMiB = filesMemory({ files: node.files })
-  const isSmall = tool !== null && options.driver === 'netns' && node.frr === null && filesMiB === 0
-  const leastMiB = isSmall && node.foreign.disk === undefined ? smallMemoryMiB : usualMemoryMiB
-  if (statedMiB < leastMiB)
-    notes.add(
-      node.foreign.place,
-      'memory',
-      `${node.name} gets ${leastMiB} MiB of memory instead of ${statedMiB}`
-    )
-  return Math.max(leastMiB, Math.min(statedMiB, 999_999))
 }
 
 /** Returns the `image:` of a node without its own one, if it needs more programs than the default image has. */

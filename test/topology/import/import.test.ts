@@ -425,7 +425,7 @@ iface eth1 inet static
     noted(imported((all) => readKathara(lab, 'lab', all)).notes, [/"pc_1" is renamed to pc-1-2/])
   })
 
-  it('has less than 64 MiB only in a namespace without FRR, and not in release 0.2.0', () => {
+  it('has less than 64 MiB for its programs only without FRR, and not in release 0.2.0', () => {
     const lab = folderOf({
       'lab.conf': 'a[mem]=24\na[0]=A\nr[mem]=24\nr[0]=A\n',
       'r.startup': 'service frr start\n'
@@ -435,7 +435,7 @@ iface eth1 inet static
       return [...topology.entities.map(({ memoryMiB }) => memoryMiB).toSorted((a, b) => a - b), notes.length]
     }
     assert.deepEqual(memory({ driver: 'netns' }), [24, 64, 1])
-    assert.deepEqual(memory({}), [64, 64, 2])
+    assert.deepEqual(memory({}), [64, 88, 1])
     assert.deepEqual(memory({ driver: 'netns', isFormer: true }), [64, 64, 2])
   })
 
@@ -682,7 +682,7 @@ topology:
       other: 'last',
       'd.conf': 'hostname d\n'
     })
-    const { file, scripts, notes } = imported((all) =>
+    const { file, scripts, notes, topology } = imported((all) =>
       readContainerlab(text, 'x.clab.yml', folder, all, { GREETING: '' })
     )
     assert.deepEqual(file.routers['a']?.env, { SITE: 'north', WORD: 'two words' })
@@ -694,12 +694,12 @@ topology:
     assert.deepEqual(file.routers['b']?.after, ['a'])
     assert.equal(
       commandsOf(scripts['lab.files/b/startup.sh']),
-      'run ip address add 10.1.0.2/24 dev eth1\nsleep 3\nrun echo b\n'
+      'run ip address add 10.1.0.2/24 dev eth1\nrun echo b\n'
     )
+    assert.equal(topology.entities.find(({ name }) => name === 'b')?.waitSeconds, 3)
     assert.equal(scripts['lab.files/d/frr.conf'], 'hostname d\n')
     assert.deepEqual(file.lans['a-b'], { subnet: '10.1.0.0/24', mtu: 9500, cable: true, gateway: 'none' })
     noted(notes, [
-      /yml:11: `startup-delay` delays only the commands of b/,
       /yml:14: a command of b for the host is not imported/,
       /yml:15: the commands of c are for this host/,
       /yml:18: the MTU 9600 is not imported/,

@@ -4,6 +4,7 @@ import { type Path, Source } from '../../source.ts'
 import type { Notes, Place } from '../foreign.ts'
 
 const text = z.union([z.string(), z.number()]).transform(String)
+const texts = z.array(text).nullish()
 const stage = z.looseObject({
   'wait-for': z.array(z.looseObject({ node: z.string(), stage: z.string().optional() })).nullish(),
   exec: z.array(z.looseObject({ command: z.string(), target: z.string().optional() })).nullish()
@@ -23,6 +24,18 @@ const settings = z.looseObject({
   memory: z.string().nullish(),
   'startup-config': z.string().nullish(),
   'startup-delay': text.nullish(),
+  cpu: text.nullish(),
+  aliases: texts,
+  dns: z.looseObject({ servers: texts, search: texts, options: texts }).nullish(),
+  healthcheck: z
+    .looseObject({
+      test: texts,
+      'start-period': text.nullish(),
+      interval: text.nullish(),
+      timeout: text.nullish(),
+      retries: text.nullish()
+    })
+    .nullish(),
   stages: z.record(z.string(), stage.nullable()).nullish(),
   'mgmt-ipv4': z.string().nullish(),
   'mgmt-ipv6': z.string().nullish(),
@@ -90,6 +103,14 @@ export interface Settings {
   readonly memory?: Optional<string>
   readonly 'startup-config'?: Optional<string>
   readonly 'startup-delay'?: Optional<string>
+  readonly cpu?: Optional<string>
+  readonly aliases?: Optional<readonly string[]>
+  readonly dns?: Optional<{ readonly [K in 'servers' | 'search' | 'options']?: Optional<readonly string[]> }>
+  readonly healthcheck?: Optional<
+    { readonly test?: Optional<readonly string[]> } & {
+      readonly [K in 'start-period' | 'interval' | 'timeout' | 'retries']?: Optional<string>
+    }
+  >
   readonly stages?: Optional<Readonly<Record<string, Stage | null>>>
   readonly 'mgmt-ipv4'?: Optional<string>
   readonly 'mgmt-ipv6'?: Optional<string>
@@ -157,7 +178,7 @@ const formerKeys: readonly (readonly [string, string])[] = [
 /** Keys of a node with a text that replaces the inherited one. */
 type TextKey =
   | ('kind' | 'group' | 'image' | 'entrypoint' | 'cmd' | 'user')
-  | ('memory' | 'startup-config' | 'startup-delay' | 'network-mode')
+  | ('memory' | 'startup-config' | 'startup-delay' | 'network-mode' | 'cpu')
 
 /** A setting with its place in the file. */
 export interface Found<T> {
@@ -232,8 +253,17 @@ export class ContainerlabFile {
     return null
   }
 
+  /** Returns the map with the highest priority. */
+  firstMap<W extends 'dns' | 'healthcheck'>(name: string, word: W): Found<NonNullable<Settings[W]>> | null {
+    for (const { value, path } of this.settingsOf(name)) {
+      const found = value[word]
+      if (found != null) return { value: found, path: [...path, word] }
+    }
+    return null
+  }
+
   /** Returns the list items of all parts, lowest priority first. */
-  all(name: string, word: 'exec' | 'binds' | 'env-files' | 'ports'): Found<string>[] {
+  all(name: string, word: 'exec' | 'binds' | 'env-files' | 'ports' | 'aliases'): Found<string>[] {
     return this.settingsOf(name)
       .toReversed()
       .flatMap(({ value, path }) =>

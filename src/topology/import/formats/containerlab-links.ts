@@ -1,4 +1,5 @@
 /** Reads the links of a containerlab file: each becomes a vLAN, and so does each bridge. */
+import { quote } from '#core/base/shell.ts'
 import { maxLanMtu, minLanMtu } from '#core/spec/words.ts'
 import type { ContainerlabFile, Endpoint, Link } from './containerlab-file.ts'
 import type { ForeignCommand, ForeignNic, Place } from '../foreign.ts'
@@ -43,20 +44,31 @@ export function isExternal(lab: ContainerlabFile, node: string): boolean {
 }
 
 /** Returns the links of each node, and those that lead out of the lab. Throws `topology-invalid`. */
-export function readLinks(lab: ContainerlabFile): {
+export function readLinks(
+  lab: ContainerlabFile,
+  isFormer: boolean
+): {
   readonly nodes: ReadonlyMap<string, LinkedNode>
   readonly outside: readonly OutsideLink[]
 } {
   const nodes = new Map<string, LinkedNode>()
   const outside: OutsideLink[] = []
   const networks = new Set<string>()
-  const vlanOf = mergeBridges(lab)
+  const inner = isFormer ? new Map<string, InnerBridge>() : innerBridges(lab)
+  const vlanOf = mergeBridges(lab, inner)
+  const linked = (name: string): LinkedNode =>
+    nodes.get(name) ?? (nodes.set(name, { nics: [], commands: [] }).get(name) as LinkedNode)
+  for (const { node, device, place } of inner.values())
+    linked(node).commands.push(
+      { text: `ip link add name ${device} type bridge`, place, role: 'setting' },
+      { text: `ip link set ${device} up`, place, role: 'setting' }
+    )
   for (const [index, link] of (lab.content.topology.links ?? []).entries()) {
     const path = ['topology', 'links', index]
     lab.noteUnsupported(path, link, linkKeys, 'VIOLIN has no such setting of a link')
     const ends = endsOf(link)
     if (!isImported(lab, link, ends, index) || ends.every(({ node }) => vlanOf.has(node))) continue
-    const base = ends.map(({ node }) => node).join('-')
+    const base = ends.map(({ node }) => inner.get(node)?.node ?? node).join('-')
     const bridge = ends.find(({ node }) => vlanOf.has(node))
     const network = vlanOf.get(bridge?.node ?? '') ?? (networks.has(base) ? `${base}-${index}` : base)
     networks.add(network)
@@ -69,8 +81,14 @@ export function readLinks(lab: ContainerlabFile): {
         outside.push(outsideLink(lab, end, network, place))
         continue
       }
-      const node = nodes.get(end.node) ?? { nics: [], commands: [] }
-      nodes.set(end.node, node)
+      const owner = inner.get(end.node)
+      const node = linked(owner?.node ?? end.node)
+      if (owner !== undefined)
+        node.commands.push({
+          text: `ip link set ${quote(end.nic)} master ${owner.device}`,
+          place,
+          role: 'setting'
+        })
       const mac = parseMac(end.mac ?? '')
       if (end.mac !== null && mac === null)
         lab.notes.add(
@@ -91,6 +109,29 @@ export function readLinks(lab: ContainerlabFile): {
     }
   }
   return { nodes, outside }
+}
+
+/** A bridge in the namespace of a node. */
+interface InnerBridge {
+  readonly node: string
+  readonly device: string
+  readonly place: Place
+}
+
+/** Returns the bridges with `network-mode: container:NODE`, whose names are `DEVICE|NODE`. */
+function innerBridges(lab: ContainerlabFile): Map<string, InnerBridge> {
+  const { nodes } = lab.content.topology
+  return new Map(
+    Object.keys(nodes).flatMap((name) => {
+      const [, device = '', node = ''] = /^([\w.-]{1,15})\|(.+)$/.exec(name) ?? []
+      const isInner =
+        lab.kindOf(name) === 'bridge' && lab.first(name, 'network-mode')?.value === `container:${node}`
+      const isMachine = Object.hasOwn(nodes, node) && !isBridge(lab, node) && !isExternal(lab, node)
+      return isInner && isMachine
+        ? [[name, { node, device, place: lab.at(['topology', 'nodes', name]) }] as const]
+        : []
+    })
+  )
 }
 
 function isOutside(lab: ContainerlabFile, node: string): boolean {
@@ -132,8 +173,13 @@ function isImported(lab: ContainerlabFile, link: Link, ends: readonly End[], ind
 }
 
 /** Returns the vLAN of each bridge. Bridges with a link between them become one vLAN. */
-function mergeBridges(lab: ContainerlabFile): ReadonlyMap<string, string> {
-  const bridges = Object.keys(lab.content.topology.nodes).filter((node) => isBridge(lab, node))
+function mergeBridges(
+  lab: ContainerlabFile,
+  inner: ReadonlyMap<string, InnerBridge>
+): ReadonlyMap<string, string> {
+  const bridges = Object.keys(lab.content.topology.nodes).filter(
+    (node) => isBridge(lab, node) && !inner.has(node)
+  )
   const vlanOf = new Map(bridges.map((bridge) => [bridge, bridge]))
   vlanOf.set(managementNode, portNetwork)
   for (const [index, link] of (lab.content.topology.links ?? []).entries()) {

@@ -3,9 +3,11 @@ import { reasonOf } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { fromFields } from '#core/base/fields.ts'
 import { splitWords } from '#core/base/shell.ts'
-import { type ContainerSettings, isContainerUser } from '#core/spec/words.ts'
+import { type ContainerSettings, isContainerUser, maxWaitSeconds } from '#core/spec/words.ts'
+import { resolvPath } from '#core/routing/config-paths.ts'
 import { isRouting, memoryMiBOf } from '../container.ts'
 import { ContainerlabFile, type Found, nodeKeys } from './containerlab-file.ts'
+import { aliasCommands, healthCommands, resolverFiles } from './containerlab-docker.ts'
 import { isBridge, isExternal, type LinkedNode, readLinks } from './containerlab-links.ts'
 import {
   isManaged,
@@ -33,13 +35,17 @@ import { withSharedBinds } from './shared-folders.ts'
 const frrKinds: ReadonlySet<string> = new Set(['frr', 'frrouting'])
 /** Kinds of nodes that run on Linux. Other kinds, such as `vr-sros`, have a system that containerlab starts in its own way. */
 const linuxKinds: ReadonlySet<string> = new Set(['', 'linux', ...frrKinds])
-/** Longest imported `startup-delay`, seconds: a start-up script has five minutes. */
-const maxDelaySeconds = 240
+/** Longest `startup-delay` in release 0.2.0, which slept in the start-up script. */
+const formerDelaySeconds = 240
 
 interface Context {
   readonly lab: ContainerlabFile
   readonly name: string
   readonly folder: Folder
+  /** Whether the lab is read as release 0.2.0 did. */
+  readonly isFormer: boolean
+  /** The commands that add all `aliases` to /etc/hosts. */
+  readonly aliases: readonly ForeignCommand[]
   /** Whether the lab sets addresses of the management network. */
   readonly hasManagementAddresses: boolean
   /** The part of each node in the management network. */
@@ -63,9 +69,9 @@ export function readContainerlab(
       file,
       folder,
       new Notes(),
-      formerManagementOf
+      true
     )
-  return { ...readExpanded(expandVariables(text, env), file, folder, notes, managementOf), readFormer }
+  return { ...readExpanded(expandVariables(text, env), file, folder, notes, false), readFormer }
 }
 
 function readExpanded(
@@ -73,11 +79,7 @@ function readExpanded(
   file: string,
   folder: Folder,
   notes: Notes,
-  manage: (
-    lab: ContainerlabFile,
-    managed: readonly string[],
-    machines: readonly string[]
-  ) => Context['management']
+  isFormer: boolean
 ): ForeignLab {
   const lab = new ContainerlabFile(expanded, file, notes)
   const { topology } = lab.content
@@ -91,16 +93,14 @@ function readExpanded(
       'start-up commands',
       `the commands of ${node} are for this host, and are not run`
     )
-  const { nodes: links, outside } = readLinks(lab)
+  const { nodes: links, outside } = readLinks(lab, isFormer)
   const machines = names.filter((node) => !isBridge(lab, node) && !isExternal(lab, node))
   const hasManagementAddresses = machines.some((node) => statesManagementAddress(lab, node))
-  const management = manage(
-    lab,
-    machines.filter((node) => isManaged(lab, node, links.get(node))),
-    machines
-  )
+  const managed = machines.filter((node) => isManaged(lab, node, links.get(node)))
+  const management = isFormer ? formerManagementOf(lab, managed, machines) : managementOf(lab, managed)
+  const aliases = isFormer ? [] : aliasCommands(lab, managed)
   const name = lab.content.name.replaceAll(/__git(?:Branch|Hash)__/g, 'none')
-  const context: Context = { lab, name, folder, hasManagementAddresses, management }
+  const context: Context = { lab, name, folder, isFormer, aliases, hasManagementAddresses, management }
   const outsideNetworks = new Set(outside.map(({ network }) => network))
   const nodes = machines.map((node) =>
     readNode(context, node, links.get(node) ?? { nics: [], commands: [] }, outsideNetworks)
@@ -157,13 +157,42 @@ function readNode(
     // Release 0.2.0 computed the routes of a node that has no commands and no files.
     definesRoutes: context.hasManagementAddresses || commands.length > 0 || files.length > 0,
     after: predecessorsOf(context, name),
+    ...limitsOf(context, name),
     nics: wiring.nics,
     ports: managed.nics.length === 0 ? [] : portsOf(context, name),
-    commands: [...containerNames(context), ...wiring.commands, ...commands],
+    commands: [...containerNames(context), ...context.aliases, ...wiring.commands, ...commands],
     env: { ...envFilesOf(context, name), ...lab.merged(name, 'env') },
     memoryMiB: memoryOf(lab, name),
-    files: [...files, ...(frrKinds.has(kind) && files.length === 0 ? [frrDaemonsFile(lab.at(path))] : [])]
+    files: [
+      ...files,
+      ...(context.isFormer || disk !== null || files.some(({ path: one }) => one === resolvPath)
+        ? []
+        : resolverFiles(lab, name)),
+      ...(frrKinds.has(kind) && files.length === 0 ? [frrDaemonsFile(lab.at(path))] : [])
+    ]
   }
+}
+
+/** Returns the `startup-delay` and the `cpu` of a node. */
+function limitsOf({ lab, isFormer }: Context, name: string): Pick<ForeignNode, 'waitSeconds' | 'cpuLimit'> {
+  if (isFormer) return {}
+  const [seconds, cpu] = [delayOf(lab, name), lab.first(name, 'cpu')]
+  if (seconds > maxWaitSeconds)
+    lab.notes.add(
+      lab.at(['topology', 'nodes', name]),
+      'start order',
+      `${name} waits only ${maxWaitSeconds} s before its start`
+    )
+  return {
+    ...(seconds > 0 ? { waitSeconds: Math.min(seconds, maxWaitSeconds) } : {}),
+    ...(cpu === null || Number(cpu.value) === 0
+      ? {}
+      : { cpuLimit: { cpus: Number(cpu.value), place: lab.at(cpu.path) } })
+  }
+}
+
+function delayOf(lab: ContainerlabFile, name: string): number {
+  return Math.trunc(Number(lab.first(name, 'startup-delay')?.value ?? 0)) || 0
 }
 
 /** Returns the image of a node with its `entrypoint`, `cmd` and `user`; null: none. */
@@ -232,13 +261,9 @@ function containerNames({ lab, name }: Context): ForeignCommand[] {
   return [{ text, place: lab.at(['name']), role: 'setting' }]
 }
 
-/** Returns the commands that containerlab runs in a node: kernel settings, those of its stages, and `exec`. */
-function commandsOf({ lab, name: labName }: Context, name: string): ForeignCommand[] {
+/** Returns the commands that containerlab runs in a node: kernel settings, those of its stages, `exec`, and its health check. */
+function commandsOf({ lab, name: labName, isFormer }: Context, name: string): ForeignCommand[] {
   const path = ['topology', 'nodes', name]
-  const delay = lab.first(name, 'startup-delay')
-  const seconds = Math.min(maxDelaySeconds, Math.trunc(Number(delay?.value ?? 0)) || 0)
-  if (delay !== null && seconds > 0)
-    lab.notes.add(lab.at(delay.path), 'start order', `\`startup-delay\` delays only the commands of ${name}`)
   const settings = Object.entries(lab.merged(name, 'sysctls')).map(([key, value]): ForeignCommand => ({
     text: /^[\w./-]+$/.test(key) && /^[\w ./-]*$/.test(value) ? `sysctl -w ${key}='${value}'` : ':',
     place: lab.at([...path, 'sysctls']),
@@ -254,15 +279,22 @@ function commandsOf({ lab, name: labName }: Context, name: string): ForeignComma
       })
     )
   )
-  const commands = [...staged, ...lab.all(name, 'exec')].map(({ value, path: at }): ForeignCommand => ({
+  const toCommand = ({ value, path: at }: Found<string>): ForeignCommand => ({
     text: expandMagic(value, labName, name).replaceAll(/[\r\n]+/g, ' '),
     place: lab.at(at),
     role: 'exec',
     words: splitCommand(expandMagic(value, labName, name))
-  }))
+  })
+  const exec = lab.all(name, 'exec')
+  if (!isFormer) {
+    const healthy = staged.filter((one) => one.path.at(-2) === 'healthy')
+    const first = [...staged.filter((one) => !healthy.includes(one)), ...exec]
+    return [...settings, ...first.map(toCommand), ...healthCommands(lab, name), ...healthy.map(toCommand)]
+  }
+  const seconds = Math.min(formerDelaySeconds, delayOf(lab, name))
   const sleep: ForeignCommand[] =
     seconds > 0 ? [{ text: `sleep ${seconds}`, place: lab.at(path), role: 'setting' }] : []
-  return [...settings, ...sleep, ...commands]
+  return [...settings, ...sleep, ...[...staged, ...exec].map(toCommand)]
 }
 
 /** Returns the nodes for which a node waits. */

@@ -1,0 +1,46 @@
+/** Converts the limits of a container to those of a machine. */
+import { filesMemory } from '#core/spec/memory.ts'
+import type { Notes } from '../foreign.ts'
+import type { Node, NodeOptions } from '../node.ts'
+
+/** Memory that a virtual machine or FRR needs, and that release 0.2.0 gave each node at least, MiB. */
+const usualMemoryMiB = 64
+/** Memory that the files and the shell of an image of VIOLIN need, MiB. */
+const smallMemoryMiB = 16
+
+export interface Memory {
+  /** Null: the default. */
+  readonly machineMiB: number | null
+  /** Limit of the programs in a virtual machine, whose kernel needs more; null: none. */
+  readonly programsMiB: number | null
+}
+
+/** Returns the memory of a node, and adds a note if it needs more than the lab states. `isAsWritten`: its scripts run unchanged. */
+export function memoryOf(node: Node, isAsWritten: boolean, { driver }: NodeOptions, notes: Notes): Memory {
+  const { memoryMiB: statedMiB, disk, place } = node.foreign
+  if (statedMiB === null) return { machineMiB: null, programsMiB: null }
+  const isPlain =
+    isAsWritten && node.frr === null && disk === undefined && filesMemory({ files: node.files }) === 0
+  // The init of another image can manage the control groups itself.
+  const isSmall = isPlain && (driver === 'netns' || node.image === null)
+  const leastMiB = isSmall ? smallMemoryMiB : usualMemoryMiB
+  if (statedMiB < leastMiB)
+    notes.add(place, 'memory', `${node.name} gets ${leastMiB} MiB of memory instead of ${statedMiB}`)
+  const mib = Math.max(leastMiB, Math.min(statedMiB, 999_999))
+  return driver === 'netns' || mib >= usualMemoryMiB
+    ? { machineMiB: mib, programsMiB: null }
+    : { machineMiB: usualMemoryMiB + mib, programsMiB: mib }
+}
+
+/** Adds a note if a node can use more processors than the lab permits. A virtual machine has one, unless its disk states more. */
+export function noteCpuLimit({ name, foreign }: Node, { driver }: NodeOptions, notes: Notes): void {
+  const { cpuLimit, disk } = foreign
+  if (cpuLimit === undefined) return
+  const cpus = disk === undefined ? (driver === 'netns' ? Infinity : 1) : (disk.cpus ?? 1)
+  if (cpus <= cpuLimit.cpus) return
+  const can =
+    cpus === Infinity
+      ? 'all processors of its host'
+      : `${cpus} whole ${cpus === 1 ? 'processor' : 'processors'}`
+  notes.add(cpuLimit.place, 'settings', `\`cpu\` is not imported: ${name} can use ${can}`)
+}
