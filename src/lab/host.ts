@@ -1,6 +1,6 @@
 /** Controls one host of a lab: runs commands in its namespace, starts and kills its daemon. */
 import type { ChildProcess } from 'node:child_process'
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
@@ -10,6 +10,7 @@ import { programPath } from '#process/programs.ts'
 import { runSync, spawn, systemEnvironment } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
 import { violinCommand } from '#process/violin-command.ts'
+import { controlGroupsOf, removeControlGroup } from './control-groups.ts'
 import type { HostPlan, LabPlan } from './plan.ts'
 import { processScopeOf } from './plan.ts'
 import { argumentsOf, killAllIn, processesIn } from './processes.ts'
@@ -175,6 +176,14 @@ export class LabHost {
   /** Kills all processes of this host by SIGKILL: daemon, slices and machines. */
   killAll(): Promise<void> {
     return killAllIn(processScopeOf(this.#lab, this.#plan))
+  }
+
+  /** Kills all processes of this host, and empties its folder. Its control groups go first, because its identity names them. */
+  async wipe(): Promise<void> {
+    await this.killAll()
+    await Promise.all(controlGroupsOf(this.#plan).map(removeControlGroup))
+    mkdirSync(this.folder, { recursive: true, mode: 0o700 })
+    for (const name of readdirSync(this.folder)) rmSync(join(this.folder, name), { recursive: true })
   }
 
   /** Disconnects the host from the underlay. */

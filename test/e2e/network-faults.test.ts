@@ -1,6 +1,6 @@
 /** A private network mends itself after the faults that months of use bring. */
 import assert from 'node:assert/strict'
-import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -17,9 +17,7 @@ const hostsFile = (host: LabHost): string => join(host.folder, 'hosts')
 
 /** Switches a host off, and empties its folder. */
 async function wipe(host: LabHost): Promise<void> {
-  await host.killAll()
-  mkdirSync(host.folder, { recursive: true, mode: 0o700 })
-  for (const name of readdirSync(host.folder)) rmSync(join(host.folder, name), { recursive: true })
+  await host.wipe()
   writeFileSync(join(host.folder, 'settings.json'), JSON.stringify({ hostsFile: hostsFile(host) }))
 }
 const sh = async (host: LabHost, script: string): Promise<string> =>

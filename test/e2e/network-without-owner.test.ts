@@ -1,6 +1,6 @@
 /** Members join, leave and rename themselves while the owner of their private network is off. */
 import assert from 'node:assert/strict'
-import { cpSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, lstatSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { HostRow, NetworkShow } from '#api/results.ts'
@@ -15,9 +15,7 @@ const hostsFile = (host: LabHost): string => join(host.folder, 'hosts')
 
 /** Switches a host off, and empties its folder. */
 async function wipe(host: LabHost): Promise<void> {
-  await host.killAll()
-  mkdirSync(host.folder, { recursive: true, mode: 0o700 })
-  for (const name of readdirSync(host.folder)) rmSync(join(host.folder, name), { recursive: true })
+  await host.wipe()
   writeFileSync(join(host.folder, 'settings.json'), JSON.stringify({ hostsFile: hostsFile(host) }))
 }
 

@@ -97,7 +97,7 @@ describe('a page of the manual', { concurrency: true }, () => {
       const isOver = (left: readonly unknown[]): boolean => left.length === 0
       await until('all of it ended', async () => reader.processes(), isOver, 20_000)
       // A page that only stops its daemon leaves an identity.
-      for (const name of readdirSync(reader.folder)) rmSync(join(reader.folder, name), { recursive: true })
+      await reader.wipe()
     }
   })
 

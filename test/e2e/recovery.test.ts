@@ -1,7 +1,7 @@
 /** A lost host comes back from its recovery file, or another member succeeds it. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -22,9 +22,7 @@ const [file, secondFile] = [join(stick, 'h1'), join(stick, 'h2')]
 
 /** Switches a host off, and empties its folder. */
 async function wipe(host: LabHost): Promise<void> {
-  await host.killAll()
-  mkdirSync(host.folder, { recursive: true, mode: 0o700 })
-  for (const name of readdirSync(host.folder)) rmSync(join(host.folder, name), { recursive: true })
+  await host.wipe()
   writeFileSync(join(host.folder, 'settings.json'), JSON.stringify({ hostsFile: null }))
 }
 const topology = (name: string, ...hosts: readonly LabHost[]): string =>
