@@ -299,7 +299,8 @@ test('a device keeps its name and /hostlab, shares /shared, and runs FRR only af
       'R_1.startup': 'cp /hostlab/R_1/etc/motd /shared\n',
       'R_1/etc/motd': 'welcome\n',
       'R_1/etc/quagga/ripd.conf': 'router rip\n network 10.7.0.0/16\n',
-      'b.startup': 'ifconfig eth0 10.7.0.2/24\npidof zebra || touch /later\nsystemctl restart frr\n',
+      'b.startup':
+        'ip address add 10.7.0.2/24 dev eth0\npidof zebra || touch /later\nsystemctl restart frr\n',
       'b/etc/frr/frr.conf': 'no such line\n',
       'c.startup': 'ifup eth0 && touch /configured\nsystemctl start frr\n',
       'c/etc/network/interfaces': 'iface eth0 inet static\n address 10.7.0.3/24\n',
@@ -312,6 +313,9 @@ test('a device keeps its name and /hostlab, shares /shared, and runs FRR only af
   await inside(home, 'manual/b', 'sh', '-c', 'cat /later && pidof zebra')
   assert.match(output, /b: FRR refused \S+ line 1/)
   await inside(home, 'manual/c', 'cat', '/configured')
+  const edit =
+    'echo ip route 10.77.0.0/16 Null0 >>/etc/frr/frr.conf; systemctl restart frr; vtysh -c "show run"'
+  assert.match(await inside(home, 'manual/c', 'sh', '-c', edit), /ip route 10\.77\./)
   for (const name of ['b', 'c'])
     assert.equal(await inside(home, `manual/${name}`, 'cat', '/shared/motd'), 'welcome')
 })

@@ -167,7 +167,9 @@ export function clickStart(program: string): string[] {
 
 /** Returns the commands that start FRR in a machine with `services: none`. `conf`: its configuration. */
 export function laterFrrStart(conf: Uint8Array): string[] {
-  return [`printf '${vtyshConf}' >${vtyshPath}`, ...frrStart(frrDaemons(latin1Text(conf)), true, false)]
+  // FRR's own scripts always start staticd.
+  const daemons = [...new Set([...frrDaemons(latin1Text(conf)), 'staticd'])]
+  return [`printf '${vtyshConf}' >${vtyshPath}`, ...frrStart(daemons, true, false)]
 }
 
 /** Starts FRR's daemons, then configures them. */

@@ -1,7 +1,7 @@
 /** Services and programs of imported labs that the image `router` contains and `tiny` lacks. */
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
 import { parseCommand, simpleCommands } from './commands.ts'
-import type { ForeignCommand } from './foreign.ts'
+import type { ForeignCommand, LabTool } from './foreign.ts'
 import { isFrr } from './frr.ts'
 import type { Node } from './node.ts'
 
@@ -64,20 +64,13 @@ export function startsService(
   })
 }
 
-/**
- * Returns whether no service may start before the script: no command starts one that has a configuration, or FRR would see
- * `ifconfig`. That sets a classful prefix for a moment, whose route can crash zebra.
- */
-export function startsServicesLater({ image, frr, files, foreign: { commands } }: Node): boolean {
-  if (image !== null) return false
-  if (frr !== null)
-    return !startsService(commands, isFrr) || commands.some(({ text }) => /\bifconfig\s/.test(text))
-  return (
-    files.some(({ path }) => path === dnsmasqPath) && !startsService(commands, (one) => one === 'dnsmasq')
-  )
+/** Returns whether a node has the configuration of a service that only a command may start, as in Kathará. */
+export function startsServicesLater(node: Node, tool: LabTool | null): boolean {
+  const hasService = node.frr !== null || isStartedByFiles(node, 'dnsmasq')
+  return tool === 'kathara' && node.image === null && hasService
 }
 
-/** Returns whether VIOLIN starts a service before the script, because the node has its configuration. */
+/** Returns whether a node has the configuration of a service. VIOLIN then starts it, unless {@link startsServicesLater}. */
 export function isStartedByFiles({ frr, files }: Node, service: string): boolean {
   return isFrr(service)
     ? frr !== null

@@ -322,7 +322,7 @@ function entityOf(
   noteCpuLimit(node, options, notes)
   if (foreign.waitSeconds !== undefined) entity['wait'] = `${foreign.waitSeconds}s`
   noteMissingPrograms(node, tool, notes)
-  const startsLater = tool === 'kathara' && startsServicesLater(node)
+  const startsLater = startsServicesLater(node, tool)
   const env = { ...(startsLater ? { PATH: pathWithTools } : {}), ...variablesOf(node, notes) }
   if (Object.keys(env).length > 0) entity['env'] = env
   if (startsLater) entity['services'] = 'none'

@@ -9,8 +9,13 @@ import type { Node } from '../node.ts'
 import { startsServicesLater, isStartedByFiles, startCommandOf } from '../services.ts'
 import { toolsFolder, withWarnings } from './lab-functions.ts'
 
-/** Starts FRR in a node where it does not run before the script. */
+/** Starts FRR in a node where it does not run before the script. With `restart`, it reads its configuration again. */
 const frrTool = 'start-frr'
+const stopFrr = [
+  'running() { for p in $(cat /run/frr/*.pid 2>/dev/null); do ! readlink /proc/$p/exe | grep -q /frr/ || echo $p; done; }',
+  '[ "$1" != restart ] || for n in 1 2 3 4 5 6 7 8 9 10; do [ -n "$(running)" ] || break; kill $(running); sleep 1; done',
+  '[ -z "$(running)" ] || exit 0'
+]
 
 /** Programs by their names or paths in the lab, each with the lines of a shell script. */
 export type Tools = ReadonlyMap<string, readonly string[]>
@@ -22,26 +27,32 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
   for (const command of foreign.commands.flatMap(simpleCommands)) {
     const parsed = parseCommand(command.text)
     const service = parsed.kind === 'service' ? parsed.service : null
-    const start = interfacesStart(node, command) ?? (service === null ? null : startOf(node, tool, service))
+    const start =
+      interfacesStart(node, tool, command) ?? (service === null ? null : startOf(node, tool, service))
     const call = plainWords(command.text).join(' ')
     if (start !== null && call !== '') {
       // `stop` and then `start` is a restart.
-      if (previous === call.replace(/\bstart\b/, 'stop')) calls.set(previous, ':')
-      calls.set(call, start)
+      const isStopped = previous === call.replace(/\bstart\b/, 'stop')
+      if (isStopped) calls.set(previous, ':')
+      calls.set(
+        call,
+        start.endsWith(frrTool) && (isStopped || /\brestart\b/.test(call)) ? `${start} restart` : start
+      )
     } else if (service !== null)
       notes.add(command.place, 'services', `${service} is not started: no image has such a service`)
     previous = call
   }
   const tools = new Map<string, readonly string[]>()
-  if (tool === 'kathara' && startsServicesLater(node)) {
-    if (node.frr !== null)
-      tools.set(frrTool, [
-        '! pidof zebra >/dev/null || exit 0',
-        ...withWarnings(laterFrrStart(node.frr.data))
-      ])
+  if (startsServicesLater(node, tool)) {
+    if (node.frr !== null) tools.set(frrTool, [...stopFrr, ...withWarnings(laterFrrStart(node.frr.data))])
     for (const name of node.frr === null ? ['dnsmasq'] : frrServices)
-      for (const call of [`systemctl start ${name}`, `service ${name} start`, `/etc/init.d/${name} start`])
-        calls.set(call, isFrr(name) ? `${toolsFolder}/${frrTool}` : name)
+      for (const verb of isFrr(name) ? ['start', 'restart'] : ['start'])
+        for (const call of [
+          `systemctl ${verb} ${name}`,
+          `service ${name} ${verb}`,
+          `/etc/init.d/${name} ${verb}`
+        ])
+          if (!calls.has(call)) calls.set(call, isFrr(name) ? `${toolsFolder}/${frrTool} ${verb}` : name)
   }
   for (const { nic, place } of tool === 'gns3' ? [] : dhcpInterfaces(foreign))
     notes.add(
@@ -57,12 +68,13 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
 }
 
 /** Returns the commands that configure interfaces, which continue after a failure; null: it is another command. */
-function interfacesStart({ foreign, frr }: Node, command: ForeignCommand): string | null {
-  const steps = withInterfaces({ commands: [command], files: foreign.files })
+function interfacesStart(node: Node, tool: LabTool, command: ForeignCommand): string | null {
+  const steps = withInterfaces({ commands: [command], files: node.foreign.files })
   if (steps[0] === command) return null
-  // FRR starts before the script, and can have set the same address.
+  // If FRR starts before the script, it can have set the same address.
+  const isFirst = node.frr === null || startsServicesLater(node, tool)
   const lines = steps
-    .map(({ text }) => (frr === null ? text : text.replace(/^ip address add /, 'ip address replace ')))
+    .map(({ text }) => (isFirst ? text : text.replace(/^ip address add /, 'ip address replace ')))
     .filter(isCommand)
   return ['s=0', ...lines.map((line) => `${line}\ns=$((s|$?))`), 'exit $s'].join('\n')
 }
@@ -72,7 +84,7 @@ function startOf(node: Node, tool: LabTool, service: string): string | null {
   // Without an interfaces file, this service has nothing to do.
   if (service === 'networking') return ':'
   if (!isStartedByFiles(node, service)) return startCommandOf(service) ?? null
-  if (isFrr(service) && tool === 'kathara' && startsServicesLater(node)) return `${toolsFolder}/${frrTool}`
+  if (isFrr(service) && startsServicesLater(node, tool)) return `${toolsFolder}/${frrTool}`
   // FRR follows new addresses. dnsmasq can have failed to bind to one that the script had not set yet.
   return isFrr(service) ? ':' : 'killall -q -HUP dnsmasq || dnsmasq'
 }
