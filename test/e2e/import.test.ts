@@ -370,6 +370,19 @@ test('a device with `bridged` reaches the outside only while its host permits th
   await remove(home, 'door')
 })
 
+test('scripts find the folders and accounts of Debian, and learn which commands need a virtual machine', async () => {
+  const folder = lay('debian', {
+    'lab.conf': 'a[0]=A\nb[0]=A\n',
+    'a.startup':
+      'source /root/.bashrc\ntouch /etc/ssl/certs/own.pem /var/spool/mail/root\necho root:secret | chpasswd\n',
+    'b.startup': 'mknod /tmp/tun c 10 200\n'
+  })
+  const output = await apply(folder)
+  assert.deepEqual(output.match(/\w+\.startup:\d+/g), ['b.startup:1'])
+  assert.match(output, /b: devices, other users and changes in \/usr need --driver uml/)
+  assert.match(await inside(home, 'debian/a', 'cat', '/etc/passwd'), /^root:\$/m)
+})
+
 test('a Kathará lab with IPv6 is imported and routes', async () => {
   const files = {
     'lab.conf': 'pc1[0]=A\nr1[0]=A\nr1[1]=B\npc2[0]=B\n',

@@ -54,7 +54,7 @@ const excludedPaths: readonly string[] = [
 /** Folders that are empty in the image. */
 const emptyFolders: readonly string[] = [
   ...['dev', 'proc', 'sys', 'run', 'tmp', 'mnt', 'home', 'srv', 'root', 'usr/lib/modules'],
-  ...['var/cache', 'var/log', 'var/tmp', 'etc/frr', 'var/log/frr']
+  ...['var/cache', 'var/log', 'var/tmp', 'var/mail', 'var/spool', 'etc/frr', 'etc/ssl/certs', 'var/log/frr']
 ]
 
 /** Usual names of programs; in Debian, installation scripts create these links. */
@@ -163,7 +163,12 @@ async function configure(root: string): Promise<void> {
   for (const path of excludedPaths) await rm(join(root, path), { recursive: true, force: true })
   const logFolders = logs.filter((entry) => entry.isDirectory()).map(({ name }) => `var/log/${name}`)
   for (const path of [...emptyFolders, ...logFolders]) await mkdir(join(root, path), { recursive: true })
-  const links = { 'var/run': '/run', 'var/lock': '/run/lock', 'etc/mtab': '/proc/mounts' }
+  const links = {
+    'var/run': '/run',
+    'var/lock': '/run/lock',
+    'var/spool/mail': '../mail',
+    'etc/mtab': '/proc/mounts'
+  }
   for (const [path, target] of Object.entries(links)) {
     await rm(join(root, path), { force: true })
     await symlink(target, join(root, path))
@@ -174,7 +179,9 @@ async function configure(root: string): Promise<void> {
     // vtysh uses PAM, whose default configuration an installation script would create.
     'etc/pam.d/frr': pam,
     'etc/pam.d/other': pam,
-    'etc/profile': profile
+    'etc/pam.d/common-password': 'password required pam_unix.so yescrypt\n',
+    'etc/profile': profile,
+    'root/.bashrc': ''
   }
   for (const [path, text] of Object.entries(texts)) await writeFile(join(root, path), text)
   for (const [name, target] of Object.entries(commandAliases)) {

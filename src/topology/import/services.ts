@@ -36,6 +36,10 @@ export function needsRouterImage(line: string): boolean {
 const beyondBusybox =
   /^[^#]*(?:<<<|\bsource\s|\bbrctl\s|\btc\s+(?:qdisc|class|filter)\s|\bip\s+l\w*\s.*\b(?:group|type \w+) +\S|\/sbin\/(?:ifconfig|route|arp|ip)\s|\bip6?tables-(?:legacy|nft)\s)/
 
+/** Accounts, and folders of Debian. */
+const usesDebian =
+  /^[^#]*(?:\b(?:useradd|usermod|groupadd|chpasswd|passwd|chown)\b|\s\/(?:home|etc\/ssl|var\/(?:spool|mail))\b)/
+
 /** Returns whether a node's commands, or the shell scripts that they name, need more than busybox. */
 export function exceedsBusybox({ foreign, files }: Node): boolean {
   const lines = foreign.commands.map(({ text }) => text)
@@ -44,7 +48,8 @@ export function exceedsBusybox({ foreign, files }: Node): boolean {
     .filter(({ path }) => path.endsWith('.sh') && all.includes(path))
     .flatMap(({ data }) => new TextDecoder().decode(data).split('\n'))
     .concat((foreign.shutdown ?? []).map(({ text }) => text))
-  const isBeyond = (line: string): boolean => beyondBusybox.test(line.slice(0, 300))
+  const isBeyond = (line: string): boolean =>
+    [beyondBusybox, usesDebian].some((one) => one.test(line.slice(0, 300)))
   return lines.some(isBeyond) || called.some((line) => isBeyond(line) || needsRouterImage(line.slice(0, 300)))
 }
 

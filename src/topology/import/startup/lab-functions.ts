@@ -45,6 +45,9 @@ const addScript = String.raw`script() {
   { echo "$_tools _w() { [ \$2 = 1 ] || echo \"violin: $1:\$((\$2-1)): a command ended with status \$1: \$(sed -n \$2p $_f)\" >>$_w; }; command trap '_w \$? \$LINENO' ERR && set -E || echo 'violin: $1: failed commands are not reported without bash' >>$_w"; cat; echo; echo exit 0; } >$_f
 }`
 
+/** Messages of commands that fail only because the machine is a namespace whose only user is root. */
+const refusedInNetns = 'Read-only file system|^mknod: .*not permitted|^chown: .*Invalid argument'
+
 /**
  * Runs the stored scripts in their order, each in a shell of its own, bash if possible. Their output goes to a file, as in
  * Kathará: a pipe would end their background programs once it is closed.
@@ -55,6 +58,7 @@ const runScripts = `scripts() {
   { for _s in $_all; do echo $_s >$_w.now; $(command -v bash || echo sh) ${folder}/$_s || echo "violin: $_s ended early with status $?" >>$_w; done; : >$_w.now; [ -e $_w.late ] || kill $_p; } </dev/null >>$_l 2>&1 &
   wait $_p 2>/dev/null; : >$_w.late; cat $_l; echo
   ! read _s <$_w.now || echo "violin: $_s still runs after $_t s; its output is in $_l"
+  [ -s $_w ] && grep -qs deny /proc/self/setgroups && grep -qE '${refusedInNetns}' $_l && echo 'violin: devices, other users and changes in /usr need --driver uml'
   cat $_w
 }`
 
