@@ -178,6 +178,9 @@ export class ActiveRole {
     const { followedTerm } = status
     for (const rival of activeTerm.rivals.values()) rival.followers.delete(from.key)
     if (followedTerm !== null && followedTerm.host !== self && !status.lostActive) {
+      // A killed active is no rival, although its followers name it until they notice. A survey would delay them.
+      const named = this.#context.peers.get(followedTerm.host)
+      if (named?.up === true && named.isRefused) return
       const rival = this.#recordRival(activeTerm, followedTerm)
       if (followedTerm.host !== from.key) rival.followers.set(from.key, now)
     } else if (followedTerm?.host === self) {

@@ -35,8 +35,9 @@ export class Beats {
     return this.#context.now >= this.#nextBeatAt
   }
 
+  /** The caller sends the first beat of a term to all hosts. */
   startTerm(): void {
-    this.#nextBeatAt = this.#context.now
+    this.#scheduleNext()
   }
 
   endTerm(): void {
@@ -108,9 +109,13 @@ export class Beats {
       if (activeTerm.handover !== null && activeTerm.handover.term === null && !activeTerm.handover.forced) {
         context.send(activeTerm.handover.successor, { kind: 'handoff', counter: activeTerm.term.counter })
       }
-      this.#nextBeatAt = (Math.floor(now / beatMs) + 1) * beatMs
+      this.#scheduleNext()
     }
     context.requestTick(this.#nextBeatAt, 'beat')
+  }
+
+  #scheduleNext(): void {
+    this.#nextBeatAt = (Math.floor(this.#context.now / beatMs) + 1) * beatMs
   }
 
   /**

@@ -77,6 +77,7 @@ export class FollowerRole {
   /** Handles the beat of a candidate. */
   receiveBeat(beat: Beat, from: Peer): void {
     const context = this.#context
+    const { followed } = context
     const formerBeat = this.#beats.get(from.key)
     const isSameTerm = formerBeat !== undefined && formerBeat.term.counter === beat.counter
     const term = isSameTerm ? formerBeat.term : { counter: beat.counter, host: from.key }
@@ -88,6 +89,8 @@ export class FollowerRole {
       else if (context.activeTerm?.state !== 'active') this.#receiveOtherBeat(beat, term, from)
       this.#acceptSuccessor()
     }
+    // If this host has just begun to follow the sender, it has sent its status and ports already.
+    if (context.followed !== followed && context.followed?.peer === from.key) return
     this.sendStatus(from.key)
     if (beat.knownPortsVersion !== context.portsVersion && this.#acceptsFrom(from.key))
       context.announcePorts(from.key)
@@ -224,7 +227,7 @@ export class FollowerRole {
   #probeAll(followed: FollowedActive, peer: Peer): void {
     const context = this.#context
     const everyMs = this.#getsEveryBeat() ? probeMs : slowProbeMs
-    const probed = new Set([...this.voters(), ...context.candidates.slice(0, maxProbed)])
+    const probed = this.#hostsToProbe()
     probed.delete(followed.peer)
     let next = context.probe(peer, everyMs)
     for (const key of probed) {
@@ -232,6 +235,19 @@ export class FollowerRole {
       if (other?.up === true) next = Math.min(next, context.probe(other, everyMs))
     }
     if (peer.up || probed.size > 0) context.requestTick(next, 'probe again')
+  }
+
+  /**
+   * Returns the hosts to probe during a suspicion. A host that cannot take over needs no votes, only the next active.
+   * All edges of a large vLAN notice a loss together, and their probes would delay that host.
+   */
+  #hostsToProbe(): Set<HostKey> {
+    const { isCandidate, candidates, now } = this.#context
+    const first = candidates.slice(0, maxProbed)
+    if (isCandidate) return new Set([...this.voters(), ...first])
+    const other = this.#otherActive
+    // A new active sends every beat to the hosts that do not follow it yet.
+    return new Set(other !== null && now - other.at < suspectMs ? [] : first)
   }
 
   /**
@@ -336,7 +352,8 @@ export class FollowerRole {
     context.announcePorts(term.host)
     if (this.standby !== null && this.standby !== context.self) context.announcePorts(this.standby)
     this.sendStatus(term.host)
-    if (former !== null && former !== term.host) this.sendStatus(former)
+    if (former !== null && former !== term.host && context.peers.get(former)?.isRefused !== true)
+      this.sendStatus(former)
   }
 
   /** Stops following. The former active's tag stays accepted for `keepTagMs`. */
@@ -408,6 +425,7 @@ export class FollowerRole {
       if (peer !== followed.peer)
         accepted.untilAt = Math.min(accepted.untilAt, this.#context.now + formerTagMs)
     }
+    if (!this.#context.isCandidate) return
     // Probes the voters at once: only votes after the loss count, and the next regular probe would delay the takeover.
     for (const voter of this.voters()) {
       const peer = this.#context.peers.get(voter)

@@ -111,6 +111,26 @@ test("fails over within 300 ms, in the median within 125 ms, when the active's p
   assert.ok((gaps[gaps.length >> 1] as number) <= 125, gaps.join())
 })
 
+test('a silent edge of a large vLAN follows a new active with at most eight messages', () => {
+  const [hosts, firstSlow] = [30, 10]
+  const network = new Network({ hosts, seed: 1, candidates: [0, 1, 2] })
+  network.until('one active', 3_000, () => network.settled)
+  network.run(2_000)
+  network.sent.clear()
+  network.kill(onlyActive(network).index)
+  network.until('the next active', 200, () => network.settled)
+  network.run(100)
+  const bySender = new Map<string, number>()
+  for (const [way, count] of network.sent) {
+    const sender = way.split(' ')[1] as string
+    bySender.set(sender, (bySender.get(sender) ?? 0) + count)
+  }
+  // Standby and witnesses, which get every beat, send more.
+  const counts = [...bySender.values()].toSorted((a, b) => b - a)
+  assert.ok((counts[firstSlow] as number) <= 8, counts.join())
+  assertConnected(network)
+})
+
 test("a standby that lost the active together with one witness waits for the majority's votes", () => {
   fc.assert(
     fc.property(seeds, fc.integer({ min: 6, max: 12 }), (seed, hosts) => {

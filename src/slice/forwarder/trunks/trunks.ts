@@ -90,6 +90,8 @@ export class Trunks implements TrunkEnvironment {
   #isResting = false
   /** When the batch that is being handled was received, for the rates of paths. */
   #receivedMs = 0
+  /** Whether that batch has a control datagram. */
+  #hasControl = false
 
   constructor(self: HostKey, buffers: Buffers, wire: TrunkSocket, random: () => number, events: TrunkEvents) {
     this.#self = self
@@ -230,12 +232,15 @@ export class Trunks implements TrunkEnvironment {
       const count = received.receive(fd)
       if (count === 0) break
       this.#receivedMs = performance.now()
+      this.#hasControl = false
       if (this.wire.links !== null)
         for (let slot = 0; slot < count; slot++) this.wire.links.passOn(this.#runOf(slot))
       for (let slot = 0; slot < count; slot++) this.#addRun(this.#runOf(slot), true)
       for (let slot = 0; slot < count; slot++) this.#addRun(this.#runOf(slot), false)
       this.#handle(this.#received)
       if (count < received.slots) break
+      // After a takeover all edges answer at once. The frames of the first ones must not wait for the answers of the rest.
+      if (this.#hasControl) this.flushData()
     }
   }
 
@@ -482,6 +487,7 @@ export class Trunks implements TrunkEnvironment {
   #handleControl(trunk: Trunk, origin: DatagramOrigin, at: number): void {
     const { bytes, view } = this.buffers.memory
     const items = readControlItems(bytes, view, at, origin.bytes - datagramOverheadBytes) ?? []
+    this.#hasControl = true
     this.deadlineChanged()
     handleControl(trunk, items, origin, (item) => this.#events.message(trunk.peer, item))
   }
