@@ -374,7 +374,7 @@ test('scripts find the folders and accounts of Debian, and learn which commands 
   const folder = lay('debian', {
     'lab.conf': 'a[0]=A\nb[0]=A\n',
     'a.startup':
-      'source /root/.bashrc\ntouch /etc/ssl/certs/own.pem /var/spool/mail/root\necho root:secret | chpasswd\n',
+      'source /root/.bashrc\ntouch /etc/ssl/certs/own.pem /var/spool/mail/root\necho root:secret | chpasswd\nuseradd ada\ngrep ^ada: /etc/group\n',
     'b.startup': 'mknod /tmp/tun c 10 200\n'
   })
   const output = await apply(folder)

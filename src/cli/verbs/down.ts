@@ -27,7 +27,6 @@ interface Flags extends JsonFlag, ViolinNameFlag, Pick<TopologyFlags, 'set'> {
 
 /** Names that a question or an error lists. */
 const maxNamed = 5
-const copyRemedy = 'copy them with `violin cp`, or delete them with --yes'
 
 export const down: Command<Context> = buildCommand<Flags, [target?: string], Context>({
   docs: {
@@ -70,7 +69,11 @@ export const down: Command<Context> = buildCommand<Flags, [target?: string], Con
     else if (hasCheckpoints) await confirmLoss(`${name} has checkpoints`, 'delete them with --yes', yes)
     else if (target === null) await confirm(`remove ${name}?`, yes)
     if (!(await lab.prepareStop()))
-      await confirmLoss(`${name} has shared files that are not saved`, copyRemedy, yes)
+      await confirmLoss(
+        `shared files of ${name} may not be saved`,
+        'correct the cause above, or delete them with --yes',
+        yes
+      )
     await showProgress(this.service.delete({ name, timeoutMs: timeout }), json, `deleting ${name}`)
   }
 })
@@ -108,7 +111,7 @@ async function machinesWithKeptFiles(
 
 function confirmKeptFiles(name: string, keepers: readonly string[], yes: boolean): Promise<void> {
   const fact = `${name} keeps files of ${listFirst(keepers, maxNamed)}`
-  return confirmLoss(fact, copyRemedy, yes)
+  return confirmLoss(fact, 'copy them with `violin cp`, or delete them with --yes', yes)
 }
 
 /** A running daemon of an older release has no such method, and no checkpoints. */

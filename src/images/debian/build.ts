@@ -184,6 +184,9 @@ async function configure(root: string): Promise<void> {
     'root/.bashrc': ''
   }
   for (const [path, text] of Object.entries(texts)) await writeFile(join(root, path), text)
+  // As in Debian, `useradd` creates a group for each user. The package login has this file.
+  if (!existsSync(join(root, 'etc/login.defs')))
+    await writeFile(join(root, 'etc/login.defs'), 'USERGROUPS_ENAB yes\n')
   for (const [name, target] of Object.entries(commandAliases)) {
     const path = join(root, 'usr/bin', name)
     // A package that the user added, such as bind9-dnsutils, can contain the program itself.

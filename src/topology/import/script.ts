@@ -4,7 +4,7 @@ import { quote } from '#core/base/shell.ts'
 import { labFunctionsPath } from '#core/spec/stored-files.ts'
 import { configuresIpv6, readCommands } from './commands.ts'
 import type { ForeignCommand, ForeignFile, ForeignNode, LabTool, Notes, Place } from './foreign.ts'
-import { hereDocument, toolsFolder } from './startup/lab-functions.ts'
+import { healthScript, healthTool, hereDocument, toolsFolder } from './startup/lab-functions.ts'
 import { shutdownPath } from './startup/lab-paths.ts'
 import { macLines } from './mac.ts'
 import type { Node } from './node.ts'
@@ -44,6 +44,9 @@ export function labScript(
     ...nameLines(node, tool),
     ...(disablesIpv6 ? [disableIpv6] : []),
     ...[...tools].flatMap(([name, lines]) => hereDocument(`tool ${name}`, lines)),
+    ...(commands.some(({ words }) => words?.[0] === healthTool)
+      ? hereDocument(`tool ${healthTool}`, healthScript)
+      : []),
     ...(needsIfconfig ? ['ifconfig_tool'] : []),
     ...macLines(node, !disablesIpv6 && usesIpv6(node)).map((line) => `run ${line}`),
     ...settings.map((line) => (/^(?:ip|sysctl) /.test(line) ? `run ${line}` : line)),

@@ -38,7 +38,7 @@ const beyondBusybox =
 
 /** Accounts, and folders of Debian. */
 const usesDebian =
-  /^[^#]*(?:\b(?:useradd|usermod|groupadd|chpasswd|passwd|chown)\b|\s\/(?:home|etc\/ssl|var\/(?:spool|mail))\b)/
+  /^[^#]*(?:\b(?:useradd|usermod|groupadd|chpasswd|passwd|chown)\b|\s\/(?:home|etc\/(?:ssl|os-release)|var\/(?:spool|mail))\b)/
 
 /** Returns whether a node's commands, or the shell scripts that they name, need more than busybox. */
 export function exceedsBusybox({ foreign, files }: Node): boolean {

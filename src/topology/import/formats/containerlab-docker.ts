@@ -2,6 +2,7 @@
 import { isAlias } from '#core/base/name.ts'
 import { resolvPath } from '#core/routing/config-paths.ts'
 import type { ForeignCommand, ForeignFile } from '../foreign.ts'
+import { healthTool } from '../startup/lab-functions.ts'
 import type { ContainerlabFile } from './containerlab-file.ts'
 
 /** Longest time for which a node waits until its health check succeeds. */
@@ -60,14 +61,13 @@ export function healthCommands(lab: ContainerlabFile, node: string): ForeignComm
     maxHealthWaitSeconds,
     numberOf('start-period') + numberOf('interval') * numberOf('retries')
   )
-  const loop = `end=$(($(date +%s) + ${seconds})); until timeout ${numberOf('timeout')} "$@"; do [ $(date +%s) -lt $end ] && sleep 1 || exit; done`
   const test = kind === 'CMD' ? words : ['sh', '-c', words.join(' ')]
   return [
     {
       text: words.join(' ').replaceAll(/\s/g, ' '),
       place,
       role: 'exec',
-      words: ['sh', '-c', loop, 'healthcheck', ...test]
+      words: [healthTool, String(seconds), String(numberOf('timeout')), ...test]
     }
   ]
 }

@@ -92,6 +92,7 @@ export function readKathara(
     )
   const files = filesOf(folder, devices, at, notes)
   const startOrder = readStartOrder(folder, devices, at, notes)
+  const scripts = (...paths: string[]) => paths.flatMap((path) => commandsOf(folder, path, at))
   const nodes = Array.from(devices.values(), (device): ForeignNode => ({
     name: device.name,
     place: device.place,
@@ -101,12 +102,8 @@ export function readKathara(
     after: startOrder.get(device.name) ?? [],
     nics: nicsOf(device),
     ports: device.ports,
-    commands: [
-      ...commandsOf(folder, 'shared.startup', at),
-      ...commandsOf(folder, `${device.name}.startup`, at),
-      ...device.commands
-    ],
-    shutdown: [`${device.name}.shutdown`, 'shared.shutdown'].flatMap((path) => commandsOf(folder, path, at)),
+    commands: [...scripts('shared.startup', `${device.name}.startup`), ...device.commands],
+    shutdown: scripts(`${device.name}.shutdown`, 'shared.shutdown'),
     disablesIpv6: device.disablesIpv6,
     env: device.env,
     memoryMiB: device.memoryMiB,

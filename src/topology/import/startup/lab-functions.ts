@@ -81,6 +81,13 @@ const ifconfig = [
   'esac; done; exec busybox ifconfig "$@"'
 ]
 
+/** `healthcheck SECONDS TIMEOUT COMMAND…` repeats a command until it succeeds, or the seconds have passed. */
+export const healthTool: string = `${toolsFolder}/healthcheck`
+export const healthScript: readonly string[] = [
+  'end=$(($(date +%s) + $1)); shift',
+  'until timeout "$@"; do [ $(date +%s) -lt $end ] && sleep 1 || exit; done'
+]
+
 export function labFunctions(tool: LabTool): string {
   const settings = `(cd /proc/sys/net; ${[commonSettings, ...kernelSettings[tool]].join('; ')}) 2>/dev/null`
   const withPrefixes = ['ifconfig_tool() {', ...hereDocument('tool ifconfig', ifconfig), '}']
