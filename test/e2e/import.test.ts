@@ -1,5 +1,5 @@
 /** Imports labs of other tools, applies them, and checks that their hosts reach each other through the routers. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import assert from 'node:assert/strict'
@@ -340,6 +340,24 @@ test('shutdown scripts run, and /shared reaches the lab at `save`, `stop`, a cha
   assert.equal(await inside(home, 'diary/b', 'sh', '-c', 'cd /shared; cat one two three'), '1\n2\n3')
   await home.violin('down', 'diary')
   assert.equal(shared('b.log'), 'all\n')
+})
+
+test('a folder that nodes of containerlab share reaches the lab, except for .git', async () => {
+  const folder = lay('binds', {
+    'data/common/first': '1\n',
+    'binds.clab.yml':
+      'name: binds\ntopology:\n  defaults: { kind: linux, binds: [data/common:/work] }\n  nodes: { a: {}, b: {} }\n'
+  })
+  await apply(folder, '--local')
+  await inside(
+    home,
+    'binds/b',
+    'sh',
+    '-c',
+    'cd /work; mkdir .git; touch .git/config; mv first second; ln second third'
+  )
+  await home.violin('down', 'binds')
+  assert.deepEqual(readdirSync(join(folder, 'data/common')), ['second', 'third'])
 })
 
 test('a device with `bridged` reaches the outside only while its host permits that', async () => {
