@@ -1,6 +1,7 @@
 /**
  * Limits and time-outs of the mesh, with their trade-offs.
  */
+import { enoughConnections, quietKeepaliveTimes } from '#core/liveness/keepalive.ts'
 
 /** Limits that depend on the surrounding network; {@link MeshOptions.bounds} can override each. */
 export interface Bounds {
@@ -22,8 +23,10 @@ export interface Bounds {
    * in each direction.
    */
   readonly pingIntervalMs: number
-  /** Silence after which a connection to a quiet host is pinged, unless it is watched. libp2p closes it after 2 min. */
+  /** Silence after which a connection to a quiet host is pinged, unless it is watched. */
   readonly rarePingIntervalMs: number
+  /** See core/liveness/keepalive.ts. */
+  readonly enoughConnections: number
   /**
    * If no byte arrives within this time after a ping, the connection is closed. Together with the ping interval, this
    * is 3.5 s after the last byte. TCP retransmits a lost packet four times in this time. So with 5 % packet loss, a
@@ -49,7 +52,8 @@ export const defaultBounds: Bounds = {
   strangerLifetimeMs: 60_000,
   membershipExchangeMs: 5_000,
   pingIntervalMs: 1_000,
-  rarePingIntervalMs: 100_000,
+  rarePingIntervalMs: quietKeepaliveTimes.keptMs,
+  enoughConnections,
   pingTimeoutMs: 2_500,
   redialIntervalMs: 15_000,
   minRedialDelayMs: 250,
@@ -62,6 +66,8 @@ export const defaultBounds: Bounds = {
  * new stream.
  */
 export const pingStreamMs = 600_000
+/** Silence after which libp2p closes a TCP connection. Its default of 2 min is too short for quiet hosts. */
+export const socketSilenceMs: number = 1.5 * quietKeepaliveTimes.keptMs
 /** Interval of yamux's own pings. They only measure the round trip by which its windows grow. */
 export const muxerPingMs: number = 3600 * 1000
 /**
@@ -172,11 +178,6 @@ export const fastRedialTimeoutMs = 5_000
 export const maxFastRedials = 64
 /** Maximum disconnected peers whose last contact is remembered. */
 export const maxFormerPeers: number = 16 * 1024
-/**
- * With this number of connections, a host stops dialling known peers automatically. The daemon still dials the hosts
- * that it needs.
- */
-export const enoughConnections = 64
 /** Known peers that are dialled in parallel at the start. */
 export const maxInitialDials = 8
 /** Maximum peers discovered by mDNS that wait to be dialled; any machine on the LAN can announce itself. */

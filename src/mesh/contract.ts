@@ -81,6 +81,14 @@ export interface ProtocolTraffic {
   readonly sentBytes: number
 }
 
+export interface RarePings {
+  readonly isRare: (peer: HostId) => boolean
+  /** Silence after which a peer of {@link Mesh.pingFrequently} is pinged. */
+  readonly watchedMs: number
+  /** Returns the peers whose connections stay open, however many there are. */
+  readonly needed: () => ReadonlySet<HostId>
+}
+
 export interface Mesh {
   readonly self: HostId
   /** Returns the addresses at which other hosts can dial this host, with `/p2p/ID`. */
@@ -101,11 +109,8 @@ export interface Mesh {
   lastReceivedAt(peer: HostId): number | null
   /** Pings these peers twice a second; all others get one ping a second. */
   pingFrequently(peers: readonly HostId[]): void
-  /**
-   * While `isRare` holds for a peer, it is pinged only after a silence: of `watchedMs` if it is one of those peers, else
-   * of 100 s. A request that gets no answer causes a ping at once.
-   */
-  pingRarely(isRare: (peer: HostId) => boolean, watchedMs: number): void
+  /** Pings some peers only after a silence (core/liveness/keepalive.ts), or when a request gets no answer. */
+  pingRarely(rare: RarePings): void
   /**
    * Connects to a peer at the first address that answers. The addresses are dialled in parallel, and earlier ones get a
    * head start. Resolves once connected (and verified, if both are members).

@@ -11,6 +11,7 @@ import { performance } from 'node:perf_hooks'
 import { TopicValidatorResult, gossipsub } from '@chainsafe/libp2p-gossipsub'
 import { toString } from 'uint8arrays/to-string'
 import { ViolinError } from '#core/base/errors.ts'
+import { announcedPeers, announcementRounds } from '#core/records/budget.ts'
 import {
   freePenalties,
   gossipBurst,
@@ -54,6 +55,9 @@ const options: Partial<GossipsubOpts> = {
   ignoreDuplicatePublishError: true,
   runOnLimitedConnection: true,
   fallbackToFloodsub: false,
+  Dlazy: announcedPeers,
+  gossipFactor: 0,
+  mcacheGossip: announcementRounds,
   maxInboundStreams: 2,
   maxOutboundStreams: 2,
   maxInboundDataLength: maxGossipPacketBytes,

@@ -30,7 +30,7 @@ import type { Connection, Stream } from '@libp2p/interface'
 import type { Libp2p } from 'libp2p'
 import type { HostId } from '#core/base/ids.ts'
 import type { Bounds } from './bounds.ts'
-import type { Mesh, MeshEvent, MeshOptions, ServeOptions } from './contract.ts'
+import type { Mesh, MeshEvent, MeshOptions, RarePings, ServeOptions } from './contract.ts'
 import type { Protocol } from './protocols.ts'
 import type { Services } from './node.ts'
 
@@ -150,7 +150,11 @@ class Libp2pMesh implements Mesh {
     const { mdns } = node.services
     if (mdns === undefined) return
     mdns.addEventListener('peer', ({ detail: { id, multiaddrs } }) => {
-      this.#redial?.discovered({ id: hostIdOfPeer(id), addresses: multiaddrs.map(String) })
+      const peer = hostIdOfPeer(id)
+      // A quiet host would close such a connection again, and dial it at the next announcement.
+      const hasEnough = this.members().length >= this.#bounds.enoughConnections
+      if (hasEnough && !this.isMember(peer) && this.#pingMonitor.isQuiet) return
+      this.#redial?.discovered({ id: peer, addresses: multiaddrs.map(String) })
     })
     queryOften(mdns, this.#options.meshId, () => this.#pingMonitor.isQuiet, this.#closing.signal)
   }
@@ -184,8 +188,8 @@ class Libp2pMesh implements Mesh {
     this.#pingMonitor.pingFrequently(peers)
   }
 
-  pingRarely(isRare: (peer: HostId) => boolean, watchedMs: number): void {
-    this.#pingMonitor.pingRarely(isRare, watchedMs)
+  pingRarely(rare: RarePings): void {
+    this.#pingMonitor.pingRarely(rare)
   }
 
   async dial(addresses: readonly string[], signal: AbortSignal): Promise<HostId> {
@@ -408,7 +412,7 @@ class Libp2pMesh implements Mesh {
     if (!isMember) {
       this.#recordLastReceived(peer, this.#lastReceived.at(connection))
       this.#pingMonitor.forget(peer)
-      this.#redial?.disconnected({ id: peer, addresses })
+      if (!this.#pingMonitor.isAbandoned(connection)) this.#redial?.disconnected({ id: peer, addresses })
     }
     const event: MeshEvent = isMember
       ? { kind: 'member-connected', peer, addresses }

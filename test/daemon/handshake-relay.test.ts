@@ -75,8 +75,10 @@ class Host implements Disposable {
     }
     const slice = {
       violin,
-      call: async (_method: 'trunkJoin', { peer, half }: { peer: HostId; half: KeyShare }) =>
-        void this.joined.push({ peer, half }),
+      call: async (method: 'status' | 'trunkJoin' | 'trunkRenew', joined: Joined) => {
+        if (method === 'trunkJoin') this.joined.push({ peer: joined.peer, half: joined.half })
+        return { trunks: this.joined.map(({ peer }) => ({ peer })) }
+      },
       createKeyShare: async (_peer: HostId, answers: KeyShare | null) => {
         const { half } = createKeyShare(
           [{ ip: '10.0.0.1', port: 4790 }],
@@ -388,4 +390,20 @@ test('a signature covers every part of a half', () => {
     { signature: '0'.repeat(128) }
   ])
     assert.equal(isSignedByAuthor({ ...message, ...change }), false, JSON.stringify(change))
+})
+
+test('the hourly renewal asks relays only for the trunks that a host has', async (t) => {
+  t.mock.timers.enable({ apis: ['setInterval'] })
+  using stack = new DisposableStack()
+  const { offers, asks, relay } = apart(stack)
+  const passHour = async (): Promise<void> => {
+    t.mock.timers.tick(3600_000)
+    await new Promise((resolve) => setImmediate(resolve))
+  }
+  await passHour()
+  assert.deepEqual(relay.relayed, [])
+  offers.want(asks)
+  await until(() => offers.joined.length === 1)
+  await passHour()
+  await until(() => offers.joined.length > 1)
 })

@@ -146,7 +146,7 @@ test('a process exits after closing its mesh', async () => {
 test('a peer that is pinged rarely is lost as soon as a request gets no answer', async () => {
   await using a = await node('a', { bounds: quick })
   await using b = await child('b', 0)
-  a.mesh.pingRarely(() => true, Infinity)
+  a.mesh.pingRarely({ isRare: () => true, watchedMs: Infinity, needed: () => new Set() })
   await a.mesh.dial(b.addresses, timeoutSignal())
   await a.event('member-connected', b.id)
   await a.mesh.ping(b.id, timeoutSignal())
@@ -157,4 +157,22 @@ test('a peer that is pinged rarely is lost as soon as a request gets no answer',
   assert.deepEqual(a.mesh.members(), [b.id])
   await assert.rejects(a.mesh.request(b.id, 'load', bytes('?'), timeoutSignal()))
   await a.event('member-disconnected', b.id)
+})
+
+test('a silent connection ends if it is spare for both peers, and is not dialled again', async () => {
+  const bounds = { ...quick, pingTimeoutMs: 10_000, rarePingIntervalMs: 1_000, enoughConnections: 0 }
+  await using a = await node('a', { bounds })
+  await using spare = await node('spare', { bounds })
+  await using needed = await node('needed', { bounds })
+  const rare = { isRare: () => true, watchedMs: Infinity }
+  a.mesh.pingRarely({ ...rare, needed: () => new Set([needed.id]) })
+  for (const { mesh } of [spare, needed]) mesh.pingRarely({ ...rare, needed: () => new Set() })
+  await join(a, needed)
+  await join(a, spare)
+  await Promise.all([a.event('member-disconnected', spare.id), spare.event('member-disconnected', a.id)])
+  // A further ping takes much longer than a redial would.
+  const receivedAt = a.mesh.lastReceivedAt(needed.id) as number
+  while ((a.mesh.lastReceivedAt(needed.id) as number) < receivedAt + 1_500) await setTimeout(20)
+  assert.deepEqual(a.mesh.members(), [needed.id])
+  assert.equal(a.lost().filter((peer) => peer === spare.id).length, 1)
 })

@@ -28,6 +28,7 @@ import {
 import type { Ring } from './ring.ts'
 import {
   accusersPerSide,
+  distantConnections,
   requiredAccusers,
   recentContactMs,
   minStallMs,
@@ -143,6 +144,12 @@ export class Liveness {
    */
   lostForMs(host: HostId, now: Instant): number | null {
     return this.#contact.lostForMs(host, now)
+  }
+
+  /** The hosts to which this host keeps connections, so that a mesh of any size stays connected. */
+  get ringPeers(): readonly HostId[] {
+    const { self, ring } = this.#options
+    return [...this.watched, ...ring.distantPeers(self, distantConnections)]
   }
 
   /** Returns whether a sign of life every {@link quietKeepaliveMs} is enough from a host. */

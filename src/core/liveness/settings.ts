@@ -13,6 +13,11 @@ export const watchersPerSide = 4
  * neighbours than the accuser does.
  */
 export const accusersPerSide = 8
+/**
+ * Number of connections from each host to distant hosts in the ring. With these, gossip reaches 10,000 hosts in five
+ * steps.
+ */
+export const distantConnections = 8
 
 /** Interval between signs of life to watchers when no other data is sent. */
 export const keepaliveMs = 500

@@ -60,3 +60,10 @@ function level(
   buckets.set(key, bucket)
   return bucket
 }
+
+/**
+ * After it forwards a message, gossipsub announces its id to this many further peers, in this many heartbeats. Its defaults
+ * are a quarter of all peers in three heartbeats, which costs more than the records themselves.
+ */
+export const announcedPeers = 6
+export const announcementRounds = 1

@@ -71,18 +71,20 @@ export function namesHost(record: ViolinRecord, host: HostId): boolean {
 /**
  * Returns the holder with which to synchronise a VIOLIN's records next; `randomNumber` is in [0, 1), null: there is no other.
  * Every second time it is a host of an owner, because these hosts receive every version. All other holders may have
- * been removed from the VIOLIN together, and then have only outdated records.
+ * been removed from the VIOLIN together, and then have only outdated records. A quiet host chooses no other holders
+ * than these and its neighbours, because a new connection costs more than many synchronisations.
  */
 export function chooseSyncPartner(
   holders: ReadonlySet<HostId>,
   owners: ReadonlySet<HostId>,
   self: HostId,
-  randomNumber: number
+  randomNumber: number,
+  isQuiet = false
 ): HostId | null {
-  const others =
-    holders.size > maxDirectHolders
-      ? holderNeighbours(holders, self)
-      : [...holders].filter((host) => host !== self)
+  const neighbours = holderNeighbours(holders, self)
+  const isPartner = (host: HostId): boolean =>
+    host !== self && (!isQuiet || neighbours.includes(host) || owners.has(host))
+  const others = holders.size > maxDirectHolders ? neighbours : [...holders].filter(isPartner)
   const chosen = others.filter((host) => owners.has(host))
   const from = randomNumber < 0.5 && chosen.length > 0 ? chosen : others
   return from[Math.floor(((2 * randomNumber) % 1) * from.length)] ?? null

@@ -12,8 +12,9 @@ import type { MacOf } from '../routing/dnsmasq.ts'
 import { servicesOf } from '../routing/services.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import { slowdownOf } from './slowdown.ts'
+import { holderNeighbours } from '../records/holders.ts'
 import { mayRest } from '../records/quiet.ts'
-import { hostsNamedIn } from '../records/view.ts'
+import { hostsNamedIn, type MeshView } from '../records/view.ts'
 import { fullMeshHosts } from '../layout/limits.ts'
 import { hostsRowsOf } from '../layout/addresses.ts'
 import type { Spec, SpecEntity, SpecLan, SpecNic } from '../spec/spec.ts'
@@ -111,10 +112,7 @@ export function localPart(
     return claim === undefined ? [] : [{ ...machineSpecOf(spec, entity, macOf), claim }]
   })
   const membersOf = new Map(spec.lans.map((lan) => [lan.name, lanMembers(spec, lan.name)]))
-  const lans = spec.lans.flatMap((lan) => {
-    const members = membersOf.get(lan.name) ?? []
-    return members.includes(self) ? [{ ...lan, hosts: trustedCandidates(spec, lan, members) }] : []
-  })
+  const lans = lansOf(self, spec, membersOf)
   if (entities.length === 0 && lans.length === 0) return null
   const slowdown = slowdownOf([...membersOf.values()])
   const peers = new Set<HostId>()
@@ -209,6 +207,26 @@ export function trunkPeers<T>(self: T, candidates: readonly T[], members: readon
   const others = members.filter((member) => member !== self)
   const switches = switchCandidates(candidates, members)
   return members.length <= fullMeshHosts || switches.includes(self) ? others : [...switches]
+}
+
+/** Returns the vLANs of a host, with their trusted candidates. */
+function lansOf(self: HostId, spec: Spec, membersOf: ReadonlyMap<string, readonly HostId[]>): Spec['lans'] {
+  return spec.lans.flatMap((lan) => {
+    const members = membersOf.get(lan.name) ?? []
+    return members.includes(self) ? [{ ...lan, hosts: trustedCandidates(spec, lan, members) }] : []
+  })
+}
+
+/** Returns the hosts to which a host needs connections for its VIOLINs: for their gossip, and for the keys of its trunks. */
+export function violinPeers({ violins }: MeshView, self: HostId): HostId[] {
+  return [...violins.values()].flatMap(({ spec, holders }) => {
+    if (spec === null) return []
+    const membersOf = new Map(spec.lans.map((lan) => [lan.name, lanMembers(spec, lan.name)]))
+    const trunks = lansOf(self, spec, membersOf).flatMap(({ name, hosts }) =>
+      trunkPeers(self, hosts, membersOf.get(name) ?? [])
+    )
+    return [...holderNeighbours(holders, self), ...trunks]
+  })
 }
 
 /** Returns all hosts that a spec names, sorted by id: they hold its records. */

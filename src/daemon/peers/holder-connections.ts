@@ -61,7 +61,13 @@ export class HolderConnections {
       const holders = this.#options.records.view.violins.get(violin)?.holders
       if (holders === undefined) continue
       const owners = ownerHosts(this.#options.records.set, violin)
-      const host = chooseSyncPartner(holders, owners, this.#options.self, Math.random())
+      const host = chooseSyncPartner(
+        holders,
+        owners,
+        this.#options.self,
+        Math.random(),
+        this.#options.records.isQuiet
+      )
       if (host !== null && !this.#options.peers.isAwaited(host))
         this.#connect(host, () => this.#options.records.sync.runInBackground(host))
     }

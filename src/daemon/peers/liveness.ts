@@ -17,16 +17,12 @@ import type { Mesh, Verdict } from '#mesh/contract.ts'
 import { isQuiet, QuietRounds } from '#core/records/quiet.ts'
 import { isPrivate } from '#core/admission/endpoint.ts'
 import { isRevoking } from '#core/records/revocation/revocations.ts'
+import { violinPeers } from '#core/run/reconcile.ts'
 import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { meshTopic } from '../records/record-gossip.ts'
 import type { Records } from '../records/records.ts'
 
-/**
- * Number of connections from each host to distant hosts in the ring. With these, gossip reaches 10,000 hosts in five
- * steps.
- */
-const distantConnections = 8
 /** Interval for dialling missing connections. */
 const dialEveryMs = 3_000
 /**
@@ -81,7 +77,11 @@ export class LivenessMonitor {
       isQuiet: (host) => records.isQuiet && isQuiet(records.view, host),
       now: now()
     })
-    mesh.pingRarely((host) => this.#liveness.isExcused(host, now()), quietKeepaliveMs)
+    mesh.pingRarely({
+      isRare: (host) => this.#liveness.isExcused(host, now()),
+      watchedMs: quietKeepaliveMs,
+      needed: () => new Set([...this.#liveness.ringPeers, ...violinPeers(records.view, self)])
+    })
     mesh.serve(
       'liveness',
       { maxRequestBytes: maxMessagesPerRequest * (maxMessageBytes + 3) + 16 },
@@ -238,11 +238,8 @@ export class LivenessMonitor {
   }
 
   #dialMissing(): void {
-    const { self, mesh } = this.#options
-    for (const host of new Set([
-      ...this.#liveness.watched,
-      ...this.#ring.distantPeers(self, distantConnections)
-    ])) {
+    const { mesh } = this.#options
+    for (const host of new Set(this.#liveness.ringPeers)) {
       if (!mesh.isMember(host) && this.stateOf(host) !== 'dead') this.#connect(host)
     }
   }

@@ -15,6 +15,7 @@ import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { type KeyShare, keyShare } from '#slice/status.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Records } from '../records/records.ts'
+import type { Slice } from '../slices/slice.ts'
 import type { Slices } from '../slices/slices.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import { withOutsideCandidates } from './outside-candidates.ts'
@@ -135,17 +136,22 @@ export class TrunkAgreement {
    * are not connected.
    */
   #renewAll(): void {
-    for (const slice of this.#options.slices.all()) {
-      for (const peer of this.#coHosts(slice.violin)) {
-        if (!this.#options.mesh.isMember(peer)) {
-          this.#try(slice.violin, peer, true)
-          continue
-        }
-        slice.call('trunkRenew', { peer, authForMs: this.#authorityMs(peer) }).catch((error: unknown) => {
-          this.#options.log.debug('renewing a trunk failed', { peer, reason: errorData(error).message })
-        })
-      }
-    }
+    for (const slice of this.#options.slices.all())
+      this.#renew(slice).catch((error: unknown) => {
+        this.#options.log.debug('renewing trunks failed', { reason: errorData(error).message })
+      })
+  }
+
+  /** An edge of a large vLAN has trunks to few of its hosts, and must not ask the others through relays. */
+  async #renew(slice: Slice): Promise<void> {
+    const { trunks } = await slice.call('status', {})
+    const coHosts = this.#coHosts(slice.violin)
+    const renewals = trunks.map(async ({ peer }) => {
+      if (!coHosts.has(peer)) return
+      if (!this.#options.mesh.isMember(peer)) return this.#try(slice.violin, peer, true)
+      await slice.call('trunkRenew', { peer, authForMs: this.#authorityMs(peer) })
+    })
+    await Promise.all(renewals)
   }
 
   /** Retries all open requests, or those for one peer. */

@@ -97,6 +97,10 @@ export class UnderlayPaths {
     return this.#candidates
   }
 
+  get isResting(): boolean {
+    return this.#isResting
+  }
+
   /** Probes rarely while no frames flow. At the end of such a rest, probes that were left out are sent at once. */
   setResting(isResting: boolean, nowMs: number): void {
     this.#isResting = isResting

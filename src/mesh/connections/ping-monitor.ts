@@ -6,9 +6,11 @@ import { performance } from 'node:perf_hooks'
 import { asError, hostIdOfPeer } from '../peer.ts'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { HostId } from '#core/base/ids.ts'
+import { keepaliveStep, spareHosts } from '#core/liveness/keepalive.ts'
 import type { Bounds } from '../bounds.ts'
-import type { MeshOptions } from '../contract.ts'
+import type { MeshOptions, RarePings } from '../contract.ts'
 import type { LastReceived } from './last-received.ts'
+import { isInUse } from './relayed-connections.ts'
 
 const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 const PING_BYTES = 32
@@ -31,13 +33,22 @@ interface PingMonitorOptions {
   readonly log: MeshOptions['log']
 }
 
+/** The multiplexer of a connection, which the exported type lacks. */
+interface WithMuxer {
+  readonly muxer: { ping(options: { signal: AbortSignal }): Promise<unknown> }
+}
+
 export class PingMonitor {
   readonly #options: PingMonitorOptions
   readonly #closing: AbortSignal
   readonly #timer: NodeJS.Timeout
   readonly #pending = new Set<Connection>()
   #frequent: ReadonlySet<HostId> = new Set()
-  #rare = { isRare: (_peer: HostId): boolean => false, watchedMs: 0 }
+  #rare: RarePings = { isRare: () => false, watchedMs: 0, needed: () => new Set() }
+  /** Computed at most once in a round. */
+  #spare: ReadonlySet<HostId> | null = null
+  /** Connections that this host does not keep open. */
+  readonly #abandoned = new WeakSet<Connection>()
   /** When the oldest request was sent that no data has followed. */
   readonly #askedAt = new WeakMap<Connection, number>()
   #round = 0
@@ -50,6 +61,7 @@ export class PingMonitor {
     this.#closing = closing
     this.#timer = setInterval(() => {
       const all = this.#round++ % 2 === 0
+      this.#spare = null
       for (const peer of options.membership.members()) {
         const connections = options.membership.connectionsOf(peer)
         if (this.#rare.isRare(peer)) this.#pingIfSilent(peer, connections)
@@ -63,8 +75,13 @@ export class PingMonitor {
     this.#frequent = new Set(peers)
   }
 
-  pingRarely(isRare: (peer: HostId) => boolean, watchedMs: number): void {
-    this.#rare = { isRare, watchedMs }
+  pingRarely(rare: RarePings): void {
+    this.#rare = rare
+  }
+
+  /** Returns whether this host has stopped pinging a connection because it has enough others. */
+  isAbandoned(connection: Connection): boolean {
+    return this.#abandoned.has(connection)
   }
 
   /** Whether this host is connected, and pings some member rarely. */
@@ -89,6 +106,7 @@ export class PingMonitor {
   ping(connection: Connection): void {
     if (this.#pending.has(connection) || this.#closing.aborted) return
     this.#pending.add(connection)
+    this.#abandoned.delete(connection)
     void this.#monitor(connection).finally(() => this.#pending.delete(connection))
   }
 
@@ -96,16 +114,27 @@ export class PingMonitor {
     clearInterval(this.#timer)
   }
 
-  /** A ping of the peer ends the silence, too. So only one of the two hosts pings. */
   #pingIfSilent(peer: HostId, connections: readonly Connection[]): void {
     const { lastReceived, bounds } = this.#options
-    const limitMs = this.#frequent.has(peer) ? this.#rare.watchedMs : Infinity
-    const leastMs = Math.min(...connections.map((connection) => lastReceived.silenceMs(connection)))
-    if (leastMs >= limitMs && connections[0] !== undefined) this.ping(connections[0])
+    const times = { watchedMs: this.#rare.watchedMs, keptMs: bounds.rarePingIntervalMs }
+    const lastAt = Math.max(...connections.map((connection) => lastReceived.at(connection)))
     for (const connection of connections) {
-      const isSilent = lastReceived.silenceMs(connection) >= bounds.rarePingIntervalMs
-      if (isSilent || this.#unansweredMs(connection) >= bounds.pingIntervalMs / 2) this.ping(connection)
+      const silenceMs = lastReceived.silenceMs(connection)
+      // One connection is enough to watch a host.
+      const isWatched = this.#frequent.has(peer) && lastReceived.at(connection) === lastAt
+      const isSpare = (): boolean => !isInUse(connection) && this.#spareHosts().has(peer)
+      const isOverdue = this.#unansweredMs(connection) >= bounds.pingIntervalMs / 2
+      const step = isOverdue ? 'ping' : keepaliveStep({ silenceMs, isWatched, isSpare }, times)
+      if (step === 'ping') this.ping(connection)
+      else if (step !== 'wait') this.#abandoned.add(connection)
+      if (step === 'close' && connection.status === 'open')
+        connection.close().catch((error: unknown) => connection.abort(asError(error)))
     }
+  }
+
+  #spareHosts(): ReadonlySet<HostId> {
+    const { membership, bounds } = this.#options
+    return (this.#spare ??= spareHosts(membership.members(), this.#rare.needed(), bounds.enoughConnections))
   }
 
   #unansweredMs(connection: Connection): number {
@@ -148,6 +177,7 @@ export class PingMonitor {
 
   /** Returns one round trip in ms, until the last byte of the reply. */
   async #ping(connection: Connection, signal: AbortSignal): Promise<number> {
+    if (this.#rare.isRare(hostIdOfPeer(connection.remotePeer))) return muxerRoundTrip(connection, signal)
     const known = this.#streams.get(connection)
     if (known?.status === 'open') {
       const rttMs = await roundTrip(known, signal)
@@ -160,6 +190,13 @@ export class PingMonitor {
     if (rttMs === null) throw new Error('the peer ended the ping')
     return rttMs
   }
+}
+
+/** Sends a ping of yamux. It needs no stream and no updates of its window, and so half the bytes. */
+async function muxerRoundTrip(connection: Connection, signal: AbortSignal): Promise<number> {
+  const begin = performance.now()
+  await (connection as Connection & WithMuxer).muxer.ping({ signal })
+  return performance.now() - begin
 }
 
 /** Returns the result of a promise, or null after a time-out. */

@@ -7,7 +7,6 @@ import { performance } from 'node:perf_hooks'
 import { ViolinError } from '#core/base/errors.ts'
 import { answerTimeout } from '../limits/answer-timeout.ts'
 import {
-  enoughConnections,
   refusedRedialMs,
   fastRedialTimeoutMs,
   maxInitialDials,
@@ -167,7 +166,7 @@ export class Redial {
   }
 
   #hasEnough(): boolean {
-    return this.#options.connections() >= enoughConnections
+    return this.#options.connections() >= this.#options.bounds.enoughConnections
   }
 
   #missing(): KnownPeer[] {

@@ -171,7 +171,7 @@ function preferred(lowerDialled: 'inbound' | 'outbound', open: readonly Connecti
  * Returns whether requests or sessions use a connection. Pings, gossip and the DHT do not count, because they can move
  * to another connection.
  */
-function isInUse({ streams }: Connection): boolean {
+export function isInUse({ streams }: Connection): boolean {
   return streams.some(({ protocol }) => protocol.startsWith('/violin/') && !protocol.endsWith('/kad/1'))
 }
 

@@ -4,6 +4,7 @@ import { connect, type Socket } from 'node:net'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { errorData } from '#core/base/errors.ts'
+import { socketSilenceMs } from '../bounds.ts'
 import type { MeshOptions, OpenSocket } from '../contract.ts'
 import { firstSuccess } from './first-success.ts'
 
@@ -17,7 +18,12 @@ type Connect = (address: Multiaddr, options: { readonly signal: AbortSignal }) =
 /** Returns libp2p's TCP transport, which opens the connections that have a dialer with {@link openTcp}. */
 export function tcpTransport(dialers: Dialers): ReturnType<typeof tcp> {
   return (components) => {
-    const transport = tcp({ dialOpts: socketOptions, listenOpts: socketOptions })(components)
+    const transport = tcp({
+      dialOpts: socketOptions,
+      listenOpts: socketOptions,
+      inboundSocketInactivityTimeout: socketSilenceMs,
+      outboundSocketInactivityTimeout: socketSilenceMs
+    })(components)
     // libp2p has no option for the function that opens a socket.
     const inner = transport as unknown as { _connect: Connect }
     const connectDirectly = inner['_connect'].bind(inner)

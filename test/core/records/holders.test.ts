@@ -56,3 +56,12 @@ test('a holder syncs with the owner every second time, and with random holders o
   assert.ok(!chosen.includes(self))
   assert.equal(chooseSyncPartner(new Set([self]), new Set([self]), self, 0.3), null)
 })
+
+test('a quiet holder syncs only with the owner and its neighbours', () => {
+  const holders = hostsOf(200)
+  const [self, owner] = [...holders] as [HostId, HostId]
+  const chosen = Array.from({ length: 1_000 }, (_, i) =>
+    chooseSyncPartner(holders, new Set([owner]), self, i / 1_000, true)
+  )
+  assert.deepEqual(new Set(chosen), new Set([owner, ...holderNeighbours(holders, self)]))
+})

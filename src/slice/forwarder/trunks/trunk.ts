@@ -321,7 +321,10 @@ export class Trunk implements FrameSink, TrunkContext {
     const items = [
       { type, lan: 0, body },
       ...this.measurements.lossReport(received, missing, this.repairs.recovered),
-      { type: controlType.neighbours, lan: 0, body: this.env.encodedNeighbours },
+      // Only frames need the neighbours, which are most of the bytes.
+      ...(this.paths.isResting
+        ? []
+        : [{ type: controlType.neighbours, lan: 0, body: this.env.encodedNeighbours }]),
       ...this.env.ownDataPort
     ]
     // The peer may not have the new session yet, so send probes under the old session too.
