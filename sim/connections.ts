@@ -117,15 +117,25 @@ export class VirtualConnections implements Connections {
     this.#host.entityRunner?.reconcileSoon()
   }
 
+  close(index: number): void {
+    this.neighbours.delete(index)
+    if (this.connected.delete(index)) this.#host.daemon.gossip.peerDisconnected(index)
+  }
+
   call(peer: Host, what: string, serve: (reply: (run: () => void) => void) => void): void {
     const host = this.#host
     const { incarnation } = host
     const { network } = this.#world
     network.sendStream(host.index, peer.index, what, () => {
       peer.threads.daemon.run('datagram', () => {
+        peer.livenessMonitor?.noteContact(host)
         const reply = (run: () => void): void =>
           network.sendStream(peer.index, host.index, 'answer', () => {
-            if (incarnation === host.incarnation) host.threads.daemon.run('datagram', run)
+            if (incarnation !== host.incarnation) return
+            host.threads.daemon.run('datagram', () => {
+              host.livenessMonitor?.noteContact(peer)
+              run()
+            })
           })
         const { chain } = host.daemon
         const revocation = chain === null ? null : peer.daemon.set.revocationOf(chain)

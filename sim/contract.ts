@@ -26,6 +26,7 @@ import type { Disk } from './disk.ts'
 import type { Frame, WorldEvent } from './events.ts'
 import type { HostRef } from './faults.ts'
 import type { RecordCache, VirtualSigner } from './keys.ts'
+import type { Meter } from './meter.ts'
 import type { Network, Presence } from './network.ts'
 import type { Random } from './random.ts'
 import type { SignColumns } from './received-signs.ts'
@@ -56,6 +57,8 @@ export interface World {
   /** A sample of superseded records, replayed by byzantine hosts. */
   readonly replacedRecords: SignedRecord[]
   readonly sharedResults: SharedResults
+  /** Counts the traffic of quiet hosts; null: the scenario has none. */
+  readonly meter: Meter | null
   readonly violations: Violation[]
   readonly trace: TraceEntry[]
   /** Whether the trace includes messages. */
@@ -162,6 +165,8 @@ export interface Daemon {
   readonly wallNow: WallTime
   /** Returns the current view of the records, cached until they change or ten seconds pass. */
   readonly view: MeshView
+  /** Whether the record of this host says that it is quiet. */
+  readonly isQuiet: boolean
   /** Incremented by every change of the records. */
   readonly revision: number
   /** Returns the known holders of a VIOLIN; empty if this host does not hold it. */
@@ -212,6 +217,8 @@ export interface Connections {
   reaches(index: number): boolean
   /** Connects to a host unless connected, then calls `then`. A failed dial is dropped. */
   dial(index: number, then: () => void): void
+  /** Ends a connection, and does not dial it again. */
+  close(index: number): void
   /** Runs `serve` in a peer's daemon, and its reply in this one, while both run. */
   call(peer: Host, what: string, serve: (reply: (run: () => void) => void) => void): void
 }
@@ -269,6 +276,8 @@ export interface LivenessMonitor {
   readonly liveness: Liveness
   /** Starts the periodic tasks, and gossip links once all hosts exist. */
   start(): void
+  /** Counts data from a peer as a sign of life. Only quiet hosts have too few others. */
+  noteContact(peer: Host): void
 }
 
 export interface EntityRunner {

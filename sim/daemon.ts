@@ -7,11 +7,13 @@ import type { HostId, PublicKey, ViolinId, WallTime } from '#core/base/ids.ts'
 import type { HostBody, LocalOwnerKey } from '#core/records/format/bodies.ts'
 import { wantsRecord } from '#core/records/holders.ts'
 import { type RecordDraft, type SignedRecord, maxLifetimeMs, signRecord } from '#core/records/record.ts'
+import { isQuiet, mayBeQuiet } from '#core/records/quiet.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import { isPostdated } from '#core/records/republish.ts'
 import { type MeshView, viewRecords } from '#core/records/view.ts'
 import { isRevoking } from '#core/records/revocation/revocations.ts'
 import { revocationEnd } from '#core/records/renewal.ts'
+import { announcements } from '#core/spec/capabilities.ts'
 import type { Connections, Daemon, Gossip, Host, Joining, Repair, ViolinOwner, World } from './contract.ts'
 import { Disk } from './disk.ts'
 import { type VirtualSigner, virtualCrypto } from './keys.ts'
@@ -30,7 +32,8 @@ export function hostBody(
   host: HostId,
   index: number,
   owner: LocalOwnerKey | null = null,
-  draining = false
+  draining = false,
+  isHostQuiet = false
 ): HostBody {
   return {
     host,
@@ -39,7 +42,7 @@ export function hostBody(
     capacity: { memoryMiB: 4096, cpus: 2 },
     coordinate: [index % 100, index % 37, 1],
     software: '0.1.0',
-    protocols: [{ name: 'trunk', versions: [1] }],
+    protocols: isHostQuiet ? announcements() : [{ name: 'trunk', versions: [1] }],
     draining,
     left: false,
     clockAheadMs: 0,
@@ -99,6 +102,10 @@ export class VirtualDaemon implements Daemon {
       : this.#world.sharedResults.view(this.set, this.wallNow, () => viewRecords(this.set, this.wallNow))
   }
 
+  get isQuiet(): boolean {
+    return this.#world.scenario.quiet === true && isQuiet(this.view, this.#host.id)
+  }
+
   get revision(): number {
     return this.#revision
   }
@@ -135,7 +142,7 @@ export class VirtualDaemon implements Daemon {
       issuedAt: this.wallNow,
       expiresAt: (this.wallNow + maxLifetimeMs.host) as WallTime,
       chain,
-      body: hostBody(id, index, this.owner.copiedKey)
+      body: hostBody(id, index, this.owner.copiedKey, false, this.#world.scenario.quiet)
     } as const
     this.published = signRecord(draft, this.#world.root.publicKey, signer, virtualCrypto)
     return this.published
@@ -159,7 +166,13 @@ export class VirtualDaemon implements Daemon {
       issuedAt: this.wallNow,
       expiresAt: (this.wallNow + maxLifetimeMs.host) as WallTime,
       chain,
-      body: hostBody(id, index, this.owner.copiedKey, this.draining)
+      body: hostBody(
+        id,
+        index,
+        this.owner.copiedKey,
+        this.draining,
+        this.#world.scenario.quiet === true && mayBeQuiet(this.view, id)
+      )
     })
   }
 

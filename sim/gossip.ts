@@ -3,9 +3,10 @@
  * Each relay limits each author by a budget.
  */
 import { type GossipMessage, gossipMessageOf, recordInGossip } from '#core/records/delta.ts'
-import { AuthorRateLimit } from '#core/records/budget.ts'
+import { announcedPeers, announcementRounds, AuthorRateLimit } from '#core/records/budget.ts'
 import { isInvalidRecord, type Scope, scopeOf } from '#core/records/record.ts'
 import { GossipMesh } from './gossip-mesh.ts'
+import { type Meter, wireBytes } from './meter.ts'
 import type { Gossip, Host, World } from './contract.ts'
 
 export class VirtualGossip implements Gossip {
@@ -47,14 +48,27 @@ export class VirtualGossip implements Gossip {
       ? { bytes, isDelta: false }
       : gossipMessageOf(this.#host.daemon.set, record, () => true)
     if (message === null) return
-    for (const index of this.#targets(isInvalidRecord(record) ? 'mesh' : scopeOf(record), from === null)) {
+    const { meter, scenario } = this.#world
+    // All hosts subscribe to the topic of a private network of all hosts.
+    const scope = isInvalidRecord(record) || scenario.quiet === true ? 'mesh' : scopeOf(record)
+    if (meter !== null) this.#countAnnouncements(meter)
+    for (const index of this.#targets(scope, from === null)) {
       if (index === from) continue
+      meter?.add('gossip', this.#host.index, index, wireBytes.gossip + message.bytes.length)
       this.#host.sent.gossipBytes += message.bytes.length
       const peer = this.#world.host(index)
       this.#world.network.sendStream(this.#host.index, index, 'gossip', () => {
         peer.threads.daemon.run('datagram', () => gossipOf(peer).#receive(message, this.#host.index))
       })
     }
+  }
+
+  /** Gossipsub announces the id of a message to peers outside its mesh (IHAVE). They have the message by then. */
+  #countAnnouncements(meter: Meter): void {
+    const others = [...this.#host.daemon.connections.connected].filter((peer) => !this.#mesh.peers.has(peer))
+    for (let round = 0; round < announcementRounds; round++)
+      for (const peer of this.#world.random.mesh.sample(others, announcedPeers))
+        meter.add('gossip', this.#host.index, peer, wireBytes.announcement)
   }
 
   /** Own records go to all connected subscribers (flood publishing), forwarded ones along the mesh. */

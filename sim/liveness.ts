@@ -6,13 +6,14 @@ import type { HostId, Instant } from '#core/base/ids.ts'
 import { type LivenessEffect, Liveness } from '#core/liveness/liveness.ts'
 import type { MessageBatch } from '#core/liveness/message.ts'
 import { keepaliveMs, tickMs } from '#core/liveness/settings.ts'
+import { isQuiet } from '#core/records/quiet.ts'
+import { VirtualKeepalive } from './keepalive.ts'
 import { ReceivedSigns } from './received-signs.ts'
 import type { Host, LivenessMonitor, World } from './contract.ts'
 import { virtualCrypto } from './keys.ts'
 import type { PathId } from './network.ts'
 
 /** As in the daemon. */
-const acrossPeers = 8
 const dialDeadEveryMs = 15_000
 const evidenceRequests = 2
 /** Gossipsub mesh links chosen by this host; peers add their own. */
@@ -38,12 +39,16 @@ export class VirtualLivenessMonitor implements LivenessMonitor {
   readonly #world: World
   readonly #host: Host
   readonly #receivedSigns: ReceivedSigns
+  /** Null: the world has no quiet hosts. */
+  readonly #keepalive: VirtualKeepalive | null
   /** Gossip messages already forwarded. */
   readonly #seenMessages = new Set<Uint8Array>()
   readonly #gossipPeers: Host[] = []
   readonly #incarnation: number
   #watched: readonly HostId[] = []
   #targets: readonly SignTarget[] = []
+  readonly #quietHosts = new Map<HostId, boolean>()
+  #quietRevision = -1
   #ticks: number
   #tickedAt: number
   #tickPending = false
@@ -55,23 +60,28 @@ export class VirtualLivenessMonitor implements LivenessMonitor {
     this.#receivedSigns = new ReceivedSigns(world.signs, host.index)
     this.#tickedAt = world.clock.now
     this.#ticks = world.random.mesh.below(1_000)
+    const lastContactAt = (id: HostId): Instant | null => this.#receivedSigns.lastAt(id)
     this.liveness = new Liveness({
       self: host.id,
       root: world.root.publicKey,
       signer: host.signer,
       crypto: virtualCrypto,
       ring: world.ring,
-      lastContactAt: (id) => this.#receivedSigns.lastAt(id),
+      lastContactAt,
+      ...(world.scenario.quiet === true && { isQuiet: (id: HostId) => this.#areQuiet(id) }),
       now: world.clock.now as Instant
     })
+    this.#keepalive =
+      world.scenario.quiet === true ? new VirtualKeepalive(world, host, this.liveness, lastContactAt) : null
   }
 
   start(): void {
     const { clock, random } = this.#world
     this.#apply(this.liveness.membersChanged(this.#now))
-    const links = [...this.liveness.watched, ...this.#world.ring.distantPeers(this.#host.id, acrossPeers)]
+    const links = this.liveness.ringPeers
     // All initial hosts have started by then.
     clock.after(0, () => {
+      this.#keepalive?.start()
       for (const id of random.mesh.sample(links, chosenGossipPeers))
         this.#addGossipPeer(this.#world.hostById(id) as Host)
     })
@@ -87,6 +97,22 @@ export class VirtualLivenessMonitor implements LivenessMonitor {
       this.#host.threads.daemon.run('command', tick)
     }
     clock.after(this.#world.timerPhase(this.#host.index) * tickMs, turn)
+  }
+
+  noteContact(peer: Host): void {
+    if (this.#keepalive !== null) this.#recordSign(peer)
+  }
+
+  /** Returns whether this host and another one are quiet. The answers are cached until the records change. */
+  #areQuiet(id: HostId): boolean {
+    const { daemon } = this.#host
+    if (this.#quietRevision !== daemon.revision) this.#quietHosts.clear()
+    this.#quietRevision = daemon.revision
+    const known = this.#quietHosts.get(id)
+    if (known !== undefined) return known
+    const answer = daemon.isQuiet && isQuiet(daemon.view, id)
+    this.#quietHosts.set(id, answer)
+    return answer
   }
 
   get #now(): Instant {
@@ -121,6 +147,7 @@ export class VirtualLivenessMonitor implements LivenessMonitor {
 
   /** Sends signs of life to the watched hosts. Receivers poll, which saves an event per sign. */
   #sendSigns(): void {
+    if (this.#keepalive !== null) return this.#keepalive.round()
     if (this.#watched !== this.liveness.watched) this.#updateTargets()
     const { network, signs } = this.#world
     const { index } = this.#host

@@ -93,7 +93,7 @@ class PrivateNetwork {
     // It leaves from the middle of the list, which moves the most entries, and joins again without the owner.
     const leaving = this.#world.host(hosts.length >> 1)
     const nameOf = (spec: Spec): string => entryOf(spec, leaving.id)?.name as string
-    clock.at(0, () => this.#found(hosts.slice(0, -statingHosts)))
+    clock.at(0, () => foundNetwork(this.#world, hosts.slice(0, -statingHosts)))
     at(0, () => this.#measure('no change', null))
     at(1, () => this.#measure('one join', (spec) => admit(spec, late)))
     at(2, () =>
@@ -126,20 +126,6 @@ class PrivateNetwork {
       return view?.hash !== hash || view.spec !== view.signedSpec
     })
     return other === undefined ? null : `host ${other.index} has other members than the owner`
-  }
-
-  /** Admits the first members one by one, and gives all of them the resulting version. */
-  #found(members: readonly Host[]): void {
-    const empty: Spec = {
-      name: 'all',
-      admit: 'members',
-      lans: [{ name: networkLan, subnet: '10.64.0.0/16', hosts: [] }],
-      entities: []
-    }
-    const resume = this.#world.suspendGossip()
-    this.#owner.daemon.owner.publishSpec(0, members.reduce(admit, empty), false)
-    for (const host of members) host.daemon.merge(this.#viewOn(this.#owner).record.bytes)
-    resume()
   }
 
   #measure(step: string, change: ((spec: Spec) => Spec) | null): void {
@@ -193,6 +179,22 @@ class PrivateNetwork {
   #viewOn(host: Host): ViolinView {
     return host.daemon.view.violins.get(this.#id) as ViolinView
   }
+}
+
+/** Admits the first members one by one, and gives all of them the resulting version. */
+export function foundNetwork(world: World, members: readonly Host[]): void {
+  const empty: Spec = {
+    name: 'all',
+    admit: 'members',
+    lans: [{ name: networkLan, subnet: '10.64.0.0/16', hosts: [] }],
+    entities: []
+  }
+  const { id, owner } = world.violin(0)
+  const resume = world.suspendGossip()
+  owner.daemon.owner.publishSpec(0, members.reduce(admit, empty), false)
+  const { record } = owner.daemon.view.violins.get(id) as ViolinView
+  for (const host of members) host.daemon.merge(record.bytes)
+  resume()
 }
 
 /** Adds a member as the daemon of an owner does. */

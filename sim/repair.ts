@@ -3,6 +3,7 @@
  */
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { chooseSyncPartner, ownerHosts, provesHolder, wantsRecord } from '#core/records/holders.ts'
+import { QuietRounds, quietSyncMs } from '#core/records/quiet.ts'
 import type { Scope } from '#core/records/record.ts'
 import {
   type SyncAccess,
@@ -13,6 +14,7 @@ import {
   syncRequest
 } from '#core/records/sync.ts'
 import type { Host, Repair, World } from './contract.ts'
+import { wireBytes } from './meter.ts'
 
 /** As in the daemon. */
 const repairEveryMs = 3_000
@@ -24,6 +26,8 @@ export class VirtualRepair implements Repair {
   readonly #host: Host
   /** Start of the running synchronization with each peer. */
   readonly #syncingSince = new Map<number, number>()
+  readonly #memberRounds = new QuietRounds(quietSyncMs)
+  readonly #holderRounds = new QuietRounds(quietSyncMs)
   readonly syncedSince: Map<number, number> = new Map()
 
   constructor(world: World, host: Host) {
@@ -49,17 +53,29 @@ export class VirtualRepair implements Repair {
     if (daemon.chain === null) return
     daemon.republishAfterSkew()
     this.#host.entityRunner?.republish()
-    const peers = [...daemon.connections.connected]
+    const { isQuiet } = daemon
+    const { now } = this.#world.clock
+    if (this.#memberRounds.take(isQuiet, now)) {
+      this.#syncWithMember()
+      // The daemon has a timer for each of the two.
+      if (isQuiet) return
+    }
+    if (this.#holderRounds.take(isQuiet, now))
+      for (const violin of daemon.set.violins()) this.#syncWithHolder(violin)
+  }
+
+  #syncWithMember(): void {
+    const { connections } = this.#host.daemon
+    const peers = [...connections.connected]
     const index = peers.length === 0 ? null : this.#world.random.mesh.pick(peers)
-    if (index !== null && daemon.connections.reaches(index)) this.syncWith(index)
-    for (const violin of daemon.set.violins()) this.#syncWithHolder(violin)
+    if (index !== null && connections.reaches(index)) this.syncWith(index)
   }
 
   #syncWithHolder(violin: ViolinId): void {
     const { daemon, id } = this.#host
     const owners = ownerHosts(daemon.set, violin)
     const draw = this.#world.random.mesh.next()
-    const host = chooseSyncPartner(daemon.holdersOf(violin), owners, id, draw)
+    const host = chooseSyncPartner(daemon.holdersOf(violin), owners, id, draw, daemon.isQuiet)
     const index = host === null ? undefined : this.#world.hostById(host)?.index
     if (index !== undefined) daemon.connections.dial(index, () => this.syncWith(index))
   }
@@ -88,6 +104,8 @@ export class VirtualRepair implements Repair {
       this.#host.sent.syncBytes += request.length
       daemon.connections.call(peer, 'exchange', (reply) => {
         const answer = (peer.daemon.repair as VirtualRepair).#answer(request, this.#host.id)
+        const bytes = wireBytes.request + request.length + (answer?.length ?? 0)
+        this.#world.meter?.add('repair', this.#host.index, index, bytes)
         if (answer !== null) reply(() => ask(this.#apply(answer, access)))
       })
     }
@@ -103,7 +121,7 @@ export class VirtualRepair implements Repair {
   /** Hosts with equal mesh records share one request. */
   #request(violins: readonly ViolinId[]): Uint8Array {
     const { set, wallNow } = this.#host.daemon
-    if (violins.length > 0) return syncRequest(set, ['mesh', ...violins], wallNow)
+    if (violins.length > 0) return syncRequest(set, ['mesh', ...violins], wallNow, this.#host.daemon.isQuiet)
     return this.#world.sharedResults.request(set, wallNow, () => syncRequest(set, ['mesh'], wallNow))
   }
 

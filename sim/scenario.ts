@@ -83,6 +83,8 @@ export interface Scenario {
   readonly records: boolean
   /** Whether hosts detect failures of one another; all of them know the initial members. */
   readonly liveness: boolean
+  /** All hosts are quiet members of one private network (idle-network.ts). Not for scenario files. */
+  readonly quiet?: boolean
   readonly steps: readonly Step[]
   /** Time without faults at the end, in which the world must recover. */
   readonly restMs: number

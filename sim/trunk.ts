@@ -4,6 +4,7 @@
  */
 import { isEnclosed } from '#frame/paths/underlay-paths.ts'
 import type { Host, Trunk, World } from './contract.ts'
+import { wireBytes } from './meter.ts'
 import { Datagram } from './network.ts'
 import { type Address, sourceThrough, TrunkEnd, type Wire } from './trunk-end.ts'
 
@@ -119,6 +120,8 @@ export class VirtualTrunk implements Trunk, Wire {
     const session = this.#session
     const receiver = session?.[session[0] === from ? 1 : 0]
     if (receiver === undefined || session?.includes(from) !== true) return
+    const bytes = what === 'probe' || what === 'answer' ? wireBytes[what] : wireBytes.control
+    world.meter?.add('trunks', from.host.index, from.peer.index, bytes)
     const relay = isEnclosed(to) ? world.host(to.port) : null
     const open = (): void => {
       if (this.#session !== session || !receiver.isAlive) return
@@ -140,6 +143,7 @@ export class VirtualTrunk implements Trunk, Wire {
   /** Without loss, the probes of a working direct path change nothing. Leaving them out keeps large worlds fast. */
   isSettled(end: TrunkEnd): boolean {
     if (!end.isUp) return !this.#hasSession()
+    if (this.#world.meter !== null) return false
     const isCalm = end.isDirect && end.paths.current?.missed === 0 && Number.isNaN(end.paths.current.sentMs)
     return isCalm && this.#world.scenario.network.loss === 0 && this.#directWorks()
   }

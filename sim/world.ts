@@ -18,6 +18,7 @@ import { stepEndsAt, type HostRef } from './faults.ts'
 import { SharedResults } from './shared-results.ts'
 import type { Host, Streams, Trunk, Violation, World } from './contract.ts'
 import { RecordCache, type VirtualSigner, unverifiedCrypto, signerNamed, virtualCrypto } from './keys.ts'
+import { Meter } from './meter.ts'
 import { Network } from './network.ts'
 import { Random } from './random.ts'
 import { SignColumns } from './received-signs.ts'
@@ -69,6 +70,7 @@ export class VirtualWorld implements World {
   mintedMembers = 0
   readonly replacedRecords: SignedRecord[] = []
   readonly sharedResults: SharedResults = new SharedResults()
+  readonly meter: Meter | null
   readonly violations: Violation[] = []
   readonly trace: TraceEntry[] = []
   readonly tracesMessages: boolean
@@ -104,6 +106,7 @@ export class VirtualWorld implements World {
       share: nodeCache(sharedTreeNodes)
     }
     const places = scenario.hosts + scenario.newcomers
+    this.meter = scenario.quiet === true ? new Meter(places) : null
     this.network = new Network(scenario.network, this.clock, this.random.network, places)
     if (this.tracesMessages) {
       this.network.onSend = (message) =>

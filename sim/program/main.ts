@@ -1,5 +1,6 @@
 /** The command line of `violin-sim`. */
 import { exit, runProgram } from '#process/program.ts'
+import { idleCommand } from './idle.ts'
 import { listCommand } from './list.ts'
 import { membersCommand } from './members.ts'
 import { runCommand } from './run.ts'
@@ -32,6 +33,8 @@ function run(options: Options): number | Promise<number> {
       return yearsCommand(options)
     case 'members':
       return membersCommand(options)
+    case 'idle':
+      return idleCommand(options)
     case 'report':
       return reportCommand(options)
     case 'list':

@@ -20,7 +20,7 @@ export class UsageError extends Error {
 }
 
 export interface Options {
-  readonly command: 'run' | 'swarm' | 'years' | 'members' | 'report' | 'list' | 'help'
+  readonly command: 'run' | 'swarm' | 'years' | 'members' | 'idle' | 'report' | 'list' | 'help'
   /** Name or file of the scenario, for `run`. */
   readonly scenario: string
   /** Null: random. */
@@ -42,6 +42,7 @@ const allowedOptions: Record<Options['command'], readonly string[]> = {
   swarm: ['hosts', 'seed', 'seeds', 'seconds', 'plant'],
   years: ['hosts', 'seed'],
   members: ['hosts', 'seed'],
+  idle: ['hosts', 'seed'],
   report: ['only', 'long', 'html'],
   list: [],
   help: []
@@ -55,6 +56,7 @@ export function parseOptions(args: readonly string[]): Options {
     word === 'swarm' ||
     word === 'years' ||
     word === 'members' ||
+    word === 'idle' ||
     word === 'report' ||
     word === 'list' ||
     word === 'help'
@@ -117,7 +119,7 @@ function parseNumber(option: string, text: string, least = 1, most = maxNumber):
 
 function checkScenario(name: string): void {
   if (name.endsWith('.json') || families.some((one) => one.name === name)) return
-  const words = [...families.map((one) => one.name), 'swarm', 'years', 'members', 'report', 'list']
+  const words = [...families.map((one) => one.name), 'swarm', 'years', 'members', 'idle', 'report', 'list']
   throw new UsageError(`unknown scenario "${name}"${suggestion(name, words)}`)
 }
 
@@ -147,6 +149,8 @@ export const help: string = `violin-sim: virtual meshes that run VIOLIN's own co
       Play five years of a mesh that loses its founder, with partitions and hostile members.
   violin-sim members [--hosts N] [--seed N|random] [--json]
       Let all hosts join one private network, and measure what a change costs.
+  violin-sim idle [--hosts N] [--seed N|random] [--json]
+      Measure the traffic of the members of an idle private network (default: 500 hosts).
   violin-sim report [--only SECTION]... [--long] [--html FILE] [--json]
       Measure the control plane; takes some minutes, and longer but more precisely with --long.
       Sections: ${sectionNames.join(', ')}
