@@ -3,8 +3,9 @@
  * lead nowhere. The command may ignore the modes of files that belong to the folder's owner, or to the users of
  * its machines (ids/subordinate-ids.ts), whose ids it sees as those machines do.
  */
-import { statSync } from 'node:fs'
-import { rm, statfs } from 'node:fs/promises'
+import { randomBytes } from 'node:crypto'
+import { existsSync, statSync } from 'node:fs'
+import { rename, rm, statfs } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { busyboxPath } from './guest-system.ts'
 import { programPath } from './programs.ts'
@@ -70,14 +71,22 @@ function become(user: number): string[] {
   return [busybox, 'nsenter', '-G', String(user), '-S', String(user), busybox, 'unshare', '-r']
 }
 
-/** Removes a folder if it exists. It can have files of machines, which no longer run. Throws as `rm` or `run` does. */
+/**
+ * Removes a folder if it exists. It can have files of machines, which no longer run. A user who has lost the ids of their
+ * owners cannot remove them, so they get another name. Throws the system's errors.
+ */
 export async function removeGuestFiles(path: string): Promise<void> {
+  const remove = (): Promise<void> => rm(path, { recursive: true, force: true })
+  if (process.getuid?.() === 0 || !existsSync(path)) return remove()
   try {
-    await rm(path, { recursive: true, force: true })
-  } catch (error: unknown) {
-    // Their owners and modes can keep an ordinary user out.
-    if (process.getuid?.() === 0) throw error
     await run(...inFolder(dirname(path), ['rm', '-rf', `./${basename(path)}`]))
+  } catch {
+    // The host may permit no jails.
+    await remove().catch(async () => {
+      const rest = `${path}.undeleted-${randomBytes(3).toString('hex')}`
+      await rename(path, rest)
+      process.stderr.write(`${rest} has files of other users; only root can delete it\n`)
+    })
   }
 }
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { chownSync, globSync, lstatSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { after, test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
 import type { Check } from '#api/tasks.ts'
@@ -145,6 +145,27 @@ test('owners survive a rollback, and moves to a root daemon and back', async () 
   }
 })
 
+test('files keep their owners while the range is missing or different', async () => {
+  const range = readFileSync(subuid, 'utf8')
+  for (const [other, why] of [
+    ['', /has no range/],
+    [`${account}:5000000:65536\n`, /ids of the user have changed/]
+  ] as const) {
+    writeFileSync(subuid, other)
+    refused(await home.runViolin(['checkpoint', 'net', 'lost']), why)
+    refused(await home.runViolin(['rollback', 'net', '--yes']), why)
+  }
+  const moved = await home.runViolin(['apply', '-', '--timeout', '3s'], { input: kept('home') })
+  assert.equal(moved.status, 1, moved.stderr)
+  writeFileSync(subuid, range)
+  await until(
+    'the move',
+    () => exec(home, 'net/kept', 'true'),
+    ({ status }) => status === 0
+  )
+  await assertOwned()
+})
+
 test('the user can delete the files of all users of its machines', async () => {
   await remove(home, 'net')
   await until(
@@ -152,5 +173,17 @@ test('the user can delete the files of all users of its machines', async () => {
     () => Promise.resolve(globSync(join(guest.folder, '{kept,slices}/*'))),
     (rest) => rest.length === 0
   )
-  succeeded(await asUser('daemon', 'stop'))
+})
+
+test('a user who has lost its ids can still leave', async () => {
+  await apply(home, kept('guest'))
+  await sh('net/kept', addUser('/home/ann'))
+  await sh('net/sharing', addUser('/shared/ann'))
+  writeFileSync(subuid, '')
+  await remove(home, 'net')
+  succeeded(await asUser('leave', '--yes'))
+  const left = globSync(join(guest.folder, '{kept,slices}*')).map((path) =>
+    basename(path).replace(/-\w+$/, '')
+  )
+  assert.deepEqual(left.toSorted(), ['kept.undeleted', 'slices.undeleted'])
 })

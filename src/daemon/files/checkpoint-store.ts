@@ -88,14 +88,15 @@ export class CheckpointStore {
   }
 
   /** Copies the kept files of a machine that is paused or stopped. Throws ViolinError. */
-  saveFiles(operation: Operation, { name, keptSince = 0, driver }: SpecEntity): Promise<Archive> {
+  saveFiles(operation: Operation, machine: SpecEntity): Promise<Archive> {
+    const { name, keptSince = 0 } = machine
     const { store, limitMiB } = this.#parts
     const id = { violin: operation.violin, entity: name, since: keptSince }
     return store.inTurn(id, () => {
       if (!store.has(id))
         throw new ViolinError('refused', `${name} has no files there`, 'start the machine, and try again')
       // Packed files can be larger than those on the disk.
-      const input = keptFormatOf(driver).pack(store.entryOf(id))
+      const input = keptFormatOf(machine).pack(store.entryOf(id))
       return this.#write(operation, { entity: name, kind: 'files' }, input, 2 * limitMiB())
     })
   }
@@ -136,7 +137,7 @@ export class CheckpointStore {
         if (saved === undefined) throw damagedError(machine.name)
         const entry = this.#stagedEntry(violin, stagedName(machine.name, id, kind))
         await assertSpace(entry.folder, saved.bytes)
-        const format = kind === 'memory' ? memoryFormat : keptFormatOf(machine.driver)
+        const format = kind === 'memory' ? memoryFormat : keptFormatOf(machine)
         // An unpacker would report damage as its own failure.
         for await (const _ of readVerified(folder, saved, signal)) continue
         await format.unpack(entry, readVerified(folder, saved, signal))

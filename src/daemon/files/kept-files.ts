@@ -176,7 +176,7 @@ export class KeptFiles {
     await this.#assertFits(id, place.kind === 'fetch' ? place.bytes : 0)
     if (place.kind === 'create') {
       if (place.lostOn !== null) losses.expect(violin.id, entity.name, `on ${nameOf(place.lostOn)}`)
-      const format = keptFormatOf(entity.driver)
+      const format = keptFormatOf(entity)
       return store.inTurn(id, () =>
         store.add(id, (entry) => format.create(entry, limitMiB), { kind: 'here' })
       )

@@ -10,12 +10,15 @@ import type { Readable, Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
-import { type DriverName, driverTraits } from '#core/spec/drivers.ts'
+import { driverTraits } from '#core/spec/drivers.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import { renameDurably, syncFileSystem, syncPath } from '#process/durable.ts'
 import { inFolder, removeGuestFiles } from '#process/folder-jail.ts'
+import { idsProblem } from '#process/ids/subordinate-ids.ts'
 import { programPath } from '#process/programs.ts'
 import { run, spawn } from '#process/spawn.ts'
 import { nextData } from '#syscalls/files/sparse-file.ts'
+import { idsForFiles } from '../slices/kept-folder.ts'
 
 /** The files of one machine: an entry in the folder of a slice. */
 export interface KeptEntry {
@@ -31,8 +34,22 @@ export interface KeptFormat {
   unpack(entry: KeptEntry, input: AsyncIterable<Uint8Array>): Promise<void>
 }
 
-export function keptFormatOf(driver: DriverName): KeptFormat {
-  return driverTraits[driver].sharesHostKernel ? folderFormat : diskFormat
+export function keptFormatOf({ driver, users }: Pick<SpecEntity, 'driver' | 'users'>): KeptFormat {
+  if (!driverTraits[driver].sharesHostKernel) return diskFormat
+  return users === true ? ownedFolderFormat : folderFormat
+}
+
+/** Throws ViolinError if tar would lose the owners of a machine's files without an error. */
+async function assertKeepsOwners({ folder }: KeptEntry): Promise<void> {
+  const problem = idsProblem()
+  if (problem !== null)
+    throw new ViolinError('refused', `its files would lose their owners: ${problem.cause}`, problem.remedy)
+  if (process.getuid?.() !== 0 && (await idsForFiles(folder)) === null)
+    throw new ViolinError(
+      'refused',
+      'its files would lose their owners: the subordinate ids of the user have changed',
+      'restore the former ranges in /etc/subuid and /etc/subgid'
+    )
 }
 
 /**
@@ -60,6 +77,19 @@ const folderFormat: KeptFormat = {
       })
       await tar.succeeded()
     })
+}
+
+/** The folder of a machine with `users:`. */
+const ownedFolderFormat: KeptFormat = {
+  ...folderFormat,
+  async *pack(entry) {
+    await assertKeepsOwners(entry)
+    yield* folderFormat.pack(entry)
+  },
+  async unpack(entry, input) {
+    await assertKeepsOwners(entry)
+    await folderFormat.unpack(entry, input)
+  }
 }
 
 /** The folder into which a machine has saved its memory. */

@@ -19,7 +19,6 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { usedBytes } from '#process/folder-jail.ts'
 import { sendOutput } from '#process/send-output.ts'
-import { hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import { keptFormatOf } from './kept-formats.ts'
@@ -111,11 +110,8 @@ export class KeptHandover {
   }
 
   /** Takes the files over from a host, for a machine that this host has claimed. Throws ViolinError. */
-  async fetch(from: HostId, id: KeptId, { driver, users }: SpecEntity, maxBytes: number): Promise<void> {
+  async fetch(from: HostId, id: KeptId, entity: SpecEntity, maxBytes: number): Promise<void> {
     const { mesh, store, records, claimOf } = this.#parts
-    // The host may have lost its ids since the machine was placed. tar would give all files to root.
-    if (users === true && !hasSubordinateIds())
-      throw new ViolinError('refused', 'this host has no ids for `users:`', 'move it to another host')
     // That host checks the request against the record.
     await records.sync.run(from, [id.violin], AbortSignal.timeout(answerTimeoutMs))
     const transfer = randomBytes(8).toString('hex')
@@ -126,7 +122,7 @@ export class KeptHandover {
         const note = { kind: 'received', from, transfer } as const
         await store.add(
           id,
-          (entry) => keptFormatOf(driver).unpack(entry, sessionOutput(stream, maxBytes)),
+          (entry) => keptFormatOf(entity).unpack(entry, sessionOutput(stream, maxBytes)),
           note
         )
       } finally {
@@ -159,7 +155,7 @@ export class KeptHandover {
     to: HostId
   ): Promise<void> {
     const { store, claimOf, isUnused, onChange } = this.#parts
-    const { driver } = this.#assertMayRun(id, to)
+    const entity = this.#assertMayRun(id, to)
     const hold = { to, transfer }
     await store.inTurn(id, async () => {
       if (!store.has(id) || claim <= claimOf(id.violin, id.entity))
@@ -174,7 +170,7 @@ export class KeptHandover {
       onChange()
       const signal = AbortSignal.timeout(holdTimeoutMs)
       while (!(await isUnused(id))) await sleep(stoppedCheckMs, undefined, { signal })
-      await sendOutput(stream, keptFormatOf(driver).pack(store.entryOf(id)))
+      await sendOutput(stream, keptFormatOf(entity).pack(store.entryOf(id)))
       setTimeout(() => this.#endHold(id, hold), holdTimeoutMs).unref()
     } catch (error: unknown) {
       this.#endHold(id, hold)

@@ -20,6 +20,7 @@ import type { Coordinates } from './coordinates.ts'
 import type { Records } from '../records/records.ts'
 import { text } from '#slice/status.ts'
 import type { DeepReadonly } from '#core/base/fields.ts'
+import { hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 import { jsonProtocol } from '../local/wire.ts'
 
 const answerTimeoutMs = 1_500
@@ -211,7 +212,6 @@ export class Loads {
         ...this.#driversOf(body),
         images: imageSupportOf(body),
         acceleration: accelerationOf(body),
-        hasSubordinateIds: this.#records.hasCapability(host, 'subordinateIds'),
         freeMemoryMiB: load?.ownerFreeMiB ?? 0,
         load: load?.entities ?? 0,
         coordinate: coordinates[i] ?? null
@@ -220,11 +220,19 @@ export class Loads {
   }
 
   /** This host's record can lag behind a driver that has just become available. */
-  #driversOf(body: HostBody): Pick<PlacementHost, 'drivers' | 'missingDrivers'> {
+  #driversOf(body: HostBody): Pick<PlacementHost, 'drivers' | 'missingDrivers' | 'hasSubordinateIds'> {
     if (body.host !== this.#host.identity.id)
-      return { drivers: driversOf(body), missingDrivers: missingDriversOf(body) }
+      return {
+        drivers: driversOf(body),
+        missingDrivers: missingDriversOf(body),
+        hasSubordinateIds: this.#records.hasCapability(body.host, 'subordinateIds')
+      }
     const missingDrivers = this.#host.missingDrivers()
-    return { drivers: drivers.filter((driver) => !missingDrivers.has(driver)), missingDrivers }
+    return {
+      drivers: drivers.filter((driver) => !missingDrivers.has(driver)),
+      missingDrivers,
+      hasSubordinateIds: hasSubordinateIds()
+    }
   }
 
   /** Returns the entities that run or will run on this host, according to its records. */

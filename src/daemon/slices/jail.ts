@@ -11,7 +11,7 @@ import { busyboxPath, systemFiles, usualBusyboxPath } from '#process/guest-syste
 import { findProgram, programPath } from '#process/programs.ts'
 import { kvmDevice, kvmGroup } from '#process/qemu.ts'
 import { moduleFolders } from '#process/native-modules.ts'
-import { grantedIds, idMapOf } from '#process/ids/subordinate-ids.ts'
+import { type GrantedIds, idMapOf } from '#process/ids/subordinate-ids.ts'
 import { type IdMap, openUsersScript, usersDescriptor } from '#process/ids/user-namespace.ts'
 import { readOnlyView, type SliceStart } from '#slice/contract.ts'
 import { groupsFolder } from '#slice/machines/control-groups.ts'
@@ -55,6 +55,8 @@ export interface SliceJailOptions {
   readonly start: SliceStart
   /** A user id for this slice (the caller is root), or null: the caller's, in a user namespace. */
   readonly user: number | null
+  /** The ids for machines with `users:`, if the caller is not root; null: none. */
+  readonly granted: GrantedIds | null
   /** The slice's program on the host. */
   readonly program: SliceProgram
 }
@@ -90,21 +92,20 @@ export function defaultProgram(): SliceProgram {
 /** Returns the command that starts bubblewrap, which reports the jail's first process on descriptor 3. */
 export function jailCommand(options: SliceJailOptions): string[] {
   const bwrap = programPath('bwrap')
-  const granted = options.user === null ? grantedIds() : null
+  const { granted } = options
   if (granted === null) {
     const users = options.user === null ? ['--unshare-user', '--cap-drop', 'ALL'] : []
-    return [bwrap, ...users, ...jailArguments(options, null)]
+    return [bwrap, ...users, ...jailArguments(options)]
   }
   // A process can enter only user namespaces below its own. So that of the slice has the ids of its machines, too.
   const script = `${openUsersScript(busyboxPath, granted.unchanged, null)} && exec "$@"`
   const capabilities = ['SETUID', 'SETGID', 'SETPCAP'].flatMap((name) => ['--cap-add', `CAP_${name}`])
   const users = ['--userns', String(usersDescriptor), '--cap-drop', 'ALL', ...capabilities]
-  return [busyboxPath, 'sh', '-c', script, 'sh', bwrap, ...users, ...jailArguments(options, granted.asRoot)]
+  return [busyboxPath, 'sh', '-c', script, 'sh', bwrap, ...users, ...jailArguments(options)]
 }
 
-/** `map`: the ids for machines with `users:`, if the caller is not root. */
-function jailArguments(options: SliceJailOptions, map: IdMap | null): string[] {
-  const { folder, daemon, images, kept, tiny, groups, start, user, program } = options
+function jailArguments(options: SliceJailOptions): string[] {
+  const { folder, daemon, images, kept, tiny, groups, start, user, granted, program } = options
   const run = [jailNode, ...nodeFlags, join(inside.program, program.main)]
   const hasKvm = start.acceleration === 'kvm'
   return [
@@ -134,7 +135,7 @@ function jailArguments(options: SliceJailOptions, map: IdMap | null): string[] {
     ['--ro-bind-try', images, inside.images, '--chdir', '/'],
     tiny === null ? [] : ['--ro-bind', tiny, join(inside.images, 'tiny')],
     user === null
-      ? ['--proc', '/proc', '--', ...(map === null ? run : withUsers(map, run))]
+      ? ['--proc', '/proc', '--', ...(granted === null ? run : withUsers(granted.asRoot, run))]
       : ['--dir', '/proc', '--', ...dropToUser(user, run, hasKvm ? kvmGroup() : null)]
   ].flat()
 }

@@ -4,12 +4,24 @@
  *
  *     FOLDER/VIOLIN/            for the daemon only
  *       ENTITY.SINCE.json       whether this host has the files (runtime/kept-store.ts)
+ *       ids                     the subordinate ids of these files, if the daemon is not root
  *       files/ENTITY.SINCE      for the slice: a folder (`netns`) or a disk (`uml`, `qemu`)
  */
-import { chownSync, existsSync, mkdirSync, readdirSync, rmdirSync, statSync } from 'node:fs'
+import {
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  statSync
+} from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { ViolinId } from '#core/base/ids.ts'
+import { replaceFile } from '#process/durable.ts'
 import { inFolder } from '#process/folder-jail.ts'
+import { type GrantedIds, grantedIds } from '#process/ids/subordinate-ids.ts'
 import { runSync } from '#process/spawn.ts'
 import { allocateUser, isSliceUser } from './user.ts'
 
@@ -18,6 +30,8 @@ const giveFiles = String.raw`export owner=$1:$1; shift
 /busybox find "$@" -type f -perm /6000 -exec /busybox sh -ec 'for file; do
   mode=$(/busybox stat -c %a "$file"); /busybox chown $owner "$file"; /busybox chmod $mode "$file"
 done' sh {} + && /busybox find "$@" ! -user ${'$'}{owner%:*} -exec /busybox chown -h $owner {} +`
+
+const idsName = 'ids'
 
 export function keptFilesFolder(folder: string, violin: ViolinId): string {
   return join(folder, violin, 'files')
@@ -45,10 +59,25 @@ export function openKeptFolder(folder: string, violin: ViolinId, taken: Readonly
   return user
 }
 
+/**
+ * Returns the ids of an ordinary user for a folder of kept files, and stores them at the first time. Null: the user has none,
+ * or others than then. With those, the files would have no owners.
+ */
+export async function idsForFiles(files: string): Promise<GrantedIds | null> {
+  const granted = grantedIds()
+  if (granted === null) return null
+  const path = join(dirname(files), idsName)
+  const text = `${granted.asRoot.users}\n${granted.asRoot.groups}\n`
+  if (!existsSync(path)) await replaceFile(path, text, 0o600)
+  return readFileSync(path, 'utf8') === text ? granted : null
+}
+
 /** Removes the folder of a VIOLIN without a slice, unless it has files of machines or notes about them. */
 export function closeKeptFolder(folder: string, violin: ViolinId): void {
   const files = keptFilesFolder(folder, violin)
-  if (!existsSync(files) || readdirSync(files).length > 0 || readdirSync(dirname(files)).length > 1) return
+  if (!existsSync(files) || readdirSync(files).length > 0) return
+  if (readdirSync(dirname(files)).filter((name) => name !== idsName).length > 1) return
+  rmSync(join(dirname(files), idsName), { force: true })
   rmdirSync(files)
   rmdirSync(dirname(files))
 }

@@ -13,6 +13,7 @@ import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { linkTiny } from '#images/tiny.ts'
 import { replaceFile } from '#process/durable.ts'
+import { grantedIds } from '#process/ids/subordinate-ids.ts'
 import { findAcceleration } from '#process/qemu.ts'
 import { spawn } from '#process/spawn.ts'
 import { stallTimer } from '#process/stall.ts'
@@ -21,7 +22,7 @@ import { sliceFiles, type SliceStart, type ThreadSockets } from '#slice/contract
 import type { SliceEvent } from '#slice/status.ts'
 import { type ControlGroups, unbounded } from './control-groups.ts'
 import { inside, jailCommand, type SliceProgram } from './jail.ts'
-import { keptFilesFolder } from './kept-folder.ts'
+import { idsForFiles, keptFilesFolder } from './kept-folder.ts'
 import { findProcess, killProcess, type ProcessId } from '#process/process-id.ts'
 import { linkProgram } from './program-copy.ts'
 import { createQemuView, hideQemuView } from './qemu-view.ts'
@@ -128,6 +129,7 @@ export async function spawnJail(
   const program = await linkProgram(options.program, join(home, 'program'))
   const tiny = linkTiny(join(images, 'tiny'), join(home, 'tiny'))
   if (user !== null) await checkReadable(join(program.root, program.main))
+  const granted = user !== null ? null : kept === null ? grantedIds() : await idsForFiles(kept)
   const logPath = join(home, sliceFiles.log)
   await using log = await open(logPath, 'a', 0o600)
   const { port, sockets } = openTrunkSockets(ports, threads)
@@ -149,7 +151,18 @@ export async function spawnJail(
     }
     const daemon = join(home, 'daemon')
     const { prefix, machines: groups } = options.groups?.open(violin, user, options.name) ?? unbounded
-    const jailed = jailCommand({ folder: run, daemon, images, kept, tiny, groups, start, user, program })
+    const jailed = jailCommand({
+      folder: run,
+      daemon,
+      images,
+      kept,
+      tiny,
+      groups,
+      start,
+      user,
+      granted,
+      program
+    })
     // Detached, so that the slice keeps running after this daemon and gets no signals from the terminal.
     const [command, ...rest] = [...prefix, ...jailed] as [string, ...string[]]
     const child = spawn(command, rest, {

@@ -177,8 +177,8 @@ function withUsers(): string[] {
   if (users === null)
     throw new ViolinError(
       'boot-failed',
-      'this host had no ids for `users:` when the VIOLIN started there',
-      'run `violin doctor` there; if it finds ids, delete the VIOLIN and apply it again'
+      'its host lacked the ids for `users:` when the VIOLIN started there: restore them, and reboot that host',
+      'run `violin doctor` there'
     )
   return [...inUsers(busyboxPath, users), ...inNewUsers(busyboxPath, nestedIdMap, null)]
 }
