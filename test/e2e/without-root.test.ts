@@ -88,6 +88,18 @@ test('the host of an ordinary user runs `netns` machines only with its setting',
   )
 })
 
+test('the user can copy a folder that its owner may not read', async () => {
+  const target = join(guest.folder, 'copy')
+  const own = topology(
+    '  x: { lan: a, on: guest, run: "mkdir -p /a/b; echo text >/a/b/c; chmod 0 /a/b/c /a/b" }'
+  )
+  writeFileSync(`${target}.yaml`, own.replace('name: net', 'name: own'))
+  succeeded(await asUser('apply', `${target}.yaml`))
+  succeeded(await asUser('cp', 'own/x:/a', target))
+  assert.equal(readFileSync(join(target, 'b/c'), 'utf8'), 'text\n')
+  succeeded(await asUser('delete', 'own', '--yes'))
+})
+
 test('`users:` needs a range of ids, and `doctor` says so', async () => {
   refused(
     await home.runViolin(['apply', '-'], { input: kept('guest') }),

@@ -39,7 +39,7 @@ async function unpackEntries(entries: AsyncIterable<TarEntry>, folder: string): 
     const { kind, target } = entry
     const path = resolveBelow(folder, entry.name)
     // An entity must not set set-user-id bits on this host.
-    const mode = entry.mode & 0o777
+    const mode = (entry.mode & 0o777) | neededBits(kind)
     if (kind === 'other') skipped++
     else if (kind === 'link') links.push({ path, target })
     else await mkdir(kind === 'folder' ? path : dirname(path), { recursive: true })
@@ -59,6 +59,12 @@ async function unpackEntries(entries: AsyncIterable<TarEntry>, folder: string): 
   // Deepest first, because a folder may be read-only.
   for (const { path, mode } of folders.toReversed()) await chmod(path, mode)
   return skipped
+}
+
+/** Returns the permissions without which an ordinary user could not sync its copy. */
+function neededBits(kind: TarEntry['kind']): number {
+  if (process.geteuid?.() === 0) return 0
+  return kind === 'folder' ? 0o500 : 0o400
 }
 
 async function writeNewFile(path: string, body: TarEntry['body'], mode: number): Promise<void> {
