@@ -25,6 +25,7 @@ function valueIn(source: string, name: string): number {
     .split(/(?<!\*) ?\* ?(?!\*)/)
     .map((part) => part.split('**').map(Number))
     .reduce((product, [base = NaN, power = 1]) => product * base ** power, 1)
+  if (name.endsWith('Seconds')) return value * 1_000
   return name.endsWith('MiB') ? value * 2 ** 20 : value
 }
 
