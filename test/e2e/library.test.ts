@@ -132,6 +132,7 @@ test('real answers match the schemas of the OpenAPI file', async () => {
   ])
   await api.missingFiles({ hashes: ['0'.repeat(64)] })
   await all(api.addNic({ violin, entity: 'a', lan: 'lan2', timeoutMs }))
+  await lab.host('here').violin('settings', 'set', 'hostsFile', 'null')
   await all(api.createNetwork({ name: 'home', subnet: '10.70.1.0/24' }))
   await Promise.all([api.networks({}), api.network({ name: 'home' })])
   await net.stop('a')

@@ -137,9 +137,10 @@ test('a withdrawn owner loses the VIOLIN, its changes stay, and it can return', 
 })
 
 test('another owner keeps a VIOLIN and a private network after their creator was revoked', async () => {
-  for (const { folder } of [ada, bob, eve])
-    writeFileSync(join(folder, 'settings.json'), JSON.stringify({ hostsFile: join(folder, 'hosts') }))
-  for (const { folder } of [ada, bob, eve]) writeFileSync(join(folder, 'hosts'), '')
+  for (const host of [ada, bob, eve]) {
+    writeFileSync(join(host.folder, 'hosts'), '')
+    await host.violin('settings', 'set', 'hostsFile', join(host.folder, 'hosts'))
+  }
   await ada.violin('network', 'create', 'home', '--subnet', '10.99.0.0/24')
   await share(ada, 'home', 'bob', 'owner')
   await inside(bob, 'net/a', 'touch', '/tmp/before')
