@@ -7474,6 +7474,12 @@ components:
           type: array
           items:
             type: string
+        vswitch:
+          description: A third host whose vSwitch the frames of a common vLAN pass instead of this path; absent in
+            output of older daemons.
+          anyOf:
+            - type: string
+            - type: "null"
         path:
           description: "`relayed`: by another member; `tunnelled`: over TCP, by the daemons; `none`: no frame passes."
           enum:

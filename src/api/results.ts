@@ -377,6 +377,8 @@ export interface ShowPath {
   readonly hosts: readonly [string, string]
   /** The vLANs whose unicast frames bypass the vSwitch on this path now. */
   readonly shortcuts?: readonly string[]
+  /** A third host whose vSwitch the frames of a common vLAN pass instead of this path; absent in output of older daemons. */
+  readonly vswitch?: string | null
   /** `relayed`: by another member; `tunnelled`: over TCP, by the daemons; `none`: no frame passes. */
   readonly path: 'direct' | 'relayed' | 'tunnelled' | 'none'
   /** Name of the relaying member. */

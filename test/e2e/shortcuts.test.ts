@@ -41,6 +41,10 @@ test('frames bypass the vSwitch, and `ping` and `show` say so', async () => {
   assert.match(await user.violin('ping', 'p2'), /^frames of net: direct, /m)
   const { paths = [] } = await show(user, 'net')
   assert.deepEqual(
+    paths.flatMap(({ vswitch }) => vswitch ?? []),
+    []
+  )
+  assert.deepEqual(
     paths.flatMap(({ hosts, shortcuts = [] }) => shortcuts.map((lan) => [...hosts.toSorted(), lan])),
     [['p1', 'p2', 'lan1']]
   )
@@ -67,6 +71,7 @@ test('with `switching: central` they pass it, without a restart of the machines'
   assert.ok((await roundTripMs()) > 4 * farMs)
   assert.match(await user.violin('ping', 'p2'), /^frames of net: through the vSwitch on far$/m)
   assert.equal((await show(user, 'net')).lans[0]?.switching, 'central')
+  assert.match(await user.violin('show', 'net'), /^p[12] – p[12] +through the vSwitch on far[ -]*$/m)
   await inside(user, 'net/a', 'ls', '/root/file')
   const [hop] = (await trace()).reply
   assert.deepEqual([hop?.vswitch, hop?.trunks.map(({ to }) => to)], ['far', ['far', 'p1']])

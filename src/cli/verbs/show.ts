@@ -214,16 +214,20 @@ function roleLines({ roles = [] }: Show): readonly Styled[] {
 
 /** Returns how frames pass between its hosts: with `wide` all pairs, otherwise those without a direct path. */
 function pathTable({ paths = [] }: Show, wide: boolean): readonly Styled[] {
-  const rows = paths.filter(({ path }) => wide || path !== 'direct')
+  const rows = paths.filter(({ path, vswitch }) => wide || path !== 'direct' || vswitch != null)
   if (rows.length === 0) return []
-  const cells = rows.map((row) => [
-    row.hosts.join(' – '),
-    (row.shortcuts?.length ?? 0) > 0 ? 'shortcut' : describePath(row),
-    milliseconds(row.rttMs),
-    formatLoss(row.loss),
-    formatRate(row.rate ?? 0) || null,
-    row.datagramBytes
-  ])
+  const cells = rows.map((row) =>
+    row.vswitch != null && row.path !== 'none'
+      ? [row.hosts.join(' – '), describePath(row), null, null, null, null]
+      : [
+          row.hosts.join(' – '),
+          (row.shortcuts?.length ?? 0) > 0 ? 'shortcut' : describePath(row),
+          milliseconds(row.rttMs),
+          formatLoss(row.loss),
+          formatRate(row.rate ?? 0) || null,
+          row.datagramBytes
+        ]
+  )
   return [line(), table(['hosts', 'frames', 'rtt', 'lost', 'rate', 'bytes'], cells)]
 }
 

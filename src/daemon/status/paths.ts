@@ -1,6 +1,6 @@
 /** Formats the status of trunks for people: the path of frames between the hosts of a VIOLIN. */
 import type { HostId } from '#core/base/ids.ts'
-import type { FrameWay, HostPing, ShowPath } from '#api/results.ts'
+import type { FrameWay, HostPing, ShowLan, ShowPath } from '#api/results.ts'
 import type { TrunkStatus } from '#slice/status.ts'
 import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -102,4 +102,19 @@ export function showPaths(
     }
   }
   return [...rows.values()]
+}
+
+/** Names the vSwitch of a third host that the frames of a pair pass. An idle pair with a direct path would take a shortcut. */
+export function withDetours(paths: readonly ShowPath[], lans: readonly ShowLan[]): ShowPath[] {
+  const served = lans.map((lan) => ({ ...lan, hosts: new Set(lan.ports.map(({ host }) => host)) }))
+  return paths.map((row) => {
+    const detour = served.find(
+      ({ name, hosts, switching, vswitch: { active } }) =>
+        active !== null &&
+        row.hosts.every((host) => hosts.has(host) && host !== active) &&
+        row.shortcuts?.includes(name) !== true &&
+        (switching !== undefined || row.path !== 'direct')
+    )
+    return { ...row, vswitch: detour?.vswitch.active ?? null }
+  })
 }

@@ -33,7 +33,7 @@ import type { DropStatus, SliceCounters, TrunkStatus } from '#slice/status.ts'
 import { mergeCounters } from './counters.ts'
 import type { SliceReports } from './slice-reports.ts'
 import { meshWarnings } from './mesh-warnings.ts'
-import { showPaths } from './paths.ts'
+import { showPaths, withDetours } from './paths.ts'
 import type { Statuses } from './statuses.ts'
 
 /** Time for two hosts to find a path, before a missing path is reported. */
@@ -242,7 +242,10 @@ export class Violins {
     trunks: ReadonlyMap<HostId, readonly TrunkStatus[]>
   ): Promise<Show> {
     const pathsOf = (all: typeof trunks): readonly ShowPath[] =>
-      showPaths(all, (host) => this.#parts.peers.nameOf(host))
+      withDetours(
+        showPaths(all, (host) => this.#parts.peers.nameOf(host)),
+        shown.lans
+      )
     let paths = pathsOf(trunks)
     if (shown.state !== 'running' || missingPaths(paths, shown.stale).length === 0) return { ...shown, paths }
     // Hosts that have just started may still be agreeing on trunk keys.
