@@ -187,9 +187,27 @@ test('the user can delete the files of all users of its machines', async () => {
   )
 })
 
-test('a user who has lost its ids can still leave', async () => {
+test('after a reboot with another range, a machine with users does not start', async () => {
   await apply(home, kept('guest'))
   await sh('net/kept', addUser('/home/ann'))
+  const range = readFileSync(subuid, 'utf8')
+  const reboot = async (ranges: string): Promise<void> => {
+    await guest.killAll()
+    writeFileSync(subuid, ranges)
+    succeeded(await asUser('daemon', '--detach'))
+  }
+  await reboot(`${account}:5000000:65536\n`)
+  await until(
+    'the refusal',
+    async () => (await show(home, 'net')).entities.find(({ name }) => name === 'kept')?.reason,
+    (reason) => /lacked the ids for `users:`.*restore them/.test(reason ?? '')
+  )
+  await reboot(range)
+  await home.violin('wait', 'net', '--for', 'running')
+  await assertOwned()
+})
+
+test('a user who has lost its ids can still leave', async () => {
   await sh('net/sharing', addUser('/shared/ann'))
   writeFileSync(subuid, '')
   await remove(home, 'net')
