@@ -60,8 +60,8 @@ export function openKeptFolder(folder: string, violin: ViolinId, taken: Readonly
 }
 
 /**
- * Returns the ids of an ordinary user for a folder of kept files, and stores them at the first time. Null: the user has none,
- * or others than then. With those, the files would have no owners.
+ * Returns the ids of an ordinary user for a folder of kept files. The first call stores them. Null: the user has no ids, or
+ * they differ from the stored ones, so the files would lose their owners.
  */
 export async function idsForFiles(files: string): Promise<GrantedIds | null> {
   const granted = grantedIds()
