@@ -48,8 +48,8 @@ export class VirtualEntityRunner implements EntityRunner {
   readonly #startedAt: number
   /** A new machine gets a new entry. */
   readonly #ledger: ClaimLedger
-  /** Versions of the VIOLIN records from which the vLANs' MAC owners were set. */
-  readonly #ownersVersions = new Map<ViolinId, number>()
+  /** Hashes of the VIOLIN records from which the vLANs' MAC owners were set. Two records can have one version. */
+  readonly #ownersHashes = new Map<ViolinId, ViolinView['hash']>()
   /** State of the trunk to each peer, and the time of its last change. */
   readonly #trunks = new Map<HostId, { readonly up: boolean; readonly at: number }>()
   readonly #dialledAt = new Map<HostId, number>()
@@ -327,13 +327,13 @@ export class VirtualEntityRunner implements EntityRunner {
 
   /** Sets which hosts may own which MACs in the vLAN's election. */
   #setOwners(
-    { id, version, spec }: ViolinView,
+    { id, hash, spec }: ViolinView,
     { lan }: EntitiesPlan,
     rows: ReadonlyMap<string, ReadonlyMap<HostId, PeerClaim>>
   ): void {
     const believes = this.#world.hasBug('claims-unlisted')
-    if (spec === null || (this.#ownersVersions.get(id) === version && !believes)) return
-    this.#ownersVersions.set(id, version)
+    if (spec === null || (this.#ownersHashes.get(id) === hash && !believes)) return
+    this.#ownersHashes.set(id, hash)
     const keys = (entity: SpecEntity): HostKey[] =>
       this.#listedHosts(entity, rows.get(entity.name) ?? new Map<HostId, PeerClaim>()).map(
         (host) => (this.#world.hostById(host) as Host).key

@@ -36,6 +36,7 @@ const claimInput = (more: Partial<ClaimInput> = {}): ClaimInput => ({
   restart: 'failover',
   claims: new Map(),
   local: null,
+  supersededBy: B,
   syncedSinceSuperseded: false,
   supersededForMs: hostLossTimeoutMs,
   isCaughtUp: true,
@@ -298,8 +299,18 @@ test('opens closed ports with a higher claim once the host that closed them is g
     6,
     'the other host restarted'
   )
-  assert.equal(claimOf(decide(claimInput({ local: own }), viewOf(A, { lostForMs: lost(B, C) }))), 6)
+  const claimWith = (view: Partial<HostView>) => claimOf(decide(claimInput({ local: own }), viewOf(A, view)))
+  assert.equal(claimWith({ lostForMs: lost(B) }), 6, 'it died before its record left')
+  assert.equal(claimWith({ hasLeft: (host) => host === B }), 6, 'it was revoked, and its record with it')
+  assert.equal(claimWith({ lostForMs: lost(C) }), 1)
   assert.equal(claimOf(decide(claimInput({ local: own, claims: claimsOf([B, 5, 'failed']) }), viewOf(A))), 6)
+})
+
+test('opens ports that an equal claim closed once the host of that claim has left', () => {
+  const own = { claim: 1, state: 'running', superseded: 1 } as const
+  const input = claimInput({ local: own, claims: claimsOf([A, 1, 'running']) })
+  assert.equal(claimOf(decide(input, viewOf(B))), null)
+  assert.equal(claimOf(decide(input, viewOf(B, { hasLeft: (host) => host === A }))), 2)
 })
 
 test('closed ports count as contact: a host loss that began earlier does not open them', () => {
@@ -336,6 +347,7 @@ const claimInputs: fc.Arbitrary<ClaimInput> = fc.record({
       superseded: fc.nat({ max: 200_000 })
     })
   ),
+  supersededBy: fc.option(fc.constantFrom(...hosts)),
   syncedSinceSuperseded: fc.boolean(),
   supersededForMs: fc.nat({ max: 2 * hostLossTimeoutMs }),
   isCaughtUp: fc.boolean()

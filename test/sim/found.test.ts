@@ -33,7 +33,9 @@ const found = [
   { name: 'new-first-host', seed: 8_205_262 },
   { name: 'relayed-voters', seed: 1_601_845_813 },
   { name: 'start-after-stop', seed: 1_143 },
-  { name: 'move-after-partition', seed: 1_184 }
+  { name: 'move-after-partition', seed: 1_184 },
+  { name: 'equal-claim-of-revoked-host', seed: 100_952 },
+  { name: 'two-records-of-one-version', seed: 101_670 }
 ]
 
 function read(name: string): Scenario {

@@ -86,6 +86,7 @@ export function buildClaimInputs(
       claims: claims.get(name) ?? new Map<HostId, PeerClaim>(),
       local: isOutdated ? null : localEntity,
       isCaughtUp,
+      supersededBy: superseded?.by ?? null,
       syncedSinceSuperseded:
         superseded !== null && (contact.syncedAt(superseded.by) ?? -Infinity) > superseded.at,
       supersededForMs: superseded === null ? 0 : contact.now - superseded.at

@@ -49,6 +49,8 @@ export interface ClaimInput {
   readonly claims: ReadonlyMap<HostId, PeerClaim>
   /** Null: this host has no claim. */
   readonly local: LocalClaim | null
+  /** The host whose claim closed the ports here; null: they are open. */
+  readonly supersededBy: HostId | null
   /** Records were synchronised with the superseding host after it closed the ports here. */
   readonly syncedSinceSuperseded: boolean
   /** Time since the ports here were closed for a higher claim; 0: they are open. */
@@ -114,8 +116,9 @@ export function decide(input: ClaimInput, hostView: HostView): Decision {
   // The machine here stops only once the entity runs on the other host.
   if (isOutranked && rival.state === 'running')
     return standDown(`runs on another host under claim ${rival.claim}`)
-  if (isOutranked || local.superseded <= local.claim)
-    return keepRunning(local.claim, local.superseded > local.claim ? hostLossTimeoutMs : null)
+  // An equal claim closes the ports too, if its host is listed before this one.
+  if (local.superseded < local.claim) return keepRunning(local.claim, null)
+  if (isOutranked) return keepRunning(local.claim, hostLossTimeoutMs)
   return decideSuperseded(input, view, local)
 }
 
@@ -236,10 +239,10 @@ function outranks(
 
 /**
  * Decides for an entity whose ports were closed here because of a claim that no current record contains. Either the
- * superseding host has died or restarted, or its record has not arrived yet.
+ * superseding host has died, left or restarted, or its record has not arrived yet.
  */
 function decideSuperseded(input: ClaimInput, view: HostView, local: LocalClaim): Decision {
-  const { hosts, claims, generation, syncedSinceSuperseded, supersededForMs } = input
+  const { hosts, claims, generation, supersededBy, syncedSinceSuperseded, supersededForMs } = input
   const { self } = view
   const isLost = (host: HostId): boolean => (view.lostForMs(host) ?? 0) >= hostLossTimeoutMs
   const lost = highestClaim(
@@ -260,10 +263,10 @@ function decideSuperseded(input: ClaimInput, view: HostView, local: LocalClaim):
     const claim = host === self ? 0 : (claims.get(host)?.claim ?? 0)
     return claim >= local.superseded && generationOf(claim) <= generation
   })
-  const allLost = hosts.every((host) => host === self || view.hasLeft(host) || isLost(host))
-  const lostSince = allLost && !view.isolated && supersededForMs >= hostLossTimeoutMs
+  const mayBeLost = !view.isolated && supersededForMs >= hostLossTimeoutMs
+  const isGone = supersededBy !== null && (view.hasLeft(supersededBy) || (mayBeLost && isLost(supersededBy)))
   // The superseding record may still be on its way. Waiting for it is harmless, since the ports here are closed.
-  if (!hasRecord && !syncedSinceSuperseded && !lostSince) return keepRunning(local.claim, hostLossTimeoutMs)
+  if (!hasRecord && !syncedSinceSuperseded && !isGone) return keepRunning(local.claim, hostLossTimeoutMs)
   return claimNew(input)
 }
 
