@@ -84,6 +84,16 @@ test('leaves a path that does not answer, and returns to it later', () => {
   assert.equal(network.paths.current?.ip, near.ip)
 })
 
+test('probes a spare path at once when it replaces the one in use', () => {
+  const network = new Network()
+  network.rtt.set(near.ip, 3).set(far.ip, 40)
+  network.paths.setAnnounced([near, far], 0)
+  network.run(100)
+  network.rtt.clear()
+  network.run(100 + keepAliveMs + (1 + maxMissed) * probeTimeoutMs)
+  assert.equal(network.paths.current, null)
+})
+
 test('without answers, probes without end at a limited rate', () => {
   const network = new Network()
   network.rtt.set(near.ip, 3)

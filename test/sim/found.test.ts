@@ -35,7 +35,8 @@ const found = [
   { name: 'start-after-stop', seed: 1_143 },
   { name: 'move-after-partition', seed: 1_184 },
   { name: 'equal-claim-of-revoked-host', seed: 100_952 },
-  { name: 'two-records-of-one-version', seed: 101_670 }
+  { name: 'two-records-of-one-version', seed: 101_670 },
+  { name: 'relay-dies-after-change-of-path', seed: 104_651 }
 ]
 
 function read(name: string): Scenario {

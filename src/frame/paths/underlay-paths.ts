@@ -229,6 +229,8 @@ export class UnderlayPaths {
       const better = cost(best) < cost(current) * betterFactor - betterMs
       if (better || current.missed >= (isIndirect(best) ? missedForIndirect : 1)) this.current = best
     }
+    // A spare path is probed rarely, so its last answer may be old, and its next probe far away.
+    if (this.current !== null && this.current !== current) this.current.nextMs = nowMs
     this.#probeIndirect(nowMs)
   }
 
