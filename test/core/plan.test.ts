@@ -128,6 +128,11 @@ test('a vLAN changes with its subnet and with its vSwitch candidates', () => {
   assert.deepEqual(summary(plan(before, wider)).slice(0, 1), [
     'change lan a: candidates of its vSwitch: hosts with the most ports on it first'
   ])
+  const both = topology([lan('a', '10.9.0.0/24')], wider.entities)
+  assert.equal(
+    summary(plan(before, both))[0],
+    'change lan a: its subnet changed; candidates of its vSwitch: hosts with the most ports on it first'
+  )
 })
 
 test('compares values without regard to the order of keys, and bytes by content', () => {

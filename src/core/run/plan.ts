@@ -131,13 +131,12 @@ function lanChange(before: SpecLan | undefined, after: SpecLan, placement: Place
   if (isDeepEqual(before, after)) return { ...base, kind: 'keep', why: 'unchanged' }
   const fields = changedFields(before, after)
   const settings = fields.filter((field) => field !== 'hosts')
-  const reason =
-    fields.includes('subnet') || fields.includes('ipv6')
-      ? 'its subnet changed'
-      : settings.length === 0
-        ? `candidates of its vSwitch: ${why}`
-        : `changed: ${settings.map((field) => keyOf(lanWords, field)).join(', ')}`
-  return { ...base, kind: 'change', values: lanValueChanges(before, after), why: reason }
+  const reasons: string[] = []
+  if (fields.includes('subnet') || fields.includes('ipv6')) reasons.push('its subnet changed')
+  else if (settings.length > 0)
+    reasons.push(`changed: ${settings.map((field) => keyOf(lanWords, field)).join(', ')}`)
+  if (fields.includes('hosts')) reasons.push(`candidates of its vSwitch: ${why}`)
+  return { ...base, kind: 'change', values: lanValueChanges(before, after), why: reasons.join('; ') }
 }
 
 function entityChange(
