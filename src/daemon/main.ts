@@ -16,6 +16,7 @@ import { builtInImages } from '#images/container/import.ts'
 import { buildImage, buildKernelImage, importFromFile, pullContainer, pullLabImages } from './local/build.ts'
 import { settingsTask } from './local/settings-task.ts'
 import { removeGuard, resumeGuard } from './exits/guard.ts'
+import { markMeshSockets } from './local/bypass.ts'
 import { folderState } from './checks/folder.ts'
 import { doctor } from './doctor.ts'
 import { foundMesh, parseEndpoints, prepareJoin, joinMesh } from './membership/founding.ts'
@@ -91,6 +92,7 @@ async function run(
   // Standard output may be a file on a full disk.
   process.stdout.on('error', () => undefined)
   const log = openDaemonLog(dir, debug)
+  markMeshSockets()
   await resumeGuard(dir)
   const daemon = await startDaemon(dir, { listen, announce: parseEndpoints(announce), log })
   const { name, id } = daemon.identity

@@ -103,14 +103,14 @@ test('the route to a site moves to its second router, and needs no owner', async
     await router.violin('network', 'join', 'home', '--route', '192.168.7.0/24')
   }
   await h2.violin('network', 'join', 'home', '--accept-routes')
-  assert.match(await sh(h2, 'ip route show 192.168.7.0/24'), /via 10\.84\.3\.1 /)
+  assert.match(await sh(h2, 'ip route get 192.168.7.9'), /via 10\.84\.3\.1 /)
   await sh(h2, `printf 'link set violin0 down\\nlink set violin0 up\\n' | ip -batch -`)
   await reaches(h2, '192.168.7.9')
   cpSync(join(h1.folder, 'identity'), join(h2.folder, 'backup'), { recursive: true })
   await wipe(h1)
   await reaches(h2, '192.168.7.9')
   await h2.violin('network', 'join', 'home', '--no-accept-routes')
-  assert.equal(await sh(h2, 'ip route show 192.168.7.0/24'), '')
+  assert.doesNotMatch(await sh(h2, 'ip route show table all; ip rule'), /proto 218/)
   refused(
     await h3.runViolin(['network', 'join', 'home', '--route', '192.168.8.0/24']),
     /h1 cannot be reached/

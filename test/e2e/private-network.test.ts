@@ -34,7 +34,10 @@ const ping = async (host: LabHost, address: string): Promise<unknown> =>
     ({ status }) => status === 0
   )
 const leftovers = async (host: LabHost): Promise<string> =>
-  succeeded(await host.run(['sh', '-c', 'ip -brief link; ip route'])).stdout.replaceAll(/ <[^>]*>/g, '')
+  succeeded(await host.run(['sh', '-c', 'ip -brief link; ip route; ip rule'])).stdout.replaceAll(
+    / <[^>]*>/g,
+    ''
+  )
 const clean = await leftovers(h2)
 
 test('one command on each machine connects them, by address and by name', async () => {
@@ -113,6 +116,34 @@ test('the LAN of a site is reached only by members that accept its route', async
     await h2.run(['nft', 'delete table inet t'])
     await h1.run(['ip', 'netns', 'delete', site])
   }
+})
+
+test('a route that contains the only address of its router carries all traffic but that of the mesh', async () => {
+  const sh = async (host: LabHost, script: string) => succeeded(await host.run(['sh', '-ec', script]))
+  const routeOfH1 = async () => (await sh(h2, `ip route get ${h1.address}`)).stdout
+  const isAccepted = (route: string) => route.includes(' dev violin0 ')
+  await sh(h2, 'ip route replace default dev eth0; ip route del 10.77.0.0/24')
+  try {
+    await h1.violin('network', 'join', 'home', '--route', `${h1.address}/32`)
+    await until('the accepted route', routeOfH1, isAccepted)
+    await h2.killAll()
+    await h2.startDaemon()
+    await until('the route after a reboot', routeOfH1, isAccepted)
+    await ping(h2, h1.address)
+    assert.match(await h2.violin('ping', 'h1'), /^h1: direct.*\nframes of home: direct/)
+    // As systemd-networkd does when it restarts.
+    await sh(h2, 'ip rule flush protocol 218')
+    await until('the restored rules', routeOfH1, isAccepted)
+    assert.equal((await h2.run(['timeout', '1', 'ip', '-4', 'monitor', 'route'])).stdout, '')
+  } finally {
+    await sh(h2, `ip route add 10.77.0.0/24 dev eth0 proto kernel src ${h2.address}; ip route del default`)
+  }
+  await until('the own route of h2', routeOfH1, (route) => !isAccepted(route))
+})
+
+test('root reaches the TCP ports of a member that have the numbers of trunk ports', async () => {
+  const { stderr } = await h2.run(['busybox', 'nc', '-w', '5', addressOf(h2, 'h1'), '4822'])
+  assert.match(stderr, /Connection refused/)
 })
 
 test('the owner can admit each host itself', async () => {

@@ -7,9 +7,8 @@ import { isIpv6, withoutPrefixLength } from '../layout/addresses.ts'
 import { exitProbe, exitResolver, notInternet } from '../layout/exits.ts'
 import { chain, matching } from './exit-rules.ts'
 import { attachedPrefix } from './firewall-conflicts.ts'
+import { bypassMark, meshSelectors } from './mesh-bypass.ts'
 
-/** Firewall mark of sockets that never use an exit. */
-export const bypassMark = 0x76
 export const guardTable = 'violin_exit'
 /** The routing table with the default routes through the exit. */
 export const exitRouteTable = 4780
@@ -106,11 +105,7 @@ export function routingRules({ subnets, addresses, ownPorts }: GuardedHost, ipv6
   const end = firstPriority + 5
   const [skip, lookUp] = [`goto ${end}`, `lookup ${exitRouteTable}`]
   const steps = [
-    [
-      `fwmark ${bypassMark} ${skip}`,
-      // ip(8) knows the name of UDP only from /etc/protocols, which small systems lack.
-      ...ownPorts.map((ports) => `uidrange 0-0 ipproto 17 sport ${ports} ${skip}`)
-    ],
+    meshSelectors(ownPorts).map((packets) => `${packets} ${skip}`),
     ofFamily([...new Set([...localNetworks, ...subnets, exitProbe.network])]).map((to) => `to ${to} ${skip}`),
     [
       ...ofFamily([exitResolver]).map((to) => `to ${to} ${lookUp}`),

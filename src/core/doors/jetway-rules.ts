@@ -5,6 +5,7 @@
  */
 import { notInternet } from '../layout/exits.ts'
 import { carriedMark, chain, matching } from './exit-rules.ts'
+import { bypassMark } from './mesh-bypass.ts'
 
 /**
  * Networks that never count as outside, whatever the routes: this network, loopback, link-local (with the metadata
@@ -140,10 +141,10 @@ export function attachedRules({ table, device, reach, subnet, ownPorts }: Attach
     ...(permitted.length === 0 ? [] : [answers]),
     `add rule inet ${table} forward oifname "${device}" drop`,
     `add chain inet ${table} output { type filter hook output priority -10; policy accept; }`,
-    ...['udp sport', 'tcp dport'].map(
-      (port) =>
-        `add rule inet ${table} output oifname "${device}" meta skuid 0 ${port} { ${ownPorts.join(', ')} } drop`
-    ),
+    ...[
+      `meta skuid 0 udp sport { ${ownPorts.join(', ')} }`,
+      `meta mark ${bypassMark} tcp flags & (syn | ack) == syn`
+    ].map((packets) => `add rule inet ${table} output oifname "${device}" ${packets} drop`),
     ...(permitted.length === 0
       ? []
       : [`add chain inet ${table} postrouting { type nat hook postrouting priority 100; policy accept; }`]),

@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
-import { bypassMark } from '#core/doors/exit-guard.ts'
+import { bypassMark } from '#core/doors/mesh-bypass.ts'
 import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
 import { deleteInterface } from '../doors/attached.ts'

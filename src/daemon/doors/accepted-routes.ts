@@ -1,38 +1,57 @@
 /** Installs the routes that this host accepts from the other members of a network. */
-import * as z from 'zod'
+import {
+  acceptedProtocol,
+  addRulesCommands,
+  removeRulesCommands,
+  routeTableOf,
+  rulePriorities
+} from '#core/doors/route-table.ts'
 import { overlaps, parseNetwork } from '#core/ip/networks.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecRoute } from '#core/spec/spec.ts'
 import { ownRoutes } from './attached.ts'
-import { ip, ipJson } from './tools.ts'
+import { ip, routingRulePriorities } from './tools.ts'
 
-/** Protocol number that marks these routes in the kernel (rtnetlink(7)). It is above the numbers of routing daemons. */
-const protocol = '218'
-const routeRows = z.array(z.object({ dst: z.string(), gateway: z.string().optional() }))
+/** This host's side of a private network. */
+interface MemberSide {
+  readonly device: string
+  readonly address: string
+  /** The ports of this host's daemon and trunks. */
+  readonly ownPorts: readonly string[]
+}
 
 /**
  * Replaces the accepted routes of an interface by `desired`, except those that overlap with other routes of this host.
- * Throws ViolinError.
+ * Restores what another program has removed. Throws ViolinError.
  */
-export async function setAcceptedRoutes(device: string, desired: readonly SpecRoute[]): Promise<void> {
-  const present = routeRows.parse(await ipJson('-4', 'route', 'show', 'dev', device, 'proto', protocol))
-  const others = (await ownRoutes('-4')).flatMap(({ to, dev }) => {
-    const network = dev === device ? null : parseNetwork(to)
-    return network === null ? [] : [network]
-  })
+export async function setAcceptedRoutes(side: MemberSide, desired: readonly SpecRoute[]): Promise<void> {
+  const { device, address, ownPorts } = side
+  const table = `${routeTableOf(device)}`
+  const all = await ownRoutes('-4')
+  const present = all.filter((route) => route.dev === device && route.table === table)
+  const others = all.flatMap(({ to, dev }) => (dev === device ? [] : (parseNetwork(to) ?? [])))
   const usable = desired.filter(({ to }) => {
     const network = parseNetwork(to)
     return network !== null && !others.some((one) => overlaps(one, network))
   })
-  const includesRoute = (routes: readonly SpecRoute[], to: string, via: string | undefined): boolean =>
-    routes.some((one) => one.to === to && one.via === via)
-  const presentRoutes = present.map(({ dst, gateway = '' }) => ({ to: dst, via: gateway }))
+  const missingIn =
+    (routes: readonly SpecRoute[]) =>
+    ({ to, via }: SpecRoute): boolean =>
+      // ip(8) prints the route to one address without its prefix length.
+      !routes.some((one) => one.via === via && isDeepEqual(parseNetwork(one.to), parseNetwork(to)))
+  const command =
+    (verb: string) =>
+    ({ to, via }: SpecRoute): string =>
+      `route ${verb} ${to} via ${via} dev ${device} table ${table} proto ${acceptedProtocol}`
   const commands = [
-    ...presentRoutes
-      .filter(({ to, via }) => !includesRoute(usable, to, via))
-      .map(({ to, via }) => `route del ${to} via ${via} dev ${device} proto ${protocol}`),
-    ...usable
-      .filter(({ to, via }) => !includesRoute(presentRoutes, to, via))
-      .map(({ to, via }) => `route replace ${to} via ${via} dev ${device} proto ${protocol}`)
+    ...present.filter(missingIn(usable)).map(command('del')),
+    ...usable.filter(missingIn(present)).map(command('replace'))
   ]
-  if (commands.length > 0) await ip(commands)
+  if (usable.length > 0 || present.length > 0) {
+    const rules = usable.length === 0 ? [] : addRulesCommands(device, address, ownPorts)
+    const priorities = await routingRulePriorities('-4', acceptedProtocol)
+    if (priorities.filter((one) => rulePriorities(device).includes(one)).length !== rules.length)
+      commands.push(...removeRulesCommands(device), ...rules)
+  }
+  if (commands.length > 0) await ip(commands, null, '-4')
 }

@@ -4,6 +4,8 @@
 import * as z from 'zod'
 import { usesDhcp } from '#core/layout/doors.ts'
 import { offeredRoutes } from '#core/layout/networks.ts'
+import { attachedPrefix } from '#core/doors/firewall-conflicts.ts'
+import { removeRulesCommands } from '#core/doors/route-table.ts'
 import { attachedRules, publicAddressRules } from '#core/doors/jetway-rules.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
@@ -36,19 +38,22 @@ const routeRows = z.array(
   })
 )
 
-interface OwnRoute {
-  readonly to: string
+interface OwnRoute extends SpecRoute {
   readonly dev: string
-  /** It leads to a gateway, and is in the main table. A route to a part of it takes precedence, as over the default route. */
+  /** Absent: the main table. */
+  readonly table: string | undefined
+  /** It leads to a gateway, and a route to a part of it takes precedence, as over the default route. */
   readonly isSummary: boolean
 }
 
 /** Returns the networks to which this host has routes, apart from the default one. Throws ViolinError. */
 export async function ownRoutes(family: '-4' | '-6'): Promise<readonly OwnRoute[]> {
   const rows = routeRows.parse(await ipJson(family, 'route', 'show', 'table', 'all'))
-  return rows.flatMap(({ dst, dev = '', gateway, table }) =>
-    dst === 'default' ? [] : [{ to: dst, dev, isSummary: gateway !== undefined && table === undefined }]
-  )
+  return rows.flatMap(({ dst: to, dev = '', gateway: via = '', table }) => {
+    // This host withdraws an accepted route when another one overlaps it.
+    const isSummary = via !== '' && (table === undefined || dev.startsWith(attachedPrefix))
+    return to === 'default' ? [] : [{ to, via, dev, table, isSummary }]
+  })
 }
 
 /** Returns a function that finds a route of this host that overlaps with a network. */
@@ -131,6 +136,7 @@ async function createInterface(
     rules,
     device,
     sources: [],
+    cleanup: leaseKey === null ? [] : removeRulesCommands(device),
     inherited
   })
   let tap: number | null = null

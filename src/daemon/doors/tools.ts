@@ -40,6 +40,14 @@ export async function ipJson(...args: readonly string[]): Promise<unknown> {
   return text.trim() === '' ? [] : (JSON.parse(text) as unknown)
 }
 
+const ruleRows = z.array(z.object({ priority: z.number(), protocol: z.string().optional() }))
+
+/** Returns the priority of each routing rule with a protocol number. Throws ViolinError. */
+export async function routingRulePriorities(family: '-4' | '-6', protocol: number): Promise<number[]> {
+  const rows = ruleRows.parse(await ipJson('-details', '-Numeric', family, 'rule', 'show'))
+  return rows.flatMap((row) => (row.protocol === `${protocol}` ? row.priority : []))
+}
+
 /** Loads rules, all or none, that last as long as their namespace (default: this host's). Throws ViolinError. */
 export async function nft(commands: readonly string[], namespace: number | null = null): Promise<void> {
   await runBatch([programPath('nft'), '-f', '-'], commands, namespace)
@@ -145,10 +153,11 @@ function toolError(argv: readonly string[], error: ToolError): ViolinError {
  * that has just expired, so the script repeats it until none is left. The shell reports a killed nft on its output, which has no
  * reader after the daemon's end; so it ignores SIGPIPE.
  */
-const keeperScript = (): string => `trap '' HUP INT PIPE TERM
+const keeperScript = (cleanup: readonly string[]): string => `trap '' HUP INT PIPE TERM
 ${programPath('nft')} -i 2>&1
 exec >/dev/null 2>&1
 ${programPath('ip')} link del "$1"
+${cleanup.map((command) => `${programPath('ip')} ${command}`).join('\n')}
 ${programPath('nft')} delete table inet "${exitTableOf('${1}')}"
 shift
 for source; do
@@ -168,6 +177,8 @@ export interface TableOptions {
   readonly device: string
   /** Source addresses whose tracked flows are deleted with the table. */
   readonly sources: readonly string[]
+  /** Commands for ip(8) that run after the removal of the interface. They are part of a shell script. */
+  readonly cleanup?: readonly string[]
   /** Descriptors that the keeper has open until it exits. */
   readonly inherited?: readonly number[]
 }
@@ -188,10 +199,10 @@ export class OwnedTable {
   #hasEnded = false
   #isClosed = false
 
-  private constructor({ table, device, sources, inherited = [] }: TableOptions) {
+  private constructor({ table, device, sources, cleanup = [], inherited = [] }: TableOptions) {
     this.name = table
     // Detached, so that signals of the terminal or the process group do not end it.
-    this.#keeper = spawn(programPath('sh'), ['-c', `${keeperScript()}\n`, 'sh', device, ...sources], {
+    this.#keeper = spawn(programPath('sh'), ['-c', `${keeperScript(cleanup)}\n`, 'sh', device, ...sources], {
       stdio: ['pipe', 'pipe', 'ignore', ...inherited],
       detached: true,
       cwd: '/'
@@ -318,6 +329,7 @@ const monitors = {
   routes: ['-4', 'monitor', 'route', 'address'],
   addresses: ['-4', 'monitor', 'address', 'link'],
   interfaces: ['monitor', 'address', 'link', 'route'],
+  routing: ['-4', 'monitor', 'route', 'rule'],
   links: ['monitor', 'link']
 } as const
 

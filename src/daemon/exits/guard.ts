@@ -24,7 +24,7 @@ import {
 import type { Exit } from '#core/layout/exits.ts'
 import { makeFolder, replaceFile, syncPath } from '#process/durable.ts'
 import { isIpv6Off } from '#syscalls/sockets/interfaces.ts'
-import { deleteTable, hasRules, ip, ipJson, nft } from '../doors/tools.ts'
+import { deleteTable, hasRules, ip, ipJson, nft, routingRulePriorities } from '../doors/tools.ts'
 import { startBypass, stopBypass } from '../local/bypass.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 import { resolveMemberName } from './member-names.ts'
@@ -41,7 +41,6 @@ type Family = '-4' | '-6'
 
 const storedChoice = z.object({ violin: z.string(), name: z.string(), hosts: z.array(z.string()) })
 const routeRows = z.array(z.object({ gateway: z.string().optional() }))
-const ruleRows = z.array(z.object({ protocol: z.string().optional() }))
 /** The metric of the routes that reject packets while there is no route through an exit. */
 const lastMetric = 1_024
 
@@ -161,8 +160,7 @@ async function removeFiles(dir: string): Promise<undefined> {
 }
 
 async function countRules(family: Family): Promise<number> {
-  const rows = ruleRows.parse(await ipJson('-details', '-Numeric', family, 'rule', 'show'))
-  return rows.filter(({ protocol }) => protocol === `${exitProtocol}`).length
+  return (await routingRulePriorities(family, exitProtocol)).length
 }
 
 function families(): readonly Family[] {

@@ -1,8 +1,9 @@
-/** Keeps the mesh's TCP connections out of the tunnel while this host uses an exit, by a firewall mark on their sockets. */
+/** Keeps the mesh's TCP connections out of exits and accepted routes, by a firewall mark on their sockets. */
+import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
-import { readdirSync } from 'node:fs'
+import { closeSync, readdirSync } from 'node:fs'
 import { isIP, isIPv6, Socket } from 'node:net'
-import { bypassMark } from '#core/doors/exit-guard.ts'
+import { bypassMark } from '#core/doors/mesh-bypass.ts'
 import { firstSuccess } from '#mesh/connections/first-success.ts'
 import type { OpenSocket } from '#mesh/contract.ts'
 import { markIfTcp, openMarkedSocket } from '#syscalls/sockets/socket.ts'
@@ -13,12 +14,24 @@ const headStartMs = 250
 /** Returns the addresses of a name. Throws if it has none. */
 type Resolve = (name: string) => Promise<readonly string[]>
 
-/** Null: this process does not mark its sockets. */
+let isMarking = false
+/** Resolves names outside the exit; null: this host uses none. */
 let resolveName: Resolve | null = null
 
-/** Marks the TCP sockets that this process has, and from now on those of the mesh. */
+/** Marks the new connections of the mesh, if this process may. Without that permission it has no interface, either. */
+export function markMeshSockets(): void {
+  try {
+    closeSync(openMarkedSocket('tcp', false, bypassMark))
+    isMarking = true
+  } catch {
+    isMarking = false
+  }
+}
+
+/** For an exit: also marks the TCP sockets that this process has, and looks up the names of members with `resolve`. */
 export function startBypass(resolve: Resolve): void {
   if (resolveName !== null) return
+  isMarking = true
   resolveName = resolve
   for (const fd of readdirSync('/proc/self/fd')) markIfTcp(Number(fd), bypassMark)
 }
@@ -29,14 +42,14 @@ export function stopBypass(): void {
 
 /** Returns a socket for a connection of the mesh to an IP address. Throws SyscallError. */
 export function meshSocketFor(address: string, options: { readonly signal?: AbortSignal } = {}): Socket {
-  if (resolveName === null) return new Socket(options)
+  if (!isMarking) return new Socket(options)
   return new Socket({ ...options, fd: openMarkedSocket('tcp', isIPv6(address), bypassMark) })
 }
 
-/** Returns the function that connects to an address outside the tunnel; null: this host uses no exit. */
+/** Returns the function that connects to an address outside the tunnel; null: this process marks no sockets. */
 export function bypassTo(host: string, port: number): OpenSocket | null {
-  const resolve = resolveName
-  if (resolve === null) return null
+  if (!isMarking) return null
+  const resolve = resolveName ?? resolveAsUsual
   return async (signal) => {
     const sockets: Socket[] = []
     const open = async (address: string, ended: AbortSignal): Promise<Socket> => {
@@ -55,4 +68,8 @@ export function bypassTo(host: string, port: number): OpenSocket | null {
       for (const socket of sockets) if (socket !== winner) socket.destroy()
     }
   }
+}
+
+async function resolveAsUsual(name: string): Promise<readonly string[]> {
+  return (await lookup(name, { all: true })).map(({ address }) => address)
 }

@@ -11,8 +11,9 @@ import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec, SpecRoute } from '#core/spec/spec.ts'
 import type { NamedLink, NameService } from '../dns/name-service.ts'
 import { setAcceptedRoutes } from '../doors/accepted-routes.ts'
-import { ip } from '../doors/tools.ts'
+import { ip, monitorNetwork } from '../doors/tools.ts'
 import { readChoice } from '../exits/guard.ts'
+import { portRanges } from '../local/identity.ts'
 import type { AttachmentsParts } from './attachments.ts'
 import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
 import type { NetworkNames } from './network-names.ts'
@@ -51,6 +52,9 @@ export class JoinedNetworks {
   readonly #namesByAddress = new Map<ViolinId, Map<string, string>>()
   /** The accepted routes of the last update, by network. */
   #routes: readonly (readonly SpecRoute[])[] = []
+  /** Runs while this host accepts a route: systemd-networkd removes the routing rules of other programs. */
+  #monitor: { close(): void } | null = null
+  #isClosed = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -70,7 +74,9 @@ export class JoinedNetworks {
   }
 
   close(): void {
+    this.#isClosed = true
     clearInterval(this.#timer)
+    this.#watchRouting(false)
     this.#repair.close()
     for (const unlisten of this.#unlisten) unlisten()
   }
@@ -189,11 +195,10 @@ export class JoinedNetworks {
   }
 
   #namedLinks(): readonly NamedLink[] {
-    const { doors, host } = this.#parts
+    const { doors } = this.#parts
     return this.#reachable().flatMap(({ violin, entity }) => {
       const device = doors.deviceOf(violin.id, entity)
-      const nic = entryOf(violin.spec, host.identity.id)?.nics[0]
-      const address = nic === undefined ? undefined : addressOf(nic, false)
+      const address = this.#ownAddress(violin)
       if (device === null || address === undefined) return []
       return {
         device,
@@ -202,6 +207,11 @@ export class JoinedNetworks {
         usesExit: readChoice(this.#parts.dir)?.violin === violin.id
       }
     })
+  }
+
+  #ownAddress({ spec }: ViolinView): string | undefined {
+    const nic = entryOf(spec, this.#parts.host.identity.id)?.nics[0]
+    return nic === undefined ? undefined : addressOf(nic, false)
   }
 
   /** Returns the networks that get names. Without the interface, packets to their addresses would take the default route. */
@@ -218,15 +228,26 @@ export class JoinedNetworks {
   }
 
   async #updateRoutes(): Promise<void> {
-    const { doors } = this.#parts
+    const { doors, host } = this.#parts
     const all = this.#joined()
     this.#routes = all.map((one) => this.#routesOf(one))
+    this.#watchRouting(!this.#isClosed && this.#routes.some((routes) => routes.length > 0))
     for (const [index, { violin, entity }] of all.entries()) {
       const device = doors.deviceOf(violin.id, entity)
+      const address = this.#ownAddress(violin)
       // The kernel accepts no route through an interface without its address.
-      if (device !== null && doors.blockedReason(violin.id, entity) === '')
-        await setAcceptedRoutes(device, this.#routes[index] ?? [])
+      if (device === null || address === undefined || doors.blockedReason(violin.id, entity) !== '') continue
+      const side = { device, address, ownPorts: portRanges(host.identity) }
+      await setAcceptedRoutes(side, this.#routes[index] ?? [])
     }
+  }
+
+  #watchRouting(isNeeded: boolean): void {
+    if (isNeeded === (this.#monitor !== null)) return
+    this.#monitor?.close()
+    // The next update starts a monitor that has failed.
+    const forget = (): void => void (this.#monitor = null)
+    this.#monitor = isNeeded ? monitorNetwork('routing', () => this.update(), forget) : null
   }
 
   #routesOf({ violin, entity, row }: Member): readonly SpecRoute[] {
