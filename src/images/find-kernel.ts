@@ -10,7 +10,7 @@ import { type KernelFiles, kernelFilesIn } from './system.ts'
 export const kernelProgram: string = systemFiles.kernel
 
 export interface MachineKernel extends KernelFiles {
-  /** Library that is loaded into the kernel's process (full-xstate.c). */
+  /** Library that is loaded into the kernel's process (uml-preload.c). */
   readonly preload: string
   /** Whether the host's operator chose it: `violin kernel build`, `violin image pull kernel`. */
   readonly isChosen: boolean

@@ -8,7 +8,7 @@ export const tinyNames = {
   /** Folder with all files. The initrd beside it belongs to running slices of release 0.2.0, which have another kernel. */
   current: 'current',
   initrd: 'initrd.img',
-  preload: 'full-xstate-x64.so',
+  preload: 'uml-preload-x64.so',
   version: 'version'
 } as const
 

@@ -85,7 +85,8 @@ test('a large file and a folder arrive whole in both drivers, and other machines
 test("machines on one host see each other's changes in a shared folder, and those on another host do not", async () => {
   assert.equal(await inside(owner, 'net/vm', 'cat', '/mnt/c/deep/start'), 'from the topology')
   await inside(owner, 'net/ns', 'sh', '-c', 'echo and ns >>/shared/deep/start')
-  await inside(owner, 'net/vm', 'sh', '-c', 'echo and vm >>/mnt/c/deep/start')
+  // tcpdump ends if it cannot change the owner of its capture.
+  await inside(owner, 'net/vm', 'sh', '-c', 'cd /mnt/c/deep; chown 0:0 start && echo and vm >>start')
   assert.equal(
     await inside(owner, 'net/kept', 'cat', '/shared/deep/start'),
     'from the topology\nand ns\nand vm'
