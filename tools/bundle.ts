@@ -26,6 +26,7 @@ const programs = {
   'forwarder-worker': 'src/slice/forwarder/worker.ts',
   'console-worker': 'src/slice/vhost/console-worker.ts',
   lab: 'src/lab/main.ts',
+  'lab-folder': 'src/cli/lab-folder/main.ts',
   library: 'src/cli/library/index.ts'
 } as const
 

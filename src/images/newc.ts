@@ -39,11 +39,6 @@ export function newcArchive(entries: readonly ArchiveEntry[]): Uint8Array<ArrayB
  * Returns the parent folders of `path`, outermost first, without the root. An archive needs entries for them, because
  * the kernel does not create missing parents. Existing folders keep their contents.
  */
-export function parentFolders(path: string): string[] {
-  const names = path.split('/').slice(0, -1)
-  return names.map((_, index) => names.slice(0, index + 1).join('/'))
-}
-
 interface Fields {
   readonly inode: number
   readonly mode: number

@@ -1,8 +1,11 @@
 import { createRequire } from 'node:module'
 import type { LibraryHandle } from 'koffi'
 
-/** Loads the C library at its first use, because an import of koffi would delay the start of every command. */
+/** Loads koffi at its first use, because an import would delay the start of every command. */
+export function loadKoffi(): typeof import('koffi') {
+  return createRequire(import.meta.url)('koffi') as typeof import('koffi')
+}
+
 export function loadLibc(): LibraryHandle {
-  const koffi = createRequire(import.meta.url)('koffi') as typeof import('koffi')
-  return koffi.load(null)
+  return loadKoffi().load(null)
 }

@@ -1,17 +1,19 @@
 /** Imports labs of other tools, applies them, and checks that their hosts reach each other through the routers. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
+import { argumentsOf } from '#lab/processes.ts'
 import { coreXml, gns3, zipOf } from '../topology/import/drawn-samples.ts'
 import { containerlab, containerlabFiles, kathara } from '../topology/import/samples.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { readLab } from '../labs/read.ts'
 import { runLab } from '../labs/run.ts'
 import { Outside, serverAddress } from './outside.ts'
-import { exec, inside, meshOf, remove, show, succeeded, until } from './world.ts'
+import { exec, inside, meshOf, remove, show, succeeded, until, workload } from './world.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-import-'))
 const lab = await meshOf('p1', 'p2')
@@ -320,7 +322,7 @@ test('a device keeps its name and /hostlab, shares /shared, and runs FRR only af
     assert.equal(await inside(home, `manual/${name}`, 'cat', '/shared/motd'), 'welcome')
 })
 
-test('shutdown scripts run, and /shared reaches the lab at `save`, `stop`, a changed `apply` and `down`', async () => {
+test('shutdown scripts run, and /shared is in sync after `save`, `stop`, `apply` and `down`', async () => {
   const folder = lay('diary', {
     'lab.conf': 'a[0]=A\nb[0]=A\n',
     'a.shutdown': 'echo "it\'s a" >>/shared/log\nexit 1\n',
@@ -329,17 +331,40 @@ test('shutdown scripts run, and /shared reaches the lab at `save`, `stop`, a cha
   const shared = (name: string): string => readFileSync(join(folder, 'shared', name), 'utf8')
   await apply(folder, '--local')
   await inside(home, 'diary/a', 'sh', '-c', 'echo 1 >/shared/one; ln -s /etc/passwd /shared/link')
-  const { stdout, stderr } = succeeded(await home.runViolin(['save', 'diary', folder]))
-  assert.equal(stdout, `${folder}/shared/one: from a\n`)
+  const { stderr } = succeeded(await home.runViolin(['save', 'diary', folder]))
+  assert.equal(shared('one'), '1\n')
   assert.match(stderr, /not saved: \/shared\/link: only plain files/)
   await home.violin('stop', 'diary/a')
   assert.deepEqual([shared('log'), shared('a.log')], ["it's a\n", 'all\n'])
-  await inside(home, 'diary/b', 'sh', '-c', 'echo 2 >/shared/two')
+  await inside(home, 'diary/b', 'sh', '-c', 'echo 2 >/shared/two; touch /mark')
   lay('diary', { 'shared/three': '3\n' })
   await apply(folder, '--local')
-  assert.equal(await inside(home, 'diary/b', 'sh', '-c', 'cd /shared; cat one two three'), '1\n2\n3')
+  assert.equal(await inside(home, 'diary/b', 'sh', '-c', 'cd /shared; cat /mark one two three'), '1\n2\n3')
   await home.violin('down', 'diary')
   assert.equal(shared('b.log'), 'all\n')
+})
+
+test('/shared and the lab follow each other without a command, also across a restart of the daemon', async () => {
+  const folder = lay('live', { 'lab.conf': 'a[0]=A\n', 'shared/say.sh': 'echo first\n' })
+  const copiers = (): Promise<number[]> =>
+    Promise.resolve(workload(home).filter((pid) => argumentsOf(pid).at(-1) === folder))
+  const said = (): Promise<string> => readFile(join(folder, 'shared/said'), 'utf8').catch(() => '')
+  const say = async (word: string): Promise<void> => {
+    lay('live', { 'shared/say.sh': `echo ${word}\n` })
+    const run = () => exec(home, 'live/a', 'sh', '-c', `cd /shared; sh say.sh | grep ${word} >>said`)
+    await until('the script', run, ({ status }) => status === 0)
+    await until('the answer', said, (text) => text.includes(word))
+  }
+  assert.doesNotMatch(await apply(folder, '--local'), /files \(/)
+  await say('second')
+  await home.stopDaemon()
+  await home.startDaemon()
+  await say('third')
+  assert.doesNotMatch(await home.violin('plan', folder, '--driver', 'netns', '--local'), /restart/)
+  assert.equal((await copiers()).length, 1)
+  await remove(home, 'live')
+  await until('the end of the copying', copiers, ({ length }) => length === 0)
+  assert.equal(await said(), 'second\nthird\n')
 })
 
 test('a folder that nodes of containerlab share reaches the lab, except for .git', async () => {

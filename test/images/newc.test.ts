@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { type ArchiveEntry, newcArchive, parentFolders } from '#images/newc.ts'
+import { parentFolders } from '#core/spec/stored-files.ts'
+import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
 
 test('busybox unpacks an archive to the same files, modes and links', () => {
   const name = fc.string({

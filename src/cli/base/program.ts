@@ -1,4 +1,4 @@
-/** Starts the other programs of this package: the daemon and the lab. */
+/** Starts the other programs of this package: the daemon, the lab, and the one that copies the shared folders of imported labs. */
 import type { ChildProcessByStdio } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import type { Readable, Writable } from 'node:stream'
@@ -8,9 +8,14 @@ import type { Tasks } from '#api/tasks.ts'
 import { errorFrom, type ErrorData, ViolinError } from '#core/base/errors.ts'
 import { spawn } from '#process/spawn.ts'
 
-function pathOf(program: 'daemon' | 'lab'): string {
+/** The folders of their sources. */
+const sources = { daemon: 'daemon', lab: 'lab', 'lab-folder': 'cli/lab-folder' } as const
+
+type Program = keyof typeof sources
+
+function pathOf(program: Program): string {
   const url = import.meta.url.endsWith('.ts')
-    ? new URL(`../../${program}/main.ts`, import.meta.url)
+    ? new URL(`../../${sources[program]}/main.ts`, import.meta.url)
     : new URL(`./${program}.js`, import.meta.url)
   return fileURLToPath(url)
 }
@@ -21,8 +26,8 @@ export interface ProgramCommand {
   readonly args: readonly string[]
 }
 
-/** Returns the command that runs the daemon's or the lab's program. */
-export function programCommand(program: 'daemon' | 'lab', args: readonly string[]): ProgramCommand {
+/** Returns the command that runs a program. */
+export function programCommand(program: Program, args: readonly string[]): ProgramCommand {
   const path = pathOf(program)
   if (!existsSync(path)) {
     throw new ViolinError('tool-missing', `${path} is missing`, 'reinstall violin')
@@ -74,8 +79,8 @@ export async function runDaemonTask<T extends keyof Tasks>(
  * Returns the Node flags of a program. A small young generation saves a third of the daemon's memory, and costs little
  * because the daemon is mostly idle.
  */
-function nodeFlags(program: 'daemon' | 'lab'): readonly string[] {
-  return program === 'daemon' ? ['--max-semi-space-size=1'] : []
+function nodeFlags(program: Program): readonly string[] {
+  return program === 'lab' ? [] : ['--max-semi-space-size=1']
 }
 
 function parseResult(line: string): { readonly ok?: unknown; readonly error?: ErrorData } {

@@ -10,7 +10,7 @@ import { someOf } from '#core/base/suggest.ts'
 import type { Class } from '#core/class/class.ts'
 import { machineDrivers } from '#core/spec/drivers.ts'
 import { makeFolder, removeFile, replaceFile } from '#process/durable.ts'
-import { tryLock } from '#syscalls/files/file-lock.ts'
+import { tryLock } from '#process/file-lock.ts'
 import { cannotWrite } from '../base/user-file.ts'
 
 const validName = z.string().refine(isName)

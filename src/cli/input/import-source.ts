@@ -13,7 +13,7 @@ import type { Folder, ForeignLab, Notes } from '#topology/import/foreign.ts'
 import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { readKathara } from '#topology/import/formats/kathara.ts'
 import { readTopotest } from '#topology/import/formats/topotest.ts'
-import { asideFolder, maxLabEntries } from '#topology/import/startup/lab-paths.ts'
+import { maxLabEntries, ownPrefix } from '#topology/import/startup/lab-paths.ts'
 import { readZipFolder } from './zip-folder.ts'
 import { readLocal } from '../base/user-file.ts'
 
@@ -169,7 +169,7 @@ function readFolder(root: string): Folder {
   const walk = (folder: string, depth: number): void => {
     for (const name of readdirSync(join(root, folder)).toSorted()) {
       const path = folder === '' ? name : `${folder}/${name}`
-      if (name === '.git' || name === asideFolder) continue
+      if (name === '.git' || name.startsWith(ownPrefix)) continue
       if (++entries > maxLabEntries || depth > maxDepth)
         throw new ViolinError(
           'too-large',

@@ -73,8 +73,8 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   readonly labRoot?: string | undefined
   /** Gets the places of a lab's `exec` lines. */
   readonly onLab?: (places: ExecPlaces) => void
-  /** Saves the running lab if the topology would reset its shared folders, and returns whether that changed the lab's files. */
-  readonly saveLab?: (next: Topology) => Promise<boolean>
+  /** Adapts a lab to its running VIOLIN, whose shared folders follow the lab's folder; absent: they are only copies. */
+  readonly followLab?: (next: Topology) => Promise<Topology>
   /** Replaces the name in the file. */
   readonly name?: string | undefined
 }
@@ -86,17 +86,7 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
 export async function readTopology(
   file: string | InlineTopology | undefined,
   service?: Pick<Service, 'images'>,
-  { saveLab, ...options }: ReadOptions = {}
-): Promise<Topology> {
-  const topology = await readOnce(file, service, options, reportNotes)
-  return (await saveLab?.(topology)) === true ? readOnce(file, service, options, () => undefined) : topology
-}
-
-async function readOnce(
-  file: string | InlineTopology | undefined,
-  service: Pick<Service, 'images'> | undefined,
-  { pullImage, buildImage, getImages, labRoot, onLab, name, ...settings }: Omit<ReadOptions, 'saveLab'>,
-  onNotes: (notes: Notes) => void
+  { pullImage, buildImage, getImages, labRoot, onLab, followLab, name, ...settings }: ReadOptions = {}
 ): Promise<Topology> {
   const opened =
     typeof file === 'object'
@@ -115,15 +105,17 @@ async function readOnce(
     filesFolder: appliedFilesFolder,
     ...(name === undefined ? {} : { name }),
     missingImages,
+    isInSync: followLab !== undefined && opened.folder !== undefined,
     ...(settings.driver === undefined ? {} : { driver: settings.driver })
   }
   const { execPlaces, ...converted } = convertLab(opened, options)
   onLab?.(execPlaces)
-  onNotes(opened.notes)
-  const topology = {
+  reportNotes(opened.notes)
+  const parsed = {
     ...(await parse(converted)),
     ...(opened.folder === undefined ? {} : { labFolder: opened.folder })
   }
+  const topology = (await followLab?.(parsed)) ?? parsed
   const former = opened.lab.tool === undefined ? null : formerTopology(opened, options)
   if (former === null) return topology
   const entities = withNeededMemory(former.entities, await images.images({}))

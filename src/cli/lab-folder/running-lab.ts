@@ -1,24 +1,24 @@
 /**
- * Runs the shutdown scripts of a lab, and copies its shared folders to the lab's folder. The user's own command does this,
- * so that no daemon writes the files of a guest to a path of the user.
+ * Runs the shutdown scripts of a lab, and keeps its shared folders in sync with the lab's folder. A process of the user does
+ * this, so that no daemon writes the files of a guest to a path of the user.
  */
 import { join } from 'node:path'
 import { Writable } from 'node:stream'
 import type { Service } from '#api/contract.ts'
-import type { ShowEntity } from '#api/results.ts'
+import type { Progress, ShowEntity } from '#api/results.ts'
 import { reasonOf } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import type { SharedFolder, Topology, TopologyEntity } from '#core/spec/spec.ts'
 import { syncFileSystem } from '#process/durable.ts'
+import { spawn } from '#process/spawn.ts'
 import { reportLine } from '#terminal/print.ts'
 import { labSourceOf, shutdownPath } from '#topology/import/startup/lab-paths.ts'
+import { programCommand } from '../base/program.ts'
 import { runSession } from '../streams/session.ts'
-import { fetchFolder } from './fetch-folder.ts'
-import { hashOf, mergeFolder } from './write-back.ts'
+import { FolderSync } from './folder-sync.ts'
 
-/** Time for the shutdown scripts of one machine, and for the transfer of one shared folder. */
+/** Time for the shutdown scripts of one machine. */
 const maxShutdownMs = 60_000
-const maxFetchMs = 600_000
 /** Machines that run their shutdown scripts at the same time. */
 const parallelShutdowns = 8
 
@@ -39,9 +39,30 @@ interface LabFolder {
   readonly source: string
 }
 
-/** Saves the running lab that `next` replaces, if it resets a shared folder. Returns whether that changed the files of `next`. */
-export async function saveBeforeChange(service: Service, next: Topology): Promise<boolean> {
-  return next.labFolder !== undefined && (await RunningLab.open(service, next.name)).prepareChange(next)
+/**
+ * Returns `next` with the shared folders of the running lab that it changes. Their copies have the files of the lab's folder
+ * already, so no machine restarts for them. With `saves`, it first makes sure of that.
+ */
+export async function withRunningFolders(
+  service: Service,
+  next: Topology,
+  saves: boolean
+): Promise<Topology> {
+  if (next.labFolder === undefined) return next
+  const lab = await RunningLab.open(service, next.name)
+  return lab.hasFolders ? lab.prepareChange(next, saves) : next
+}
+
+/** Passes on the rows of `apply`, and starts to keep the lab's folder in sync as soon as the plan is in force. */
+export async function* withFolderSync(
+  rows: AsyncIterable<Progress>,
+  { service, dir }: { readonly service: Service; readonly dir: string },
+  topology: Topology
+): AsyncGenerator<Progress> {
+  for await (const row of rows) {
+    if (row.kind === 'plan') new RunningLab(service, topology.name, topology).keepInSync(dir)
+    yield row
+  }
 }
 
 export class RunningLab {
@@ -54,10 +75,15 @@ export class RunningLab {
     return new RunningLab(service, violin, await service.topology({ name: violin }).catch(() => null))
   }
 
-  private constructor(service: Service, violin: string, topology: Topology | null) {
+  constructor(service: Service, violin: string, topology: Topology | null) {
     this.#service = service
     this.#violin = violin
     this.#topology = topology
+  }
+
+  /** The folder from which this host applied the lab; undefined: it is no lab. */
+  get folder(): string | undefined {
+    return this.#topology?.labFolder
   }
 
   get hasFolders(): boolean {
@@ -85,25 +111,42 @@ export class RunningLab {
     return this.#report(await this.save()).isComplete
   }
 
-  /** See {@link saveBeforeChange}. */
-  async prepareChange(next: Topology): Promise<boolean> {
-    const digestOf = ({ source, files }: SharedFolder): string =>
-      JSON.stringify([source, files.map((file) => [file.path, file.mode, hashOf(file)])])
-    const digestsOf = (folders: readonly SharedFolder[]): Set<string> =>
-      new Set([...new Map(folders.map((folder) => [folder.source, folder])).values()].map(digestOf))
-    if (!this.hasFolders) return false
-    const staying = digestsOf(next.entities.flatMap(({ shared = [] }) => shared))
-    const isSameLab = next.labFolder === this.#topology?.labFolder
-    const own = digestsOf(this.#folders().map(({ folder }) => folder))
-    if (isSameLab && [...own].every((digest) => staying.has(digest))) return false
-    return this.#report(await this.save()).files.length > 0 && isSameLab
+  /** See {@link withRunningFolders}. */
+  async prepareChange(next: Topology, saves: boolean): Promise<Topology> {
+    const running = await this.#runningMachines()
+    const live = this.#folders().filter(({ entity }) => running.has(entity))
+    if (saves && live.length > 0) this.#report(await this.save())
+    if (next.labFolder !== this.folder) return next
+    const bySource = new Map(live.map(({ source, folder }) => [source, folder]))
+    const entities = next.entities.map((entity) => {
+      const shared = entity.shared?.map((folder) => ({
+        ...(bySource.get(labSourceOf(entity, folder) ?? '') ?? folder),
+        path: folder.path
+      }))
+      return shared === undefined ? entity : { ...entity, shared }
+    })
+    return { ...next, entities }
   }
 
-  /** Copies the changes in shared folders to the lab's folder. Each host has its own copy of a shared folder. */
-  async save(): Promise<SavedFolders> {
-    const [folders, lab] = [this.#folders(), this.#topology?.labFolder ?? '']
+  /** Starts the process that repeats {@link save}. It ends at once if one runs already. `dir`: the folder of the host. */
+  keepInSync(dir: string): void {
+    if (this.#topology?.labFolder === undefined || !this.hasFolders) return
+    const { program, args } = programCommand('lab-folder', [
+      join(dir, 'api.sock'),
+      this.#topology.name,
+      this.#topology.labFolder
+    ])
+    spawn(program, args, { stdio: 'ignore', detached: true, cwd: '/' })
+      .once('error', (error) => reportLine(`only \`violin save\` copies shared files: ${reasonOf(error)}`))
+      .unref()
+  }
+
+  /** Copies the changes in shared folders in both directions. Each host has its own copy. `repeated`: that of former passes. */
+  async save(repeated?: FolderSync): Promise<SavedFolders> {
+    const [folders, lab] = [this.#folders(), this.folder ?? '']
     const saved = { files: [] as SavedFolders['files'][number][], skipped: [] as string[], isComplete: true }
     if (folders.length === 0) return saved
+    const sync = repeated ?? new FolderSync(this.#service, lab, true)
     const machines = await this.#machines()
     const copies = Map.groupBy(folders, ({ entity, source }) => `${machines.get(entity)?.host} ${source}`)
     for (const users of copies.values()) {
@@ -111,16 +154,12 @@ export class RunningLab {
       const { entity, folder, source } = user ?? (users[0] as LabFolder)
       try {
         if (user === undefined) throw new Error(`${entity} is not running`)
-        const request = { violin: this.#violin, entity, path: folder.path }
-        const { files, skipped } = await fetchFolder(this.#service, request, AbortSignal.timeout(maxFetchMs))
-        const { changed, conflicts } = mergeFolder(lab, { source, first: folder.files, files })
-        if (changed.length + conflicts.length > 0) await syncFileSystem(lab)
+        const copy = { violin: this.#violin, entity, path: folder.path, source, first: folder.files }
+        const { changed, skipped, isComplete } = await sync.pass(copy)
+        if (repeated === undefined) await syncFileSystem(lab)
         saved.files.push(...changed.map((file) => ({ file, entities: [entity] })))
-        for (const { file, aside } of conflicts)
-          saved.skipped.push(`${file} is newer or no plain file; that of ${entity} is ${aside}`)
-        const more = skipped.length > 1 ? ` and ${skipped.length - 1} more` : ''
-        if (skipped.length > 0)
-          saved.skipped.push(`${folder.path}${skipped[0]}${more}: only plain files outside .git are copied`)
+        saved.skipped.push(...skipped)
+        saved.isComplete &&= isComplete
       } catch (error: unknown) {
         saved.skipped.push(`${join(lab, source)}: ${reasonOf(error)}`)
         saved.isComplete = false
@@ -132,8 +171,7 @@ export class RunningLab {
   #report(saved: SavedFolders): SavedFolders {
     const count = saved.files.length
     for (const reason of saved.skipped) reportLine(`not saved: ${reason}`)
-    if (count > 0)
-      reportLine(`saved ${count} ${count === 1 ? 'file' : 'files'} in ${this.#topology?.labFolder}`)
+    if (count > 0) reportLine(`saved ${count} ${count === 1 ? 'file' : 'files'} in ${this.folder}`)
     return saved
   }
 

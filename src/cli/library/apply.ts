@@ -11,7 +11,7 @@ import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { findImages, type GetImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { pullImage } from '../input/pull-container.ts'
 import { readTopology } from '../input/topology-file.ts'
-import { saveBeforeChange } from '../lab-folder/running-lab.ts'
+import { withFolderSync, withRunningFolders } from '../lab-folder/running-lab.ts'
 import { readObject, type Variables, variablesOf } from './objects.ts'
 
 type EntityObject = Omit<FileEntity, 'nics'> & { readonly nics?: readonly (string | FileNic)[] }
@@ -68,7 +68,8 @@ export async function planSource(
   source: TopologySource,
   options: PlanOptions
 ): Promise<Plan> {
-  return service.plan(await requestOf(service, source, options, {}))
+  const followLab = (next: Topology): Promise<Topology> => withRunningFolders(service, next, false)
+  return service.plan(await requestOf(service, source, options, { followLab }))
 }
 
 /** Returns the name of the VIOLIN. */
@@ -82,13 +83,13 @@ export async function applySource(
   const request = await requestOf(host.service, source, options, {
     ...imageSources(host, pull, false),
     onLab: (places) => void (execPlaces = places),
-    saveLab: (next) => saveBeforeChange(host.service, next)
+    followLab: (next) => withRunningFolders(host.service, next, true)
   })
   const clash = replace ? null : await findOtherLab(host.service, request)
   if (clash !== null)
     throw new ViolinError('refused', clash, 'run both with the option `name`, or use the option `replace`')
-  for await (const row of withExecPlaces(host.service.apply({ ...request, wait, timeoutMs }), execPlaces))
-    onProgress?.(row)
+  const rows = withExecPlaces(host.service.apply({ ...request, wait, timeoutMs }), execPlaces)
+  for await (const row of withFolderSync(rows, host, request.topology)) onProgress?.(row)
   return request.topology.name
 }
 

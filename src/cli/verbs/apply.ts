@@ -17,7 +17,7 @@ import { showProgress } from '../base/progress.ts'
 import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { getBuiltImage, type PullPolicy } from '../input/lab-images.ts'
 import { readTopology } from '../input/topology-file.ts'
-import { saveBeforeChange } from '../lab-folder/running-lab.ts'
+import { withFolderSync, withRunningFolders } from '../lab-folder/running-lab.ts'
 import { findOtherLab, imageSources, planRequest } from '../library/apply.ts'
 import {
   durationFlag,
@@ -109,7 +109,7 @@ export async function applyFile(
     { images: () => withHost(() => service.images({})) },
     {
       onLab: (places) => void (execPlaces = places),
-      saveLab: (next) => withHost(() => saveBeforeChange(service, next)),
+      followLab: (next) => withHost(() => withRunningFolders(service, next, true)),
       name,
       labRoot,
       ...topologySettings(settings),
@@ -127,7 +127,8 @@ export async function applyFile(
     `stopped waiting; if its plan was accepted, ${topology.name} continues to start`,
     `watch it: violin wait ${topology.name}; remove it: violin down ${topology.name}`
   )
-  const applying = withExecPlaces(service.apply({ ...request, wait, timeoutMs: timeout }), execPlaces)
+  const rows = service.apply({ ...request, wait, timeoutMs: timeout })
+  const applying = withFolderSync(withExecPlaces(rows, execPlaces), context, topology)
   await showProgress(withKernelWarning(applying, topology), json, `applying ${topology.name}`)
   return topology.name
 }

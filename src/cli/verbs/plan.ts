@@ -5,6 +5,7 @@ import { print, printJson, reportLine, styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { formatPlan, formatWiring, isNew } from '../base/plan-text.ts'
 import { readTopology } from '../input/topology-file.ts'
+import { withRunningFolders } from '../lab-folder/running-lab.ts'
 import { planRequest } from '../library/apply.ts'
 import { fileArgument } from './apply.ts'
 import {
@@ -34,7 +35,12 @@ export const plan: Command<Context> = buildCommand<
     positional: fileArgument
   },
   async func({ json, update, name, labRoot, local, ...settings }, file) {
-    const topology = await readTopology(file, this.service, { ...topologySettings(settings), name, labRoot })
+    const topology = await readTopology(file, this.service, {
+      ...topologySettings(settings),
+      name,
+      labRoot,
+      followLab: (next) => withRunningFolders(this.service, next, false)
+    })
     const planned = await this.service.plan(await planRequest(this.service, topology, { local, update }))
     if (json === true) printJson(planned)
     else print(styled(formatPlan(planned), isNew(planned) ? formatWiring(topology) : ''))

@@ -103,13 +103,15 @@ export function ownMachines({ entities }: Show): ShowEntity[] {
 
 /** Stops or starts entities, or both in order. */
 async function switchPower(
-  { service }: Context,
+  { service, dir }: Context,
   violin: string,
   entities: readonly string[],
   steps: readonly Step[],
   timeout: number
 ): Promise<{ readonly state: string; readonly version: number }> {
-  if (steps.some(({ on }) => !on)) await (await RunningLab.open(service, violin)).prepareStop(entities)
+  const lab = await RunningLab.open(service, violin)
+  if (steps.some(({ on }) => !on)) await lab.prepareStop(entities)
+  if (steps.some(({ on }) => on)) lab.keepInSync(dir)
   const deadline = performance.now() + timeout
   let version = 0
   const entity = entities.length === 1 ? (entities[0] as string) : entities

@@ -78,6 +78,7 @@ export const save: Command<Context> = buildCommand<
       info?.isFile() === true
         ? readVariableNames(place, undefined) === null
         : info !== undefined && topologyFilesIn(place).length === 0
+    lab.keepInSync(this.dir)
     if (lab.hasFolders && isLab()) return saveLab(lab, name, json)
     const file = info?.isFile() === true ? place : findTopologyFile(place, `violin save ${name}`)
     const { entities, name: running } = await this.service.show({ name })

@@ -86,6 +86,12 @@ export function isEntityPath(path: string): boolean {
   return path.length <= specLimits.path && /^(?:\/(?!\.\.?(?:\/|$))[^/\0-\x1f\x7f]+)+$/.test(path) // oxlint-disable-line no-control-regex
 }
 
+/** Returns the folders above a relative path, the highest first. */
+export function parentFolders(path: string): string[] {
+  const names = path.split('/').slice(0, -1)
+  return names.map((_, index) => names.slice(0, index + 1).join('/'))
+}
+
 /** Reads a path inside an entity. Throws {@link MalformedDataError}. */
 export function readPath(value: unknown): string {
   const path = readText(value, 'path', specLimits.path)

@@ -8,9 +8,8 @@ import { basename, dirname, join } from 'node:path'
 import { errorData } from '#core/base/errors.ts'
 import type { Log } from '#core/base/log.ts'
 import { reservedDiskMiB } from '#core/run/kept-files.ts'
-import { sizeOfFile } from '#core/spec/stored-files.ts'
+import { sizeOfFile, parentFolders } from '#core/spec/stored-files.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
-import { parentFolders } from '#images/newc.ts'
 import { freeBytes, inFolder } from '#process/folder-jail.ts'
 import { run } from '#process/spawn.ts'
 import { measureAtStart, watchUsage } from '../kept-usage.ts'
@@ -87,6 +86,8 @@ export class SharedFolders {
   }
 
   async #remove(path: string): Promise<void> {
+    // A machine can still run. The removal of these files must not reach the folder of its lab (cli/lab-folder).
+    await chmod(path, 0).catch(() => undefined)
     await run(...inFolder(this.#folder, ['rm', '-rf', basename(path)])).catch((error: unknown) =>
       this.#log.warn('shared folder not removed', { error: errorData(error).message })
     )

@@ -98,6 +98,11 @@ export interface ForeignFile extends EntityFile {
   readonly bind?: { readonly path: string; readonly source: string; readonly count: number }
 }
 
+/** A shared folder, whose `source` is its path in the lab. */
+export interface ForeignFolder extends SharedFolder {
+  readonly place: Place
+}
+
 /** The container image of a node, and the settings that replace those of the image. */
 export interface ForeignImage {
   /** As in `docker run`. */
@@ -139,7 +144,7 @@ export interface ForeignNode {
   readonly memoryMiB: number | null
   readonly files: readonly ForeignFile[]
   /** Folders that it writes together with other nodes; absent: none. They replace those of `files` that are in them. */
-  readonly shared?: readonly SharedFolder[]
+  readonly shared?: readonly ForeignFolder[]
 }
 
 export type LabTool = 'kathara' | 'containerlab' | 'topotest' | 'gns3' | 'core'

@@ -12,6 +12,7 @@ import { maxEntities } from '../schema.ts'
 import { chooseBudget, type RecordBudget, tooLarge } from './budget.ts'
 import { diskWords } from './disk.ts'
 import { type ForeignLab, type LabTool, Notes, type Place } from './foreign.ts'
+import { noteSharedFolders } from './formats/shared-folders.ts'
 import { chooseGateway } from './former/gateways.ts'
 import { formerScript } from './former/script.ts'
 import { AddressPool } from './address-pool.ts'
@@ -46,6 +47,8 @@ export interface WriteOptions extends NodeOptions {
   readonly name?: string
   /** Folder of the files, relative to the topology file. */
   readonly filesFolder: string
+  /** Shared folders are kept in sync with the lab's folder; absent: they are not. */
+  readonly isInSync?: boolean
 }
 
 /** The state of one conversion. */
@@ -116,6 +119,7 @@ function writeDraft(
   const nodes = lab.nodes.map((node) => readNode(node, naming, notes, options))
   const lanNames = nameLans(nodes, naming)
   noteOutsideLinks(lab, name, lanNames, notes)
+  noteSharedFolders(lab.nodes, options.isInSync === true, notes)
   const tool = toolOf(lab, options)
   const networks = tool === null ? networksOf(nodes) : statedNetworks(nodes, networksOf(nodes))
   const files = new OutputFiles(options.filesFolder, options.isFormer === true ? filesBytes : null, notes)

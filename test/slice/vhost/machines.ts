@@ -6,7 +6,8 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type ArchiveEntry, newcArchive, parentFolders } from '#images/newc.ts'
+import { parentFolders } from '#core/spec/stored-files.ts'
+import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
 import { debianKernel, findGuestSystem } from '#images/system.ts'
 
 const system = findGuestSystem()

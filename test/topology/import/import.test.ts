@@ -203,7 +203,7 @@ true
       /^labs\/shop\/lab.conf:8: an image of VIOLIN replaces kathara\/quagga: no registry; import it$/,
       /^labs\/shop\/lab.conf:18: is not a valid line of lab.conf: "what is this"/,
       /^labs\/shop\/lab.dep:1: lab.conf has no device pc9$/,
-      /^labs\/shop\/shared:0: only machines on the same host /
+      /^labs\/shop\/shared:0: \/shared is a copy of shared on each host; only `violin apply` /
     ])
   })
 
@@ -593,7 +593,7 @@ topology:
       new Set(topology.entities.flatMap(({ shared = [] }) => shared.map(({ source }) => source))).size,
       1
     )
-    noted(notes, [/same host .* in \/data,/, /same host .* in \/mnt\/data,/, /its own copy of \/etc\/app/])
+    noted(notes, [/its own copy of \/etc\/app/, /\/data is a copy of data /])
   })
 
   it('keeps nodes, links and bridges', () => {

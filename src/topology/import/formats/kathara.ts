@@ -18,7 +18,6 @@ import type {
   Notes,
   Place
 } from '../foreign.ts'
-import { sharedNote } from './shared-folders.ts'
 import { parseMac } from '../mac.ts'
 import type { NoteKind } from '../note-kinds.ts'
 import { bridgeCommands, type ForeignPort, portNetwork } from '../real-network.ts'
@@ -110,8 +109,9 @@ export function readKathara(
     files: files.get(device.name) ?? []
   }))
   const shared = sharedFolderOf(folder, nodes)
-  if (shared !== null) notes.add(at('shared', 0), 'files', sharedNote(shared.path, shared.source))
-  const withShared = nodes.map((node) => (shared === null ? node : { ...node, shared: [shared] }))
+  const withShared = nodes.map((node) =>
+    shared === null ? node : { ...node, shared: [{ ...shared, place: at('shared', 0) }] }
+  )
   const lab: ForeignLab = {
     name,
     title: `the Kathará lab ${name}`,

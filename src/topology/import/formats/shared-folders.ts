@@ -1,14 +1,20 @@
 /** Finds the folders that the nodes of a lab write together. */
-import type { SharedFolder } from '#core/spec/spec.ts'
 import { isEntityPath, maxSharedFolders } from '#core/spec/stored-files.ts'
 import { systemFolders } from '../../files.ts'
-import type { ForeignFile, ForeignNode, Notes } from '../foreign.ts'
+import type { ForeignFile, ForeignFolder, ForeignNode, Notes } from '../foreign.ts'
 import { takesChanges } from '../startup/lab-paths.ts'
 
-/** Returns how a shared folder differs from that of the lab's tool. */
-export function sharedNote(path: string, source: string): string {
-  const when = takesChanges(source) ? 'them only at `violin save`, `stop` and `down`' : 'none'
-  return `only machines on the same host see each other's changes in ${path}, and the lab's folder gets ${when}`
+/** Adds a note for each shared folder that differs from a mounted one. `isInSync`: changes reach the lab's folder, and come from it. */
+export function noteSharedFolders(nodes: readonly ForeignNode[], isInSync: boolean, notes: Notes): void {
+  const folders = nodes.flatMap(({ shared = [] }) => shared)
+  for (const [source, [first]] of Map.groupBy(folders, (folder) => folder.source)) {
+    if (first === undefined || (isInSync && takesChanges(source))) continue
+    const copy = `${first.path} is a copy of ${source.slice(0, 200)} on each host`
+    const how = takesChanges(source)
+      ? "only `violin apply` with the lab's path keeps them in sync"
+      : 'changes never reach a folder that is hidden or outside the lab'
+    notes.add(first.place, 'files', `${copy}; ${how}`)
+  }
 }
 
 /** Makes a shared folder of each folder that several nodes bind for writing. Other binds are copies. */
@@ -22,7 +28,7 @@ export function withSharedBinds(nodes: readonly ForeignNode[], notes: Notes): Fo
   const users = Map.groupBy(nodes.flatMap(bindsOf), ([file]) => file?.bind?.source)
   const noted = new Set<string>()
   return nodes.map((node) => {
-    const shared: SharedFolder[] = []
+    const shared: ForeignFolder[] = []
     for (const files of bindsOf(node)) {
       const { bind, place } = files[0] as ForeignFile
       const { path, source, count } = bind as NonNullable<ForeignFile['bind']>
@@ -36,17 +42,16 @@ export function withSharedBinds(nodes: readonly ForeignNode[], notes: Notes): Fo
         inside.length === count &&
         files.length === count &&
         shared.length < maxSharedFolders
-      const text = isPossible
-        ? sharedNote(path, source)
-        : `each machine has its own copy of ${path.slice(0, 200)}`
-      if (!noted.has(text)) notes.add(place, 'files', text)
-      noted.add(text)
+      if (!isPossible && !noted.has(path)) {
+        notes.add(place, 'files', `each machine has its own copy of ${path.slice(0, 200)}`)
+        noted.add(path)
+      }
       const below = files.map((file) => ({
         path: file.path.slice(path.length),
         mode: file.mode,
         data: file.data
       }))
-      if (isPossible) shared.push({ path, source, files: below })
+      if (isPossible) shared.push({ path, source, files: below, place })
     }
     return shared.length === 0 ? node : { ...node, shared }
   })

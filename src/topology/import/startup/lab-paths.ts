@@ -8,8 +8,11 @@ export const shutdownPath = '/etc/violin/shutdown'
 /** Maximum number of files and folders in a lab. */
 export const maxLabEntries = 10_000
 
+/** Start of the names of VIOLIN's own files in a lab and in its shared folders. They are never imported or copied. */
+export const ownPrefix = '.violin-'
+
 /** Folder in a lab for the versions of files that changes of machines replaced. */
-export const asideFolder = '.violin-replaced'
+export const asideFolder: string = `${ownPrefix}replaced`
 
 /** Folder of the files of a lab that is applied without `violin import`. */
 export const appliedFilesFolder = 'files'

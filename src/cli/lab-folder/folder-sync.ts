@@ -1,0 +1,160 @@
+/** Copies the changes between the folder of a lab and the copies of its shared folders, in both directions. */
+import { createHash } from 'node:crypto'
+import { closeSync, constants, openSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { setTimeout } from 'node:timers/promises'
+import type { Service } from '#api/contract.ts'
+import { reasonOf } from '#core/base/errors.ts'
+import type { EntityFile } from '#core/spec/spec.ts'
+import { maxFilesBytes } from '#core/spec/stored-files.ts'
+import { tryLock } from '#process/file-lock.ts'
+import { baseOf, folderVersion, versionOf } from './entries.ts'
+import { GuestFolder, type GuestState, maxFetchMs, type Mount, type Update } from './guest-folder.ts'
+import { LocalFolder } from './local-folder.ts'
+import { type Merged, mergeFolder } from './merge.ts'
+
+const lockPollMs = 50
+
+/** A host's copy of a shared folder. */
+export interface Copy extends Mount {
+  /** Its path in the lab's folder. */
+  readonly source: string
+  /** The files with which it began. */
+  readonly first: readonly EntityFile[]
+}
+
+export interface Pass {
+  /** Files of the lab's folder that were written or removed. */
+  readonly changed: readonly string[]
+  /** Reasons why a part was not copied. */
+  readonly skipped: readonly string[]
+  /** False: a plain file of the machines is missing in the lab's folder. */
+  readonly isComplete: boolean
+}
+
+export class FolderSync {
+  readonly #lab: string
+  readonly #service: Service
+  readonly #isFinal: boolean
+  readonly #locals = new Map<string, LocalFolder>()
+  readonly #guests = new Map<string, GuestFolder>()
+
+  /** `isFinal`: no further pass follows. */
+  constructor(service: Service, lab: string, isFinal: boolean) {
+    this.#service = service
+    this.#lab = lab
+    this.#isFinal = isFinal
+  }
+
+  /** Throws Error if a side cannot be listed. */
+  async pass(copy: Copy): Promise<Pass> {
+    const [local, guest] = [this.#localOf(copy), this.#guestOf(copy)]
+    using _lock = await lockFolder(this.#lab)
+    const first = baseOf(copy.first)
+    // A file that a machine removes or shortens during the transfer makes it fail.
+    const state = await guest.read(first).catch(() => guest.read(first))
+    const merged = mergeFolder(local, state, this.#isFinal)
+    const unsent = await send(merged, state, local, guest)
+    const { base, changed, conflicts, failures } = merged
+    if (
+      !state.hasBase ||
+      base.size !== state.base.size ||
+      [...base].some(([path, version]) => state.base.get(path) !== version)
+    )
+      unsent.push(
+        ...(await guest.writeBase(base).then(
+          () => [],
+          (error: unknown) => [reasonOf(error)]
+        ))
+      )
+    const describe = (paths: readonly string[], why: string): string[] =>
+      paths.slice(0, 1).map((path) => `${copy.path}${path}${andMore(paths)}: ${why}`)
+    const skipped = [
+      ...conflicts.map(
+        ({ file, aside }) => `${file} is newer or no plain file; that of ${copy.entity} is ${aside}`
+      ),
+      ...describe(state.skipped, 'only plain files outside .git are copied'),
+      ...describe(state.unread, `not readable, or the folder exceeds ${maxFilesBytes / 2 ** 20} MiB`),
+      ...[failures, merged.skipped, unsent].flatMap((all) =>
+        all.slice(0, 1).map((one) => one + andMore(all, ';'))
+      )
+    ]
+    return { changed, skipped, isComplete: failures.length + state.unread.length === 0 }
+  }
+
+  #localOf({ source }: Copy): LocalFolder {
+    const local = this.#locals.get(source) ?? new LocalFolder(this.#lab, source)
+    this.#locals.set(source, local)
+    return local
+  }
+
+  #guestOf(copy: Copy): GuestFolder {
+    const key = `${copy.entity} ${copy.path}`
+    const labId = createHash('sha256').update(`${hostname()} ${this.#lab}`).digest('hex').slice(0, 8)
+    const guest = this.#guests.get(key) ?? new GuestFolder(this.#service, copy, labId)
+    this.#guests.set(key, guest)
+    return guest
+  }
+}
+
+function andMore({ length }: readonly string[], separator = ''): string {
+  return length > 1 ? `${separator} and ${length - 1} more` : ''
+}
+
+/** Sends the user's changes to the machines, and adds them to the base. Returns the reasons for those that did not arrive. */
+async function send(
+  { outgoing, base }: Merged,
+  { entries }: GuestState,
+  local: LocalFolder,
+  guest: GuestFolder
+): Promise<string[]> {
+  if (outgoing.size === 0) return []
+  const versions = new Map<string, string>()
+  function* updates(): Generator<Update> {
+    for (const [path, entry] of outgoing) {
+      const stamp = entries.get(path)?.stamp ?? ''
+      if (entry === undefined) yield { path, stamp, content: 'none' }
+      else if (entry.version === folderVersion) {
+        versions.set(path, folderVersion)
+        yield { path, stamp, content: 'folder' }
+      } else
+        try {
+          const content = { data: local.contentOf(path), mode: entry.mode }
+          versions.set(path, versionOf(content))
+          yield { path, stamp, content }
+        } catch {
+          // The user removed the file meanwhile.
+        }
+    }
+  }
+  const done = await guest.update(updates())
+  return [...outgoing].flatMap(([path, entry]) => {
+    const version = versions.get(path)
+    // A folder that still has files stays, and the next pass copies it back.
+    const isGone = entry === undefined && (done.has(path) || base.get(path) === folderVersion)
+    if (isGone) base.delete(path)
+    else if (done.has(path) && version !== undefined) base.set(path, version)
+    else
+      return `${local.fileOf(path)} did not reach the machines: they changed it meanwhile, or have no space`
+    return []
+  })
+}
+
+/** Waits until no other process copies files of this lab. */
+async function lockFolder(lab: string): Promise<Disposable> {
+  const fd = openSync(lab, constants.O_RDONLY | constants.O_DIRECTORY)
+  const isFree = (): boolean => {
+    try {
+      return tryLock(fd)
+    } catch {
+      // NFS locks no folder. Passes at the same time can then set more versions aside than necessary.
+      return true
+    }
+  }
+  for (const end = performance.now() + maxFetchMs; !isFree(); await setTimeout(lockPollMs))
+    if (performance.now() > end) {
+      closeSync(fd)
+      throw new Error('another process has locked the folder of the lab')
+    }
+  return { [Symbol.dispose]: () => closeSync(fd) }
+}

@@ -1,0 +1,251 @@
+/** Reads and changes a host's copy of a shared folder through one of its machines, which may be hijacked. */
+import { constants } from 'node:fs'
+import { posix } from 'node:path'
+import { PassThrough, Readable, Writable } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
+import type { Service } from '#api/contract.ts'
+import { readTar } from '#archive/tar.ts'
+import { maxFilesBytes } from '#core/spec/stored-files.ts'
+import { maxLabEntries, ownPrefix } from '#topology/import/startup/lab-paths.ts'
+import { runSession } from '../streams/session.ts'
+import {
+  type Base,
+  type Entries,
+  type Entry,
+  folderVersion,
+  isCopied,
+  isOwnFile,
+  KnownVersions,
+  oversized,
+  versionOf
+} from './entries.ts'
+
+/** Time for one transfer, and for a machine that sends or accepts nothing. */
+export const maxFetchMs = 600_000
+const maxSilenceMs = 60_000
+/** Limit of a list of entries, and of the paths in one command, bytes. */
+const maxListBytes: number = 16 * 2 ** 20
+const maxArgumentBytes = 16_000
+
+/** Every machine has busybox there or in PATH. GNU tar would fail for a file that grows, such as a capture. */
+const enter = 'PATH=/usr/lib/violin/bin:$PATH; cd "$1" || exit; shift'
+const stampFormat = '%f %s %Y %z'
+/** Fails for a copy that its slice is removing, which has no permissions. */
+const listFolder = `find . -mindepth 1 -exec stat -c '${stampFormat} %n' {} + -name .git -prune &&
+  : <. && [ $(stat -c %a .) != 0 ]`
+const listedEntry = /^(([\da-f]+) (\d+) (-?\d+) \S+ \S+ \S+) \.(\/.*)$/s
+const packFiles = 'exec tar -cf - "$@"'
+/** Reads updates, and prints the number of each one that it made. A file that changed since the list stays. */
+const applyUpdates = `new=${ownPrefix}new$$ n=0; trap 'rm -f $new' EXIT
+same() { if [ -z "$stamp" ]; then [ ! -e "$path" ]; else [ "$(stat -c '${stampFormat}' "$path")" = "$stamp" ]; fi; }
+while read -r kind mode size stamp && IFS= read -r path; do
+  case $kind in
+  folder) [ -d "$path" ] || { same && rm -f "$path" && mkdir -p "$path"; };;
+  none) if [ -d "$path" ]; then rmdir "$path"; else same && rm "$path"; fi;;
+  file) dd of=$new bs=65536 count=$size iflag=count_bytes,fullblock && [ "$(stat -c %s $new)" = $size ] || exit
+    chmod $mode $new && { [ -d "\${path%/*}" ] || mkdir -p "\${path%/*}"; } &&
+      if [ -d "$path" ]; then rmdir "$path"; else same; fi && mv -f $new "$path";;
+  esac && echo $n
+  n=$((n+1))
+done`
+
+/** A machine with the folder, and the path of the folder in it. */
+export interface Mount {
+  readonly violin: string
+  readonly entity: string
+  readonly path: string
+}
+
+export interface GuestState {
+  readonly base: Base
+  /** False: this is the first pass of the copy. */
+  readonly hasBase: boolean
+  readonly entries: Entries
+  /** The contents of all files that differ from the base. */
+  readonly contents: ReadonlyMap<string, Uint8Array>
+  /** Paths of links, devices, invalid names and `.git`. */
+  readonly skipped: readonly string[]
+  /** Paths of plain files that are too large or could not be read. */
+  readonly unread: readonly string[]
+}
+
+export interface Update {
+  readonly path: string
+  /** That of the entry which it replaces; empty: there is none. */
+  readonly stamp: string
+  readonly content: { readonly data: Uint8Array; readonly mode: number } | 'folder' | 'none'
+}
+
+/** All methods throw Error. */
+export class GuestFolder {
+  readonly #service: Service
+  readonly #mount: Mount
+  /** The base is stored in the copy, so a copy that begins again has none, and deletes no file of the lab. */
+  readonly #basePath: string
+  readonly #known = new KnownVersions()
+  #stored: { readonly stamp: string; readonly base: Base | null } = { stamp: '', base: null }
+
+  /** `labId` identifies the lab's folder, because several owners can apply one VIOLIN. */
+  constructor(service: Service, mount: Mount, labId: string) {
+    this.#service = service
+    this.#mount = mount
+    this.#basePath = `/${ownPrefix}${labId}`
+  }
+
+  /** `first`: the versions with which the copy began. */
+  async read(first: Base): Promise<GuestState> {
+    const listed = await this.#list()
+    const stored = await this.#readBase(listed.get(this.#basePath)?.stamp ?? '')
+    // A folder without even a base may only be unmounted.
+    const base = stored ?? (listed.size === 0 ? new Map<string, string>() : first)
+    const entries = new Map([...listed].filter(([path]) => !isOwnFile(path)))
+    const isFile = (path: string, { mode }: Entry): boolean =>
+      isCopied(path) && (mode & constants.S_IFMT) === constants.S_IFREG
+    const [files, tooLarge] = [[...entries].filter((one) => isFile(...one)), oversized(entries)]
+    const isSame = (path: string, { stamp }: Entry): boolean =>
+      base.has(path) && this.#known.get(path, stamp) === base.get(path)
+    const readMs = performance.now()
+    const contents = await this.#fetch(
+      files.flatMap(([path, entry]) => (tooLarge.has(path) || isSame(path, entry) ? [] : path))
+    )
+    const unread: string[] = []
+    for (const [path, entry] of files) {
+      const data = contents.get(path)
+      const version =
+        data === undefined ? this.#known.get(path, entry.stamp) : versionOf({ data, mode: entry.mode })
+      if (version === undefined || (data === undefined && version !== base.get(path))) unread.push(path)
+      else entries.set(path, { ...entry, version })
+      if (data !== undefined) this.#known.set(path, entry.stamp, version as string, readMs)
+    }
+    this.#known.keepOnly(entries)
+    const skipped = [...entries].filter((one) => one[1].version === null && !isFile(...one))
+    return {
+      base,
+      hasBase: stored !== null,
+      entries,
+      contents,
+      skipped: skipped.map(([path]) => path),
+      unread
+    }
+  }
+
+  /** Makes updates in their order, and returns those that succeeded. */
+  async update(updates: Iterable<Update>): Promise<Set<string>> {
+    const paths: string[] = []
+    function* input(): Generator<Uint8Array> {
+      for (const { path, stamp, content } of updates) {
+        paths.push(path)
+        const isFile = typeof content === 'object'
+        const what = isFile
+          ? `file ${(content.mode & 0o777).toString(8)} ${content.data.length}`
+          : `${content} 0 0`
+        yield Buffer.from(`${what} ${stamp}\n.${path}\n`)
+        if (isFile) yield content.data
+      }
+    }
+    const [output] = await this.#run(applyUpdates, [], readText, Readable.from(input(), { highWaterMark: 1 }))
+    return new Set(output.split('\n').flatMap((line) => (line === '' ? [] : (paths[Number(line)] ?? []))))
+  }
+
+  async writeBase(base: Base): Promise<void> {
+    const data = Buffer.from(Array.from(base, ([path, version]) => `${version} ${path}\n`).join(''))
+    const update = { path: this.#basePath, stamp: this.#stored.stamp, content: { data, mode: 0o644 } }
+    const done = await this.update([update])
+    this.#stored = { stamp: '', base: null }
+    if (done.size === 0) throw new Error(`${this.#mount.entity} cannot write to ${this.#mount.path}`)
+  }
+
+  async #list(): Promise<Map<string, Entry>> {
+    const [output, status] = await this.#run(listFolder, [], readText)
+    // An incomplete list would look like deleted files.
+    if (status !== 0) throw new Error(`${this.#mount.entity} cannot list ${this.#mount.path}`)
+    const entries = new Map<string, Entry>()
+    for (const line of output.split('\n')) {
+      const [, stamp = '', type = '', size, modified, path] = listedEntry.exec(line) ?? []
+      if (path === undefined) continue
+      const mode = Number.parseInt(type, 16)
+      const version = (mode & constants.S_IFMT) === constants.S_IFDIR && isCopied(path) ? folderVersion : null
+      entries.set(path, { version, stamp, mode, size: Number(size), modified: Number(modified) })
+      if (entries.size > maxLabEntries) throw new Error(`it has more than ${maxLabEntries} files`)
+    }
+    return entries
+  }
+
+  async #readBase(stamp: string): Promise<Base | null> {
+    if (stamp === '') this.#stored = { stamp, base: null }
+    if (stamp === this.#stored.stamp) return this.#stored.base
+    const [text] = await this.#run('cat "$1"', [`.${this.#basePath}`], readText)
+    const lines = text.split('\n', 2 * maxLabEntries).map((line) => /^(\w+) (.*)$/s.exec(line) ?? [])
+    const base = new Map(lines.map(([, version = '', path = '']) => [path, version]))
+    base.delete('')
+    this.#stored = { stamp, base }
+    return base
+  }
+
+  /** Returns the contents of those files that the machine can read. */
+  async #fetch(paths: readonly string[]): Promise<Map<string, Uint8Array>> {
+    const contents = new Map<string, Uint8Array>()
+    let [argumentBytes, bytes] = [0, 0]
+    const batches = Map.groupBy(paths, (path) =>
+      Math.floor((argumentBytes += Buffer.byteLength(path) + 4) / maxArgumentBytes)
+    )
+    for (const batch of batches.values()) {
+      const wanted = new Set(batch)
+      const readArchive = async (archive: AsyncIterable<Uint8Array>): Promise<void> => {
+        for await (const { kind, name, target, size, body } of readTar(archive)) {
+          const path = posix.join('/', name)
+          const linked = kind === 'hard-link' ? contents.get(posix.join('/', target)) : undefined
+          bytes += linked?.length ?? size
+          if (bytes > maxFilesBytes) throw new Error(`it has more than ${maxFilesBytes / 2 ** 20} MiB`)
+          if (!wanted.delete(path)) continue
+          if (kind === 'file' || linked !== undefined) contents.set(path, linked ?? (await buffer(body)))
+        }
+      }
+      await this.#run(
+        packFiles,
+        batch.map((path) => `.${path}`),
+        readArchive
+      )
+    }
+    return contents
+  }
+
+  /** Runs a script in the folder, and returns what `read` makes of its output, and its status. */
+  async #run<T>(
+    script: string,
+    args: readonly string[],
+    read: (output: AsyncIterable<Uint8Array>) => Promise<T>,
+    input: Readable | null = null
+  ): Promise<[T, number]> {
+    const { violin, entity, path } = this.#mount
+    const output = new PassThrough()
+    const errors = new Writable({ write: (_chunk, _encoding, next) => next() })
+    const ended = new AbortController()
+    const timers = [maxSilenceMs, maxFetchMs].map((ms) => setTimeout(() => ended.abort(), ms))
+    const argv = ['sh', '-c', `${enter}; ${script}`, 'sh', path, ...args]
+    const streams = {
+      input,
+      output,
+      errors,
+      signal: ended.signal,
+      onTransfer: () => void timers[0]?.refresh()
+    }
+    const session = runSession(this.#service, { violin, entity, argv }, streams)
+    try {
+      return await Promise.all([read(output), session.finally(() => output.end())])
+    } finally {
+      for (const timer of timers) clearTimeout(timer)
+      ended.abort()
+    }
+  }
+}
+
+async function readText(output: AsyncIterable<Uint8Array>): Promise<string> {
+  const chunks: Uint8Array[] = []
+  let bytes = 0
+  for await (const chunk of output) {
+    if ((bytes += chunk.length) > maxListBytes) throw new Error('its list of files is too long')
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks).toString()
+}

@@ -1,0 +1,59 @@
+/**
+ * Keeps the shared folders of a lab in sync with its folder: `lab-folder SOCKET VIOLIN LAB-FOLDER`. It runs as the user
+ * who applied the lab, and ends with the VIOLIN. `violin save` makes the same pass, and reports what fails.
+ */
+import { createHash } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { dirname } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
+import { connectApi } from '#api/client.ts'
+import { errorData } from '#core/base/errors.ts'
+import { runProgram } from '#process/program.ts'
+import { FolderSync } from './folder-sync.ts'
+import { RunningLab } from './running-lab.ts'
+
+/** A pause is as long as its pass, within these limits, so a large capture that grows leaves time for other work. */
+const minPauseMs = 1_000
+const maxPauseMs = 10_000
+/** Time for which it waits for a daemon that does not answer. */
+const maxDaemonWaitMs = 3_600_000
+
+/** Returns whether no other process has these arguments. The kernel releases the name when a process ends. */
+function isOnlyOne(args: readonly string[]): Promise<boolean> {
+  const name = createHash('sha256')
+    .update(JSON.stringify([process.getuid?.(), ...args]))
+    .digest('hex')
+  return new Promise((resolve) =>
+    createServer((client) => client.destroy())
+      .once('error', () => resolve(false))
+      .listen(`\0violin-lab-${name}`, () => resolve(true))
+  )
+}
+
+async function follow(socket: string, violin: string, lab: string): Promise<void> {
+  const service = connectApi(socket)
+  const sync = new FolderSync(service, lab, false)
+  let answeredMs = performance.now()
+  while (
+    [dirname(socket), lab].every((folder) => existsSync(folder)) &&
+    performance.now() - answeredMs < maxDaemonWaitMs
+  ) {
+    const beganMs = performance.now()
+    try {
+      const running = new RunningLab(service, violin, await service.topology({ name: violin }))
+      answeredMs = performance.now()
+      if (running.folder !== lab || !running.hasFolders) return
+      await running.save(sync)
+    } catch (error: unknown) {
+      if (errorData(error).code === 'unknown-violin') return
+    }
+    await setTimeout(Math.min(maxPauseMs, Math.max(minPauseMs, performance.now() - beganMs)))
+  }
+}
+
+runProgram(async () => {
+  const [socket = '', violin = '', lab = ''] = process.argv.slice(2)
+  if (await isOnlyOne([socket, violin, lab])) await follow(socket, violin, lab)
+  return 0
+})

@@ -1,0 +1,237 @@
+/** Tests how a shared folder and the folder of its lab follow each other. A shell in a temporary folder stands for the machine. */
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import {
+  appendFileSync,
+  chmodSync,
+  chownSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join, relative } from 'node:path'
+import { Duplex, PassThrough } from 'node:stream'
+import { test, type TestContext } from 'node:test'
+import type { Service } from '#api/contract.ts'
+import { FolderSync } from '#cli/lab-folder/folder-sync.ts'
+import {
+  encodeSessionFrame,
+  SessionDecoder,
+  sessionFrameType,
+  type SessionRequest
+} from '#core/base/session.ts'
+import { busyboxPath } from '#process/guest-system.ts'
+import { takesChanges } from '#topology/import/startup/lab-paths.ts'
+
+type Texts = Readonly<Record<string, string>>
+
+const asRoot = { skip: process.geteuid?.() !== 0 }
+
+function session({ argv }: SessionRequest): Promise<Duplex> {
+  const child = spawn(busyboxPath, argv, { stdio: ['pipe', 'pipe', 'ignore'] })
+  const [readable, writable, decoder] = [new PassThrough(), new PassThrough(), new SessionDecoder()]
+  child.stdin.on('error', () => undefined)
+  writable.on('data', (chunk: Buffer) => {
+    for (const { type, payload } of decoder.push(chunk))
+      if (type === sessionFrameType.stdin) child.stdin.write(Buffer.from(payload))
+      else child.stdin.end()
+  })
+  child.stdout.on('data', (data: Buffer) => readable.write(encodeSessionFrame(sessionFrameType.stdout, data)))
+  child.on('close', (status) =>
+    readable.end(encodeSessionFrame(sessionFrameType.exit, Uint8Array.of(0, 0, 0, status ?? 1)))
+  )
+  return Promise.resolve(Duplex.from({ readable, writable }).on('error', () => undefined))
+}
+
+function write(folder: string, texts: Texts): void {
+  mkdirSync(folder, { recursive: true })
+  for (const [name, text] of Object.entries(texts)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true })
+    writeFileSync(join(folder, name), text)
+  }
+}
+
+function textsOf(...folders: string[]): Texts {
+  return Object.fromEntries(
+    folders.flatMap((folder) =>
+      readdirSync(folder, { recursive: true, withFileTypes: true })
+        .filter((entry) => entry.isFile() && !entry.name.startsWith('.violin-'))
+        .map(({ parentPath, name }) => join(parentPath, name))
+        .map((file) => [relative(folder, file), readFileSync(file, 'utf8')])
+    )
+  )
+}
+
+function labOf(t: TestContext, first: Texts, owner?: number) {
+  const root = mkdtempSync(join(tmpdir(), 'violin-lab-'))
+  t.after(() => rmSync(root, { recursive: true }))
+  chmodSync(root, 0o755)
+  const [lab, ours, theirs] = [join(root, 'lab'), join(root, 'lab/shared'), join(root, 'copy')]
+  for (const folder of [ours, theirs]) write(folder, first)
+  if (owner !== undefined) chownSync(lab, owner, owner)
+  const files = Object.entries(first).map(([name, text]) => ({
+    path: `/${name}`,
+    mode: 0o644,
+    data: Buffer.from(text)
+  }))
+  const sync = new FolderSync({ session } as unknown as Service, lab, true)
+  const pass = (path = theirs) =>
+    sync.pass({ violin: 'lab', entity: 'pc', path, source: 'shared', first: files })
+  const aside = (): Texts => textsOf(...globSync(join(lab, '.violin-replaced/*/shared')))
+  return { root, lab, ours, theirs, pass, aside }
+}
+
+test('changes travel in both directions, the later one stays, and no version of the user is lost', async (t) => {
+  const names = ['guest', 'user', 'both', 'older', 'gone', 'kept', 'd/removed']
+  const { ours, theirs, pass, aside } = labOf(t, Object.fromEntries(names.map((name) => [name, 'first'])))
+  const odd = "-é 'x' \\ $(y) "
+  write(theirs, { guest: 'guest', both: 'guest', older: 'guest', 'new/guest': 'guest' })
+  write(ours, {
+    user: 'user',
+    both: 'user',
+    older: 'user',
+    kept: 'user',
+    empty: '',
+    [`n/${odd}`]: 'u'.repeat(70_000)
+  })
+  for (const file of [join(ours, 'older'), join(theirs, 'both')]) utimesSync(file, 2_000, 2_000)
+  for (const file of [join(theirs, 'gone'), join(theirs, 'kept'), join(ours, 'd')])
+    rmSync(file, { recursive: true })
+  chmodSync(join(ours, 'user'), 0o755)
+  mkdirSync(join(ours, 'captures'))
+  const { skipped, isComplete } = await pass()
+  const all = {
+    guest: 'guest',
+    older: 'guest',
+    'new/guest': 'guest',
+    user: 'user',
+    both: 'user',
+    kept: 'user'
+  }
+  for (const folder of [ours, theirs]) {
+    assert.deepEqual(textsOf(folder), { ...all, empty: '', [`n/${odd}`]: 'u'.repeat(70_000) })
+    assert.deepEqual(
+      ['captures', 'd'].map((name) => existsSync(join(folder, name))),
+      [true, false]
+    )
+  }
+  assert.equal(statSync(join(theirs, 'user')).mode & 0o777, 0o755)
+  assert.deepEqual(aside(), { guest: 'first', both: 'guest', older: 'user', gone: 'first' })
+  assert.match(skipped.join('\n'), /^\S+\/both is newer or no plain file; that of pc is \S+$/)
+  assert.ok(isComplete)
+  assert.deepEqual(await pass(), { changed: [], skipped: [], isComplete: true })
+})
+
+test('a capture grows in place, and the files of machines leave no versions behind', async (t) => {
+  const { ours, theirs, pass, aside } = labOf(t, {})
+  write(theirs, { capture: 'a', state: '1', temporary: 'x' })
+  await pass()
+  const { ino } = statSync(join(ours, 'capture'))
+  appendFileSync(join(theirs, 'capture'), 'b')
+  write(theirs, { state: '2' })
+  rmSync(join(theirs, 'temporary'))
+  await pass()
+  assert.deepEqual([textsOf(ours), aside()], [{ capture: 'ab', state: '2' }, {}])
+  assert.equal(statSync(join(ours, 'capture')).ino, ino)
+})
+
+test('a copy that begins again, and that of another host, get the files of the lab and remove none', async (t) => {
+  const { root, ours, theirs, pass, aside } = labOf(t, { script: 'first' })
+  write(theirs, { script: 'second', capture: 'guest' })
+  await pass()
+  rmSync(theirs, { recursive: true })
+  for (const copy of [theirs, join(root, 'other')]) {
+    write(copy, { script: 'first' })
+    await pass(copy)
+    for (const folder of [ours, copy])
+      assert.deepEqual(textsOf(folder), { script: 'second', capture: 'guest' })
+  }
+  assert.deepEqual(aside(), { script: 'first' })
+})
+
+test('a file and a folder replace each other, and a removed folder keeps the new files of the other side', async (t) => {
+  const { ours, theirs, pass } = labOf(t, { a: '', 'b/x': '', c: '', 'd/x': '', 'e/x': '', 'f/x': '' })
+  for (const [folder, names] of [
+    [ours, 'abe'],
+    [theirs, 'cdf']
+  ] as const)
+    for (const name of names) rmSync(join(folder, name), { recursive: true })
+  write(ours, { 'a/x': '1', b: '2', 'f/new': '6' })
+  write(theirs, { 'c/x': '3', d: '4', 'e/new': '5' })
+  await pass()
+  assert.deepEqual((await pass()).skipped, [])
+  for (const folder of [ours, theirs])
+    assert.deepEqual(textsOf(folder), { 'a/x': '1', b: '2', 'c/x': '3', d: '4', 'e/new': '5', 'f/new': '6' })
+})
+
+test('a lab that was moved, and a copy that is being removed or unmounted, remove nothing', async (t) => {
+  const { lab, ours, theirs, pass } = labOf(t, { file: 'first' })
+  for (const folder of [lab, theirs]) {
+    renameSync(folder, `${folder}.moved`)
+    await assert.rejects(pass())
+    renameSync(`${folder}.moved`, folder)
+  }
+  rmSync(join(theirs, 'file'))
+  chmodSync(theirs, 0)
+  await assert.rejects(pass())
+  chmodSync(theirs, 0o777)
+  await pass()
+  assert.deepEqual([textsOf(ours), textsOf(theirs)], [{ file: 'first' }, { file: 'first' }])
+})
+
+test('links are neither followed nor copied, and a forged base leads nowhere', async (t) => {
+  const { root, lab, ours, theirs, pass, aside } = labOf(t, { mine: 'user' })
+  const outside = join(root, 'outside')
+  write(outside, { file: 'secret' })
+  symlinkSync(outside, join(ours, 'folder'))
+  for (const link of ['file', 'leak']) symlinkSync(join(outside, 'file'), join(ours, link))
+  symlinkSync(outside, join(theirs, 'link'))
+  write(theirs, { 'folder/new': 'guest', file: 'guest', '.git/config': 'guest', added: 'guest' })
+  assert.match((await pass()).skipped.join('\n'), /and 1 more: only plain files outside \.git/)
+  assert.deepEqual(readdirSync(ours).toSorted(), ['added', 'file', 'folder', 'leak', 'mine'])
+  assert.deepEqual(aside(), { 'folder/new': 'guest', file: 'guest' })
+  assert.ok(!existsSync(join(theirs, 'leak')))
+  appendFileSync(
+    globSync(join(theirs, '.violin-*'))[0] as string,
+    'folder /../../outside\nfolder /folder/file\n'
+  )
+  rmSync(join(lab, '.violin-replaced'), { recursive: true })
+  symlinkSync(outside, join(lab, '.violin-replaced'))
+  write(theirs, { mine: 'guest' })
+  const { skipped, isComplete } = await pass()
+  assert.match(skipped.join('\n'), /is not a folder/)
+  assert.deepEqual(
+    [isComplete, textsOf(outside), readFileSync(join(ours, 'mine'), 'utf8')],
+    [false, { file: 'secret' }, 'user']
+  )
+})
+
+test('root reads and writes as the owner of the lab, and sets no set-user-id bit', asRoot, async (t) => {
+  const { ours, theirs, pass } = labOf(t, {}, 1234)
+  write(theirs, { file: 'guest' })
+  chmodSync(join(theirs, 'file'), 0o6755)
+  writeFileSync(join(ours, 'secret'), 'root', { mode: 0o600 })
+  const { skipped, isComplete } = await pass()
+  assert.match(skipped.join('\n'), /shared\/file: .*\n.*shared\/secret: /)
+  assert.ok(!isComplete)
+  chownSync(ours, 1234, 1234)
+  await pass()
+  const { uid, mode } = statSync(join(ours, 'file'))
+  assert.deepEqual([uid, mode & 0o7000, process.geteuid?.()], [1234, 0, 0])
+  assert.deepEqual(textsOf(theirs), { file: 'guest' })
+})
+
+test('only folders inside the lab that are not hidden get changes', () => {
+  const sources = ['shared', 'a/b', '../a', '_../a', '.git/hooks', 'a/.ssh', '', '/etc']
+  assert.deepEqual(sources.filter(takesChanges), ['shared', 'a/b'])
+})
