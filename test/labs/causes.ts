@@ -11,7 +11,7 @@ const patterns = [
   ],
   ['names', / is renamed to |become one vLAN/],
   ['size', /exceed the limit|larger than \d+ bytes|too large to run|at most \d+ files/],
-  ['shared folder', new RegExp(`shared folder|see each other's changes|${failed}/shared/`)],
+  ['shared folder', /shared folder| is a copy of |its own copy of /],
   [
     'kernel',
     new RegExp(
@@ -29,13 +29,19 @@ const patterns = [
   ['failed command', /ended with status|ended early|still runs|more warnings/]
 ] as const
 
-export type Cause = (typeof patterns)[number][0] | 'other'
+export type Cause = (typeof patterns)[number][0] | 'follows from a missing program' | 'other'
 
 /** The lab's own image is missing, or a program of it. */
 export const imageCauses: readonly Cause[] = ['image', 'program of the image']
 
 /** Returns the cause of each note. `ip` commands that fail after the kernel refused a device have that cause too. */
-export function causesOf({ notes }: { readonly notes: readonly string[] }): Map<string, Cause> {
+export function causesOf({
+  notes,
+  consequences = []
+}: {
+  readonly notes: readonly string[]
+  readonly consequences?: readonly string[]
+}): Map<string, Cause> {
   const causes = new Map<string, Cause>()
   const lacksDevice = new Set<string>()
   for (const note of notes) {
@@ -44,7 +50,8 @@ export function causesOf({ notes }: { readonly notes: readonly string[] }): Map<
     if (cause === 'kernel') lacksDevice.add(machine)
     const follows =
       cause === 'failed command' && lacksDevice.has(machine) && /\d: ip |more warnings/.test(note)
-    causes.set(note, follows ? 'kernel' : cause)
+    const isConsequence = consequences.includes(note) && !imageCauses.includes(cause)
+    causes.set(note, isConsequence ? 'follows from a missing program' : follows ? 'kernel' : cause)
   }
   return causes
 }

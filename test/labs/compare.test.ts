@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { causesOf } from './causes.ts'
 import { readScript } from './commands.ts'
 import { compare } from './compare.ts'
+import { consequencesOf } from './consequences.ts'
 import { addInterface, newMachine } from './facts.ts'
 import { readProbe } from './probe.ts'
 
@@ -64,4 +65,22 @@ test('a failed command counts as the image only if its program is missing', () =
     'a: a:2: a command ended with status 2: ip r a x'
   ]
   assert.deepEqual([...causesOf({ notes }).values()], ['program of the image', 'failed command'])
+})
+
+test('a warning follows from a missing program only if the output of its machine shows that', () => {
+  const machine = newMachine('pc')
+  readScript(machine, 'switch &\nuntil pgrep switch; do sleep 1; done', (line) => `pc.startup:${line}`)
+  const failed = (command: string): string => `pc: pc.startup:1: a command ended with status 1: ${command}`
+  const follows = (note: string, line: string): boolean => consequencesOf(machine, [line], [note]).length > 0
+  const [waits, edit] = [
+    'pc: pc.startup still runs after 20 s',
+    failed('sed -i s/a/b/ /etc/squid/squid.conf')
+  ]
+  assert.ok(follows(waits, 'pc.startup: line 2: switch: command not found'))
+  assert.ok(!follows(waits, 'pc.startup: line 2: other: command not found'))
+  assert.ok(follows(edit, 'sed: /etc/squid/squid.conf: No such file or directory'))
+  assert.ok(!follows(edit, 'sed: bad option in substitution expression'))
+  assert.ok(
+    !follows(failed('cat /etc/squid/sqiud.conf'), 'cat: /etc/squid/sqiud.conf: No such file or directory')
+  )
 })

@@ -1,14 +1,16 @@
 /** Imports and runs one lab, and compares its machines with its files. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { addAbortSignal, Readable } from 'node:stream'
 import { connectApi } from '#api/client.ts'
 import type { Progress } from '#api/results.ts'
 import { reasonOf } from '#core/base/errors.ts'
 import { SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import type { LabHost } from '#lab/host.ts'
+import { until } from '../e2e/world.ts'
 import { compare, type Difference, entityOf } from './compare.ts'
+import { consequencesOf } from './consequences.ts'
 import type { Machine } from './facts.ts'
 import { addNeighbours, type Observed, probeScript, readProbe } from './probe.ts'
 import { readLab } from './read.ts'
@@ -24,6 +26,8 @@ export interface LabResult {
   /** Why the lab did not run; null: it ran. */
   readonly failure: string | null
   readonly notes: readonly string[]
+  /** The notes that follow from a missing program. */
+  readonly consequences: readonly string[]
   readonly differences: readonly Difference[]
   /** The output of the scripts of machines with warnings. */
   readonly logs: Readonly<Record<string, readonly string[]>>
@@ -40,42 +44,102 @@ interface Run {
 
 const deleteTimeoutMs = 60_000
 const probeTimeoutMs = 20_000
+const syncTimeoutMs = 30_000
 const logLines = 30
 
-/** `path`: the lab.conf or *.clab.yml. `machines`: what to expect, instead of what its files say. */
-export async function runLab(run: Run, path: string, machines?: readonly Machine[]): Promise<LabResult> {
+/** `original`: the lab.conf or *.clab.yml. `machines`: what to expect, instead of what its files say. */
+export async function runLab(run: Run, original: string, machines?: readonly Machine[]): Promise<LabResult> {
   const began = performance.now()
+  // Machines write to the folder of their lab.
+  const work = mkdtempSync(join(tmpdir(), 'violin-labs-'))
+  const root = labRootOf(original) ?? dirname(original)
+  const copy = join(work, basename(root))
+  const path = join(copy, relative(root, original))
+  const begin = (flags: readonly string[]): Promise<void> => {
+    rmSync(copy, { recursive: true, force: true })
+    cpSync(root, copy, { recursive: true, verbatimSymlinks: true })
+    return start(run, path, notes, flags)
+  }
+  const consequences: string[] = []
   const notes: string[] = []
   const differences: Difference[] = []
   const logs: Record<string, readonly string[]> = {}
   let [expected, failure]: [readonly Machine[], string | null] = [[], null]
   let driver: LabResult['driver'] = 'netns'
   try {
-    expected = machines ?? readLab(path)
+    expected = machines ?? readLab(original)
     addNeighbours(expected)
-    await start(run, path, notes, ['--driver', 'netns'])
+    await begin(['--driver', 'netns'])
     if (run.driver === undefined && notes.some((note) => note.includes('--driver uml'))) {
       driver = 'uml'
       notes.length = 0
       await remove(run)
-      await start(run, path, notes, [])
+      await begin([])
     }
     const observations = new Map<Machine, Observed>()
     for (const machine of expected) {
-      const observed = readProbe(await probe(run, machine))
+      const observed = readProbe(await output(run, machine, probeScript(machine)))
       observations.set(machine, observed)
       const log = observed.get('log') ?? []
+      consequences.push(...consequencesOf(machine, log, notes))
       if (log.some((line) => line.startsWith('violin: ')))
         logs[machine.name] = log.filter((line) => !line.startsWith('violin: ')).slice(0, logLines)
     }
+    await checkSharedFolders(run, dirname(path), expected, notes)
     differences.push(...compare(observations, notes))
   } catch (error: unknown) {
     failure = reasonOf(error)
   }
   await remove(run)
+  rmSync(work, { recursive: true, force: true, maxRetries: 3 })
   const facts = failure === null ? expected.reduce((sum, machine) => sum + machine.facts.size, 0) : 0
   const seconds = Math.round((performance.now() - began) / 1_000)
-  return { lab: path, driver, seconds, machines: expected.length, facts, failure, notes, differences, logs }
+  const found = {
+    failure,
+    notes: notes.map((note) => note.replaceAll(copy, root)),
+    consequences,
+    differences,
+    logs
+  }
+  return { lab: original, driver, seconds, machines: expected.length, facts, ...found }
+}
+
+/** Returns the folder above a lab that contains its binds, as the note about such a bind advises. */
+function labRootOf(path: string): string | undefined {
+  const parent = /(?:\.\.\/)+(?=\S*:\/)/.exec(readFileSync(path, 'utf8'))?.[0]
+  return parent === undefined ? undefined : join(dirname(path), parent)
+}
+
+/**
+ * `import` notes that only `apply` keeps a shared folder in sync. Removes such a note after a file has travelled from the lab's
+ * folder to every machine with the folder, and one from each of them back. Throws otherwise.
+ */
+async function checkSharedFolders(
+  run: Run,
+  lab: string,
+  machines: readonly Machine[],
+  notes: string[]
+): Promise<void> {
+  for (const note of notes.slice()) {
+    const [, inside = '', source] =
+      / (\S+) is a copy of (.+) on each host; only `violin apply`/.exec(note) ?? []
+    if (source === undefined) continue
+    mkdirSync(join(lab, source), { recursive: true })
+    writeFileSync(join(lab, source, 'probe'), '')
+    const users: Machine[] = []
+    for (const machine of machines)
+      if ((await output(run, machine, `grep ' ${inside} ' /proc/mounts`)) !== '') users.push(machine)
+    if (users.length === 0) throw new Error(`no machine has ${inside}`)
+    for (const machine of users) {
+      const answer = (): Promise<string> =>
+        output(run, machine, `cd ${inside} && cp probe probe-${machine.name} && echo ok`)
+      await until(`${inside}/probe in ${machine.name}`, answer, (text) => text !== '', syncTimeoutMs)
+    }
+    const haveArrived = (): Promise<boolean> =>
+      Promise.resolve(users.every(({ name }) => existsSync(join(lab, source, `probe-${name}`))))
+    await until(`the answers in ${source}`, haveArrived, Boolean, syncTimeoutMs)
+    notes.splice(notes.indexOf(note), 1)
+  }
 }
 
 async function remove({ host, name }: Run): Promise<void> {
@@ -102,9 +166,8 @@ async function start(
     return stdout
   }
   try {
-    // As the note about such a bind advises.
-    const parent = /(?:\.\.\/)+(?=\S*:\/)/.exec(readFileSync(path, 'utf8'))?.[0]
-    const root = parent === undefined ? [] : ['--lab-root', join(dirname(path), parent)]
+    const parent = labRootOf(path)
+    const root = parent === undefined ? [] : ['--lab-root', parent]
     const imported = JSON.parse(await violin('import', path, '-o', file, ...flags, ...root)) as {
       notes: { file: string; line: number; text: string }[]
     }
@@ -125,18 +188,18 @@ async function start(
 }
 
 /** Uses the API, because a start of `violin exec` for each machine would take most of the time. */
-async function probe({ host, name }: Run, machine: Machine): Promise<string> {
-  const request = { violin: name, entity: entityOf(machine.name), argv: ['sh', '-c', probeScript(machine)] }
+async function output({ host, name }: Run, machine: Machine, script: string): Promise<string> {
+  const request = { violin: name, entity: entityOf(machine.name), argv: ['sh', '-c', script] }
   const stream = addAbortSignal(
     AbortSignal.timeout(probeTimeoutMs),
     await connectApi(host.api).session(request)
   )
   const decoder = new SessionDecoder()
-  let output = ''
+  let text = ''
   for await (const chunk of stream as AsyncIterable<Uint8Array>)
     for (const { type, payload } of decoder.push(chunk)) {
-      if (type === sessionFrameType.exit) return output
-      if (type === sessionFrameType.stdout) output += Buffer.from(payload).toString()
+      if (type === sessionFrameType.exit) return text
+      if (type === sessionFrameType.stdout) text += Buffer.from(payload).toString()
     }
   throw new Error(`${machine.name} ended before it printed its state`)
 }

@@ -24,6 +24,7 @@ export function summaryOf(results: readonly LabResult[]): Record<string, number>
     'differ without a note': results.filter((result) => result.failure === null && isWrong(result)).length,
     'no note beyond their image': only(...imageCauses),
     '  and none about a missing program': only('image'),
+    'also with what follows from a missing one': only(...imageCauses, 'follows from a missing program'),
     'ran as virtual machines': results.filter(({ driver }) => driver === 'uml').length,
     ...Object.fromEntries(
       [...byCause]
