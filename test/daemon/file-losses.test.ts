@@ -17,7 +17,8 @@ function started(folder: string, entities: object[]): FileLosses {
     violins: new Map([[violin, { spec: { entities: [entity] } }]]),
     runs: new Map([[violin, new Map([['old', { body: { entities } }]])]])
   }
-  return new FileLosses({ self: 'new', records: { view, onChange() {} }, folder, log: silentLog } as never)
+  const records = { view, onChange() {}, runsOfHolders: () => view.runs.get(violin) }
+  return new FileLosses({ self: 'new', records, folder, log: silentLog } as never)
 }
 
 test('a host remembers where a machine ran, also after a restart of its daemon', async () => {

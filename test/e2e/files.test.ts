@@ -95,3 +95,14 @@ test('a copy is set aside if the machine has started without it', async () => {
     []
   )
 })
+
+test('a machine starts, and starts again, after it has left a host that has no other part of its VIOLIN', async () => {
+  const on = (host: string): string =>
+    `{ name: pin, driver: netns, lans: { l: { subnet: 10.0.0.0/24, vswitch: [p1] } }, hosts: { m: { lan: l, on: ${host} } } }`
+  await apply(home, on('p2'))
+  await apply(home, on('p1'))
+  await home.violin('restart', 'pin/m')
+  const [{ state, host, warnings = [] }] = (await show(home, 'pin')).entities as [ShowEntity]
+  assert.deepEqual([state, host, warnings], ['running', 'p1', []])
+  await remove(home, 'pin')
+})

@@ -178,7 +178,7 @@ export class FileLosses {
 
   #noteOtherRuns(violin: ViolinId): void {
     const { records, self } = this.#parts
-    for (const [host, { body }] of records.view.runs.get(violin) ?? [])
+    for (const [host, { body }] of records.runsOfHolders(violin))
       for (const { name, claim, state } of host === self ? [] : body.entities) {
         const last = this.#runs.get(violin)?.get(name)
         const next = afterReport(last, host, claim, state)

@@ -131,7 +131,7 @@ export class MachineFiles {
 
   /** Returns the hosts whose record lists an entity. A record can still say that a running machine boots. */
   #activeRuns(violin: ViolinId, entity: string): { readonly host: HostId; readonly claim: number }[] {
-    return [...(this.#parts.records.view.runs.get(violin) ?? [])].flatMap(([host, { body }]) => {
+    return this.#parts.records.runsOfHolders(violin).flatMap(([host, { body }]) => {
       const run = findByName(body.entities, entity)
       return run === undefined || run.state === 'failed' || run.state === 'refused'
         ? []

@@ -17,6 +17,7 @@ import { maxBytesPerAuthor, maxViolinsPerOwner, maxLargeBytesPerAuthor } from '#
 import {
   type RecordDraft,
   type RevocationRecord,
+  type RunsRecord,
   type SignedRecord,
   maxRecordBytes,
   maxVersion,
@@ -410,6 +411,11 @@ export class Records {
     return (
       current === undefined || current.holders.has(host) || (host === this.#self && this.#held.has(violin))
     )
+  }
+
+  /** Returns what the hosts of a VIOLIN report. A host that it no longer names cannot report that its machines have ended. */
+  runsOfHolders(violin: ViolinId): (readonly [HostId, RunsRecord])[] {
+    return [...(this.view.runs.get(violin) ?? [])].filter(([host]) => this.isHolder(violin, host))
   }
 
   /**
