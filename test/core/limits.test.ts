@@ -40,6 +40,17 @@ test("each owner gets a quarter of the host's memory for all its VIOLINs", () =>
   assert.deepEqual([...(refused.get('b' as ViolinId)?.keys() ?? [])], ['two'])
 })
 
+test("the host's own interface on a vLAN counts for no limit of machines", () => {
+  const claims = [claimOf('a', 'x', [specEntity('self', { driver: 'tap' }), entity('one', 64)])]
+  const refusedWith = (limits: Partial<Limits>) => [
+    ...(refusals(claims, { ...machine(1024), ...limits })
+      .get('a' as ViolinId)
+      ?.keys() ?? [])
+  ]
+  assert.deepEqual(refusedWith({ vms: 0 }), ['one'])
+  assert.deepEqual(refusedWith({ vms: 1, ownerMemoryMiB: 64 }), [])
+})
+
 const owners = ['x', 'y', 'z'] as const
 const anyClaims = fc
   .uniqueArray(

@@ -4,6 +4,7 @@ import { driverTraits } from '../spec/drivers.ts'
 import { type ImageRef, kernelImageName, tinyImage } from '../spec/image.ts'
 import { maxHostNics } from '../spec/limits.ts'
 import type { Jetway, SpecEntity } from '../spec/spec.ts'
+import { isAttached } from './doors.ts'
 
 /**
  * On a vLAN with up to this number of hosts, every pair has a trunk. On a larger one, edges have trunks only to the
@@ -92,8 +93,8 @@ export interface Owners extends Owner {
 export interface ResourceClaim extends Owners {
   readonly violin: ViolinId
   readonly entities: readonly (EntitySize &
-    Pick<SpecEntity, 'name' | 'jetway'> &
-    Partial<Pick<SpecEntity, 'nics'>>)[]
+    Pick<SpecEntity, 'name' | 'jetway' | 'device'> &
+    Partial<Pick<SpecEntity, 'kind' | 'nics'>>)[]
   /** Whether the entities already run here; absent: they do not. */
   readonly running?: boolean
 }
@@ -253,17 +254,26 @@ function reserveCapacity(
   const vms = used.vms + 1
   const memoryMiB = used.memoryMiB + sizeMiB
   const ownerMiB = (used.byOwner.get(owner) ?? 0) + sizeMiB
+  if (nics > maxHostNics) return `${nics} vNICs of one VIOLIN exceed the limit of ${maxHostNics} on one host`
+  if (isHostItself(entity)) {
+    used.nicsByViolin.set(violin, nics)
+    return null
+  }
   if (vms > limits.vms) return `${vms} entities exceed the limit of ${limits.vms} on this host`
   if (ownerMiB > limits.ownerMemoryMiB)
     return `${ownerMiB} MiB for one owner exceed the limit of ${limits.ownerMemoryMiB} on this host`
   if (memoryMiB > limits.memoryMiB)
     return `${memoryMiB} MiB for all owners exceed the limit of ${limits.memoryMiB} on this host`
-  if (nics > maxHostNics) return `${nics} vNICs of one VIOLIN exceed the limit of ${maxHostNics} on one host`
   used.nicsByViolin.set(violin, nics)
   used.vms = vms
   used.memoryMiB = memoryMiB
   used.byOwner.set(owner, ownerMiB)
   return null
+}
+
+/** An attached host uses no capacity: its operator has asked for the interface, and the limits are for guests. */
+function isHostItself({ kind, ...entity }: ResourceClaim['entities'][number]): boolean {
+  return kind !== undefined && isAttached({ kind, ...entity })
 }
 
 /** Returns the memory that one owner can still use on a host, MiB, for the placement. */
@@ -276,7 +286,7 @@ export function freeMemoryMiB(
   const refused = refusals(claims, limits)
   const entities = claims.flatMap((claim) =>
     claim.entities
-      .filter(({ name }) => refused.get(claim.violin)?.has(name) !== true)
+      .filter((entity) => !isHostItself(entity) && refused.get(claim.violin)?.has(entity.name) !== true)
       .map((entity) => ({ sizeMiB: memoryOf(entity), isOwn: claim.ownerHost === asking.ownerHost }))
   )
   const used = (all: typeof entities): number => all.reduce((sum, { sizeMiB }) => sum + sizeMiB, 0)
