@@ -76,7 +76,8 @@ async function runDemo(
   try {
     await steps.step(`${sites.length} hosts, each in a network namespace`, async () => {
       const { plan, hosts } = await creating
-      return `lab ${plan.name}: ${hosts.map(({ name, address }) => `${name} ${address}`).join(', ')}`
+      const addresses = `${hosts[0]?.address} to ${hosts.at(-1)?.address}`
+      return `lab ${plan.name}, ${addresses}:\n${hosts.map(({ name }) => name).join(', ')}`
     })
     const lab = await creating
     await runSteps(lab, steps, findings)
