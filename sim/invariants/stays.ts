@@ -55,6 +55,7 @@ class ClaimHistory {
   update(event: WorldEvent): void {
     if (event.kind === 'fault' && ['disk-lost', 'disk-full', 'backup', 'lie'].includes(event.fault.kind))
       this.#unreliable.add((event.fault as { readonly host: number }).host)
+    if (event.kind === 'entity' && event.state === 'stopped') this.#noteStop(event)
     if (event.kind !== 'record') return
     const { record } = event
     if (record.kind === 'violin') {
@@ -73,6 +74,12 @@ class ClaimHistory {
           this.#informed.get(key)?.add(this.#world.host(event.host).id)
       }
     }
+  }
+
+  /** A host that gives way to another one has not run the entity last. */
+  #noteStop({ violin, name, host }: Extract<WorldEvent, { kind: 'entity' }>): void {
+    const isLast = this.last(violin, name)?.host === this.#world.host(host).id
+    if (isLast && runnersOf(this.#world, violin, name).length > 0) this.#last.delete(`${violin} ${name}`)
   }
 
   /** Returns whether this start follows a stop. The host may then not have withdrawn its own claim yet. */

@@ -313,6 +313,18 @@ test('opens ports that an equal claim closed once the host of that claim has lef
   assert.equal(claimOf(decide(input, viewOf(B, { hasLeft: (host) => host === A }))), 2)
 })
 
+test('gives up a claim of a generation that the winning version does not have', () => {
+  const input = claimInput({ local: { claim: 2 ** 16 + 1, state: 'running', superseded: 0 } })
+  assert.equal(claimOf(decide({ ...input, claims: claimsOf([B, 2, 'running']) }, viewOf(A))), null)
+  assert.equal(claimOf(decide({ ...input, claims: claimsOf([B, 2, 'booting']) }, viewOf(A))), 3)
+  assert.equal(claimOf(decide(input, viewOf(A))), 1)
+  assert.equal(
+    claimOf(decide({ ...input, isCaughtUp: false }, viewOf(A))),
+    2 ** 16 + 1,
+    'its record may be old'
+  )
+})
+
 test('closed ports count as contact: a host loss that began earlier does not open them', () => {
   const own = { claim: 1, state: 'running', superseded: 5 } as const
   const shut = claimInput({ local: own, claims: claimsOf([B, 5, 'running']), supersededForMs: 300 })

@@ -36,7 +36,9 @@ const found = [
   { name: 'move-after-partition', seed: 1_184 },
   { name: 'equal-claim-of-revoked-host', seed: 100_952 },
   { name: 'two-records-of-one-version', seed: 101_670 },
-  { name: 'relay-dies-after-change-of-path', seed: 104_651 }
+  { name: 'relay-dies-after-change-of-path', seed: 104_651 },
+  { name: 'generation-of-lost-version', seed: 101_670 },
+  { name: 'start-after-giving-way', seed: 104_178 }
 ]
 
 function read(name: string): Scenario {

@@ -112,10 +112,13 @@ export function decide(input: ClaimInput, hostView: HostView): Decision {
   const rival = claimHolder(input, view)
   if (local === null || local.claim <= 0 || !isActive(local.state)) return decideStart(input, view, rival)
   if (isMovedHere(input, view, local, rival)) return claimNew(input)
-  const isOutranked = rival !== null && outranks(rival, { host: self, claim: local.claim }, hosts)
+  // The version with the generation of this claim has lost against another one, so the other hosts ignore the claim.
+  const isVoid = generationOf(local.claim) > input.generation && input.isCaughtUp
+  const isOutranked = rival !== null && (isVoid || outranks(rival, { host: self, claim: local.claim }, hosts))
   // The machine here stops only once the entity runs on the other host.
   if (isOutranked && rival.state === 'running')
     return standDown(`runs on another host under claim ${rival.claim}`)
+  if (isVoid) return claimNew({ ...input, local: { ...local, claim: 0 } })
   // An equal claim closes the ports too, if its host is listed before this one.
   if (local.superseded < local.claim) return keepRunning(local.claim, null)
   if (isOutranked) return keepRunning(local.claim, hostLossTimeoutMs)
