@@ -7,6 +7,7 @@ import type { EventRow, Show } from '#api/results.ts'
 import { controlGroupsOf } from '#lab/control-groups.ts'
 import { workload } from '../e2e/world.ts'
 import { type Machine, members, type Model, topologyOf } from './model.ts'
+import { networkViolations } from './network.ts'
 import { entityIn, neighbours, type Observation } from './observe.ts'
 import type { World } from './world.ts'
 
@@ -32,6 +33,11 @@ export const recovery: Readonly<Record<string, (now: Observation, model: Model) 
     for (const name of show.stale) if (hosts.has(name)) yield `${name} does not answer`
   },
 
+  *'machines have started'({ show }) {
+    for (const { name, state } of show.entities)
+      if (state === 'pending' || state === 'booting') yield `${name} is ${state}`
+  },
+
   *'show agrees with pings'({ show, inside }) {
     for (const entity of show.entities) {
       const reached = inside.get(entity.name)?.reached ?? new Set()
@@ -41,7 +47,7 @@ export const recovery: Readonly<Record<string, (now: Observation, model: Model) 
     }
   },
 
-  *'show agrees with processes'({ show, jails }) {
+  *'show agrees with processes'({ show, jails }, { network }) {
     for (const [host, names] of jails) {
       const shown = show.entities
         .filter((entity) => entity.state === 'running' && entity.host === host)
@@ -49,7 +55,8 @@ export const recovery: Readonly<Record<string, (now: Observation, model: Model) 
       const machines = names.filter((name) => name !== 'slice')
       if (!isDeepStrictEqual(machines, shown.toSorted()))
         yield `${host} runs [${machines.join()}], shown are [${shown.join()}]`
-      if (names.length > machines.length + 1) yield `${host} runs ${names.length - machines.length} slices`
+      const slices = names.length - machines.length
+      if (slices > (network === null ? 1 : 2)) yield `${host} runs ${slices} slices`
     }
   }
 }
@@ -74,6 +81,8 @@ export const effects: typeof recovery = {
     if (!isDeepStrictEqual(parse(topologyText), topologyOf(model)))
       yield `the topology file is\n${topologyText}`
   },
+
+  'the private network connects what it should': ({ network }, model) => networkViolations(network, model),
 
   *'settings are obeyed'({ jails, show }, model) {
     for (const { name, isDraining, isRevoked, settings } of model.hosts) {

@@ -57,7 +57,15 @@ export interface Host {
   settings: { vms?: number; relay?: boolean }
 }
 
+export interface PrivateNetwork {
+  readonly members: Map<string, { acceptsRoutes: boolean; usesExit: boolean }>
+  /** What the access rules deny: `to` is a member, `site` or `internet`; null: there are no rules. */
+  denied: { readonly from: string; readonly to: string } | null
+}
+
 export interface Model {
+  /** Null: this run has none. */
+  network: PrivateNetwork | null
   readonly machines: Machine[]
   readonly hosts: readonly Host[]
   mtu: number

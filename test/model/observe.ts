@@ -5,6 +5,7 @@ import { readOutput } from '#cli/streams/entity-output.ts'
 import type { LabHost } from '#lab/host.ts'
 import { argumentsOf } from '#lab/processes.ts'
 import { members, type Model, owner, violin } from './model.ts'
+import { type NetworkView, observeNetwork } from './network.ts'
 import type { World } from './world.ts'
 
 const probeTimeoutMs = 30_000
@@ -29,11 +30,14 @@ export interface Observation {
   /** Host names of the jails on each member: `slice`, `uml`, or the name of a `netns` machine. */
   readonly jails: ReadonlyMap<string, readonly string[]>
   readonly topologyText: string
+  readonly network: ReadonlyMap<string, NetworkView>
 }
 
 /** Throws if a daemon, or a machine that is shown as running, does not answer. */
 export async function observe(world: World, model: Model): Promise<Observation> {
   const show = await world.api(owner).show({ name: violin })
+  const network = observeNetwork(world, model)
+  network.catch(() => undefined)
   const running = show.entities.filter(({ state }) => state === 'running')
   const inside = await Promise.all(
     running.map(async (entity) => [entity.name, await probe(world, entity, show)] as const)
@@ -46,7 +50,8 @@ export async function observe(world: World, model: Model): Promise<Observation> 
     hosts: new Map(hosts),
     inside: new Map(inside),
     jails: new Map(members(model).map(({ name }) => [name, jailsOf(world.lab.host(name))])),
-    topologyText: readFileSync(world.file, 'utf8')
+    topologyText: readFileSync(world.file, 'utf8'),
+    network: await network
   }
 }
 

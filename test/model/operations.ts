@@ -3,6 +3,7 @@
  * that fails during a fault is run again after it, so `run` must be repeatable.
  */
 import { createHash } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
 import type { Plan, Show } from '#api/results.ts'
 import type { Random } from '../../sim/random.ts'
 import {
@@ -18,6 +19,7 @@ import {
   newMachine,
   notePath,
   owner,
+  topologyText,
   violin
 } from './model.ts'
 import { entityIn } from './observe.ts'
@@ -65,7 +67,8 @@ export const operations: Readonly<Record<string, Operation>> = {
       }
     }
   },
-  apply: { weight: 5, draw: apply },
+  apply: { weight: 5, draw: (context) => apply(context, context.random.pick(edits)(context)) },
+  pin: { weight: 2, draw: pin },
   migrate: { weight: 6, draw: migrate },
   restart: {
     weight: 2,
@@ -221,9 +224,7 @@ function syncOf({ entry }: Machine): string {
   return entry.driver === 'uml' ? 'sync' : 'true'
 }
 
-async function apply(context: Context): Promise<Action> {
-  const { random, model, world } = context
-  const edit = random.pick(edits)(context)
+async function apply({ model, world }: Context, edit: string): Promise<Action> {
   world.writeTopology(model)
   const follow = ({ steps }: Plan, restart: 'must' | 'may'): string[] =>
     model.machines.flatMap(({ name, entry, allowed }) => {
@@ -249,6 +250,28 @@ async function apply(context: Context): Promise<Action> {
       await world.run(owner, ['apply', world.file, '--yes', '--json', '--pull', 'never'], onLine)
     }
   }
+}
+
+/** Applies the file with an `on:` for one machine, and then without it. The machine stays on that host. */
+async function pin(context: Context): Promise<Action> {
+  const { random, model, world, show, machine } = context
+  const target = random.pick(members(model).filter((host) => !isRestricted(host))).name
+  const unpin = await apply(context, `${machine.name} on ${target}, and free again`)
+  const { entry, allowed } = machine
+  if (entityIn(show, machine.name)?.host !== target) allowMove(machine)
+  if (entry.keep !== true && allowed.files === 'stay') allowed.files = 'may-go'
+  allowed.loss ||= entry.snapshot !== undefined
+  allowed.host = target
+  const machines = model.machines.map((one) =>
+    one === machine ? { ...one, entry: { ...entry, on: target } } : one
+  )
+  const file = world.disks.path('pinned.violin.yaml')
+  writeFileSync(file, topologyText({ ...model, machines }))
+  const run = async (): Promise<void> => {
+    await world.violin('apply', file, '--yes', '--pull', 'never')
+    await unpin.run()
+  }
+  return { text: unpin.text, hosts: [target], run }
 }
 
 function migrate({ random, model, world, show, machine }: Context): Action {

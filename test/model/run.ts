@@ -17,6 +17,7 @@ import {
   owner,
   violin
 } from './model.ts'
+import { createNetwork, deleteNetwork, networkOperations } from './network.ts'
 import { entityIn, eventsSince, type Observation, observe } from './observe.ts'
 import { type Action, type Context, machinesOn, operations, write } from './operations.ts'
 import { saveEvidence } from './evidence.ts'
@@ -35,6 +36,8 @@ export interface RunOptions {
 /** Time for the hosts to recover on a busy machine, with the back-off of failed steps. */
 const settleMs = 90_000
 const lookMs = 200
+/** Share of the seeds that have a private network beside the VIOLIN. */
+const networkShare = 0.5
 const faultShare = 0.55
 /** A quarter of the faults outlast the ten seconds after which other hosts take over. */
 const faultMs = { short: [100, 2_500], long: [12_000, 16_000], longShare: 0.25 } as const
@@ -54,6 +57,9 @@ export async function runSeed(options: RunOptions): Promise<void> {
         .map(({ name, entry }) => `${name}: ${entry.driver}${entry.keep ? ', keep' : ''}`)
         .join('; ')
     )
+    using _network = new Random(options.seed, 'network').chance(networkShare)
+      ? await createNetwork(world, model)
+      : null
     let now = await settle(world, model, { ...recovery, ...effects })
     for (let step = 1; step <= options.steps; step++) {
       const log = (line: string): void => options.log(`${step}: ${line}`)
@@ -62,6 +68,7 @@ export async function runSeed(options: RunOptions): Promise<void> {
         now = await play(world, model, now, random, { ...options, log })
     }
     await world.violin('delete', violin, '--yes')
+    if (model.network !== null) await deleteNetwork(world, model)
     await eventually(async () =>
       [...leftovers(world, model, now.show.id)].map((text) => `nothing is left behind: ${text}`)
     )
@@ -86,7 +93,8 @@ async function begin(world: World, random: Random): Promise<Model> {
       newMachine('m2', { snapshot: '10s' }),
       newMachine('m3', keepsSometimes())
     ],
-    mtu: 1_500
+    mtu: 1_500,
+    network: null
   }
   for (const host of model.hosts) world.writeSettings(host)
   await world.lab.foundMesh()
@@ -137,7 +145,8 @@ async function play(
 
 async function drawAction(context: Context, { skip, count }: RunOptions): Promise<Action> {
   for (;;) {
-    const [name, { draw }] = drawWeighted(context.random, operations)
+    const all = context.model.network === null ? operations : { ...operations, ...networkOperations }
+    const [name, { draw }] = drawWeighted(context.random, all)
     if (skip.includes(name)) return { text: 'nothing', run: async () => undefined }
     const action = await draw(context)
     if (action === null) continue

@@ -79,13 +79,17 @@ export class World {
     await host.startDaemon().catch((error: Error) => Promise.reject(new CommandFailed(error.message)))
   }
 
+  hostsFile(host: string): string {
+    return join(this.disks.path(host), 'hosts')
+  }
+
   writeTopology(model: Model): void {
     writeFileSync(this.file, topologyText(model))
   }
 
   writeSettings({ name, settings }: Host): void {
     const path = join(this.lab.host(name).folder, 'settings.json')
-    writeFileSync(`${path}.new`, JSON.stringify(settings))
+    writeFileSync(`${path}.new`, JSON.stringify({ ...settings, hostsFile: this.hostsFile(name), exit: true }))
     renameSync(`${path}.new`, path)
   }
 }
