@@ -55,6 +55,7 @@ export function isGuarded(dir: string): boolean {
 
 /** Returns the user's choice; null: there is none, or its file is damaged. */
 export function readChoice(dir: string): ExitChoice | null {
+  if (!isGuarded(dir)) return null
   try {
     return storedChoice.parse(parseJsonBytes(readFileSync(choicePath(dir)))) as unknown as ExitChoice
   } catch {
