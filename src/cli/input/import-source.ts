@@ -164,6 +164,7 @@ function decodeXml(data: Uint8Array, path: string): string {
 function readFolder(root: string): Folder {
   const real = realpathSync(root)
   const files: string[] = []
+  const folders: string[] = []
   const skipped: { path: string; why: string }[] = []
   let entries = 0
   const walk = (folder: string, depth: number): void => {
@@ -178,8 +179,10 @@ function readFolder(root: string): Folder {
         )
       const why = rejectionReason(join(root, path), real)
       if (why !== null) skipped.push({ path, why })
-      else if (lstatSync(join(root, path)).isDirectory()) walk(path, depth + 1)
-      else files.push(path)
+      else if (lstatSync(join(root, path)).isDirectory()) {
+        folders.push(path)
+        walk(path, depth + 1)
+      } else files.push(path)
     }
   }
   walk('', 0)
@@ -196,7 +199,7 @@ function readFolder(root: string): Folder {
     contents.set(path, file)
     return file
   }
-  return { files, skipped, read }
+  return { files, folders, skipped, read }
 }
 
 /** Lists the files below `root` by their paths relative to `folder`, which is inside it. */
@@ -208,9 +211,10 @@ function readAround(folder: string, root: string): Folder {
       'choose a folder above it for --lab-root'
     )
   const [from, top] = [realpathSync(folder), realpathSync(root)]
-  const { files, skipped, read } = readFolder(top)
+  const { files, folders = [], skipped, read } = readFolder(top)
   return {
     files: files.map((path) => relative(from, join(top, path))).toSorted(),
+    folders: folders.map((path) => relative(from, join(top, path))),
     skipped,
     read: (path) => read(relative(top, join(from, path)))
   }

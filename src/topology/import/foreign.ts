@@ -166,6 +166,8 @@ export interface ForeignLab {
 export interface Folder {
   /** Paths of all files below it, relative, sorted. */
   readonly files: readonly string[]
+  /** Paths of the folders below it; absent: they are not known. */
+  readonly folders?: readonly string[]
   /** Paths missing in {@link files}, with the reason. */
   readonly skipped: readonly { readonly path: string; readonly why: string }[]
   /** Throws Error if a file cannot be read. */

@@ -29,6 +29,7 @@ import {
   type Place
 } from '../foreign.ts'
 import { type ForeignPort, portNetwork } from '../real-network.ts'
+import { placeholderFile } from '../startup/lab-paths.ts'
 import { withSharedBinds } from './shared-folders.ts'
 
 /** Kinds of nodes that run FRR, whose configuration is their `startup-config`. */
@@ -367,7 +368,8 @@ function readBind({ lab, name: labName, folder }: Context, name: string, bind: F
   const inside = to.replace(/\/+$/, '')
   const children = folder.files.filter((one) => one.startsWith(`${local}/`))
   const isFile = folder.files.includes(local)
-  if (inside === '' || (!isFile && children.length === 0)) {
+  const isEmpty = children.length === 0 && folder.folders?.includes(local) === true
+  if (inside === '' || (!isFile && !isEmpty && children.length === 0)) {
     if (/^[/~]/.test(from)) return skip(value, 'it is outside the folder of the lab')
     const parent = /^(?:\.\.\/)+/.exec(local)?.[0]
     const isAllowed = parent === undefined || folder.files.some((one) => one.startsWith(parent))
@@ -378,7 +380,11 @@ function readBind({ lab, name: labName, folder }: Context, name: string, bind: F
     )
   }
   const isWritable = !isFile && !flags.split(',').includes('ro')
-  const bound = isWritable ? { bind: { path: inside, source: local, count: children.length } } : {}
+  const bound = isWritable
+    ? { bind: { path: inside, source: local, count: Math.max(1, children.length) } }
+    : {}
+  if (isEmpty)
+    return [{ path: `${inside}/${placeholderFile}`, place, ...bound, data: new Uint8Array(), mode: 0o644 }]
   const read = (source: string, target: string): ForeignFile[] => {
     try {
       return [{ path: target, place, ...bound, ...folder.read(source) }]

@@ -155,7 +155,7 @@ function withOwnProgram(node: ForeignNode): ForeignNode {
   return { ...node, image: node.image && { ...node.image, settings: {} } }
 }
 
-/** Returns the folder that Kathará mounts in all devices; null: the lab neither fills nor mentions it. */
+/** Returns the folder that Kathará mounts in all devices; null: the lab neither has nor mentions it. */
 function sharedFolderOf(folder: Folder, nodes: readonly ForeignNode[]): SharedFolder | null {
   const files = folder.files
     .filter((path) => path.startsWith('shared/'))
@@ -163,7 +163,8 @@ function sharedFolderOf(folder: Folder, nodes: readonly ForeignNode[]): SharedFo
   const isMentioned = nodes.some(({ commands, shutdown = [] }) =>
     [...commands, ...shutdown].some(({ text }) => /^[^#]*(?<![\w./])\/shared\b/.test(text))
   )
-  return files.length > 0 || isMentioned ? { path: '/shared', source: 'shared', files } : null
+  const exists = files.length > 0 || folder.folders?.includes('shared') === true
+  return exists || isMentioned ? { path: '/shared', source: 'shared', files } : null
 }
 
 /** Returns the interfaces in their order. As in Kathará, the one for published ports is the last. */

@@ -1,5 +1,6 @@
 /** The files of a lab that release 0.2.0 read. */
 import type { ForeignLab } from '../foreign.ts'
+import { placeholderFile } from '../startup/lab-paths.ts'
 
 /** That release skipped larger files. */
 const formerFileBytes: number = 256 * 1024
@@ -8,7 +9,9 @@ export function withFormerFiles(lab: ForeignLab): ForeignLab {
   const nodes = lab.nodes.map((node) => ({
     ...node,
     shared: [],
-    files: node.files.filter(({ data }) => data.length <= formerFileBytes)
+    files: node.files.filter(
+      ({ path, data }) => data.length <= formerFileBytes && !path.endsWith(`/${placeholderFile}`)
+    )
   }))
   return { ...lab, nodes }
 }

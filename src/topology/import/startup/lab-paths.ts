@@ -14,12 +14,20 @@ export const ownPrefix = '.violin-'
 /** Folder in a lab for the versions of files that changes of machines replaced. */
 export const asideFolder: string = `${ownPrefix}replaced`
 
+/** The file that stands for a bound folder without files, because a topology lists only files. */
+export const placeholderFile: string = `${ownPrefix}empty`
+
 /** Folder of the files of a lab that is applied without `violin import`. */
 export const appliedFilesFolder = 'files'
 
 /** Returns the place of a shared folder among the files of a topology. No entity has a dot at the start of its name. */
 export function sharedFilesPath(source: string): string {
   return `.shared/${source.replaceAll('../', '_../')}`
+}
+
+/** Returns the `source` of a shared folder in a lab that is applied without `violin import`. */
+export function appliedSourceOf(local: string): string {
+  return `${appliedFilesFolder}/${sharedFilesPath(local)}`
 }
 
 /** Returns whether a folder of the lab can get the changes of machines: it is inside the lab's folder, and not hidden. */
@@ -32,7 +40,7 @@ export function labSourceOf({ files }: TopologyEntity, { path, source }: SharedF
   if (!files.some((file) => file.path === labFunctionsPath)) return null
   // Only the folder of Kathará can begin empty.
   if (source === '') return path === '/shared' ? 'shared' : null
-  const prefix = `${appliedFilesFolder}/${sharedFilesPath('')}`
+  const prefix = appliedSourceOf('')
   const local = source.slice(prefix.length)
   return source.startsWith(prefix) && takesChanges(local) ? local : null
 }
