@@ -145,6 +145,24 @@ test('a capture grows in place, and the files of machines leave no versions behi
   assert.equal(statSync(join(ours, 'capture')).ino, ino)
 })
 
+test('a pass that ends before it stores its base does not shorten a capture', async (t) => {
+  const { ours, theirs, pass } = labOf(t, {})
+  const grow = (text: string, seconds: number): void => {
+    appendFileSync(join(theirs, 'capture'), text)
+    utimesSync(join(theirs, 'capture'), seconds, seconds)
+  }
+  grow('a', 1_000)
+  await pass()
+  const baseFile = globSync(join(theirs, '.violin-*'))[0] as string
+  const base = readFileSync(baseFile)
+  grow('b', 2_000)
+  await pass()
+  writeFileSync(baseFile, base)
+  grow('c', 3_000)
+  await pass()
+  assert.deepEqual([textsOf(ours), textsOf(theirs)], [{ capture: 'abc' }, { capture: 'abc' }])
+})
+
 test('a copy that begins again, and that of another host, get the files of the lab and remove none', async (t) => {
   const { root, ours, theirs, pass, aside } = labOf(t, { script: 'first' })
   write(theirs, { script: 'second', capture: 'guest' })

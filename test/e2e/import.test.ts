@@ -1,5 +1,5 @@
 /** Imports labs of other tools, applies them, and checks that their hosts reach each other through the routers. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
@@ -367,22 +367,50 @@ test('/shared and the lab follow each other without a command, also across a res
   assert.equal(await said(), 'second\nthird\n')
 })
 
+test('/shared goes with a moved lab and a moved machine, and not to the lab of another folder', async () => {
+  const [first, second] = ['first', 'second'].map((name) => lay(name, { 'lab.conf': 'a[0]=A\n' })) as [
+    string,
+    string
+  ]
+  for (const folder of [first, second]) mkdirSync(join(folder, 'shared'))
+  const moved = `${first}-moved`
+  const options = ['--name', 'roam', '--yes']
+  await apply(first, ...options)
+  renameSync(first, moved)
+  await inside(home, 'roam/a', 'touch', '/shared/one')
+  assert.match((await home.runViolin(['down', 'roam'])).stderr, /is gone; if you moved it: violin apply/)
+  await apply(moved, ...options)
+  await apply(second, ...options)
+  const copier = workload(home).filter((pid) => argumentsOf(pid).at(-1) === second)
+  for (const pid of copier) process.kill(pid, 'SIGKILL')
+  await inside(home, 'roam/a', 'touch', '/shared/two')
+  const [machine] = (await show(home, 'roam')).entities
+  await home.violin('migrate', 'roam/a', '--to', machine?.host === 'p1' ? 'p2' : 'p1')
+  await home.violin('down', 'roam')
+  assert.deepEqual(
+    [moved, second].map((folder) => readdirSync(join(folder, 'shared'))),
+    [['one'], ['two']]
+  )
+})
+
 test('a folder that nodes of containerlab share reaches the lab, except for .git', async () => {
   const folder = lay('binds', {
     'data/common/first': '1\n',
     'binds.clab.yml':
-      'name: binds\ntopology:\n  defaults: { kind: linux, binds: [data/common:/work] }\n  nodes: { a: {}, b: {} }\n'
+      'name: binds\ntopology:\n  defaults: { kind: linux, binds: [data/common:/work, empty:/out] }\n  nodes: { a: {}, b: {} }\n'
   })
+  mkdirSync(join(folder, 'empty'))
   await apply(folder, '--local')
   await inside(
     home,
     'binds/b',
     'sh',
     '-c',
-    'cd /work; mkdir .git; touch .git/config; mv first second; ln second third'
+    'cd /work; mkdir .git; touch .git/config; mv first second; ln second third; touch /out/new'
   )
   await home.violin('down', 'binds')
   assert.deepEqual(readdirSync(join(folder, 'data/common')), ['second', 'third'])
+  assert.deepEqual(readdirSync(join(folder, 'empty')), ['new'])
 })
 
 test('a device with `bridged` reaches the outside only while its host permits that', async () => {

@@ -16,6 +16,7 @@ import {
   isCopied,
   isOwnFile,
   KnownVersions,
+  markPrefix,
   oversized,
   versionOf
 } from './entries.ts'
@@ -95,6 +96,10 @@ export class GuestFolder {
   /** `first`: the versions with which the copy began. */
   async read(first: Base): Promise<GuestState> {
     const listed = await this.#list()
+    const marks = [...listed.keys()].filter((path) => path.startsWith(markPrefix))
+    // After a lab has replaced another one, a machine of that one runs for a moment.
+    if (marks.length > 0 && !marks.some((path) => first.has(path)))
+      throw new Error(`${this.#mount.entity} has the files of another lab`)
     const stored = await this.#readBase(listed.get(this.#basePath)?.stamp ?? '')
     // A folder without even a base may only be unmounted.
     const base = stored ?? (listed.size === 0 ? new Map<string, string>() : first)

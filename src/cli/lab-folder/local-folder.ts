@@ -8,6 +8,7 @@ import {
   constants,
   fstatSync,
   ftruncateSync,
+  futimesSync,
   lstatSync,
   mkdirSync,
   openSync,
@@ -163,7 +164,7 @@ export class LocalFolder {
   }
 
   /** Extends a file that only grew, so that a program which has it open, such as `tail -f`, reads the rest. */
-  #append(path: string, { data, mode }: GuestFile, old: Stats): boolean {
+  #append(path: string, { data, mode, modified }: GuestFile, old: Stats): boolean {
     const isPlain = old.isFile() && old.nlink === 1 && (old.mode & 0o7300) === ((mode & 0o100) | 0o200)
     if (!isPlain || old.size > data.length) return false
     return this.#withFile(path, constants.O_RDWR | constants.O_APPEND, (fd) => {
@@ -174,6 +175,8 @@ export class LocalFolder {
         ftruncateSync(fd, old.size)
         throw error
       }
+      // If the pass ends here, the next one must not take this version for a later change of the user.
+      futimesSync(fd, timeOf(modified), timeOf(modified))
       return true
     })
   }
@@ -236,13 +239,16 @@ function stampOf({ ino, mode, size, mtimeMs, ctimeMs }: Stats): string {
   return [ino, mode, size, mtimeMs, ctimeMs].join(' ')
 }
 
+function timeOf(modified: number): number {
+  return Math.min(Math.max(0, modified), Date.now() / 1_000)
+}
+
 /** Writes a file, and calls `remove` for its former version. A full disk leaves that version in its place. */
 function place(file: string, { data, mode, modified }: GuestFile, remove: () => void): void {
   const temporary = join(dirname(file), `${ownPrefix}${randomBytes(6).toString('hex')}`)
   try {
     writeFileSync(temporary, data, { flag: 'wx', mode: (mode & 0o777 & ~0o022) | 0o600 })
-    const time = Math.min(Math.max(0, modified), Date.now() / 1_000)
-    utimesSync(temporary, time, time)
+    utimesSync(temporary, timeOf(modified), timeOf(modified))
     remove()
     renameSync(temporary, file)
   } finally {

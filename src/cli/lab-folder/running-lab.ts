@@ -2,6 +2,8 @@
  * Runs the shutdown scripts of a lab, and keeps its shared folders in sync with the lab's folder. A process of the user does
  * this, so that no daemon writes the files of a guest to a path of the user.
  */
+import { createHash } from 'node:crypto'
+import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { Writable } from 'node:stream'
 import type { Service } from '#api/contract.ts'
@@ -12,9 +14,10 @@ import type { SharedFolder, Topology, TopologyEntity } from '#core/spec/spec.ts'
 import { syncFileSystem } from '#process/durable.ts'
 import { spawn } from '#process/spawn.ts'
 import { reportLine } from '#terminal/print.ts'
-import { labSourceOf, shutdownPath } from '#topology/import/startup/lab-paths.ts'
+import { appliedSourceOf, labSourceOf, shutdownPath } from '#topology/import/startup/lab-paths.ts'
 import { programCommand } from '../base/program.ts'
 import { runSession } from '../streams/session.ts'
+import { markPrefix } from './entries.ts'
 import { FolderSync } from './folder-sync.ts'
 
 /** Time for the shutdown scripts of one machine. */
@@ -40,6 +43,39 @@ interface LabFolder {
 }
 
 /**
+ * Adds an empty file to each folder that follows the lab's folder. Its name stays when that folder is moved. So a lab from
+ * another folder begins with new copies, even if its files are the same, and gets nothing that the former lab wrote.
+ */
+function withMark(topology: Topology, mark: string): Topology {
+  const file = { path: mark, mode: 0o644, data: new Uint8Array() }
+  return withFolders(topology, (folder, source) => ({
+    path: folder.path,
+    source: appliedSourceOf(source),
+    files: [file, ...folder.files]
+  }))
+}
+
+function markOf(lab: string): string {
+  const { ino, birthtimeMs } = statSync(lab)
+  return markPrefix + createHash('sha256').update(`${ino} ${birthtimeMs}`).digest('hex').slice(0, 8)
+}
+
+/** Replaces the shared folders that come from the lab's folder. */
+function withFolders(
+  topology: Topology,
+  change: (folder: SharedFolder, source: string) => SharedFolder
+): Topology {
+  const entities = topology.entities.map((entity) => {
+    const shared = entity.shared?.map((folder) => {
+      const source = labSourceOf(entity, folder)
+      return source === null ? folder : change(folder, source)
+    })
+    return shared === undefined ? entity : { ...entity, shared }
+  })
+  return { ...topology, entities }
+}
+
+/**
  * Returns `next` with the shared folders of the running lab that it changes. Their copies have the files of the lab's folder
  * already, so no machine restarts for them. With `saves`, it first makes sure of that.
  */
@@ -50,7 +86,8 @@ export async function withRunningFolders(
 ): Promise<Topology> {
   if (next.labFolder === undefined) return next
   const lab = await RunningLab.open(service, next.name)
-  return lab.hasFolders ? lab.prepareChange(next, saves) : next
+  const mark = markOf(next.labFolder)
+  return lab.prepareChange(withMark(next, mark), mark, saves)
 }
 
 /** Passes on the rows of `apply`, and starts to keep the lab's folder in sync as soon as the plan is in force. */
@@ -112,20 +149,21 @@ export class RunningLab {
   }
 
   /** See {@link withRunningFolders}. */
-  async prepareChange(next: Topology, saves: boolean): Promise<Topology> {
+  async prepareChange(next: Topology, mark: string, saves: boolean): Promise<Topology> {
+    if (!this.hasFolders) return next
     const running = await this.#runningMachines()
     const live = this.#folders().filter(({ entity }) => running.has(entity))
-    if (saves && live.length > 0) this.#report(await this.save())
-    if (next.labFolder !== this.folder) return next
+    const isMoved =
+      next.labFolder !== this.folder && live[0]?.folder.files.some(({ path }) => path === mark) === true
+    if (saves && live.length > 0 && !isMoved) this.#report(await this.save())
+    if (next.labFolder !== this.folder && !isMoved) return next
     const bySource = new Map(live.map(({ source, folder }) => [source, folder]))
-    const entities = next.entities.map((entity) => {
-      const shared = entity.shared?.map((folder) => ({
-        ...(bySource.get(labSourceOf(entity, folder) ?? '') ?? folder),
-        path: folder.path
-      }))
-      return shared === undefined ? entity : { ...entity, shared }
-    })
-    return { ...next, entities }
+    return withFolders(next, (folder, source) => ({ ...(bySource.get(source) ?? folder), path: folder.path }))
+  }
+
+  /** Saves before a machine leaves the copy of its host, and reports on standard error. */
+  async prepareMove(entity: string): Promise<void> {
+    if (this.#folders().some((one) => one.entity === entity)) this.#report(await this.save())
   }
 
   /** Starts the process that repeats {@link save}. It ends at once if one runs already. `dir`: the folder of the host. */
@@ -146,6 +184,10 @@ export class RunningLab {
     const [folders, lab] = [this.#folders(), this.folder ?? '']
     const saved = { files: [] as SavedFolders['files'][number][], skipped: [] as string[], isComplete: true }
     if (folders.length === 0) return saved
+    if (!existsSync(lab)) {
+      const remedy = `if you moved it: violin apply NEW-PLACE --name ${this.#topology?.name} --yes`
+      return { files: [], skipped: [printable(`${lab} is gone; ${remedy}`, 1_000)], isComplete: false }
+    }
     const sync = repeated ?? new FolderSync(this.#service, lab, true)
     const machines = await this.#machines()
     const copies = Map.groupBy(folders, ({ entity, source }) => `${machines.get(entity)?.host} ${source}`)

@@ -3,6 +3,7 @@ import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { resolvePart } from '../input/names.ts'
 import { showProgress } from '../base/progress.ts'
+import { RunningLab } from '../lab-folder/running-lab.ts'
 import { durationFlag, type JsonFlag, jsonFlag } from './common.ts'
 import { ViolinError } from '#core/base/errors.ts'
 
@@ -40,6 +41,9 @@ export const migrate: Command<Context> = buildCommand<Flags, [target: string], C
     if (entities.some(({ name }) => name === what)) {
       if (to === undefined)
         throw new ViolinError('usage', `${target} is an entity and needs a target host`, 'add --to HOST')
+      const lab = await RunningLab.open(this.service, violin)
+      await lab.prepareMove(what)
+      lab.keepInSync(this.dir)
       const moving = this.service.move({ violin, entity: what, to, timeoutMs: timeout })
       return showProgress(moving, json === true, `moving ${target} to ${to}`)
     }
