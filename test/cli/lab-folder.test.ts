@@ -249,6 +249,18 @@ test('root reads and writes as the owner of the lab, and sets no set-user-id bit
   assert.deepEqual(textsOf(theirs), { file: 'guest' })
 })
 
+test('a folder that cannot be listed keeps its files, and stops no other change', asRoot, async (t) => {
+  const { ours, theirs, pass } = labOf(t, { 'a/x': '', 'b/x': '' }, 1234)
+  chownSync(ours, 1234, 1234)
+  chmodSync(join(ours, 'a'), 0o744)
+  chmodSync(join(theirs, 'b'), 0)
+  write(theirs, { new: '' })
+  const { skipped, isComplete } = await pass()
+  assert.match(skipped.join('\n'), /copy\/b: not readable.*\n.*shared\/a: /)
+  assert.ok(!isComplete)
+  for (const folder of [ours, theirs]) assert.deepEqual(textsOf(folder), { 'a/x': '', 'b/x': '', new: '' })
+})
+
 test('only folders inside the lab that are not hidden get changes', () => {
   const sources = ['shared', 'a/b', '../a', '_../a', '.git/hooks', 'a/.ssh', '', '/etc']
   assert.deepEqual(sources.filter(takesChanges), ['shared', 'a/b'])

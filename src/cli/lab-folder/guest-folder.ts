@@ -31,8 +31,11 @@ const maxArgumentBytes = 16_000
 /** Every machine has busybox there or in PATH. GNU tar would fail for a file that grows, such as a capture. */
 const enter = 'PATH=/usr/lib/violin/bin:$PATH; cd "$1" || exit; shift'
 const stampFormat = '%f %s %Y %z'
+/** A virtual machine cannot list a folder without these permissions, even as root. */
+const listable = 0o500
 /** Fails for a copy that its slice is removing, which has no permissions. */
-const listFolder = `find . -mindepth 1 -exec stat -c '${stampFormat} %n' {} + -name .git -prune &&
+const listFolder = `find . -mindepth 1 -exec stat -c '${stampFormat} %n' {} + \\
+  '(' -name .git -o ! -perm -${listable.toString(8)} ')' -prune &&
   : <. && [ $(stat -c %a .) != 0 ]`
 const listedEntry = /^(([\da-f]+) (\d+) (-?\d+) \S+ \S+ \S+) \.(\/.*)$/s
 const packFiles = 'exec tar -cf - "$@"'
@@ -66,7 +69,7 @@ export interface GuestState {
   readonly contents: ReadonlyMap<string, Uint8Array>
   /** Paths of links, devices, invalid names and `.git`. */
   readonly skipped: readonly string[]
-  /** Paths of plain files that are too large or could not be read. */
+  /** Paths of plain files and folders that are too large or could not be read. */
   readonly unread: readonly string[]
 }
 
@@ -123,13 +126,16 @@ export class GuestFolder {
       if (data !== undefined) this.#known.set(path, entry.stamp, version as string, readMs)
     }
     this.#known.keepOnly(entries)
-    const skipped = [...entries].filter((one) => one[1].version === null && !isFile(...one))
+    const skipped: string[] = []
+    for (const [path, entry] of entries)
+      if (entry.version === null && !isFile(path, entry))
+        (isFolder(path, entry.mode) ? unread : skipped).push(path)
     return {
       base,
       hasBase: stored !== null,
       entries,
       contents,
-      skipped: skipped.map(([path]) => path),
+      skipped,
       unread
     }
   }
@@ -169,7 +175,7 @@ export class GuestFolder {
       const [, stamp = '', type = '', size, modified, path] = listedEntry.exec(line) ?? []
       if (path === undefined) continue
       const mode = Number.parseInt(type, 16)
-      const version = (mode & constants.S_IFMT) === constants.S_IFDIR && isCopied(path) ? folderVersion : null
+      const version = isFolder(path, mode) && (mode & listable) === listable ? folderVersion : null
       entries.set(path, { version, stamp, mode, size: Number(size), modified: Number(modified) })
       if (entries.size > maxLabEntries) throw new Error(`it has more than ${maxLabEntries} files`)
     }
@@ -243,6 +249,10 @@ export class GuestFolder {
       ended.abort()
     }
   }
+}
+
+function isFolder(path: string, mode: number): boolean {
+  return isCopied(path) && (mode & constants.S_IFMT) === constants.S_IFDIR
 }
 
 async function readText(output: AsyncIterable<Uint8Array>): Promise<string> {

@@ -76,26 +76,36 @@ export class LocalFolder {
     this.#asideName = `${new Date().toISOString().replaceAll(':', '')}-${randomBytes(2).toString('hex')}`
     const entries = new Map<string, Entry>()
     const skipped: string[] = []
-    const walk = (folder: string): void => {
-      for (const name of readdirSync(this.fileOf(folder))) {
+    const namesIn = (folder: string): string[] | null => {
+      try {
+        // This also fails without the permission to search the folder.
+        return readdirSync(`${this.fileOf(folder)}/.`)
+      } catch (error: unknown) {
+        if (folder === '') throw error
+        skipped.push(`${this.fileOf(folder)}: ${reasonOf(error)}`)
+        return null
+      }
+    }
+    const walk = (folder: string, names: readonly string[] | null): void => {
+      for (const name of names ?? []) {
         const path = `${folder}/${name}`
         const info = isOwnFile(path) ? undefined : lstatSync(this.fileOf(path), { throwIfNoEntry: false })
         if (info === undefined) continue
-        const version = info.isDirectory() && isCopied(path) ? folderVersion : null
+        const below = info.isDirectory() && isCopied(path) ? namesIn(path) : null
         const { mode, size, mtimeMs } = info
         entries.set(path, {
-          version,
+          version: below === null ? null : folderVersion,
           stamp: stampOf(info),
           mode,
           size,
           modified: Math.floor(mtimeMs / 1_000)
         })
         if (entries.size > maxLabEntries) throw new Error(`it has more than ${maxLabEntries} files`)
-        if (version !== null) walk(path)
+        walk(path, below)
       }
     }
     this.#asOwner(() => {
-      if (this.#hasFolders(`${this.#source}/`, false)) walk('')
+      if (this.#hasFolders(`${this.#source}/`, false)) walk('', namesIn(''))
     })
     const tooLarge = oversized(entries)
     for (const [path, entry] of entries) {
