@@ -2,8 +2,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId } from '#core/base/ids.ts'
 import { withMove, withReset } from '#core/layout/edits.ts'
-import { type KeptState, locateKeptFiles, usageProblem, withKeptPlaces } from '#core/run/kept-files.ts'
-import { entity, host, id, lan, settle, topology } from './topologies.ts'
+import { placeEntities } from '#core/layout/placement/placement.ts'
+import {
+  type KeptState,
+  locateKeptFiles,
+  strandedMachines,
+  usageProblem,
+  withKeptPlaces
+} from '#core/run/kept-files.ts'
+import { entity, host, id, lan, rank, settle, topology } from './topologies.ts'
 
 const [a, b, c] = ['A', 'B', 'C'].map(id) as [HostId, HostId, HostId]
 const none = { kind: 'none' } as const
@@ -83,6 +90,20 @@ test('a move remembers the host with the files even without its claim, and a res
       [3, undefined, 2]
     ]
   )
+})
+
+test('a machine stays on the host with its files while that is off', () => {
+  const wanted = topology([lan('a', '10.0.0.0/24')], [{ ...entity('x', ['a']), keep: true }])
+  const runs = new Map<never, never>()
+  const first = withKeptPlaces(settle(wanted, [host('A')]), 1, null)
+  const stranded = strandedMachines(
+    { ...first, entities: first.entities.map((x) => ({ ...x, keptOn: a })) },
+    runs,
+    () => false
+  )
+  const hosts = [{ ...host('A'), available: false }, host('B')]
+  const place = placeEntities(wanted, hosts, first, rank, undefined, stranded).entities.get('x')
+  assert.deepEqual([place?.hosts, place?.away], [[a, b], true])
 })
 
 test('the host that runs a machine stays in its list during a move', () => {

@@ -72,7 +72,7 @@ test('each change has a reason', () => {
     'keep lan a: unchanged',
     'add lan b: hosts with the most ports on it first',
     'restart entity grows: changed: memory, run',
-    'restart entity moves: moves: pinned by the file',
+    'restart entity moves: moves: pinned by the file; loses its files',
     'keep entity stays: unchanged',
     'add entity comes: pinned by the file',
     'remove entity goes: no longer in the file'
@@ -89,7 +89,7 @@ test('a plan names unavailable hosts, and the new hosts of their entities', () =
   const away = host('A', { available: false, unavailableWhy: 'does not answer' })
   const wanted = topology(lans, [entity('free', ['a']), entity('fixed', ['a'], { on: 'A' })])
   assert.deepEqual(summary(plan(before, wanted, [away, host('B')])).slice(1), [
-    'restart entity free: moves: A does not answer; fails over to B',
+    'restart entity free: moves: A does not answer; fails over to B; loses its files',
     'keep entity fixed: unchanged, stays on A, which does not answer'
   ])
 })

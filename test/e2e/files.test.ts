@@ -96,13 +96,36 @@ test('a copy is set aside if the machine has started without it', async () => {
   )
 })
 
+function single(name: string, words: string, machine = 'm'): string {
+  return `{ name: ${name}, driver: netns, lans: { l: { subnet: 10.0.0.0/24, vswitch: [p1] } }, hosts: { ${machine}: { lan: l, ${words} } } }`
+}
+
 test('a machine starts, and starts again, after it has left a host that has no other part of its VIOLIN', async () => {
-  const on = (host: string): string =>
-    `{ name: pin, driver: netns, lans: { l: { subnet: 10.0.0.0/24, vswitch: [p1] } }, hosts: { m: { lan: l, on: ${host} } } }`
-  await apply(home, on('p2'))
-  await apply(home, on('p1'))
+  await apply(home, single('pin', 'on: p2'))
+  await apply(home, single('pin', 'on: p1'))
   await home.violin('restart', 'pin/m')
   const [{ state, host, warnings = [] }] = (await show(home, 'pin')).entities as [ShowEntity]
   assert.deepEqual([state, host, warnings], ['running', 'p1', []])
   await remove(home, 'pin')
+})
+
+test('a machine keeps its files when it returns to a host that an earlier version has dropped', async () => {
+  await apply(home, single('back', 'on: p2'))
+  await apply(home, single('back', 'on: p1'))
+  // A host that drains does not become a spare, and so keeps its last claim.
+  await lab.host('p2').violin('drain')
+  await apply(home, single('back', ''))
+  await lab.host('p2').violin('drain', '--off')
+  await inside(home, 'back/m', 'touch', '/root/work')
+  await home.violin('migrate', 'back/m', '--to', 'p2')
+  await inside(home, 'back/m', 'ls', '/root/work')
+  await remove(home, 'back')
+})
+
+test('a machine with the name of a removed one does not miss the files of that one', async () => {
+  await apply(home, single('anew', 'on: p2, keep: true'))
+  await apply(home, single('anew', 'on: p1', 'other'))
+  await apply(home, single('anew', 'on: p1, keep: true'))
+  assert.deepEqual((await show(home, 'anew')).entities[0]?.warnings ?? [], [])
+  await remove(home, 'anew')
 })

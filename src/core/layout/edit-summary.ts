@@ -38,8 +38,10 @@ function entityEdits(before: SpecEntity, after: SpecEntity): string[] {
   const { name } = after
   if (after.rollback !== undefined && before.rollback !== after.rollback) return [`rolls back ${name}`]
   if (before.stopped !== after.stopped) return [`${after.stopped === true ? 'stops' : 'starts'} ${name}`]
-  if (before.generation !== after.generation)
-    return [`${before.hosts[0] === after.hosts[0] ? 'restarts' : 'moves'} ${name}`]
+  if (before.generation !== after.generation) {
+    if (before.hosts[0] !== after.hosts[0]) return [`moves ${name}`]
+    if (isDeepEqual(before.hosts, after.hosts)) return [`restarts ${name}`]
+  }
   const links = after.nics.flatMap(({ name: nic, link = {} }) => {
     const former = findByName(before.nics, nic)?.link ?? {}
     return isDeepEqual(former, link) ? [] : linkEdit(`${name}:${nic}`, former, link)

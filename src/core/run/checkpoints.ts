@@ -146,10 +146,14 @@ export function assertCanRollBack(
     const names = moved.map((entity) => entity.name)
     // The files of a stopped machine move only when it starts.
     const start = moved[0]?.stopped === true ? `, then violin start ${spec.name}/${names[0]}` : ''
+    const how =
+      moved[0]?.pinned === true
+        ? `apply the file with \`on: ${nameOf(host)}\``
+        : `violin migrate ${spec.name}/${names[0]} --to ${nameOf(host)}${start}`
     throw new ViolinError(
       'refused',
       `${listFirst(names, maxNamed)} moved since the checkpoint ${name}, whose part is on ${nameOf(host)}`,
-      `move ${names.length === 1 ? 'it' : 'each'} back: violin migrate ${spec.name}/${names[0]} --to ${nameOf(host)}${start}`
+      `move ${names.length === 1 ? 'it' : 'each'} back: ${how}`
     )
   }
 }

@@ -64,6 +64,19 @@ export function expectedKeeper(
   return rows.toSorted((a, b) => b.claim - a.claim)[0]?.host ?? keptOn
 }
 
+/** Returns the machines whose files are on their first host, which does not answer. No other host could start them. */
+export function strandedMachines(
+  spec: Spec | null,
+  runs: ReadonlyMap<HostId, RunsRecord>,
+  answers: (host: HostId) => boolean
+): Set<string> {
+  const isStranded = (entity: SpecEntity): boolean => {
+    const first = entity.hosts[0] as HostId
+    return entity.keptSince !== undefined && !answers(first) && expectedKeeper(entity, runs) === first
+  }
+  return new Set(spec?.entities.filter(isStranded).map(({ name }) => name))
+}
+
 /** Returns a spec as it is signed for a version: with `keptSince` of new files, and with the hosts of existing ones. */
 export function withKeptPlaces(
   spec: Spec,

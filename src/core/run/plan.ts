@@ -2,6 +2,7 @@
 import { findByName } from '../base/find-by-name.ts'
 import type { HostId, Mac } from '../base/ids.ts'
 import type { Placement } from '../layout/resolve.ts'
+import { isMachine } from '../spec/drivers.ts'
 import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
 import type { Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
 import type { WordTable } from '../spec/word-types.ts'
@@ -146,9 +147,15 @@ function entityChange(
   runner: HostId | null
 ): Pick<Change, 'kind' | 'why'> {
   const leavesHost = runner !== null && !after.hosts.includes(runner)
-  if (leavesHost && before.hosts[0] === after.hosts[0] && !after.pinned)
-    return { kind: 'restart', why: 'moves: the host that took it over is not available' }
-  if (leavesHost || before.generation !== after.generation) return { kind: 'restart', why: `moves: ${why}` }
+  if (leavesHost) {
+    const wasTakenOver = before.hosts[0] === after.hosts[0] && !after.pinned
+    const reason = wasTakenOver ? 'the host that took it over is not available' : why
+    // A host that is no longer listed ends the machine at once.
+    const isSaved = before.keptSince !== undefined || after.snapshotSeconds !== undefined
+    const losesFiles = isMachine(before) && before.stopped !== true && !isSaved
+    return { kind: 'restart', why: `moves: ${reason}${losesFiles ? '; loses its files' : ''}` }
+  }
+  if (before.generation !== after.generation) return { kind: 'restart', why: `moves: ${why}` }
   if (before.stopped === true && after.stopped !== true) return { kind: 'restart', why: 'it was stopped' }
   const causes = restartCauses(running, desired)
   const changed = `changed: ${changedWords(before, after).join(', ')}`

@@ -103,7 +103,7 @@ export class StateWaiter {
     }
     throw new ViolinError(
       'timeout',
-      `${violin.name} is not running after ${formatSeconds(timeoutMs)}: ${missing}`,
+      `${violin.name} is not running after ${formatSeconds(timeoutMs)}${missing && `: ${missing}`}`,
       missing.includes(scriptNotice)
         ? `${scriptRemedy}; for a slow script: violin wait ${violin.name}`
         : `it continues to start in the background; see \`violin show ${violin.name}\``

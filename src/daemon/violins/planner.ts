@@ -10,6 +10,7 @@ import { keptQemuImages, withKeptDisks } from '#core/layout/kept-disks.ts'
 import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
 import { placeWhole } from '#core/layout/placement/whole.ts'
 import { type Change, planChanges, startedBy } from '#core/run/plan.ts'
+import { strandedMachines } from '#core/run/kept-files.ts'
 import { nameWarnings, planNotes } from '#core/run/plan-notes.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withoutWaiting } from '#core/layout/start-order.ts'
@@ -157,11 +158,16 @@ export class Planner {
     const rank = (name: string, host: HostId): string =>
       hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
     const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
+    const stranded = strandedMachines(formerSpec, runs, (host) => this.#parts.peers.isConnected(host))
     const place = (candidates: readonly PlacementHost[]): Placed => {
       const current = withInits(withInherited(completeTopology, inherited, formerSpec), programs, inherited)
       const wanted = withKeptDisks(current, formerSpec, needs)
       const placeOn = (some: readonly PlacementHost[]): Placement =>
-        withoutOutdatedSpares(placeEntities(wanted, some, formerSpec, rank, needs), formerSpec, runs)
+        withoutOutdatedSpares(
+          placeEntities(wanted, some, formerSpec, rank, needs, stranded),
+          formerSpec,
+          runs
+        )
       const { among } = topology
       const placement = among ? placeWhole(among, candidates, formerSpec, placeOn) : placeOn(candidates)
       const spec = withBoundAccess(resolveTopology(wanted, placement, formerSpec, images), formerSpec)

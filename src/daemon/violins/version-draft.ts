@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, WallTime } from '#core/base/ids.ts'
+import { withNewGenerations } from '#core/run/generations.ts'
 import { type ViolinBody, violinIdOf } from '#core/records/format/bodies.ts'
 import { losesUnknownFields, recordVersionOf } from '#core/records/format/versions.ts'
 import { nextLineage } from '#core/records/lineage.ts'
@@ -63,7 +64,7 @@ export function draftVersion(
       'delete it and apply it again; if you did not sign that many versions, your owner key was stolen (docs/guides/keys.md)'
     )
   const shown = before?.sharing == null ? version : before.version + 1
-  const spec = content.spec === null ? null : withKeptPlaces(content.spec, shown, before)
+  const spec = content.spec && withKeptPlaces(withNewGenerations(content.spec, before), shown, before)
   const sharing = before === null ? null : sharingAfter(host, before, spec, grants)
   const former = before?.sharing == null ? before?.record : records.set.get('violin', signer.publicKey, id)
   const draft: ViolinDraft = {

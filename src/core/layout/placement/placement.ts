@@ -54,7 +54,7 @@ export interface PlacementHost extends Located {
 
 /** An entity, with the needs of its image if they are known. */
 type Needing<Entity> = Entity & { readonly needs?: ImageNeeds | undefined }
-type Candidate = Needing<TopologyEntity>
+type Candidate = Needing<TopologyEntity> & { readonly isStranded?: boolean }
 
 interface EntityPlace {
   readonly hosts: readonly HostId[]
@@ -78,7 +78,8 @@ interface Room {
  * entities, then the one with the most free memory, then the first by `rank`. This rendezvous hash distributes entities evenly over equal hosts. If the hosts are
  * at several sites, new entities then move closer to the others of their vLANs. An entity that is not pinned also gets
  * two hosts for failover, which are chosen in the same way and reserve no memory. The order of `hosts` does not matter.
- * An entity whose only host is unreachable stays there, so that other entities can still change. Throws ViolinError
+ * An entity whose only host is unreachable stays there, so that other entities can still change. So do the `stranded`
+ * ones, whose kept files are on their first host, which does not answer. Throws ViolinError
  * `unknown-host`, `ambiguous-name`, or `no-placement` with the reason of every host.
  */
 export function placeEntities(
@@ -86,7 +87,8 @@ export function placeEntities(
   hosts: readonly PlacementHost[],
   previous: Spec | null,
   rank: (name: string, host: HostId) => string,
-  needsByImage: ReadonlyMap<string, ImageNeeds> = new Map()
+  needsByImage: ReadonlyMap<string, ImageNeeds> = new Map(),
+  stranded: ReadonlySet<string> = new Set()
 ): Placement {
   const rooms = hosts.map(roomOf)
   // Releases the memory of the former version, because its entities are placed again.
@@ -103,7 +105,8 @@ export function placeEntities(
     on !== undefined ? 0 : formerHosts.has(name) ? 1 : 2
   const all = withMutualApart(topology.entities).map((entity) => ({
     ...entity,
-    needs: needsByImage.get(entity.imageHash ?? entity.image)
+    needs: needsByImage.get(entity.imageHash ?? entity.image),
+    isStranded: entity.keep === true && stranded.has(entity.name)
   }))
   for (const entity of all) assertDriverBoots(entity, entity.image, entity.needs?.format)
   for (const entity of all.toSorted((a, b) => priority(a) - priority(b)))
@@ -187,6 +190,8 @@ function placeEntity(
       )
     return take(room, 'pinned by the file')
   }
+  const withFiles = entity.isStranded === true ? stayAway() : null
+  if (withFiles !== null) return withFiles
   // Takes the first host of the former list on which the entity fits, so that it does not move back after a failover.
   for (const host of before) {
     const currentHost = rooms.find((room) => room.host.id === host && unsuitableReason(entity, room) === null)
