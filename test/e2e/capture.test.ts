@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
@@ -194,7 +194,10 @@ test('only the owner can capture, also on hosts of others', async () => {
   const json = await here.runViolin(['capture', 'mine/a:eth0', '--json'])
   assert.equal(json.status, 2)
   await here.violin('stop', 'mine/a')
-  refused(await here.runViolin(['capture', 'mine/a:eth0', '-w', '/dev/null']), /is running/)
+  const former = join(work, 'former.pcapng')
+  writeFileSync(former, 'frames')
+  refused(await here.runViolin(['capture', 'mine/a:eth0', '-w', former]), /is running/)
+  assert.equal(readFileSync(former, 'utf8'), 'frames')
   await remove(here, 'mine')
 })
 

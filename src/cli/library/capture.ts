@@ -64,8 +64,22 @@ async function intoFile<T>(path: string, work: (write: Write) => Promise<T>): Pr
   }
   // The current folder can change during the capture.
   const absolute = resolve(path)
-  await using file = await open(absolute, 'w').catch(fail)
-  const result = await work((bytes) => file.appendFile(bytes).catch(fail))
-  if ((await file.stat()).isFile()) for (const one of [absolute, dirname(absolute)]) await syncPath(one)
+  await using file = await open(absolute, 'a').catch(fail)
+  const isFile = (await file.stat()).isFile()
+  // The header comes before any host has accepted the capture. A refused one must leave a former file whole.
+  let header: Uint8Array | null = null
+  let hasBegun = false
+  const append = async (bytes: Uint8Array): Promise<void> => {
+    if (!hasBegun && isFile) await file.truncate()
+    const pending = hasBegun || header === null ? [] : [header]
+    hasBegun = true
+    for (const one of [...pending, bytes]) await file.appendFile(one)
+  }
+  const result = await work(async (bytes) => {
+    if (header === null) header = bytes
+    else await append(bytes).catch(fail)
+  })
+  await append(new Uint8Array(0)).catch(fail)
+  if (isFile) for (const one of [absolute, dirname(absolute)]) await syncPath(one)
   return result
 }
