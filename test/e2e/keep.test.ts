@@ -89,6 +89,10 @@ test('files follow a machine to another host, also a stopped one and one whose h
   await assertKept()
   assert.deepEqual([keptOn(home), keptOn(other)], [[], names])
   await other.killAll()
+  refused(
+    await home.runViolin(['restart', 'net/n', '--timeout', '1s']),
+    /stays stopped until: violin start net\/n/
+  )
   succeeded(await home.runViolin(['apply', '-', '--no-wait'], { input: topology('on: p1') }))
   await until('the wait for p2', entities, (all) =>
     all.every(({ reason }) => reason.startsWith('its files are on p2, which does not answer'))
@@ -101,6 +105,9 @@ test('files follow a machine to another host, also a stopped one and one whose h
   succeeded(await home.runViolin(['start', 'net/n']))
   succeeded(await home.runViolin(['stop', 'net/u']))
   refused(await other.runViolin(['leave']), /only this host has the files of net\/u;/)
+  const { stdout, stderr } = succeeded(await other.runViolin(['drain']))
+  assert.deepEqual(`${stdout}${stderr}`.match(/files of \S+ stay here/g), ['files of net/u stay here'])
+  succeeded(await other.runViolin(['drain', '--off']))
   succeeded(await home.runViolin(['start', 'net/u']))
   succeeded(await other.runViolin(['drain']))
   succeeded(await other.runViolin(['drain', '--off']))

@@ -118,7 +118,11 @@ async function switchPower(
   const what = entities.length === 1 ? `${violin}/${entities[0]}` : violin
   for (const step of steps) {
     const timeoutMs = Math.max(0, Math.ceil(deadline - performance.now()))
-    const switching = service.power({ violin, entity, ...step, timeoutMs })
+    const switching = service.power({ violin, entity, ...step, timeoutMs }).catch((error: unknown) => {
+      if (step === steps.at(-1) || !(error instanceof ViolinError) || error.code !== 'timeout') throw error
+      const remedy = `it stops once its hosts are reachable, and stays stopped until: violin start ${what}`
+      throw new ViolinError('timeout', error.message, remedy)
+    })
     version = (await withProgressLine(`${step.on ? 'starting' : 'stopping'} ${what}`, switching)).version
   }
   return { state: steps.at(-1)?.on === true ? 'running' : 'stopped', version }

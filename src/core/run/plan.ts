@@ -26,12 +26,14 @@ export interface Change {
 /**
  * Returns the changes from `before` (null: nothing yet) to `after`, in the file's order, removals last. `runnerOf`
  * returns the host that runs an entity now, which is not the first of its list after a failover or a drain.
+ * `hasLostFiles`: the host with its kept files is no longer a member.
  */
 export function planChanges(
   before: Spec | null,
   after: Spec,
   placement: Placement,
-  runnerOf: (entity: SpecEntity) => HostId | null = ({ hosts }) => hosts[0] ?? null
+  runnerOf: (entity: SpecEntity) => HostId | null = ({ hosts }) => hosts[0] ?? null,
+  hasLostFiles: (entity: SpecEntity) => boolean = () => false
 ): Change[] {
   const changes = violinChanges(before, after)
   for (const lan of after.lans)
@@ -49,7 +51,8 @@ export function planChanges(
         withKeptFiles(
           { ...base, ...entityChange([former, entity], machines, placed, runnerOf(former)), ...values },
           former,
-          entity
+          entity,
+          hasLostFiles
         )
       )
     }
@@ -81,10 +84,17 @@ export function planChanges(
 }
 
 /** Adds what a change does to kept files. */
-function withKeptFiles(change: Change, before: SpecEntity, after?: SpecEntity): Change {
+function withKeptFiles(
+  change: Change,
+  before: SpecEntity,
+  after?: SpecEntity,
+  hasLostFiles?: (entity: SpecEntity) => boolean
+): Change {
   if (before.keptSince === undefined || (change.kind !== 'restart' && change.kind !== 'remove')) return change
   if (after?.keptSince !== before.keptSince)
     return { ...change, why: `${change.why}; its kept files are deleted`, keptFiles: 'deleted' }
+  if (hasLostFiles?.(before) === true)
+    return { ...change, why: `${change.why}; its kept files are lost with their host` }
   const reset = (before.shared ?? []).filter(
     (folder) => !after.shared?.some((one) => isDeepEqual(one, folder))
   )

@@ -62,6 +62,11 @@ export class Departure {
     yield { kind: 'step', text: `${this.#parts.host.identity.name} accepts no new entities` }
     yield* this.#handOverAll(timeoutMs)
     const remaining = this.#runningHere()
+    const kept = this.#parts.reconciler
+      .keptHere()
+      .filter((name) => !remaining.some((one) => one.name === name))
+    for (const name of kept)
+      yield { kind: 'warning', text: `the files of ${name} stay here until it starts on another host` }
     const rest =
       remaining.length === 0
         ? 'no entity runs here'

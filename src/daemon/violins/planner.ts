@@ -10,7 +10,7 @@ import { keptQemuImages, withKeptDisks } from '#core/layout/kept-disks.ts'
 import { placeEntities, type PlacementHost } from '#core/layout/placement/placement.ts'
 import { placeWhole } from '#core/layout/placement/whole.ts'
 import { type Change, planChanges, startedBy } from '#core/run/plan.ts'
-import { strandedMachines } from '#core/run/kept-files.ts'
+import { expectedKeeper, strandedMachines } from '#core/run/kept-files.ts'
 import { nameWarnings, planNotes } from '#core/run/plan-notes.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withoutWaiting } from '#core/layout/start-order.ts'
@@ -52,6 +52,10 @@ const fileChecks: Readonly<Record<DriverName, typeof checkFile | null>> = {
 
 function checkFiles({ entities }: Spec): void {
   for (const { driver, image, files } of entities) for (const file of files) fileChecks[driver]?.(file, image)
+}
+
+function awayIn({ entities }: Placement): Map<string, string> {
+  return new Map([...entities].flatMap(([name, { away, why }]) => (away ? [[name, why] as const] : [])))
 }
 
 interface Placed {
@@ -171,7 +175,7 @@ export class Planner {
       const { among } = topology
       const placement = among ? placeWhole(among, candidates, formerSpec, placeOn) : placeOn(candidates)
       const spec = withBoundAccess(resolveTopology(wanted, placement, formerSpec, images), formerSpec)
-      const changes = planChanges(formerSpec, spec, placement, (entity) => expectedRunner(runs, entity))
+      const changes = this.#changes(formerSpec, spec, placement, runs)
       // A machine that restarts anyway gets the current values.
       const started = startedBy(changes)
       const staying = inherited.filter(({ entity }) => !started.has(entity.name))
@@ -188,8 +192,7 @@ export class Planner {
     const { placement, spec, loaded, changes } = readers.hosts === null ? first : place(readers.hosts)
     this.#assertLoadable(loaded)
     await this.#parts.doors.assertPortsFree(existing?.id ?? null, spec)
-    const away = new Map<string, string>()
-    for (const [name, one] of placement.entities) if (one.away) away.set(name, one.why)
+    const away = awayIn(placement)
     const notes = [...planNotes(topology, changes, inherited, spec), ...this.#sharingNotes(existing)]
     const { quality = null } = placement
     const hostOf = (entity: SpecEntity): HostId => expectedRunner(runs, entity) ?? (entity.hosts[0] as HostId)
@@ -200,6 +203,14 @@ export class Planner {
       ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf))
     ]
     return { existing, spec, loaded, changes, quality, skipped: readers.skipped, notes, warnings, away }
+  }
+
+  #changes(before: Spec | null, after: Spec, placement: Placement, runs: ViolinView['runs']): Change[] {
+    const hasLostFiles = (entity: SpecEntity): boolean => {
+      const keeper = expectedKeeper(entity, runs)
+      return keeper !== undefined && this.#parts.peers.isFormerMember(keeper)
+    }
+    return planChanges(before, after, placement, (entity) => expectedRunner(runs, entity), hasLostFiles)
   }
 
   #assertLoadable({ entities }: Spec): void {
