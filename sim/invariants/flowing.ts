@@ -30,7 +30,8 @@ export const flowing: Invariant = {
         for (const [index, plan] of world.scenario.lans.entries()) {
           if (plan.hosts.length > maxHosts) continue
           for (const group of connectedGroups(plan.hosts.map((hostIndex) => world.host(hostIndex)))) {
-            const awake = group.filter((host) => !host.threads.worker.stalled)
+            // Two revoked hosts can still accept each other, but no vLAN has them.
+            const awake = group.filter(({ threads, daemon }) => !threads.worker.stalled && !daemon.isRevoked)
             if (!awake.some((host) => plan.candidates.includes(host.index))) continue
             for (const a of awake) for (const b of awake) if (a !== b) check(index, a, b)
           }

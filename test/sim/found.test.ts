@@ -38,7 +38,8 @@ const found = [
   { name: 'two-records-of-one-version', seed: 101_670 },
   { name: 'relay-dies-after-change-of-path', seed: 104_651 },
   { name: 'generation-of-lost-version', seed: 101_670 },
-  { name: 'start-after-giving-way', seed: 104_178 }
+  { name: 'start-after-giving-way', seed: 104_178 },
+  { name: 'two-revoked-hosts', seed: 103_886 }
 ]
 
 function read(name: string): Scenario {
