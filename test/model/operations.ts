@@ -68,7 +68,8 @@ export const operations: Readonly<Record<string, Operation>> = {
     }
   },
   apply: { weight: 5, draw: (context) => apply(context, context.random.pick(edits)(context)) },
-  pin: { weight: 2, draw: pin },
+  // A machine with `snapshot:` cannot have `on:`.
+  pin: { weight: 2, draw: (context) => ('snapshot' in context.machine.entry ? null : pin(context)) },
   migrate: { weight: 6, draw: migrate },
   restart: {
     weight: 2,
@@ -260,7 +261,6 @@ async function pin(context: Context): Promise<Action> {
   const { entry, allowed } = machine
   if (entityIn(show, machine.name)?.host !== target) allowMove(machine)
   if (entry.keep !== true && allowed.files === 'stay') allowed.files = 'may-go'
-  allowed.loss ||= entry.snapshot !== undefined
   allowed.host = target
   const machines = model.machines.map((one) =>
     one === machine ? { ...one, entry: { ...entry, on: target } } : one
