@@ -99,7 +99,7 @@ test('a machine stays on the host with its files while that is off', () => {
   const stranded = strandedMachines(
     { ...first, entities: first.entities.map((x) => ({ ...x, keptOn: a })) },
     runs,
-    () => false
+    { answers: () => false, isLost: () => true }
   )
   const hosts = [{ ...host('A'), available: false }, host('B')]
   const place = placeEntities(wanted, hosts, first, rank, undefined, stranded).entities.get('x')

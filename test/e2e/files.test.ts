@@ -129,3 +129,15 @@ test('a machine with the name of a removed one does not miss the files of that o
   assert.deepEqual((await show(home, 'anew')).entities[0]?.warnings ?? [], [])
   await remove(home, 'anew')
 })
+
+test('apply leaves a machine on a host whose daemon is away', async () => {
+  await apply(home, single('away', ''))
+  await home.violin('migrate', 'away/m', '--to', 'p2')
+  await inside(home, 'away/m', 'touch', '/root/work')
+  await lab.host('p2').stopDaemon()
+  await apply(home, single('away', ''))
+  await lab.host('p2').startDaemon()
+  await lab.waitUntilConverged()
+  await inside(home, 'away/m', 'ls', '/root/work')
+  await remove(home, 'away')
+})

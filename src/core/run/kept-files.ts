@@ -7,7 +7,7 @@ import type { HostId } from '../base/ids.ts'
 import type { RunState } from '../records/format/bodies.ts'
 import type { RunsRecord } from '../records/record.ts'
 import { nextVersion, type Spec, type SpecEntity } from '../spec/spec.ts'
-import { generationOf } from './claims.ts'
+import { generationOf, publishedClaimHolder } from './claims.ts'
 
 /** What one host has of a machine's files. */
 export type KeptState =
@@ -64,17 +64,24 @@ export function expectedKeeper(
   return rows.toSorted((a, b) => b.claim - a.claim)[0]?.host ?? keptOn
 }
 
-/** Returns the machines whose files are on their first host, which does not answer. No other host could start them. */
+/**
+ * Returns the machines that must stay on a host that does not answer, with that host. It has their kept files, or it is
+ * not lost: machines keep running while a daemon restarts, and fail over by themselves otherwise.
+ */
 export function strandedMachines(
   spec: Spec | null,
   runs: ReadonlyMap<HostId, RunsRecord>,
-  answers: (host: HostId) => boolean
-): Set<string> {
-  const isStranded = (entity: SpecEntity): boolean => {
-    const first = entity.hosts[0] as HostId
-    return entity.keptSince !== undefined && !answers(first) && expectedKeeper(entity, runs) === first
+  hosts: { answers(host: HostId): boolean; isLost(host: HostId): boolean }
+): Map<string, HostId> {
+  const stranded = new Map<string, HostId>()
+  for (const entity of spec?.entities ?? []) {
+    const runner = publishedClaimHolder(runs, entity)
+    const keeper = entity.keptSince === undefined ? undefined : expectedKeeper(entity, runs)
+    const isAlive = runner !== null && entity.stopped !== true && !hosts.isLost(runner)
+    const host = keeper === entity.hosts[0] ? keeper : isAlive ? runner : undefined
+    if (host !== undefined && !hosts.answers(host)) stranded.set(entity.name, host)
   }
-  return new Set(spec?.entities.filter(isStranded).map(({ name }) => name))
+  return stranded
 }
 
 /** Returns a spec as it is signed for a version: with `keptSince` of new files, and with the hosts of existing ones. */

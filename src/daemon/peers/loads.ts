@@ -26,6 +26,8 @@ import { jsonProtocol } from '../local/wire.ts'
 const answerTimeoutMs = 1_500
 /** Time for an answer before a placement: a busy host answers late, and without an answer it gets no entities. */
 const placementTimeoutMs = 10_000
+/** Why a host that sent no load is not available. */
+export const noAnswer = 'does not answer'
 
 const question = z.strictObject({})
 /** Load of one host. */
@@ -201,7 +203,7 @@ export class Loads {
         : body.draining
           ? 'is draining'
           : load === null
-            ? 'does not answer'
+            ? noAnswer
             : ''
       return {
         id: host,

@@ -1,4 +1,5 @@
 /** Creates the parts that make the slices of this host match the records. */
+import type { HostId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { diskImageFormat } from '#core/spec/image.ts'
 import type { Mesh } from '#mesh/contract.ts'
@@ -34,6 +35,7 @@ export interface Runtime {
   readonly reconciler: Reconciler
   readonly handoffs: Handoffs
   readonly checkpointSteps: CheckpointSteps
+  readonly isLost: (host: HostId) => boolean
 }
 
 /** Creates the parts; `cleanup` closes them. */
@@ -75,6 +77,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
   mesh.on(() => reconciler.reconcile())
   return {
     reconciler,
+    isLost: (one) => claims.isLost(one),
     checkpointSteps: files.checkpointSteps,
     handoffs: new Handoffs({ host, records, slices, peers, mesh })
   }

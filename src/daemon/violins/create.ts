@@ -1,4 +1,5 @@
 /** Creates the parts that carry out the changes of an owner. */
+import type { HostId } from '#core/base/ids.ts'
 import type { Limits } from '#core/layout/limits.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
@@ -37,6 +38,7 @@ interface Needs {
   readonly eventLog: EventLog
   readonly mesh: Mesh
   readonly limits: () => Limits
+  readonly isLost: (host: HostId) => boolean
 }
 
 export interface Editing {
@@ -65,6 +67,7 @@ export function createEditing(
     waiting,
     loads,
     roundTrips: needs.roundTrips,
+    isLost: needs.isLost,
     kernels: new KernelChecks(needs),
     images,
     eventLog

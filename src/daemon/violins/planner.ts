@@ -30,7 +30,7 @@ import { assertForwarding } from '../doors/nat.ts'
 import type { Host } from '../peers/host.ts'
 import type { Images } from '../images/images.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
-import type { Loads } from '../peers/loads.ts'
+import { type Loads, noAnswer } from '../peers/loads.ts'
 import type { RoundTrips } from '../peers/round-trips.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -93,6 +93,8 @@ export interface PlannerParts {
   readonly kernels: KernelChecks
   readonly images: Images
   readonly doors: Pick<Doors, 'assertPortsFree'>
+  /** Returns whether a host has been silent for so long that others take over its entities. */
+  readonly isLost: (host: HostId) => boolean
 }
 
 export class Planner {
@@ -162,7 +164,7 @@ export class Planner {
     const rank = (name: string, host: HostId): string =>
       hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
     const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
-    const stranded = strandedMachines(formerSpec, runs, (host) => this.#parts.peers.isConnected(host))
+    const stranded = this.#stranded(formerSpec, runs, hosts)
     const place = (candidates: readonly PlacementHost[]): Placed => {
       const current = withInits(withInherited(completeTopology, inherited, formerSpec), programs, inherited)
       const wanted = withKeptDisks(current, formerSpec, needs)
@@ -203,6 +205,19 @@ export class Planner {
       ...(await this.#parts.kernels.warningsOf(loaded.entities, hostOf))
     ]
     return { existing, spec, loaded, changes, quality, skipped: readers.skipped, notes, warnings, away }
+  }
+
+  #stranded(
+    spec: Spec | null,
+    runs: ViolinView['runs'],
+    hosts: readonly PlacementHost[]
+  ): Map<string, HostId> {
+    const { peers, isLost } = this.#parts
+    const silent = new Set(hosts.flatMap(({ id, unavailableWhy }) => (unavailableWhy === noAnswer ? id : [])))
+    return strandedMachines(spec, runs, {
+      answers: (host) => peers.isConnected(host) && !silent.has(host),
+      isLost: (host) => peers.isFormerMember(host) || isLost(host)
+    })
   }
 
   #changes(before: Spec | null, after: Spec, placement: Placement, runs: ViolinView['runs']): Change[] {

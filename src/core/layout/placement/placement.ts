@@ -54,7 +54,7 @@ export interface PlacementHost extends Located {
 
 /** An entity, with the needs of its image if they are known. */
 type Needing<Entity> = Entity & { readonly needs?: ImageNeeds | undefined }
-type Candidate = Needing<TopologyEntity> & { readonly isStranded?: boolean }
+type Candidate = Needing<TopologyEntity> & { readonly strandedOn?: HostId | undefined }
 
 interface EntityPlace {
   readonly hosts: readonly HostId[]
@@ -79,7 +79,7 @@ interface Room {
  * at several sites, new entities then move closer to the others of their vLANs. An entity that is not pinned also gets
  * two hosts for failover, which are chosen in the same way and reserve no memory. The order of `hosts` does not matter.
  * An entity whose only host is unreachable stays there, so that other entities can still change. So do the `stranded`
- * ones, whose kept files are on their first host, which does not answer. Throws ViolinError
+ * ones, on the given hosts. Throws ViolinError
  * `unknown-host`, `ambiguous-name`, or `no-placement` with the reason of every host.
  */
 export function placeEntities(
@@ -88,7 +88,7 @@ export function placeEntities(
   previous: Spec | null,
   rank: (name: string, host: HostId) => string,
   needsByImage: ReadonlyMap<string, ImageNeeds> = new Map(),
-  stranded: ReadonlySet<string> = new Set()
+  stranded: ReadonlyMap<string, HostId> = new Map()
 ): Placement {
   const rooms = hosts.map(roomOf)
   // Releases the memory of the former version, because its entities are placed again.
@@ -106,7 +106,7 @@ export function placeEntities(
   const all = withMutualApart(topology.entities).map((entity) => ({
     ...entity,
     needs: needsByImage.get(entity.imageHash ?? entity.image),
-    isStranded: entity.keep === true && stranded.has(entity.name)
+    strandedOn: stranded.get(entity.name)
   }))
   for (const entity of all) assertDriverBoots(entity, entity.image, entity.needs?.format)
   for (const entity of all.toSorted((a, b) => priority(a) - priority(b)))
@@ -161,10 +161,12 @@ function placeEntity(
   }
   const [first] = before
   const formerRoom = rooms.find(({ host }) => host.id === first)
-  const stayAway = (): EntityPlace | null =>
-    formerRoom === undefined || formerRoom.host.available || formerRoom.host.left
+  const stayAway = (id = first): EntityPlace | null => {
+    const room = rooms.find(({ host }) => host.id === id)
+    return room === undefined || room.host.available || room.host.left
       ? null
-      : take(formerRoom, `stays on ${formerRoom.host.name}, which ${formerRoom.host.unavailableWhy}`)
+      : take(room, `stays on ${room.host.name}, which ${room.host.unavailableWhy}`)
+  }
   // A guest stays on its host, even if that host is unreachable now.
   if (isGuest(entity))
     return { hosts: [entity.on as HostId], pinned: true, away: false, why: 'attached host' }
@@ -178,20 +180,11 @@ function placeEntity(
     const objection = unsuitableReason(entity, room)
     const current = requestedHost.id === first ? stayAway() : null
     if (current !== null) return current
-    if (objection !== null)
-      throw new ViolinError(
-        'no-placement',
-        `${entity.name} cannot run on ${requestedHost.name}, which ${objection}`,
-        imageRemedy(entity.needs, [requestedHost.images]) ??
-          driverRemedy(entity, [room]) ??
-          (entity.jetway?.mode === 'ports'
-            ? 'correct this, or remove the published ports from the file'
-            : 'pin it to another host, or omit `on:`')
-      )
+    if (objection !== null) throw cannotPin(entity, room, objection)
     return take(room, 'pinned by the file')
   }
-  const withFiles = entity.isStranded === true ? stayAway() : null
-  if (withFiles !== null) return withFiles
+  const stranded = entity.strandedOn === undefined ? null : stayAway(entity.strandedOn)
+  if (stranded !== null) return stranded
   // Takes the first host of the former list on which the entity fits, so that it does not move back after a failover.
   for (const host of before) {
     const currentHost = rooms.find((room) => room.host.id === host && unsuitableReason(entity, room) === null)
@@ -218,6 +211,18 @@ function placeEntity(
   }
   const usesKvm = entity.driver === 'qemu' && !emulates(best.host, entity)
   return take(best, `${usesKvm ? 'KVM, then ' : ''}fewest entities, then most memory free`)
+}
+
+function cannotPin(entity: Candidate, room: Room, objection: string): ViolinError {
+  return new ViolinError(
+    'no-placement',
+    `${entity.name} cannot run on ${room.host.name}, which ${objection}`,
+    imageRemedy(entity.needs, [room.host.images]) ??
+      driverRemedy(entity, [room]) ??
+      (entity.jetway?.mode === 'ports'
+        ? 'correct this, or remove the published ports from the file'
+        : 'pin it to another host, or omit `on:`')
+  )
 }
 
 /** Returns how one of the available hosts gets an entity's driver; null: one of them has it, or none is available. */
