@@ -170,7 +170,9 @@ export class Planner {
       const wanted = withKeptDisks(current, formerSpec, needs)
       const placeOn = (some: readonly PlacementHost[]): Placement =>
         withoutOutdatedSpares(
-          placeEntities(wanted, some, formerSpec, rank, needs, stranded),
+          placeEntities(wanted, some, formerSpec, rank, needs, stranded, (entity) =>
+            expectedRunner(runs, entity)
+          ),
           formerSpec,
           runs
         )

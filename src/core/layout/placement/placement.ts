@@ -22,7 +22,7 @@ import type { Placement } from '../resolve.ts'
 import { describeGap, describeLack, type DriverGap } from '../../spec/driver-gaps.ts'
 import type { Acceleration, DriverName } from '../../spec/drivers.ts'
 import { hostsPerEntity, type Spec, type Topology } from '../../spec/spec.ts'
-import type { TopologyEntity, TopologyLan } from '../../spec/spec.ts'
+import type { SpecEntity, TopologyEntity, TopologyLan } from '../../spec/spec.ts'
 import { bySwitchDelay, type RoundTrip, shortenPaths } from './shorten-paths.ts'
 import { type Located, roundTripsBetween } from './distances.ts'
 
@@ -88,12 +88,14 @@ export function placeEntities(
   previous: Spec | null,
   rank: (name: string, host: HostId) => string,
   needsByImage: ReadonlyMap<string, ImageNeeds> = new Map(),
-  stranded: ReadonlyMap<string, HostId> = new Map()
+  stranded: ReadonlyMap<string, HostId> = new Map(),
+  runnerOf: (entity: SpecEntity) => HostId | null = (entity) => entity.hosts[0] ?? null
 ): Placement {
   const rooms = hosts.map(roomOf)
   // Releases the memory of the former version, because its entities are placed again.
   for (const entity of previous?.entities ?? []) {
-    const room = rooms.find(({ host }) => host.id === entity.hosts[0])
+    const runner = runnerOf(entity)
+    const room = rooms.find(({ host }) => host.id === runner)
     if (room === undefined) continue
     room.freeMiB += memoryOf(entity)
     room.load -= 1
