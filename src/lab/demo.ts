@@ -77,7 +77,7 @@ async function runDemo(
     await steps.step(`${sites.length} hosts, each in a network namespace`, async () => {
       const { plan, hosts } = await creating
       const addresses = `${hosts[0]?.address} to ${hosts.at(-1)?.address}`
-      return `lab ${plan.name}, ${addresses}:\n${hosts.map(({ name }) => name).join(', ')}`
+      return `lab ${plan.name}: ${addresses}\n${hosts.map(({ name }) => name).join(', ')}`
     })
     const lab = await creating
     await runSteps(lab, steps, findings)
