@@ -133,7 +133,7 @@ test('a lab that release 0.2.0 truncated keeps its machines, and gets all files 
   )
   // An earlier release does not remember the machines that it defines.
   await apply(oneLan(lab.name, ['one']))
-  await owner.changes.change(lab.name, () => before)
-  assert.deepEqual(await apply(lab), before)
+  const restored = await owner.changes.change(lab.name, () => before)
+  assert.deepEqual(await apply(lab), restored.spec)
   assert.deepEqual(await restarted(lab, true), ['a', 'b'])
 })

@@ -19,7 +19,8 @@ async function beginsCopy(t: TestContext, state: string, isConnected: boolean): 
   ])
   const view = { violins: new Map([[id, { id, spec: { entities: [entity] } }]]), runs: new Map([[id, runs]]) }
   const mesh = { serve() {}, serveStream() {}, isMember: () => isConnected }
-  const parts = { self: 'old', records: { view }, mesh, folder: folder.path, runsHere: () => true }
+  const records = { view, runsOfHolders: () => [...runs] }
+  const parts = { self: 'old', records, mesh, folder: folder.path, runsHere: () => true }
   const files = new MachineFiles(parts as never)
   const open = t.mock.method(files, 'open', () =>
     Promise.reject(new ViolinError('refused', 'no machine', ''))

@@ -140,6 +140,8 @@ test('an exit opens neither its site nor its own other addresses', async () => {
   await sh(office, `ip route del ${via(wan.home.ipv6)}`)
   await home.violin('settings', 'set', 'exit', 'true')
   await laptop.violin(...exit('use', 'net', 'home'))
+  // Until the next test of that exit, the laptop would choose the other one.
+  await appearsAs(wan.home.ipv4)
   await laptop.violin(...exit('use', 'net'))
   await appearsAs(wan.home.ipv4)
   await end(service)

@@ -29,7 +29,7 @@ const found: Record<
   'edge-forwards': ['no-loop'],
   'sources-unchecked': ['granted'],
   'copy-for-every-host': ['one-copy'],
-  'lower-version-wins': ['converged'],
+  'lower-version-wins': ['converged', 'entities-up'],
   'slots-unsettled': ['invites'],
   'signatures-unchecked': ['no-stranger'],
   'repair-off': ['converged'],
