@@ -171,9 +171,8 @@ test('an entity moves if its host is unavailable or lacks memory for its new siz
 test('a full host has no room for an entity that has failed over from it', () => {
   const wanted = topology(lans, [entity('x', ['a'])])
   const before = settle(wanted, [host('A'), host('B')])
-  const [first, second] = before.entities[0]?.hosts as [HostId, HostId]
   const full = [host('A', { freeMemoryMiB: 0 }), host('B', { freeMemoryMiB: 0 })]
-  for (const runner of [first, second]) {
+  for (const runner of [id('A'), id('B')]) {
     const { entities } = placeEntities(wanted, full, before, rank, new Map(), new Map(), () => runner)
     assert.equal(entities.get('x')?.hosts[0], runner)
   }

@@ -165,17 +165,14 @@ export class Planner {
       hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
     const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
     const stranded = this.#stranded(formerSpec, runs, hosts)
+    const runnerOf = (entity: SpecEntity): HostId | null => expectedRunner(runs, entity)
     const place = (candidates: readonly PlacementHost[]): Placed => {
       const current = withInits(withInherited(completeTopology, inherited, formerSpec), programs, inherited)
       const wanted = withKeptDisks(current, formerSpec, needs)
-      const placeOn = (some: readonly PlacementHost[]): Placement =>
-        withoutOutdatedSpares(
-          placeEntities(wanted, some, formerSpec, rank, needs, stranded, (entity) =>
-            expectedRunner(runs, entity)
-          ),
-          formerSpec,
-          runs
-        )
+      const placeOn = (some: readonly PlacementHost[]): Placement => {
+        const placed = placeEntities(wanted, some, formerSpec, rank, needs, stranded, runnerOf)
+        return withoutOutdatedSpares(placed, formerSpec, runs)
+      }
       const { among } = topology
       const placement = among ? placeWhole(among, candidates, formerSpec, placeOn) : placeOn(candidates)
       const spec = withBoundAccess(resolveTopology(wanted, placement, formerSpec, images), formerSpec)
