@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostPing, HostRow } from '#api/results.ts'
-import { joinMesh } from '#lab/lab.ts'
 import { until } from '../e2e/world.ts'
 import { tryPair } from '../net/nat/pairs.ts'
 import { Sites } from '../net/nat/sites.ts'
@@ -18,15 +17,20 @@ test('a host of release 0.1.0 relays nothing, and works with relayed hosts in on
   ])
   const host = (name: string): (typeof sites.lab.hosts)[0] => sites.lab.host(name)
   host('former').program = release.program
-  // Release 0.1.0 leaves public addresses out of its invites, unless it is told to announce them.
-  await host('former').violin('init', '--name', 'former', '--announce', host('former').address)
+  await host('former').violin('init', '--name', 'former')
   await host('former').startDaemon()
   const token = await sites.lab.invite(3)
-  await joinMesh(host('home'), token)
-  await joinMesh(host('cafe'), token)
+  // Release 0.1.0 leaves public addresses out of its invites.
+  const via = sites.outsideAddress(host('former'))
+  const join = async (name: string): Promise<void> => {
+    await host(name).violin('join', token, '--name', name, '--via', via)
+    await host(name).startDaemon()
+  }
+  await join('home')
+  await join('cafe')
   const before = await host('home').runViolin(['ping', 'cafe', '--json'])
   assert.equal((JSON.parse(before.stdout) as HostPing).path, 'none')
-  await joinMesh(host('office'), token)
+  await join('office')
   const after = await until(
     'a connection by the new member',
     async () => JSON.parse((await host('home').runViolin(['ping', 'cafe', '--json'])).stdout) as HostPing,
