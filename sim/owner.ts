@@ -7,6 +7,7 @@ import { renewedViolinEnd } from '#core/records/renewal.ts'
 import { ascii } from '#core/base/derive.ts'
 import { withMove, withPower } from '#core/layout/edits.ts'
 import { expectedRunner } from '#core/run/claims.ts'
+import { withNewGenerations } from '#core/run/generations.ts'
 import type { HostId, ViolinId, WallTime } from '#core/base/ids.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { type FoundingBlock, type LocalOwnerKey, violinIdOf } from '#core/records/format/bodies.ts'
@@ -71,7 +72,7 @@ export class VirtualViolinOwner implements ViolinOwner {
     if (former === null ? hosts.length === 0 : former.body.ended !== null) return
     const { entities } = this.#world.scenario.violins[index] as ViolinPlan
     const spec = hosts.length === 0 ? null : this.#buildSpec(`violin-${index}`, hosts, former, entities)
-    this.#sign(index, spec, hosts)
+    this.#sign(index, spec && this.#withNewGenerations(index, spec), hosts)
   }
 
   publishSpec(index: number, spec: Spec, isSent: boolean = true): void {
@@ -91,7 +92,9 @@ export class VirtualViolinOwner implements ViolinOwner {
       const { daemon } = this.#host
       const isThere = daemon.view.members.get(to.id)?.body.draining === false && !daemon.hasRevoked(to)
       if (!isThere) return
-      const spec = this.#changeEntity(index, entity, (former, name) => withMove(former, name, to.id))
+      const spec = this.#changeEntity(index, entity, (former, name, runner) =>
+        withMove(former, name, to.id, runner)
+      )
       const moved = spec?.entities[entity]
       if (moved === undefined) return
       const { name, generation } = moved
@@ -104,10 +107,7 @@ export class VirtualViolinOwner implements ViolinOwner {
 
   setPower(index: number, entity: number, on: boolean): void {
     if (this.isStopped(index, entity) !== on) return
-    const runs = this.#host.daemon.view.runs.get(this.violinId(index)) ?? new Map()
-    this.#changeEntity(index, entity, (former, name, one) =>
-      withPower(former, name, on, expectedRunner(runs, one))
-    )
+    this.#changeEntity(index, entity, (former, name, runner) => withPower(former, name, on, runner))
   }
 
   isStopped(index: number, entity: number): boolean {
@@ -118,18 +118,23 @@ export class VirtualViolinOwner implements ViolinOwner {
   #changeEntity(
     index: number,
     entity: number,
-    change: (former: Spec, name: string, one: SpecEntity) => Spec
+    change: (former: Spec, name: string, runner: HostId | null) => Spec
   ): Spec | null {
     const former = this.#currentVersion(index)?.body.spec ?? null
     const one = former?.entities[entity]
     if (former === null || one === undefined || this.chain === null) return null
-    const spec = change(former, one.name, one)
+    const runs = this.#host.daemon.view.runs.get(this.violinId(index)) ?? new Map()
+    const spec = this.#withNewGenerations(index, change(former, one.name, expectedRunner(runs, one)))
     this.#sign(
       index,
       spec,
       spec.entities.flatMap(({ hosts }) => hosts)
     )
     return spec
+  }
+
+  #withNewGenerations(index: number, spec: Spec): Spec {
+    return withNewGenerations(spec, this.#host.daemon.view.violins.get(this.violinId(index)) ?? null)
   }
 
   #currentVersion(index: number): ViolinRecord | null {

@@ -14,11 +14,12 @@ import {
   type PeerClaim,
   type Decision
 } from '#core/run/claims.ts'
+import { withNewGenerations } from '#core/run/generations.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { RunState } from '#core/records/format/bodies.ts'
 import type { RunsRecord } from '#core/records/record.ts'
 import { restartPolicies } from '#core/spec/words.ts'
-import { id } from './topologies.ts'
+import { id, specEntity } from './topologies.ts'
 
 const [A, B, C, Z] = ['A', 'B', 'C', 'Z'].map(id) as [HostId, HostId, HostId, HostId]
 const viewOf = (self: HostId, more: Partial<HostView> = {}): HostView => ({
@@ -264,6 +265,41 @@ test('a new generation moves an entity to the first host of its list, and clears
   })
   assert.equal(claimOf(decide(failed, viewOf(A))), null)
   assert.notEqual(claimOf(decide({ ...failed, generation: 1 }, viewOf(A))), null)
+})
+
+test('a machine does not stop for a claim that the target of its move has left from an earlier generation', () => {
+  const moved = claimInput({
+    hosts: [C, B, A],
+    generation: 1,
+    local: { claim: 1, state: 'running', superseded: 0 },
+    claims: claimsOf([B, 1, 'running'], [C, 2, 'running'])
+  })
+  assert.equal(claimOf(decide(moved, viewOf(B))), 1)
+  const arrived = claimsOf([B, 1, 'running'], [C, 2 ** 16 + 1, 'running'])
+  assert.equal(claimOf(decide({ ...moved, claims: arrived }, viewOf(B))), null)
+  // A target that drains makes no new claim.
+  assert.equal(claimOf(decide(moved, viewOf(B, { isDraining: (host) => host === C }))), null)
+})
+
+test('dropping a host with a claim begins a generation on the host that runs the machine', () => {
+  const next = (hosts: HostId[], claims: Map<HostId, PeerClaim>, generation = 0): unknown => {
+    const specWith = (list: HostId[]) => ({
+      name: 'net',
+      lans: [],
+      entities: [specEntity('x', { hosts: list, generation })]
+    })
+    const [x] = withNewGenerations(specWith(hosts), {
+      spec: specWith([A, B, C]),
+      runs: runsOf(claims)
+    }).entities
+    return [x?.hosts, x?.generation]
+  }
+  const onB = claimsOf([B, 3, 'running'], [C, 2, 'running'])
+  assert.deepEqual(next([A, B, Z], onB), [[B, A, Z], 1])
+  assert.deepEqual(next([A, C, Z], onB), [[A, C, Z], 1], 'its host is dropped')
+  assert.deepEqual(next([A, B, C], onB), [[A, B, C], 0])
+  assert.deepEqual(next([A, B, Z], claimsOf([B, 3, 'running'])), [[A, B, Z], 0], 'C has no claim')
+  assert.deepEqual(next([A, B, Z], onB, 1), [[A, B, Z], 2], 'a move to A continues')
 })
 
 test('a starting host claims a shared entity only after another of its hosts answered', () => {

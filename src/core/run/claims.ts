@@ -116,13 +116,21 @@ export function decide(input: ClaimInput, hostView: HostView): Decision {
   const isVoid = generationOf(local.claim) > input.generation && input.isCaughtUp
   const isOutranked = rival !== null && (isVoid || outranks(rival, { host: self, claim: local.claim }, hosts))
   // The machine here stops only once the entity runs on the other host.
-  if (isOutranked && rival.state === 'running')
+  if (isOutranked && rival.state === 'running' && !awaitsNewClaim(rival, input, view))
     return standDown(`runs on another host under claim ${rival.claim}`)
   if (isVoid) return claimNew({ ...input, local: { ...local, claim: 0 } })
   // An equal claim closes the ports too, if its host is listed before this one.
   if (local.superseded < local.claim) return keepRunning(local.claim, null)
   if (isOutranked) return keepRunning(local.claim, hostLossTimeoutMs)
   return decideSuperseded(input, view, local)
+}
+
+/**
+ * Returns whether the target of a move still has to claim the entity in this generation. Its earlier claim may remain from
+ * a time when no version listed it.
+ */
+function awaitsNewClaim({ host, claim }: EntityClaim, input: ClaimInput, view: HostView): boolean {
+  return host === input.hosts[0] && generationOf(claim) < input.generation && !view.isDraining(host)
 }
 
 /**

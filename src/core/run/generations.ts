@@ -6,7 +6,7 @@ import { findByName } from '../base/find-by-name.ts'
 import type { HostId } from '../base/ids.ts'
 import type { RunsRecord } from '../records/record.ts'
 import { claimsByEntity } from './claim-inputs.ts'
-import { expectedRunner, generationOf, type PeerClaim } from './claims.ts'
+import { generationOf, type PeerClaim, publishedClaimHolder } from './claims.ts'
 import { isMachine } from '../spec/drivers.ts'
 import { specLimits } from '../spec/limits.ts'
 import type { Spec, SpecEntity } from '../spec/spec.ts'
@@ -28,24 +28,27 @@ export function withNewGenerations(
     const outdated =
       former === undefined
         ? Math.max(...Array.from(published.values(), ({ claim }) => generationOf(claim)))
-        : leavesClaim(former, entity, published, before.runs)
+        : former.hosts.some((host) => published.has(host) && !entity.hosts.includes(host))
           ? former.generation
           : -1
     // Any host can publish a claim of the last generation, which would leave none for moves.
-    return outdated < entity.generation || outdated >= specLimits.generation / 2
-      ? entity
-      : { ...entity, generation: outdated + 1 }
+    if (outdated < entity.generation || outdated >= specLimits.generation / 2) return entity
+    const hosts =
+      former === undefined ? entity.hosts : runnerFirst(entity.hosts, former, published, before.runs)
+    return { ...entity, hosts, generation: outdated + 1 }
   })
   return { ...spec, entities }
 }
 
-function leavesClaim(
+/** A generation begins on the first host, so the host of the machine must become the first, unless a move is under way. */
+function runnerFirst(
+  hosts: readonly HostId[],
   former: SpecEntity,
-  { hosts }: SpecEntity,
   published: ReadonlyMap<HostId, PeerClaim>,
   runs: Runs
-): boolean {
-  if (!former.hosts.some((host) => published.has(host) && !hosts.includes(host))) return false
-  // A new generation begins on the first host, so a machine on a later one would move.
-  return hosts.indexOf(expectedRunner(runs, former) as HostId) <= 0
+): readonly HostId[] {
+  const runner = publishedClaimHolder(runs, former)
+  if (runner === null || !hosts.includes(runner)) return hosts
+  const isMoving = generationOf(published.get(runner)?.claim ?? 0) < former.generation
+  return isMoving ? hosts : [runner, ...hosts.filter((host) => host !== runner)]
 }
