@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { HostId } from '#core/base/ids.ts'
-import { withLink, withPower } from '#core/layout/edits.ts'
+import { withLink, withMove, withPower } from '#core/layout/edits.ts'
 import { planChanges } from '#core/run/plan.ts'
 import { placeEntities } from '#core/layout/placement/placement.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
@@ -53,4 +53,17 @@ test('an entity that failed over starts again on the host on which it ran', () =
 test('an error about an unknown entity or vNIC lists the existing ones', () => {
   assert.throws(() => withPower(spec, 'z', true), /net has no entity z/)
   assert.throws(() => withLink(spec, { entity: 'x', nic: 'eth9' }), { remedy: 'it has eth0' })
+})
+
+test('moves leave the first candidate of a vSwitch in place', () => {
+  const mesh = ['A', 'B', 'C', 'D', 'E'].map((name) => host(name))
+  let moved = settle(topology([lan('a', '10.0.0.0/24')], [entity('x', ['a'])]), mesh)
+  const first = moved.lans[0]?.hosts[0]
+  for (const { id: to } of mesh.filter((one) => one.id !== first)) {
+    const runner = moved.entities[0]?.hosts[0] as HostId
+    moved = withMove(moved, 'x', to, runner)
+    assert.equal(moved.lans[0]?.hosts[0], first)
+    assert.deepEqual(moved.lans[0]?.hosts.toSorted(), moved.entities[0]?.hosts.toSorted())
+    assert.ok(moved.entities[0]?.hosts.includes(runner))
+  }
 })

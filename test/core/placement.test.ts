@@ -168,13 +168,16 @@ test('an entity moves if its host is unavailable or lacks memory for its new siz
   assert.deepEqual(hostsOf(wanted, [away, host('B')], before), { x: id('B') })
 })
 
-test('a full host has no room for an entity that has failed over from it', () => {
+test('an entity that has failed over takes memory only on the host that runs it', () => {
   const wanted = topology(lans, [entity('x', ['a'])])
   const before = settle(wanted, [host('A'), host('B')])
   const full = [host('A', { freeMemoryMiB: 0 }), host('B', { freeMemoryMiB: 0 })]
+  const more = topology(lans, [entity('x', ['a']), entity('y', ['a'])])
   for (const runner of [id('A'), id('B')]) {
-    const { entities } = placeEntities(wanted, full, before, rank, new Map(), new Map(), () => runner)
-    assert.equal(entities.get('x')?.hosts[0], runner)
+    const place = (file: Topology) =>
+      placeEntities(file, full, before, rank, new Map(), new Map(), () => runner)
+    assert.deepEqual(place(wanted).entities.get('x')?.hosts, before.entities[0]?.hosts)
+    assert.throws(() => place(more), refusal('no-placement', /A is full.*B is full/))
   }
 })
 

@@ -2,13 +2,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { placeEntities } from '#core/layout/placement/placement.ts'
+import { withMove } from '#core/layout/edits.ts'
+import { memoryOf } from '#core/layout/limits.ts'
+import { resolveTopology } from '#core/layout/resolve.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { withKeptPlaces } from '#core/run/kept-files.ts'
 import { planChanges } from '#core/run/plan.ts'
 import { entity, host, id, lan, meshes, rank, router, settle, topologies, topology } from './topologies.ts'
 import type { PlacementHost } from '#core/layout/placement/placement.ts'
 import type { Change } from '#core/run/plan.ts'
-import type { EntityFile, Spec, Topology, TopologyNic } from '#core/spec/spec.ts'
+import type { EntityFile, Spec, SpecEntity, Topology, TopologyNic } from '#core/spec/spec.ts'
 
 const hosts = [host('A'), host('B')]
 const lans = [lan('a', '10.0.0.0/24')]
@@ -26,6 +29,52 @@ test('planning an unchanged topology keeps everything', () => {
       const changes = plan(before, wanted, on)
       assert.deepEqual(new Set(changes.map(({ kind }) => kind)), new Set(['keep']))
       assert.equal(changes.length, wanted.lans.length + wanted.entities.length)
+    })
+  )
+})
+
+test('an unchanged topology changes nothing, wherever its machines run and however full their hosts are', () => {
+  fc.assert(
+    fc.property(topologies, meshes, fc.infiniteStream(fc.nat()), (wanted, mesh, draws) => {
+      const before = settle(wanted, mesh)
+      const draw = (count: number): number => (draws.next().value as number) % count
+      const runners = new Map(before.entities.map((one) => [one.name, one.hosts[draw(one.hosts.length)]]))
+      const runnerOf = ({ name }: SpecEntity) => runners.get(name) ?? null
+      const full = mesh.map((one) => ({ ...one, freeMemoryMiB: draw(2) * draw(128) }))
+      const placement = placeEntities(wanted, full, before, rank, undefined, undefined, runnerOf)
+      const listsOf = ({ entities }: Spec) => entities.map(({ hosts: list }) => list)
+      assert.deepEqual(listsOf(resolveTopology(wanted, placement, before)), listsOf(before))
+    })
+  )
+})
+
+test('a machine that grows or is pinned takes no memory from one that runs', () => {
+  const machine = (name: string, more = {}) => entity(name, ['a'], { driver: 'uml', ...more })
+  const before = settle(topology(lans, [machine('x'), machine('y')]), [host('A')])
+  const full = [host('A', { freeMemoryMiB: 0 }), host('B')]
+  const grown = machine('x', { memoryMiB: 2 * memoryOf(machine('x')) })
+  const { entities } = settle(topology(lans, [grown, machine('y')]), full, before)
+  assert.deepEqual(
+    entities.map((one) => one.hosts[0]),
+    [id('B'), id('A')]
+  )
+  const pinned = machine('z', { on: 'A' })
+  assert.throws(() => settle(topology(lans, [pinned, machine('x'), machine('y')]), full, before), {
+    message: /z cannot run on A, which is full/
+  })
+  assert.ok(settle(topology(lans, [pinned, machine('x')]), full, before))
+})
+
+test('after moves, an unchanged topology keeps everything', () => {
+  const mesh = ['A', 'B', 'C', 'D', 'E'].map((name) => host(name))
+  const moves = fc.array(fc.tuple(fc.constantFrom('x', 'y'), fc.constantFrom(...mesh)), { maxLength: 6 })
+  fc.assert(
+    fc.property(moves, fc.constantFrom([], ['A'], ['B', 'A']), (all, vswitch) => {
+      const two = [lan('a', '10.0.0.0/24', { vswitch }), lan('b', '10.0.1.0/24')]
+      const wanted = topology(two, [entity('x', ['a']), entity('y', ['a', 'b'])])
+      const first = settle(wanted, mesh)
+      const moved = all.reduce((spec, [name, to]) => withMove(spec, name, to.id), first)
+      assert.deepEqual(summary(plan(moved, wanted, mesh).filter(({ kind }) => kind !== 'keep')), [])
     })
   )
 })

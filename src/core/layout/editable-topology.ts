@@ -56,11 +56,16 @@ function topologyLan(spec: Spec, lan: SpecLan, wordOf: (host: HostId) => string)
 }
 
 /** Returns whether the candidates for the vSwitch are the hosts with a port on the vLAN, which no file has to name. */
-export function hasUsualCandidates({ entities }: Spec, { name, hosts }: SpecLan): boolean {
+export function hasUsualCandidates(spec: Spec, { name, hosts }: SpecLan): boolean {
+  const usual = usualCandidates(spec, name)
+  return usual.size === hosts.length && hosts.every((host) => usual.has(host))
+}
+
+/** Returns the hosts that may have a port on a vLAN. Those of guests count only if there are no others. */
+export function usualCandidates({ entities }: Spec, name: string): ReadonlySet<HostId> {
   const onLan = entities.filter(({ nics }) => nics.some(({ lan }) => lan === name))
   const own = onLan.filter((entity) => !isGuest(entity))
-  const usual = new Set((own.length > 0 ? own : onLan).flatMap((entity) => entity.hosts))
-  return usual.size === hosts.length && hosts.every((host) => usual.has(host))
+  return new Set((own.length > 0 ? own : onLan).flatMap((entity) => entity.hosts))
 }
 
 /**

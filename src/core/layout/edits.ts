@@ -9,6 +9,8 @@ import {
   type LinkChange,
   linkSettingsOrNull
 } from '../spec/link.ts'
+import { lansOf } from '../spec/lan-index.ts'
+import { hasUsualCandidates, usualCandidates } from './editable-topology.ts'
 import { hostsPerEntity, nextVersion, type Spec, type SpecEntity, type SpecNic } from '../spec/spec.ts'
 
 /** Change of a link: resets it if requested, then sets values and plugs the cable in or out. */
@@ -75,16 +77,18 @@ export function withReset(spec: Spec, name: string): Spec {
  */
 export function withMove(spec: Spec, name: string, to: HostId, runsOn: HostId | null = null): Spec {
   const entity = entityOf(spec, name)
+  // The candidates for a vSwitch follow the ports, unless the file names them.
+  const following = lansOf(spec.lans, entity).filter((lan) => hasUsualCandidates(spec, lan))
   const others = entity.hosts.filter((host) => host !== to)
   // A host that is not listed stops the machine at once, before the new host has its files.
-  const dropped = others.length < hostsPerEntity ? null : others.findLast((host) => host !== runsOn)
+  const spares = others.length < hostsPerEntity ? [] : others.filter((host) => host !== runsOn)
+  const dropped = spares.findLast((host) => following.every((lan) => lan.hosts[0] !== host)) ?? spares.at(-1)
   const hosts = [to, ...others.filter((host) => host !== dropped)].slice(0, hostsPerEntity)
   const moved = withEntity(spec, { ...entity, hosts, generation: entity.generation + 1 })
   const lans = spec.lans.map((lan) => {
-    // If a former host of the entity is a candidate for the vSwitch, the new host becomes one, too.
-    const addsCandidate =
-      entity.nics.some((nic) => nic.lan === lan.name) && entity.hosts.some((host) => lan.hosts.includes(host))
-    return addsCandidate && !lan.hosts.includes(to) ? { ...lan, hosts: [...lan.hosts, to] } : lan
+    if (!following.includes(lan)) return lan
+    const usual = usualCandidates(moved, lan.name)
+    return { ...lan, hosts: [...new Set([...lan.hosts.filter((host) => usual.has(host)), ...usual])] }
   })
   return { ...moved, lans }
 }

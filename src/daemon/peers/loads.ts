@@ -92,13 +92,16 @@ export class Loads {
 
   /**
    * Finds an entity that all of its hosts would refuse because of their operators' limits. Returns it with the reason
-   * of its first host; null: there is no such entity. A host that does not answer, such as one with an older release,
+   * of the host that runs it or starts it first; null: there is no such entity. A host that does not answer, such as one with an older release,
    * counts as accepting.
    */
   async findRefusal(violin: ViolinId | null, spec: Spec): Promise<Refusal | null> {
     const entities = expectedEntities(spec)
+    const runs = this.#records.view.runs.get(violin as ViolinId) ?? new Map()
     /** For each entity the index of the host to ask next. */
-    const nextHostIndex = new Map(entities.map(({ name }) => [name, 0]))
+    const nextHostIndex = new Map(
+      entities.map((one) => [one.name, one.hosts.indexOf(expectedRunner(runs, one) as HostId)])
+    )
     const first = new Map<string, Refusal>()
     for (let round = 0; round < hostsPerEntity; round++) {
       const byHost = Map.groupBy(

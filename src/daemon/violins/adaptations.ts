@@ -5,7 +5,7 @@
 import { Adaptation, checkIntervalMs, type Move } from '#core/layout/placement/adapt.ts'
 import { roundTripsBetween } from '#core/layout/placement/distances.ts'
 import { hasUsualCandidates } from '#core/layout/editable-topology.ts'
-import { withFirstCandidate, withMove } from '#core/layout/edits.ts'
+import { entityOf, withFirstCandidate, withMove } from '#core/layout/edits.ts'
 import { hostUnsuitableReason, slowsDown } from '#core/layout/placement/placement.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -116,10 +116,10 @@ export class Adaptations {
 
   async #carryOut(violin: ViolinView, move: Move): Promise<void> {
     const { changes, moves, peers, eventLog } = this.#parts
-    const changed = await changes.change(violin.id, (spec) =>
+    const changed = await changes.change(violin.id, (spec, { runs }) =>
       move.kind === 'vswitch'
         ? withFirstCandidate(spec, move.lan, move.to)
-        : withMove(spec, move.entity, move.to)
+        : withMove(spec, move.entity, move.to, expectedRunner(runs, entityOf(spec, move.entity)))
     )
     // Hosts that the version does not reach get it later, as after every change.
     for await (const _warning of changes.distribute(changed));

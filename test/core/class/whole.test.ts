@@ -56,3 +56,13 @@ test('`defaults: { on: … }` pins the machines without a host of their own, and
     message: /pinned to b cannot fail over/
   })
 })
+
+test('a divided copy keeps the hosts of its machines, also those for failover', () => {
+  const hosts = ['a', 'b', 'c'].map((name) => host(name))
+  const settled = settle(copy, hosts)
+  const entities = settled.entities.map((one, index) => ({
+    ...one,
+    hosts: [id(index === 0 ? 'a' : 'b'), id('c')]
+  }))
+  assert.deepEqual(used(['a', 'b', 'c'], hosts, { ...settled, entities }), ['a', 'b', 'c'])
+})

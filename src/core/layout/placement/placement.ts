@@ -54,7 +54,16 @@ export interface PlacementHost extends Located {
 
 /** An entity, with the needs of its image if they are known. */
 type Needing<Entity> = Entity & { readonly needs?: ImageNeeds | undefined }
-type Candidate = Needing<TopologyEntity> & { readonly strandedOn?: HostId | undefined }
+type Candidate = Needing<TopologyEntity> & {
+  readonly strandedOn?: HostId | undefined
+  readonly current?: Reservation | undefined
+}
+
+/** The host that runs an entity now, and the memory that no other entity gets there before this one is placed. */
+interface Reservation {
+  readonly room: Room
+  readonly sizeMiB: number
+}
 
 interface EntityPlace {
   readonly hosts: readonly HostId[]
@@ -73,8 +82,8 @@ interface Room {
 }
 
 /**
- * Chooses the hosts of all entities. Pinned entities are placed first. Existing entities follow, and each stays on its
- * host while it fits there. A new entity gets a host that need not emulate it, then the one with the fewest
+ * Chooses the hosts of all entities. Pinned entities are placed first. Existing entities follow, and each stays on the
+ * host that runs it while it fits there; no other entity gets its memory. A new entity gets a host that need not emulate it, then the one with the fewest
  * entities, then the one with the most free memory, then the first by `rank`. This rendezvous hash distributes entities evenly over equal hosts. If the hosts are
  * at several sites, new entities then move closer to the others of their vLANs. An entity that is not pinned also gets
  * two hosts for failover, which are chosen in the same way and reserve no memory. The order of `hosts` does not matter.
@@ -92,14 +101,7 @@ export function placeEntities(
   runnerOf: (entity: SpecEntity) => HostId | null = (entity) => entity.hosts[0] ?? null
 ): Placement {
   const rooms = hosts.map(roomOf)
-  // Releases the memory of the former version, because its entities are placed again.
-  for (const entity of previous?.entities ?? []) {
-    const runner = runnerOf(entity)
-    const room = rooms.find(({ host }) => host.id === runner)
-    if (room === undefined) continue
-    room.freeMiB += memoryOf(entity)
-    room.load -= 1
-  }
+  const reservations = releaseFormer(topology, previous, rooms, runnerOf)
   const entities = new Map<string, EntityPlace>()
   const formerHosts = new Map(previous?.entities.map(({ name, hosts: list }) => [name, list]))
   // A new entity never displaces an existing one, whatever their order in the file.
@@ -108,7 +110,8 @@ export function placeEntities(
   const all = withMutualApart(topology.entities).map((entity) => ({
     ...entity,
     needs: needsByImage.get(entity.imageHash ?? entity.image),
-    strandedOn: stranded.get(entity.name)
+    strandedOn: stranded.get(entity.name),
+    current: reservations.get(entity.name)
   }))
   for (const entity of all) assertDriverBoots(entity, entity.image, entity.needs?.format)
   for (const entity of all.toSorted((a, b) => priority(a) - priority(b)))
@@ -127,6 +130,28 @@ export function placeEntities(
   for (const lan of topology.lans)
     lans.set(lan.name, placeSwitch(lan, topology, entities, hosts, previous, rank, roundTrip))
   return { entities, lans, ...(quality === null ? {} : { quality }) }
+}
+
+/** Releases the memory of the former version, except what its unpinned entities still need. Returns that by entity. */
+function releaseFormer(
+  topology: Topology,
+  previous: Spec | null,
+  rooms: readonly Room[],
+  runnerOf: (entity: SpecEntity) => HostId | null
+): Map<string, Reservation> {
+  const reservations = new Map<string, Reservation>()
+  for (const former of previous?.entities ?? []) {
+    const runner = runnerOf(former)
+    const room = rooms.find(({ host }) => host.id === runner)
+    if (room === undefined) continue
+    const entity = findByName(topology.entities, former.name)
+    const isFree = entity !== undefined && entity.on === undefined
+    const sizeMiB = isFree ? Math.min(memoryOf(former), memoryOf(entity)) : 0
+    room.freeMiB += memoryOf(former) - sizeMiB
+    room.load -= 1
+    if (isFree) reservations.set(former.name, { room, sizeMiB })
+  }
+  return reservations
 }
 
 function roomOf(host: PlacementHost): Room {
@@ -161,6 +186,8 @@ function placeEntity(
     room.entities.add(entity.name)
     return { hosts: [room.host.id], pinned: entity.on !== undefined, away: !room.host.available, why }
   }
+  const { current } = entity
+  if (current !== undefined) current.room.freeMiB += current.sizeMiB
   const [first] = before
   const formerRoom = rooms.find(({ host }) => host.id === first)
   const stayAway = (id = first): EntityPlace | null => {
@@ -180,14 +207,16 @@ function placeEntity(
     )
     const room = rooms.find(({ host }) => host.id === requestedHost.id) as Room
     const objection = unsuitableReason(entity, room)
-    const current = requestedHost.id === first ? stayAway() : null
-    if (current !== null) return current
+    const away = requestedHost.id === first ? stayAway() : null
+    if (away !== null) return away
     if (objection !== null) throw cannotPin(entity, room, objection)
     return take(room, 'pinned by the file')
   }
   const stranded = entity.strandedOn === undefined ? null : stayAway(entity.strandedOn)
   if (stranded !== null) return stranded
-  // Takes the first host of the former list on which the entity fits, so that it does not move back after a failover.
+  if (current !== undefined && unsuitableReason(entity, current.room) === null)
+    return take(current.room, 'stays on its host')
+  // Takes the first host of the former list on which the entity fits, as a failover would.
   for (const host of before) {
     const currentHost = rooms.find((room) => room.host.id === host && unsuitableReason(entity, room) === null)
     if (currentHost === undefined) continue
@@ -199,20 +228,24 @@ function placeEntity(
   if (best === undefined) {
     const keptPlace = stayAway()
     if (keptPlace !== null) return keptPlace
-    const reasons = rooms.map((room) => `${room.host.name} ${unsuitableReason(entity, room)}`).join('; ')
-    throw new ViolinError(
-      'no-placement',
-      `no host can run ${entity.name} (${reasons})`,
-      imageRemedy(
-        entity.needs,
-        rooms.flatMap(({ host }) => (host.available ? [host.images] : []))
-      ) ??
-        driverRemedy(entity, rooms) ??
-        'add a host, or reduce the memory of the entity'
-    )
+    throw cannotPlace(entity, rooms)
   }
   const usesKvm = entity.driver === 'qemu' && !emulates(best.host, entity)
   return take(best, `${usesKvm ? 'KVM, then ' : ''}fewest entities, then most memory free`)
+}
+
+function cannotPlace(entity: Candidate, rooms: readonly Room[]): ViolinError {
+  const reasons = rooms.map((room) => `${room.host.name} ${unsuitableReason(entity, room)}`).join('; ')
+  return new ViolinError(
+    'no-placement',
+    `no host can run ${entity.name} (${reasons})`,
+    imageRemedy(
+      entity.needs,
+      rooms.flatMap(({ host }) => (host.available ? [host.images] : []))
+    ) ??
+      driverRemedy(entity, rooms) ??
+      'add a host, or reduce the memory of the entity'
+  )
 }
 
 function cannotPin(entity: Candidate, room: Room, objection: string): ViolinError {
@@ -336,7 +369,9 @@ function addSpares(
   roundTrip: RoundTrip | null
 ): EntityPlace {
   const isUsable = (id: HostId): boolean => rooms.some(({ host }) => host.id === id && runsOn(entity, host))
-  const hosts = new Set([...placed.hosts, ...before.filter(isUsable)])
+  // Its claim keeps an entity on a later host of its list, so the order need not change.
+  const stays = !placed.away && placed.hosts[0] === entity.current?.room.host.id
+  const hosts = new Set([...(stays ? [] : placed.hosts), ...before.filter(isUsable), ...placed.hosts])
   if (hosts.size >= hostsPerEntity) return { ...placed, hosts: [...hosts].slice(0, hostsPerEntity) }
   const first = placed.hosts[0] as HostId
   const delay = ({ host }: Room): number => roundTrip?.(host.id, first) ?? 0

@@ -31,7 +31,7 @@ export function placeWhole(
     .map((name) => findHost(name, hosts))
     .toSorted((a, b) => a.load - b.load || b.freeMemoryMiB - a.freeMemoryMiB || (a.id < b.id ? -1 : 1))
     .map(({ id }) => id)
-  const former = previous?.entities.flatMap((one) => (one.pinned ? [] : one.hosts.slice(0, 1))) ?? []
+  const former = previous?.entities.flatMap((one) => (one.pinned ? [] : one.hosts)) ?? []
   const placeOn = (allowed: readonly HostId[]): Placement =>
     place(hosts.map((host) => (allowed.includes(host.id) ? host : { ...host, isExcluded: true })))
   for (const allowed of [...(former.length > 0 ? [former] : []), ...chosen.map((id) => [id])]) {
