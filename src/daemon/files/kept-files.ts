@@ -175,7 +175,10 @@ export class KeptFiles {
     const { limitMiB } = this
     await this.#assertFits(id, place.kind === 'fetch' ? place.bytes : 0)
     if (place.kind === 'create') {
-      if (place.lostOn !== null) losses.expect(violin.id, entity.name, `on ${nameOf(place.lostOn)}`)
+      // The records of a revoked host are gone.
+      const last = losses.abandonedBy(violin.id, entity)
+      const lostOn = place.lostOn ?? (last !== null && hasLeft(last) ? last : null)
+      if (lostOn !== null) losses.expect(violin.id, entity.name, `on ${nameOf(lostOn)}`)
       const format = keptFormatOf(entity)
       return store.inTurn(id, () =>
         store.add(id, (entry) => format.create(entry, limitMiB), { kind: 'here' })
