@@ -102,6 +102,17 @@ export async function* withFolderSync(
   }
 }
 
+/** Saves the labs that this host applied, and returns them. With `host`, only those with a shared folder in use there. */
+export async function saveLabs(service: Service, host?: string): Promise<RunningLab[]> {
+  const saved: RunningLab[] = []
+  for (const { id, mine } of await service.list({})) {
+    if (!mine) continue
+    const lab = await RunningLab.open(service, id)
+    if (await lab.prepareDeparture(host)) saved.push(lab)
+  }
+  return saved
+}
+
 export class RunningLab {
   readonly #service: Service
   readonly #violin: string
@@ -164,6 +175,18 @@ export class RunningLab {
   /** Saves before a machine leaves the copy of its host, and reports on standard error. */
   async prepareMove(entity: string): Promise<void> {
     if (this.#folders().some((one) => one.entity === entity)) this.#report(await this.save())
+  }
+
+  /** Saves if a machine with a shared folder runs on this host, or on any. Reports on standard error, and returns whether it did. */
+  async prepareDeparture(host?: string): Promise<boolean> {
+    if (!this.hasFolders) return false
+    const machines = await this.#machines()
+    const isAffected = this.#folders().some(({ entity }) => {
+      const machine = machines.get(entity)
+      return machine?.state === 'running' && (host === undefined || machine.hostId === host)
+    })
+    if (isAffected) this.#report(await this.save())
+    return isAffected
   }
 
   /** Starts the process that repeats {@link save}. It ends at once if one runs already. `dir`: the folder of the host. */

@@ -1,6 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
+import { saveLabs } from '../lab-folder/running-lab.ts'
 import { durationFlag, type JsonFlag, jsonFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
@@ -22,6 +23,8 @@ export const drain: Command<Context> = buildCommand<Flags, [], Context>({
     }
   },
   async func({ off = false, timeout, json = false }) {
+    const labs = off ? [] : await saveLabs(this.service, (await this.service.about({})).id)
+    for (const lab of labs) lab.keepInSync(this.dir)
     await showProgress(
       this.service.drain({ off, timeoutMs: timeout }),
       json,

@@ -1,6 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { confirm, type Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
+import { saveLabs } from '../lab-folder/running-lab.ts'
 import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
@@ -17,6 +18,7 @@ export const leave: Command<Context> = buildCommand<Flags, [], Context>({
   async func({ yes = false, json = false }) {
     const { name } = await this.service.about({})
     await confirm(`remove ${name} from its mesh for good?`, yes)
+    await saveLabs(this.service)
     await showProgress(this.service.leave({ stop: yes }), json, `moving entities to other hosts`)
   }
 })
