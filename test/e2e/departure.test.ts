@@ -1,4 +1,4 @@
-/** Files of machines when their host is revoked, drains or leaves: they are saved, or their loss is reported. */
+/** A host is revoked, drains or leaves: the files of its machines are saved, or their loss is reported. */
 import assert from 'node:assert/strict'
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,7 @@ import { after, test } from 'node:test'
 import type { ShowEntity } from '#api/results.ts'
 import { argumentsOf } from '#lab/processes.ts'
 import { giveRouterImage } from '../images/router-image.ts'
-import { apply, exec, inside, meshOf, show, until, workload } from './world.ts'
+import { apply, exec, inside, meshOf, show, succeeded, until, workload } from './world.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'violin-departure-'))
 const shared = join(folder, 'shared')
@@ -50,6 +50,13 @@ test('`drain` saves /shared, and the new host gets its files', async () => {
   assert.ok(readdirSync(shared).includes('drained'))
   const list = () => exec(home, 'last/a', 'ls', '/shared/drained')
   await until('the file on the new host', list, ({ status }) => status === 0)
+})
+
+test('a host that drains can join a private network', async () => {
+  await lab.host('p2').violin('network', 'create', 'home')
+  assert.match(await home.violin('hosts'), /p1 .*draining/)
+  await home.violin('network', 'join', 'home')
+  assert.match(succeeded(await home.run(['ip', '-brief', 'address'])).stdout, /violin0 .* 10\./)
 })
 
 test('`leave` saves /shared before it deletes the lab, also that of other hosts', async () => {

@@ -57,6 +57,8 @@ export interface ClaimInput {
   readonly supersededForMs: number
   /** Records were synchronised since this host's start, or no peer was in reach for {@link hostLossTimeoutMs}. */
   readonly isCaughtUp: boolean
+  /** The entity is this host's own interface on a vLAN. */
+  readonly isAttached?: boolean
   /** For a device: whether it has just sent to this host's portal. */
   readonly device?: { readonly hasArrived: boolean }
 }
@@ -104,8 +106,9 @@ export function decideAll(inputs: readonly ClaimInput[], view: HostView): Decisi
 
 /** Decides for one entity. */
 export function decide(input: ClaimInput, hostView: HostView): Decision {
-  // A device keeps sending to a portal that drains, so no other host can replace that.
-  const view = input.device === undefined ? hostView : { ...hostView, isDraining: () => false }
+  // No other host can replace a portal to which a device keeps sending, or a host's own interface.
+  const isMovable = input.device === undefined && input.isAttached !== true
+  const view = isMovable ? hostView : { ...hostView, isDraining: () => false }
   const { hosts, local } = input
   const { self } = view
   if (!hosts.includes(self)) return standDown('its record lists other hosts')

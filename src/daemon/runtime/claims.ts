@@ -5,6 +5,7 @@
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
+import { isAttached } from '#core/layout/doors.ts'
 import { type ResourceClaim, type Limits, ownerRefusal, refusals } from '#core/layout/limits.ts'
 import { bodyLimits, type RunsBody } from '#core/records/format/bodies.ts'
 import { ownersOf } from '#core/records/sharing/access.ts'
@@ -228,6 +229,7 @@ export class Claims {
     })
     return inputs.map((input, index) => {
       const entity = listed[index] as SpecEntity
+      if (isAttached(entity)) return { violin, entity, input: { ...input, isAttached: true } }
       if (entity.device === undefined) return { violin, entity, input }
       const device = { hasArrived: this.#doors.hasArrived(violin.id, entity.name) }
       return { violin, entity, input: { ...input, device } }
