@@ -6,6 +6,7 @@ import { parse } from 'yaml'
 import type { EventRow, Show } from '#api/results.ts'
 import { controlGroupsOf } from '#lab/control-groups.ts'
 import { workload } from '../e2e/world.ts'
+import { extraViolations } from './extras.ts'
 import { type Machine, members, type Model, topologyOf } from './model.ts'
 import { networkViolations } from './network.ts'
 import { entityIn, neighbours, type Observation } from './observe.ts'
@@ -83,6 +84,8 @@ export const effects: typeof recovery = {
   },
 
   'the private network connects what it should': ({ network }, model) => networkViolations(network, model),
+
+  'names and the jetway follow the commands': extraViolations,
 
   *'settings are obeyed'({ jails, show }, model) {
     for (const { name, isDraining, isRevoked, settings } of model.hosts) {

@@ -5,6 +5,7 @@ export const violin = 'n'
 /** The host that owns the VIOLIN. */
 export const owner = 'h1'
 export const hostNames: readonly string[] = [owner, 'h2', 'h3', 'h4']
+export const jetway = 'out'
 /** A file of every machine that the topology describes. */
 export const notePath = '/etc/note'
 /** All machines begin with the same text, which `save` must not confuse. */
@@ -66,6 +67,8 @@ export interface PrivateNetwork {
 export interface Model {
   /** Null: this run has none. */
   network: PrivateNetwork | null
+  /** Null: this run has none. */
+  jetway: 'on' | 'off' | null
   readonly machines: Machine[]
   readonly hosts: readonly Host[]
   mtu: number
@@ -122,11 +125,12 @@ export function isRestricted({ isDraining, settings }: Host): boolean {
   return isDraining || settings.vms !== undefined
 }
 
-export function topologyOf({ machines, mtu }: Model): object {
+export function topologyOf({ machines, mtu, jetway: state }: Model): object {
   return {
     name: violin,
     lans: { lan1: { subnet: '10.0.1.0/24', mtu }, lan2: { subnet: '10.0.2.0/24' } },
-    hosts: Object.fromEntries(machines.map(({ name, entry }) => [name, entry]))
+    hosts: Object.fromEntries(machines.map(({ name, entry }) => [name, entry])),
+    ...(state === null ? {} : { jetways: { [jetway]: { lan: 'lan1', on: owner, mode: 'nat' } } })
   }
 }
 

@@ -9,7 +9,7 @@ import { serverAddress as server } from '../e2e/outside.ts'
 import { succeeded } from '../e2e/world.ts'
 import { hostNames, members, type Model, owner, type PrivateNetwork } from './model.ts'
 import type { Action, Context, Operation } from './operations.ts'
-import type { World } from './world.ts'
+import { withFirstNames, type World } from './world.ts'
 
 const networkName = 'home'
 const site = { subnet: '192.168.7.0/24', router: '192.168.7.1', address: '192.168.7.9' }
@@ -106,7 +106,11 @@ function rules({ random, model, world }: Context): Action | null {
   const isOpen = from === undefined || from === owner || target === undefined || random.chance(0.2)
   network.denied = isOpen ? null : { from, to: target }
   const allow = { from: 'members', to: ['members', site.subnet, 'internet'] }
-  const deny = { from, to: target === 'site' ? site.subnet : target, action: 'deny' }
+  const deny = {
+    from: world.nameOf(from ?? ''),
+    to: target === 'site' ? site.subnet : world.nameOf(target ?? ''),
+    action: 'deny'
+  }
   const access = isOpen ? { default: 'allow' } : { rules: [deny, allow] }
   // On no disk that can be full.
   const file = world.disks.path(`${networkName}.yaml`)
@@ -127,7 +131,7 @@ function networkMembers(model: Model): string[] {
 /** Returns the view of each host that is not revoked; none without a network. */
 export async function observeNetwork(world: World, model: Model): Promise<Map<string, NetworkView>> {
   if (model.network === null) return new Map()
-  const shown = await world.api(owner).network({ name: networkName })
+  const shown = withFirstNames(await world.api(owner).network({ name: networkName }))
   const targets = [
     ...shown.members.map(({ name, address }) => [name, address]),
     ['site', site.address],
@@ -141,7 +145,7 @@ export async function observeNetwork(world: World, model: Model): Promise<Map<st
     const { stdout, stderr } = await world.lab.host(name).run(['sh', '-c', script])
     const hostsFile = world.hostsFile(name)
     const text = existsSync(hostsFile) ? readFileSync(hostsFile, 'utf8') : ''
-    const names = hostNames.filter((one) => text.includes(` ${one}.${networkName}.`))
+    const names = hostNames.filter((one) => text.includes(` ${world.nameOf(one)}.${networkName}.`))
     return [name, { names, reached: new Set(stdout.split('\n').slice(0, -1)), traces: stderr }]
   }
   return new Map(await Promise.all(members(model).map(({ name }) => look(name))))

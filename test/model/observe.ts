@@ -4,9 +4,10 @@ import type { EventRow, HostRow, Show, ShowEntity } from '#api/results.ts'
 import { readOutput } from '#cli/streams/entity-output.ts'
 import type { LabHost } from '#lab/host.ts'
 import { argumentsOf } from '#lab/processes.ts'
+import { serverAddress } from '../e2e/outside.ts'
 import { members, type Model, owner, violin } from './model.ts'
 import { type NetworkView, observeNetwork } from './network.ts'
-import type { World } from './world.ts'
+import { withFirstNames, type World } from './world.ts'
 
 const probeTimeoutMs = 30_000
 
@@ -26,6 +27,8 @@ export interface Observation {
   readonly show: Show
   /** The members, as each of them lists them. */
   readonly hosts: ReadonlyMap<string, readonly HostRow[]>
+  /** A sentence for each name that a member does not know yet. */
+  readonly outdatedNames: readonly string[]
   readonly inside: ReadonlyMap<string, Inside>
   /** Host names of the jails on each member: `slice`, `uml`, or the name of a `netns` machine. */
   readonly jails: ReadonlyMap<string, readonly string[]>
@@ -35,7 +38,7 @@ export interface Observation {
 
 /** Throws if a daemon, or a machine that is shown as running, does not answer. */
 export async function observe(world: World, model: Model): Promise<Observation> {
-  const show = await world.api(owner).show({ name: violin })
+  const show = withFirstNames(await world.api(owner).show({ name: violin }))
   const network = observeNetwork(world, model)
   network.catch(() => undefined)
   const running = show.entities.filter(({ state }) => state === 'running')
@@ -47,7 +50,13 @@ export async function observe(world: World, model: Model): Promise<Observation> 
   )
   return {
     show,
-    hosts: new Map(hosts),
+    hosts: new Map(withFirstNames(hosts)),
+    outdatedNames: hosts.flatMap(([host, rows]) =>
+      members(model)
+        .map(({ name }) => world.nameOf(name))
+        .filter((name) => !rows.some((row) => row.name === name))
+        .map((name) => `${host} knows no ${name}`)
+    ),
     inside: new Map(inside),
     jails: new Map(members(model).map(({ name }) => [name, jailsOf(world.lab.host(name))])),
     topologyText: readFileSync(world.file, 'utf8'),
@@ -83,7 +92,7 @@ async function probe(world: World, entity: ShowEntity, show: Show): Promise<Insi
     `echo "boot $(cat /proc/sys/kernel/random/boot_id) $(cut -d ' ' -f 22 /proc/1/stat)"`,
     'echo "colour $COLOUR"',
     `cd /root; find . -type f ! -name 'churn*' -exec md5sum {} + | sed 's/^/file /'`,
-    ...neighbours(entity, show).map(
+    ...[...neighbours(entity, show), ...show.jetways.map(() => ({ address: serverAddress }))].map(
       ({ address }) => `(ping -c 1 -W 1 ${address} > /dev/null 2>&1 && echo "reached ${address}") &`
     ),
     'wait'

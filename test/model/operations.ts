@@ -152,7 +152,7 @@ export const operations: Readonly<Record<string, Operation>> = {
         allowEnd(machine)
         machine.allowed.loss = true
       }
-      const { text, run } = command(world, 'revoke', host.name, '--yes')
+      const { text, run } = command(world, 'revoke', world.nameOf(host.name), '--yes')
       const isDone = async (): Promise<boolean> => !(await world.violin('hosts')).includes(host.name)
       return { text, run: unlessDone(run, isDone) }
     }
@@ -263,7 +263,7 @@ async function pin(context: Context): Promise<Action> {
   if (entry.keep !== true && allowed.files === 'stay') allowed.files = 'may-go'
   allowed.host = target
   const machines = model.machines.map((one) =>
-    one === machine ? { ...one, entry: { ...entry, on: target } } : one
+    one === machine ? { ...one, entry: { ...entry, on: world.nameOf(target) } } : one
   )
   const file = world.disks.path('pinned.violin.yaml')
   writeFileSync(file, topologyText({ ...model, machines }))
@@ -279,7 +279,7 @@ function migrate({ random, model, world, show, machine }: Context): Action {
   const churns = random.chance(0.3)
   if (entityIn(show, machine.name)?.host !== target) allowMove(machine)
   machine.allowed.host = target
-  const { text, run } = command(world, 'migrate', pathOf(machine), '--to', target)
+  const { text, run } = command(world, 'migrate', pathOf(machine), '--to', world.nameOf(target))
   const churn = 'for i in $(seq 150); do : > /root/churn$i; usleep 10000; rm /root/churn$i; done'
   return {
     text: churns ? `${text}, while temporary files come and go` : text,
@@ -353,7 +353,9 @@ function settings(context: Context): Action {
 
 /** Returns the host that may decline machines. There is only one at a time, so that every machine has a place. */
 function restrictable({ random, model }: Context): Host {
-  return members(model).find(isRestricted) ?? random.pick(members(model))
+  // A jetway cannot move.
+  const hosts = members(model).filter(({ name }) => model.jetway === null || name !== owner)
+  return hosts.find(isRestricted) ?? random.pick(hosts)
 }
 
 export function machinesOn({ model, show }: Pick<Context, 'model' | 'show'>, host: string): Machine[] {

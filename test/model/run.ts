@@ -5,6 +5,7 @@ import { Lab } from '#lab/lab.ts'
 import { Random } from '../../sim/random.ts'
 import { nearMs } from '../e2e/world.ts'
 import { Disks } from './disks.ts'
+import { extraOperations } from './extras.ts'
 import { type Fault, faults } from './faults.ts'
 import { effects, forbiddenRelays, history, leftovers, recovery } from './invariants.ts'
 import {
@@ -21,7 +22,7 @@ import { createNetwork, deleteNetwork, networkOperations } from './network.ts'
 import { entityIn, eventsSince, type Observation, observe } from './observe.ts'
 import { type Action, type Context, machinesOn, operations, write } from './operations.ts'
 import { saveEvidence } from './evidence.ts'
-import { CommandFailed, World } from './world.ts'
+import { CommandFailed, withFirstNames, World } from './world.ts'
 
 export interface RunOptions {
   readonly seed: number
@@ -38,6 +39,8 @@ const settleMs = 90_000
 const lookMs = 200
 /** Share of the seeds that have a private network beside the VIOLIN. */
 const networkShare = 0.5
+/** Share of the seeds that have the network, a jetway and renames. */
+const extrasShare = 0.25
 const faultShare = 0.55
 /** A quarter of the faults outlast the ten seconds after which other hosts take over. */
 const faultMs = { short: [100, 2_500], long: [12_000, 16_000], longShare: 0.25 } as const
@@ -57,9 +60,10 @@ export async function runSeed(options: RunOptions): Promise<void> {
         .map(({ name, entry }) => `${name}: ${entry.driver}${entry.keep ? ', keep' : ''}`)
         .join('; ')
     )
-    using _network = new Random(options.seed, 'network').chance(networkShare)
-      ? await createNetwork(world, model)
-      : null
+    const hasExtras = new Random(options.seed, 'extras').chance(extrasShare)
+    const hasNetwork = hasExtras || new Random(options.seed, 'network').chance(networkShare)
+    using _network = hasNetwork ? await createNetwork(world, model) : null
+    if (hasExtras) await addJetway(world, model)
     let now = await settle(world, model, { ...recovery, ...effects })
     for (let step = 1; step <= options.steps; step++) {
       const log = (line: string): void => options.log(`${step}: ${line}`)
@@ -94,7 +98,8 @@ async function begin(world: World, random: Random): Promise<Model> {
       newMachine('m3', keepsSometimes())
     ],
     mtu: 1_500,
-    network: null
+    network: null,
+    jetway: null
   }
   for (const host of model.hosts) world.writeSettings(host)
   await world.lab.foundMesh()
@@ -105,6 +110,13 @@ async function begin(world: World, random: Random): Promise<Model> {
     machine.unchangedSince = Date.now()
   }
   return model
+}
+
+async function addJetway(world: World, model: Model): Promise<void> {
+  model.jetway = 'off'
+  world.writeTopology(model)
+  await world.violin('jetway', 'allow', owner)
+  await world.violin('apply', world.file, '--yes', '--pull', 'never')
 }
 
 /** Plays one operation, perhaps with a fault, and returns the state after it. */
@@ -144,8 +156,9 @@ async function play(
 }
 
 async function drawAction(context: Context, { skip, count }: RunOptions): Promise<Action> {
+  const { network, jetway } = context.model
+  const all = { ...operations, ...(network && networkOperations), ...(jetway && extraOperations) }
   for (;;) {
-    const all = context.model.network === null ? operations : { ...operations, ...networkOperations }
     const [name, { draw }] = drawWeighted(context.random, all)
     if (skip.includes(name)) return { text: 'nothing', run: async () => undefined }
     const action = await draw(context)
@@ -188,7 +201,7 @@ async function runWithFault(
     ? await world
         .api(owner)
         .show({ name: violin })
-        .catch(() => show)
+        .then(withFirstNames, () => show)
     : show
   await heal?.()
   await Promise.all(hostNames.map((one) => world.startDaemon(one).catch(() => undefined)))

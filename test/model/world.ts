@@ -12,6 +12,13 @@ import { type Host, type Model, owner, topologyText, violin } from './model.ts'
 /** Time after which a command counts as hanging; the longest default of `--timeout` is 120 s. */
 const hangMs = 180_000
 
+const renamedSuffix = '-renamed'
+
+/** Returns a result of the API with the names that the hosts had first, which the model uses. */
+export function withFirstNames<T>(result: T): T {
+  return JSON.parse(JSON.stringify(result).replaceAll(renamedSuffix, '')) as T
+}
+
 /** A command ended with a status other than 0. */
 export class CommandFailed extends Error {}
 
@@ -20,6 +27,8 @@ export class World {
   readonly disks: Disks
   /** The user's topology file, on the disk of the owner. */
   readonly file: string
+  /** Hosts that have their second name. */
+  readonly renamed: Set<string> = new Set()
   #command: ChildProcess | null = null
 
   constructor(lab: Lab, disks: Disks) {
@@ -27,6 +36,11 @@ export class World {
     this.disks = disks
     this.file = join(disks.path(owner), 'user', `${violin}.violin.yaml`)
     mkdirSync(dirname(this.file))
+  }
+
+  /** Returns the name that a host has now. */
+  nameOf(host: string): string {
+    return this.renamed.has(host) ? host + renamedSuffix : host
   }
 
   api(host: string): Service {
