@@ -33,8 +33,11 @@ interface Envelope {
   readonly error?: ErrorData
 }
 
-/** Opens a new connection for each call, because a reused connection may lead to a daemon that has stopped. */
-const ownConnection = { agent: false } as const
+/**
+ * Opens a new connection for each call, because a reused connection may lead to a daemon that has stopped. Without the
+ * empty name for TLS, Node compiles its large pattern of IPv6 addresses in each command.
+ */
+const ownConnection = { agent: false, servername: '' } as const
 
 /** What errors tell the user to do about a daemon. */
 export interface DaemonRemedies {

@@ -9,7 +9,7 @@ import {
 } from '@stricli/core'
 import type { Context } from './base/context.ts'
 import { usageErrorText } from './base/usage-errors.ts'
-import { describeBuild, describeCapabilities, version } from './base/version.ts'
+import { version } from './base/version.ts'
 
 type Verb = Command<Context> | RouteMap<Context>
 
@@ -80,6 +80,12 @@ const verbs: Readonly<Record<string, () => Promise<Verb>>> = {
   lab: async () => (await import('./verbs/demo.ts')).lab
 }
 
+/** Returns the text of `--version`. It needs the formats of records, which most verbs do not load. */
+async function describeVersion(): Promise<string> {
+  const { describeBuild, describeCapabilities } = await import('./base/build.ts')
+  return `${version}\n${describeBuild()}\n${describeCapabilities()}`
+}
+
 /**
  * Builds the command line: only `verb` if that is one, else all of it. `onError` reports an error of a command and returns
  * the exit status.
@@ -89,8 +95,8 @@ export async function buildApp(
   verb = ''
 ): Promise<Application<Context>> {
   const routes: Record<string, Verb> = {}
-  for (const [name, load] of Object.entries(verbs))
-    if (name === verb || !Object.hasOwn(verbs, verb)) routes[name] = await load()
+  const isWhole = !Object.hasOwn(verbs, verb)
+  for (const [name, load] of Object.entries(verbs)) if (isWhole || name === verb) routes[name] = await load()
   const root = buildRouteMap({
     routes,
     docs: {
@@ -101,7 +107,7 @@ export async function buildApp(
   })
   return buildApplication(root, {
     name: 'violin',
-    versionInfo: { currentVersion: `${version}\n${describeBuild()}\n${describeCapabilities()}` },
+    versionInfo: { currentVersion: isWhole ? await describeVersion() : '' },
     scanner: { caseStyle: 'allow-kebab-for-camel', allowArgumentEscapeSequence: true },
     documentation: {
       caseStyle: 'convert-camel-to-kebab',

@@ -5,9 +5,10 @@ import type { EventRow } from '#api/results.ts'
 import { errorData } from '#core/base/errors.ts'
 import { programPath } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
+import { describeBuild } from './build.ts'
 import type { Context } from './context.ts'
 import { runDaemonTask } from './program.ts'
-import { describeBuild, version } from './version.ts'
+import { version } from './version.ts'
 
 /** Bytes from the end of each log. */
 const maxLogBytes = 2 ** 20
