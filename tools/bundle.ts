@@ -31,8 +31,8 @@ const programs = {
 } as const
 
 /**
- * Loads a module of Node when the code that needs it first runs. An `import` would load all of them at the start of every
- * command, and read all their exports. The export WebSocket of `http` alone loads Node's whole fetch library.
+ * Loads a module of Node when the code first reads one of its exports. An `import` would load all of them at the start of
+ * every command, and read all their exports. The export WebSocket of `http` alone loads Node's whole fetch library.
  */
 const lazyBuiltIns: Plugin = {
   name: 'lazy-built-ins',
@@ -42,28 +42,53 @@ const lazyBuiltIns: Plugin = {
         ? { path: path.replace(/^node:/, ''), namespace: 'built-in' }
         : null
     )
-    builder.onLoad({ filter: /./, namespace: 'built-in' }, ({ path }) => ({
-      contents: `module.exports = process.getBuiltinModule('node:${path}')`
-    }))
+    builder.onLoad({ filter: /./, namespace: 'built-in' }, ({ path }) => {
+      const builtIn = `process.getBuiltinModule('node:${path}')`
+      // Classes and `process` must be the originals.
+      const isPlain = Object.getPrototypeOf(process.getBuiltinModule(path)) === Object.prototype
+      return { contents: `module.exports = ${isPlain ? lazyView(builtIn) : builtIn}` }
+    })
   }
+}
+
+/** Returns the code of an object that copies each property of a module when it is first read. */
+function lazyView(module: string): string {
+  return `Object.create(new Proxy({}, {
+    get: (_, name, view) => Object.defineProperty(view, name, { value: ${module}[name], writable: true })[name]
+  }))`
 }
 
 /** Bundled CommonJS packages load modules of Node by `require`. */
 const banner = `import { createRequire as $createRequire } from 'node:module'
 const require = $createRequire(import.meta.url)`
 
-/** Puts the version of a library, which it reads from its package.json at run time, into the bundle. */
-const ssdpVersion: Plugin = {
-  name: 'ssdp-version',
-  setup(builder) {
-    builder.onLoad({ filter: /@achingbrain\/ssdp\/dist\/src\/ssdp\.js$/ }, async ({ path }) => {
-      const source = await readFile(path, 'utf8')
-      const contents = source.replace("req('../../package.json')", "require('../../package.json')")
-      if (contents === source) throw new Error(`${path} no longer reads its package.json`)
-      return { contents }
-    })
+/** Replaces a text in a file of a library. The build fails if the library no longer has that text. */
+function patch(file: RegExp, before: string, after: string): Plugin {
+  return {
+    name: 'patch',
+    setup(builder) {
+      builder.onLoad({ filter: file }, async ({ path }) => {
+        const source = await readFile(path, 'utf8')
+        if (!source.includes(before)) throw new Error(`${path} no longer has ${before}`)
+        return { contents: source.replace(before, after) }
+      })
+    }
   }
 }
+
+/** Puts the version of a library, which it reads from its package.json at run time, into the bundle. */
+const ssdpVersion = patch(
+  /@achingbrain\/ssdp\/dist\/src\/ssdp\.js$/,
+  "req('../../package.json')",
+  "require('../../package.json')"
+)
+
+/** Noise throws and catches an error after each message. A new one with its stack trace costs 6 % of a waiting daemon. */
+const noiseEndOfData = patch(
+  /@libp2p\/noise\/dist\/src\/encoder\.js$/,
+  "throw RangeError('Could not decode int16BE')",
+  "throw (uint16BEDecode.endOfData ??= RangeError('Could not decode int16BE'))"
+)
 
 const options: BuildOptions = {
   bundle: true,
@@ -78,7 +103,7 @@ const options: BuildOptions = {
   keepNames: false,
   legalComments: 'none',
   external: [...nativeModules],
-  plugins: [lazyBuiltIns, ssdpVersion],
+  plugins: [lazyBuiltIns, ssdpVersion, noiseEndOfData],
   banner: { js: banner },
   define: { violinCommit: JSON.stringify(commit()) },
   logLevel: 'warning'
