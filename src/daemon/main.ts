@@ -6,22 +6,17 @@
 import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 import * as z from 'zod'
-import { recovery, storedState } from '#api/requests.ts'
 import type { Tasks } from '#api/tasks.ts'
 import { ViolinError, errorCodes, errorData } from '#core/base/errors.ts'
 import { runProgram } from '#process/program.ts'
 import { printable } from '#core/base/printable.ts'
-import { startDaemon } from './daemon.ts'
 import { builtInImages } from '#images/container/import.ts'
 import { buildImage, buildKernelImage, importFromFile, pullContainer, pullLabImages } from './local/build.ts'
 import { settingsTask } from './local/settings-task.ts'
 import { removeGuard, resumeGuard } from './exits/guard.ts'
 import { markMeshSockets } from './local/bypass.ts'
 import { folderState } from './checks/folder.ts'
-import { doctor } from './doctor.ts'
 import { foundMesh, parseEndpoints, prepareJoin, joinMesh } from './membership/founding.ts'
-import { writeBackup } from './recovery/backup.ts'
-import { readRecoveryFile, restoreHost } from './recovery/restore.ts'
 import { replaceIdentity } from './membership/new-identity.ts'
 import { logsToJournal, openDaemonLog } from './local/daemon-log.ts'
 
@@ -57,11 +52,9 @@ const changingSettings = z.strictObject({
   change: z.strictObject({ name: z.string(), value: z.string().nullable() }).optional()
 })
 const readingBackup = z.strictObject({ file: z.string(), passphrase: z.string().nullable() })
-const backingUp = readingBackup.extend({ force: z.boolean(), state: storedState.nullable() })
-const restoring = founding
-  .pick({ listen: true, announce: true })
-  .extend({ file: z.string(), content: recovery })
+const restoring = founding.pick({ listen: true, announce: true }).extend({ file: z.string() })
 
+/** Tasks import the API's schemas and the daemon's parts only if they need them, so that the others start quickly. */
 const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]> } = {
   init: async (dir) => foundMesh(dir, await options(founding.extend({ anyPort: z.boolean().optional() }))),
   id: prepareJoin,
@@ -76,13 +69,28 @@ const tasks: { readonly [T in keyof Tasks]: (dir: string) => Promise<Tasks[T][1]
   import: async (dir) => importFromFile(dir, await options(importing)),
   pull: async (dir) => pullContainer(dir, await options(pulling)),
   'pull-lab': async (dir) => pullLabImages(dir, await options(pullingLab)),
-  backup: async (dir) => writeBackup(dir, await options(backingUp)),
-  'read-backup': async () => readRecoveryFile(await options(readingBackup)),
-  restore: async (dir) => restoreHost(dir, await options(restoring)),
+  async backup(dir) {
+    const { storedState } = await import('#api/requests.ts')
+    const { writeBackup } = await import('./recovery/backup.ts')
+    const backingUp = readingBackup.extend({ force: z.boolean(), state: storedState.nullable() })
+    return writeBackup(dir, await options(backingUp))
+  },
+  async 'read-backup'() {
+    const { readRecoveryFile } = await import('./recovery/restore.ts')
+    return readRecoveryFile(await options(readingBackup))
+  },
+  async restore(dir) {
+    const { recovery } = await import('#api/requests.ts')
+    const { restoreHost } = await import('./recovery/restore.ts')
+    return restoreHost(dir, await options(restoring.extend({ content: recovery })))
+  },
   settings: async (dir) => settingsTask(dir, await options(changingSettings)),
   folder: folderState,
   'exit-off': removeGuard,
-  doctor: async (dir) => ({ checks: await doctor(dir, (await options(checking)).full) })
+  async doctor(dir) {
+    const { doctor } = await import('./doctor.ts')
+    return { checks: await doctor(dir, (await options(checking)).full) }
+  }
 }
 
 async function run(
@@ -91,6 +99,7 @@ async function run(
 ): Promise<number> {
   // Standard output may be a file on a full disk.
   process.stdout.on('error', () => undefined)
+  const { startDaemon } = await import('./daemon.ts')
   const log = openDaemonLog(dir, debug)
   markMeshSockets()
   await resumeGuard(dir)

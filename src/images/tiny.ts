@@ -33,6 +33,8 @@ import { tinyArchive } from './tiny-archive.ts'
 const stagingPrefix = '.new-'
 /** Age at which a staging folder is taken for that of an interrupted build. */
 const abandonedMs = 600_000
+/** The fastest level, because a new daemon waits for it. Guests free the archive when they have unpacked it. */
+const gzipLevel = 1
 
 /** Files of the image. */
 export interface TinyImage {
@@ -77,7 +79,7 @@ export async function buildTiny(folder: string, system: GuestSystem = findGuestS
   try {
     const root = join(staging, 'new')
     for (const part of parts) addPart(part, join(root, part.path))
-    if (archive !== null) addFile(join(root, tinyNames.initrd), gzipSync(archive))
+    if (archive !== null) addFile(join(root, tinyNames.initrd), gzipSync(archive, { level: gzipLevel }))
     addFile(join(root, tinyNames.version), versionOf(root))
     replaceFolder(root, current, join(staging, 'old'))
   } finally {

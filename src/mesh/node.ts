@@ -1,7 +1,6 @@
 /**
  * Configures the libp2p node: TCP, noise, yamux; identify and ping for all peers; gossip and DHT for members.
  */
-import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
 import { noise } from '@libp2p/noise'
 import { type Ping, ping } from '@libp2p/ping'
@@ -23,7 +22,7 @@ import { ownAddresses, parseAddress, withPeer } from './addresses.ts'
 import { BoundedDatastore } from './limits/datastore.ts'
 import { gossipService } from './gossip.ts'
 import { localIps } from './interfaces.ts'
-import { asError, hostIdOfPeer } from './peer.ts'
+import { asError, hostIdOfPeer, privateKeyOfSeed } from './peer.ts'
 import { lanDiscovery } from './connections/lan-discovery.ts'
 import { writeWhole } from './connections/whole-writes.ts'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
@@ -75,7 +74,7 @@ export async function createNode(
 ): Promise<Libp2p<Services>> {
   const node: Libp2p<Services> = await createLibp2p<Services>({
     start: false,
-    privateKey: await generateKeyPairFromSeed('Ed25519', options.hostSeed),
+    privateKey: privateKeyOfSeed(options.hostSeed),
     nodeInfo: { name: 'violin', version: '1', userAgent: 'violin/1' },
     addresses: {
       listen: [...options.listen],
