@@ -26,7 +26,8 @@ const shown: Readonly<Record<string, RegExp>> = {
 }
 
 for (const name of readdirSync(folder).filter((one) => existsSync(`${folder}${one}/play.sh`)))
-  test(`the example ${name} plays to its end`, async () => {
-    const { stdout } = await promisify(execFile)(process.execPath, [`${folder}play.ts`, name])
-    assert.match(stdout, shown[name] as RegExp)
+  test(`the example ${name} plays to its end`, async (t) => {
+    // An example that outlasts its test would keep its lab busy, and slow down all later tests.
+    const playing = promisify(execFile)(process.execPath, [`${folder}play.ts`, name], { signal: t.signal })
+    assert.match((await playing).stdout, shown[name] as RegExp)
   })
