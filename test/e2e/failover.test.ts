@@ -40,6 +40,11 @@ test('with repeatedly killed vSwitches, a flow loses nothing, and broadcast at m
     const broadcast = await pingByBroadcast(user, 'net/a', 'net/b', '10.0.0.255')
     const flow = new RunningPing(user, 'net/a', '10.0.0.2')
     await Promise.all([broadcast, flow].map((pinging) => pinging.waitForReplies(30)))
+    await until(
+      'the shortcut of the flow',
+      () => show(user, 'net'),
+      ({ paths = [] }) => paths.some(({ shortcuts = [] }) => shortcuts.length > 0)
+    )
     await victim.killAll()
     const { gapMs, lost } = await broadcast.finish()
     assert.equal((await flow.finish()).lost, 0)
