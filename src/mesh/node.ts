@@ -25,8 +25,16 @@ import { localIps } from './interfaces.ts'
 import { asError, hostIdOfPeer, privateKeyOfSeed } from './peer.ts'
 import { lanDiscovery } from './connections/lan-discovery.ts'
 import { writeWhole } from './connections/whole-writes.ts'
+import { withFewWindowUpdates } from './streams/window-updates.ts'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
-import type { Connection, MultiaddrConnection, PeerDiscovery, Upgrader } from '@libp2p/interface'
+import type {
+  Connection,
+  MultiaddrConnection,
+  PeerDiscovery,
+  PeerStore,
+  StreamMuxerFactory,
+  Upgrader
+} from '@libp2p/interface'
 import type { TransportManager } from '@libp2p/interface-internal'
 import type { KadDHT } from '@libp2p/kad-dht'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -72,6 +80,7 @@ export async function createNode(
   privateNetwork: PrivateNetwork,
   traffic: Traffic
 ): Promise<Libp2p<Services>> {
+  const prefix = protocolPrefix(options.meshId)
   const node: Libp2p<Services> = await createLibp2p<Services>({
     start: false,
     privateKey: privateKeyOfSeed(options.hostSeed),
@@ -92,19 +101,7 @@ export async function createNode(
     transports: [tcpTransport(options)],
     connectionProtector: privateNetwork.protector,
     connectionEncrypters: [noise()],
-    streamMuxers: [
-      yamux({
-        maxInboundStreams: maxMuxedStreams,
-        maxOutboundStreams: maxMuxedStreams,
-        keepAliveInterval: muxerPingMs,
-        // yamux's default windows can grow larger than the read buffer. If the reader is paused, the buffer overflows
-        // and the stream is reset.
-        streamOptions: {
-          maxStreamWindowSize: maxStreamWindowBytes,
-          maxReadBufferLength: 2 * maxStreamWindowBytes
-        }
-      })
-    ],
+    streamMuxers: [createMuxer],
     connectionGater: {
       // Private addresses, and several hosts on one machine, are allowed.
       denyDialMultiaddr: () => false,
@@ -122,13 +119,47 @@ export async function createNode(
       identify: identify({ timeout: identifyMs }),
       ping: ping({ maxInboundStreams: 8, maxOutboundStreams: 8, timeout: pingStreamMs }),
       gossip: gossipService(membersOnly),
-      dht: dht.service(`${protocolPrefix(options.meshId)}/kad/1`, membersOnly),
+      dht: dht.service(dhtProtocol(prefix), membersOnly),
       upgrader: ({ upgrader }: { upgrader: Upgrader }) => upgrader,
       transports: transportsOf,
       ...(options.mdns ? { mdns: lanDiscovery(options.meshId) } : {})
     }
   })
+  skipRequestProtocols(node.peerStore, prefix)
   return node
+}
+
+function createMuxer(): StreamMuxerFactory {
+  const createFactory = yamux({
+    maxInboundStreams: maxMuxedStreams,
+    maxOutboundStreams: maxMuxedStreams,
+    keepAliveInterval: muxerPingMs,
+    // yamux's default windows can grow larger than the read buffer. If the reader is paused, the buffer overflows and the
+    // stream is reset.
+    streamOptions: {
+      maxStreamWindowSize: maxStreamWindowBytes,
+      maxReadBufferLength: 2 * maxStreamWindowBytes
+    }
+  })
+  return withFewWindowUpdates(createFactory())
+}
+
+/**
+ * Keeps libp2p from storing the protocol of each request, for which it decodes and encodes all data of the peer. Gossip and
+ * the DHT need their protocols there; nothing reads the others.
+ */
+function skipRequestProtocols(peerStore: PeerStore, prefix: string): void {
+  const merge = peerStore.merge.bind(peerStore)
+  const isRequest = (protocol: string): boolean =>
+    protocol.startsWith(prefix) && protocol !== dhtProtocol(prefix)
+  peerStore.merge = (peer, data, options) =>
+    Object.keys(data).length === 1 && data.protocols?.every(isRequest) === true
+      ? Promise.resolve({ id: peer, addresses: [], protocols: [], metadata: new Map(), tags: new Map() })
+      : merge(peer, data, options)
+}
+
+function dhtProtocol(prefix: string): string {
+  return `${prefix}/kad/1`
 }
 
 function transportsOf({ transportManager }: { transportManager: TransportManager }): Transports {

@@ -4,7 +4,7 @@
  */
 import { performance } from 'node:perf_hooks'
 import { asError, hostIdOfPeer } from '../peer.ts'
-import type { Connection, Stream } from '@libp2p/interface'
+import type { Connection } from '@libp2p/interface'
 import type { HostId } from '#core/base/ids.ts'
 import { keepaliveStep, spareHosts } from '#core/liveness/keepalive.ts'
 import type { Bounds } from '../bounds.ts'
@@ -12,8 +12,6 @@ import type { MeshOptions, RarePings } from '../contract.ts'
 import type { LastReceived } from './last-received.ts'
 import { isInUse } from './relayed-connections.ts'
 
-const PING_PROTOCOL = '/ipfs/ping/1.0.0'
-const PING_BYTES = 32
 /** A time-out that fires this late shows that this host was suspended, not that the peer is dead. */
 const SUSPENDED_MS = 1_000
 /** A host whose event loop is busy for this share of a time-out may have delayed the ping itself. */
@@ -53,8 +51,6 @@ export class PingMonitor {
   readonly #askedAt = new WeakMap<Connection, number>()
   #round = 0
   readonly #rttMs = new Map<HostId, number>()
-  /** One ping stream per connection, reused: a new stream for each ping would cost ten times as much. */
-  readonly #streams = new WeakMap<Connection, Stream>()
 
   constructor(options: PingMonitorOptions, closing: AbortSignal) {
     this.#options = options
@@ -147,7 +143,7 @@ export class PingMonitor {
     const { lastReceived, bounds, log } = this.#options
     const ended = new AbortController()
     const signal = AbortSignal.any([this.#closing, ended.signal])
-    const reply = this.#ping(connection, signal)
+    const reply = roundTrip(connection, signal)
     // Failures are handled below. Without this line, a failure before that would count as an unhandled rejection.
     reply.catch(() => undefined)
     try {
@@ -174,26 +170,10 @@ export class PingMonitor {
       ended.abort()
     }
   }
-
-  /** Returns one round trip in ms, until the last byte of the reply. */
-  async #ping(connection: Connection, signal: AbortSignal): Promise<number> {
-    if (this.#rare.isRare(hostIdOfPeer(connection.remotePeer))) return muxerRoundTrip(connection, signal)
-    const known = this.#streams.get(connection)
-    if (known?.status === 'open') {
-      const rttMs = await roundTrip(known, signal)
-      // The peer may close the stream at any time; that does not mean that it is dead.
-      if (rttMs !== null) return rttMs
-    }
-    const stream = await connection.newStream(PING_PROTOCOL, { signal, runOnLimitedConnection: true })
-    this.#streams.set(connection, stream)
-    const rttMs = await roundTrip(stream, signal)
-    if (rttMs === null) throw new Error('the peer ended the ping')
-    return rttMs
-  }
 }
 
-/** Sends a ping of yamux. It needs no stream and no updates of its window, and so half the bytes. */
-async function muxerRoundTrip(connection: Connection, signal: AbortSignal): Promise<number> {
+/** Sends a ping of yamux, and returns its round trip in ms. A ping of libp2p would need a stream, and twice the bytes. */
+async function roundTrip(connection: Connection, signal: AbortSignal): Promise<number> {
   const begin = performance.now()
   await (connection as Connection & WithMuxer).muxer.ping({ signal })
   return performance.now() - begin
@@ -207,34 +187,5 @@ async function withTimeout<T>(promise: Promise<T>, timeMs: number): Promise<T | 
     return await Promise.race([promise, timedOut])
   } finally {
     clearTimeout(timer)
-  }
-}
-
-/** Returns null if the stream ended first. Rejects with the signal's reason and aborts the stream. */
-async function roundTrip(stream: Stream, signal: AbortSignal): Promise<number | null> {
-  const { promise, resolve, reject } = Promise.withResolvers<number | null>()
-  // If sending fails, nothing awaits this promise.
-  promise.catch(() => undefined)
-  const abort = (): void => {
-    stream.abort(asError(signal.reason))
-    reject(asError(signal.reason))
-  }
-  let received = 0
-  const receive = ({ data }: { readonly data: { readonly byteLength: number } }): void => {
-    received += data.byteLength
-    if (received >= PING_BYTES) resolve(performance.now() - begin)
-  }
-  const close = (): void => resolve(null)
-  signal.addEventListener('abort', abort, { once: true })
-  stream.addEventListener('message', receive)
-  stream.addEventListener('close', close)
-  const begin = performance.now()
-  try {
-    stream.send(crypto.getRandomValues(new Uint8Array(PING_BYTES)))
-    return await promise
-  } finally {
-    signal.removeEventListener('abort', abort)
-    stream.removeEventListener('message', receive)
-    stream.removeEventListener('close', close)
   }
 }
