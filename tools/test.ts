@@ -27,7 +27,7 @@ interface Phase {
 const unit = /^test\/(core|frame|topology|store|contracts|syscalls|api|cli|picture|packet|sim|examples)\//
 /** Tests that measure time, so they run without load. */
 const alone =
-  /^test\/(e2e\/(entities|failover|restart|revocation|ring|sites)\.|net\/nat\.|ui\/)|\/failover\.test\.ts$/
+  /^test\/(e2e\/(entities|failover|restart|revocation|ring|sites|timed-examples)\.|net\/nat\.|ui\/)|\/failover\.test\.ts$/
 /** Attacks and chaos on whole hosts. */
 const net = /^test\/net\//
 /** Tests that need the image `host`, many emulated boots, or a build of an earlier release. */
