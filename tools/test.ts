@@ -1,6 +1,7 @@
 /**
- * Runs the tests: most of them in parallel, those that measure time one by one at the end. Prints one report of
- * all, with the counts at the end. `--unit`: only tests that start no daemon and no machine.
+ * Runs the tests: most of them in parallel. Those that measure time run one by one at the end, beside tests that only
+ * compute. Prints one report of all, with the counts at the end.
+ * `--unit`: only tests that start no daemon and no machine.
  * `--net`: only attacks and chaos, which take minutes and are excluded otherwise. File names select tests, also those
  * that need an image which takes minutes to build.
  * `--failed`: only the files that failed in the last run, one by one. A test that passes only then has a race.
@@ -18,14 +19,21 @@ const testMs = 300_000
 /** Time limit for a process to exit after its last test, on a busy machine. */
 const exitMs = 30_000
 
-interface Phase {
+interface Group {
   readonly files: readonly string[]
   readonly concurrency: number
 }
 
+interface Phase extends Group {
+  /** Runs at the same time; its results follow those of the phase. */
+  readonly beside?: Group
+}
+
 /** Folders of tests that start no other processes. */
 const unit = /^test\/(core|frame|topology|store|contracts|syscalls|api|cli|picture|packet|sim|examples)\//
-/** Tests that measure time, so they run without load. */
+/** Tests that only compute, each on one processor. */
+const computing = /^test\/(core|frame|topology|contracts|picture|packet|fuzz|sim)\//
+/** Tests that measure time, so no other lab runs beside them. */
 const alone =
   /^test\/(e2e\/(entities|failover|restart|revocation|ring|sites|timed-examples)\.|net\/nat\.|ui\/)|\/failover\.test\.ts$/
 /** Attacks and chaos on whole hosts. */
@@ -40,13 +48,28 @@ const timesPath = '.scratch/test-times'
 
 function phases(files: readonly string[]): Phase[] {
   if (values.failed) return [{ files, concurrency: 1 }]
-  const parallel = files.filter((file) => !alone.test(file))
+  const timed = files.filter((file) => alone.test(file))
+  // Tests that measure time mostly wait. They keep half of the processors.
+  const spare = timed.length > 0 ? Math.floor(availableParallelism() / 2) : 0
+  const beside = files.filter((file) => spare > 0 && computing.test(file) && !alone.test(file))
+  const parallel = files.filter((file) => !timed.includes(file) && !beside.includes(file))
   // The long files start first, so that the short ones keep all processors busy until the end.
   const longFirst = parallel.toSorted((a, b) => Number(endToEnd.test(b)) - Number(endToEnd.test(a)))
   return [
     { files: longFirst, concurrency: availableParallelism() + 1 },
-    { files: files.filter((file) => alone.test(file)), concurrency: 1 }
-  ].filter((phase) => phase.files.length > 0)
+    { files: timed, concurrency: 1, beside: { files: beside, concurrency: spare } }
+  ]
+}
+
+async function* groupEvents({ files, concurrency }: Group): AsyncGenerator<TestEvent> {
+  const paths = files.map((file) => resolve(file))
+  if (paths.length > 0) yield* runTestFiles(paths, { concurrency, testMs, exitMs })
+}
+
+async function* phaseEvents(phase: Phase): AsyncGenerator<TestEvent> {
+  const later = phase.beside === undefined ? [] : Array.fromAsync(groupEvents(phase.beside))
+  yield* groupEvents(phase)
+  yield* await later
 }
 
 /** Merges the events of all phases into one run, with total counts at the end. */
@@ -56,11 +79,8 @@ async function* events(
   failed: Set<string>
 ): AsyncGenerator<TestEvent> {
   const started = performance.now()
-  for (const { files, concurrency } of all) {
-    for await (const event of runTestFiles(
-      files.map((file) => resolve(file)),
-      { concurrency, testMs, exitMs }
-    )) {
+  for (const phase of all) {
+    for await (const event of phaseEvents(phase)) {
       const { type, data } = event
       if (type === 'test:fail') failed.add(relative('.', String(data['file'])))
       if (type === 'test:complete' && data['name'] === data['file'])
