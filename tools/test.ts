@@ -36,6 +36,8 @@ const computing = /^test\/(core|frame|topology|contracts|picture|packet|fuzz|sim
 /** Tests that measure time, so no other lab runs beside them. */
 const alone =
   /^test\/(e2e\/(entities|failover|restart|revocation|ring|sites|timed-examples)\.|net\/nat\.|ui\/)|\/failover\.test\.ts$/
+/** Of these, tests that allow no lost ping. busybox's ping drops answers when it is late, so nothing runs beside them. */
+const lossless = /^test\/e2e\/sites\./
 /** Attacks and chaos on whole hosts. */
 const net = /^test\/net\//
 /** Tests that need the image `host`, many emulated boots, or a build of an earlier release. */
@@ -57,7 +59,12 @@ function phases(files: readonly string[]): Phase[] {
   const longFirst = parallel.toSorted((a, b) => Number(endToEnd.test(b)) - Number(endToEnd.test(a)))
   return [
     { files: longFirst, concurrency: availableParallelism() + 1 },
-    { files: timed, concurrency: 1, beside: { files: beside, concurrency: spare } }
+    {
+      files: timed.filter((file) => !lossless.test(file)),
+      concurrency: 1,
+      beside: { files: beside, concurrency: spare }
+    },
+    { files: timed.filter((file) => lossless.test(file)), concurrency: 1 }
   ]
 }
 

@@ -66,6 +66,11 @@ async function pingAll(count: number): Promise<number[][]> {
   return [...byMachine.values()].slice(1).map((all) => all.map(([, , number]) => Number(number)))
 }
 
+/** Returns the number of answers to IPv6 pings that the distant machine has received, also from itself. */
+async function receivedReplies(): Promise<number> {
+  return Number(await inside(far, 'net/a', 'awk', '/Icmp6InEchoReplies/ { print $2 }', '/proc/net/snmp6'))
+}
+
 /** Returns the longest time without an answer of a machine. */
 function longestGapMs(numbers: readonly number[]): number {
   return everyMs * Math.max(...numbers.slice(1).map((number, i) => number - (numbers[i] as number)))
@@ -101,15 +106,18 @@ test('a multicast frame crosses a long path once, also after the host that sends
   const near = lab.hosts.filter((host) => host !== far)
   const before = await sentFrames()
   const count = 200
+  const repliesBefore = await receivedReplies()
   const answers = await pingAll(count)
   const sent = new Map(Array.from(await sentFrames(), ([host, all]) => [host, all - (before.get(host) ?? 0)]))
   t.diagnostic(`frames sent: ${JSON.stringify([...sent])}`)
   assert.ok((sent.get('far') ?? Infinity) < 2 * count)
-  // The program ends before the last answers arrive.
+  // The program ends before the last answers arrive, and its socket drops answers when it is late. The kernel counts all.
+  const expected = repliesBefore + count * lab.hosts.length
+  assert.equal(await until('all answers', receivedReplies, (all) => all >= expected, 10_000), expected)
   for (const numbers of answers)
     assert.deepEqual(
       numbers,
-      Array.from(numbers, (_, i) => i)
+      [...new Set(numbers)].toSorted((a, b) => a - b)
     )
   const replicator = near.toSorted((a, b) => (sent.get(b.name) ?? 0) - (sent.get(a.name) ?? 0))[0]
   const pinging = pingAll(count)
