@@ -74,7 +74,7 @@ async function* groupEvents({ files, concurrency }: Group): AsyncGenerator<TestE
 }
 
 async function* phaseEvents(phase: Phase): AsyncGenerator<TestEvent> {
-  const later = phase.beside === undefined ? [] : Array.fromAsync(groupEvents(phase.beside))
+  const later = phase.beside === undefined ? [] : Readable.from(groupEvents(phase.beside)).toArray()
   yield* groupEvents(phase)
   yield* await later
 }
