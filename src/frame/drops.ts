@@ -25,7 +25,8 @@ export const dropReason = {
   'interface-down': 17,
   'interface-busy': 18,
   'too-long': 19,
-  'access-denied': 20
+  'access-denied': 20,
+  'flood-queue': 21
 } as const
 
 export type DropReason = keyof typeof dropReason

@@ -18,7 +18,7 @@ export interface TrunkTag {
 }
 
 export class Fabric {
-  /** Locations of the last decision. There is room for all ports and trunks. */
+  /** Locations of the last decision. Ports come before trunks, and there is room for all. */
   targets: Int32Array = new Int32Array(1)
   /** The tag for each target that is a trunk. */
   targetTags: Uint16Array = new Uint16Array(1)
@@ -46,6 +46,10 @@ export class Fabric {
   constructor(drops: DropCounters, entries?: number) {
     this.#drops = drops
     this.#macs = new MacTable(entries)
+  }
+
+  get ports(): Readonly<Int32Array> {
+    return this.#ports
   }
 
   /** Makes room for the MACs of the vLAN's vNICs, besides those behind bridges. */

@@ -30,15 +30,18 @@ export class FairQueue {
 
   /**
    * Queues a copy of the frame whose offload header is at `at`. `target` is a number that the caller can read back. If
-   * there is no room, drops frames of the longest flow.
+   * there is no room, drops frames of the longest flow. Returns the slot of the frame, or -1 if it was dropped.
    */
-  push(nowMs: number, source: number, target: number, at: number, length: number): void {
+  push(nowMs: number, source: number, target: number, at: number, length: number): number {
     const from = this.#sourceOf(source)
     const flow = from.flowOf(flowOf(this.#view, at + offloadHeaderBytes, length - offloadHeaderBytes))
     while (!this.frames.hasRoom(length)) {
       const longest = longestOf(this.#sources.values())
       const other = longestOf(longest.flows.values())
-      if (other === flow || other.bytes === 0) return this.#dropped()
+      if (other === flow || other.bytes === 0) {
+        this.#dropped()
+        return -1
+      }
       this.#drop(longest, other)
     }
     const slot = this.frames.add(target, at, length)
@@ -47,6 +50,7 @@ export class FairQueue {
     flow.slots.push(slot)
     flow.bytes += length
     from.bytes += length
+    return slot
   }
 
   /** Removes the next frame and returns its slot, or -1 if the queue is empty. The caller releases the slot. */

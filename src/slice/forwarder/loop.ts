@@ -6,7 +6,7 @@
  * 3. Receive datagrams (control before data) and refusals.
  * 4. Receive a batch of frames from each port.
  * 5. Check deadlines. All input comes first, because it may prove that a seemingly silent peer is alive.
- * 6. Send datagrams, control before data.
+ * 6. Send datagrams, control before data, and then the frames that wait in the flood queue.
  *
  * A late turn means that this process did not run, not that peers are silent. So elections and paths use the
  * stall-compensated clock, which excludes such time.
@@ -20,6 +20,7 @@ import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { drain } from '#syscalls/eventfd.ts'
 import { bootClockMs, sleepMicroseconds, threadCpuMs } from '#syscalls/clock.ts'
 import { WorkerCaptures } from './ports/captures.ts'
+import { FloodQueue, minFloodedPorts } from './ports/flood-queue.ts'
 import { WorkerProbes } from './ports/probes.ts'
 import { ClockJumps } from './crypto/clock-jumps.ts'
 import type { Command, ForwarderStart, Report } from './base/contract.ts'
@@ -64,6 +65,7 @@ export class ForwarderLoop implements DescriptorWatcher {
   readonly #lans: Lans
   readonly #replication: Replication
   readonly #ports: MachinePorts
+  readonly #floods: FloodQueue
   readonly #cables: Cables
   readonly #captures: WorkerCaptures
   readonly #probes: WorkerProbes
@@ -122,6 +124,7 @@ export class ForwarderLoop implements DescriptorWatcher {
       captured: (entry, direction, at, length) =>
         this.#captures.copy(entry.captures.machine, direction, at, length)
     })
+    this.#floods = new FloodQueue(this.#buffers, () => env.now(), this.#flood.bind(this))
     this.#cables = new Cables(this.#ports, (host, item) => this.#sendControl(host, item))
     this.#captures = new WorkerCaptures(this.#buffers.memory.bytes, (id) =>
       env.report({ kind: 'captured', id })
@@ -181,6 +184,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#trunks.tick()
     this.#lans.tick()
     this.#trunks.send()
+    this.#floods.endTurn()
     this.#ports.flush()
     this.#captures.flush()
     if (this.#disconnected.length > 0) this.#closeDisconnected()
@@ -190,6 +194,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     const before = this.#now
     const deadline = Math.min(
       this.#ports.deadlineMs,
+      this.#floods.deadlineMs,
       this.#trunks.deadlineMs,
       this.#cables.deadlineMs,
       this.#lans.deadlineMs + this.#stallMs,
@@ -440,16 +445,24 @@ export class ForwarderLoop implements DescriptorWatcher {
   /** Sends a frame to the fabric's targets. `source` is its port or trunk, numbered as these targets. */
   #deliver(lan: Lan, count: number, at: number, length: number, source: number): void {
     const { targets, targetTags } = lan.fabric
+    const isFlooded = count >= minFloodedPorts && (targets[minFloodedPorts - 1] as number) >= 0
+    if (isFlooded) this.#floods.send(lan.key, at, length, source)
     for (let i = 0; i < count; i++) {
       const location = targets[i] as number
-      if (location >= 0) this.#ports.send(location, at, length, this.#now, lan.filter)
-      else {
+      if (location < 0) {
         const trunk = this.#trunks.byIndex(~location)
         this.#trunks.sendFrame(trunk, targetTags[i] as number, at, length, source, lan.threads)
-      }
+      } else if (!isFlooded) this.#ports.send(location, at, length, this.#now, lan.filter)
     }
     if (lan.fabric.toSites) this.#replication.send(lan, at, length, source)
     if (this.#lans.now >= lan.reportBusyAt) this.#lans.reportBusy(lan)
+  }
+
+  #flood(key: LanKey, at: number, length: number, source: number): void {
+    const lan = this.#lans.get(key)
+    if (lan === undefined) return this.#buffers.drops.add(dropReason['port-closed'])
+    for (const port of lan.fabric.ports)
+      if (port !== source) this.#ports.send(port, at, length, this.#now, lan.filter)
   }
 }
 

@@ -32,6 +32,8 @@ export const fragmentSlots = 1024
 export const delayedFrames = 8192
 /** Maximum number of frames of 1,500 bytes that wait for a busy uplink: 250 ms at 100 Mbit/s. */
 export const waitingFrames = 2048
+/** Maximum number of frames of 1,500 bytes that wait to be copied to all ports of their vLAN. */
+export const floodedFrames = 2048
 /**
  * Maximum length of a frame that contains several UDP packets from a machine, offload header included. It fits into one
  * datagram, so that a lost datagram does not cost more packets.
@@ -56,6 +58,7 @@ export interface Buffers {
   readonly assemblyAt: number
   readonly delayedAt: number
   readonly waitingAt: number
+  readonly floodedAt: number
   /** Area for a frame with the trailer of replicated-frame.ts. */
   readonly replicationAt: number
   /** Start of the frames received from a port; they may fill the rest of the memory. */
@@ -82,7 +85,8 @@ export function allocateBuffers(): Buffers {
   const assemblyAt = fragmentsAt + fragmentSlots * maxDatagramBytes
   const delayedAt = Math.ceil((assemblyAt + assemblyBytes) / 64) * 64
   const waitingAt = delayedAt + frameStoreBytes(delayedFrames)
-  const splitAt = waitingAt + frameStoreBytes(waitingFrames)
+  const floodedAt = waitingAt + frameStoreBytes(waitingFrames)
+  const splitAt = floodedAt + frameStoreBytes(floodedFrames)
   const coalescedAt = Math.ceil((splitAt + splitAreaBytes) / 64) * 64
   const combinedAt = Math.ceil((coalescedAt + coalescedBytes) / 64) * 64
   const replicationAt = Math.ceil((combinedAt + combinedBytes) / 64) * 64
@@ -107,6 +111,7 @@ export function allocateBuffers(): Buffers {
     assemblyAt,
     delayedAt,
     waitingAt,
+    floodedAt,
     replicationAt,
     arenaAt,
     arena,

@@ -56,7 +56,7 @@ export class UplinkQueue {
     const target = (trunk << tagBits) | tag
     const { memory, splitter } = this.#buffers
     if (!hasSegments(memory.bytes, start) || length <= maxFrameShare * this.#limit.bytes)
-      return this.#queue.push(this.nowMs, source, target, start, length)
+      return void this.#queue.push(this.nowMs, source, target, start, length)
     splitter.start(start, length)
     while (splitter.next()) this.#queue.push(this.nowMs, source, target, splitter.at, splitter.length)
   }
