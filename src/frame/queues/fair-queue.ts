@@ -32,9 +32,16 @@ export class FairQueue {
    * Queues a copy of the frame whose offload header is at `at`. `target` is a number that the caller can read back. If
    * there is no room, drops frames of the longest flow. Returns the slot of the frame, or -1 if it was dropped.
    */
-  push(nowMs: number, source: number, target: number, at: number, length: number): number {
+  push(
+    nowMs: number,
+    source: number,
+    target: number,
+    at: number,
+    length: number,
+    hash: number = flowOf(this.#view, at + offloadHeaderBytes, length - offloadHeaderBytes)
+  ): number {
     const from = this.#sourceOf(source)
-    const flow = from.flowOf(flowOf(this.#view, at + offloadHeaderBytes, length - offloadHeaderBytes))
+    const flow = from.flowOf(hash)
     while (!this.frames.hasRoom(length)) {
       const longest = longestOf(this.#sources.values())
       const other = longestOf(longest.flows.values())

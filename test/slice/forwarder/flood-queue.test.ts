@@ -113,3 +113,11 @@ test('a broadcast storm delays neither the loop nor other machines, and its lost
   )
   assert.ok(dropped > 1_000, `${dropped} frames were dropped`)
 })
+
+test('a broadcast frame does not wait for the multicast frames of all other machines', () => {
+  const { received } = forward(20, (machine, turn) => {
+    if (machine === 1) return turn === 1 ? [{ to: broadcast, id: 1_000 }] : []
+    return turn === 0 ? upTo(4).map((id) => ({ to: '33:33:00:00:00:16', id })) : []
+  })
+  assert.ok(received[2]?.some(({ id }) => id === 1_000))
+})

@@ -4,6 +4,7 @@
  */
 import type { LanKey } from '#core/base/ids.ts'
 import { dropReason } from '#frame/drops.ts'
+import { isGroup, macHigh, macLow } from '#frame/ethernet.ts'
 import { offloadHeaderBytes } from '#frame/offload.ts'
 import { FairQueue } from '#frame/queues/fair-queue.ts'
 import { type Buffers, floodedFrames } from '../base/buffers.ts'
@@ -17,6 +18,7 @@ const budgetMs = 1
 export type Flood = (lan: LanKey, at: number, length: number, source: number) => void
 
 export class FloodQueue {
+  readonly #bytes: Uint8Array
   readonly #now: () => number
   readonly #flood: Flood
   readonly #queue: FairQueue
@@ -25,6 +27,7 @@ export class FloodQueue {
   #spentMs = 0
 
   constructor({ memory, floodedAt, drops }: Buffers, now: () => number, flood: Flood) {
+    this.#bytes = memory.bytes
     this.#now = now
     this.#flood = flood
     this.#queue = new FairQueue(memory.bytes, memory.view, floodedAt, floodedFrames, () =>
@@ -37,11 +40,16 @@ export class FloodQueue {
     return this.#queue.count > 0 ? -Infinity : Infinity
   }
 
-  /** Floods a frame, or queues a copy. No frame overtakes a waiting one of its flow. */
+  /**
+   * Floods a frame, or queues a copy. Multicast groups take turns, and so do the senders of each. Otherwise an ARP request
+   * would wait for the IPv6 announcements of all machines that have just started.
+   */
   send(lan: LanKey, at: number, length: number, source: number): void {
     if (this.#queue.count === 0 && this.#spentMs < budgetMs) return this.#sendNow(lan, at, length, source)
+    const group = isGroup(macHigh(this.#bytes, at)) ? macLow(this.#bytes, at) : 0
+    const sender = macLow(this.#bytes, at + 6)
     const start = at - offloadHeaderBytes
-    const slot = this.#queue.push(this.#now(), source, lan, start, length + offloadHeaderBytes)
+    const slot = this.#queue.push(this.#now(), group, lan, start, length + offloadHeaderBytes, sender)
     if (slot >= 0) this.#sources[slot] = source
   }
 
