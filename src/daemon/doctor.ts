@@ -10,6 +10,7 @@ import {
   checkUsers
 } from './checks/features.ts'
 import { checkFolder } from './checks/folder.ts'
+import { checkNeighbourTables } from './checks/neighbour-tables.ts'
 import { runTrial } from './checks/trial.ts'
 import { allowsNetnsByDefault } from './local/settings.ts'
 import { findMissingDrivers, withSettings } from './peers/drivers.ts'
@@ -31,7 +32,7 @@ export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
   signal.throwIfAborted()
   const doors = await checkDoors(missing.get('tap'), (settings?.limits.jetways.length ?? 0) > 0)
   const optional = [
-    ...(missing.has('netns') ? [] : [await checkKernel(), checkUsers()]),
+    ...(missing.has('netns') ? [] : [await checkKernel(), await checkNeighbourTables(), checkUsers()]),
     ...(await checkOptionalFeatures())
   ]
   return [...checks, checkClock(), ...checkPrograms(), ...trial, ...doors, ...optional]

@@ -1,5 +1,6 @@
 /** Keeps a running host's records, membership, images and settings current. */
 import { errorData } from '#core/base/errors.ts'
+import { watchNeighbourTables } from './checks/neighbour-tables.ts'
 import type { DaemonParts } from './connect-parts.ts'
 import { keepMembership } from './membership/create.ts'
 import { followFormerName } from './membership/duplicate-identity.ts'
@@ -61,10 +62,12 @@ export async function startMaintenance(
   cleanup.defer(mappings.keep(() => forwardedPorts(parts), publishSoon))
   // The record names the drivers that the settings allow.
   cleanup.defer(settings.onChange(publishSoon))
+  const checkNeighbours = watchNeighbourTables((text) => eventLog.add('neighbour-table-full', null, text))
   const timer = setInterval(() => {
     maintain(parts, publish)
     checkMembership()
     void updateMetrics()
+    if (runsNamespaces(parts)) void checkNeighbours()
   }, maintenanceIntervalMs)
   cleanup.defer(() => clearInterval(timer))
   const pathTimer = setInterval(() => {
@@ -87,6 +90,11 @@ function maintain(parts: DaemonParts, publish: () => Promise<boolean>): void {
     .catch(logFailure('settings not reloaded'))
   invites.checkExpiry().catch(logFailure('invites not checked'))
   joinTimes.check().catch(logFailure('times of joins not checked'))
+}
+
+function runsNamespaces({ reconciler }: DaemonParts): boolean {
+  const running = [...reconciler.violins.all().values()]
+  return running.some(({ part }) => part?.entities.some(({ driver }) => driver === 'netns'))
 }
 
 /** Returns the ports of the daemon and of the trunks of all VIOLINs. */

@@ -27,7 +27,7 @@ const hardships = [steps.powerCut, steps.upAndDown, steps.withoutMemoryControlle
 const variants: Readonly<Record<string, Variant>> = {
   quick: {
     system: { suite: 'trixie', emulator: 'uml' },
-    steps: [steps.install, ...service, ...limits, ...hardships, steps.purge]
+    steps: [steps.install, ...service, ...limits, steps.fillNeighbourTable, ...hardships, steps.purge]
   },
   'newest-systemd': {
     system: { suite: 'forky', emulator: 'uml' },

@@ -101,6 +101,26 @@ export const runNamespaces: Step = {
   }
 }
 
+export const fillNeighbourTable: Step = {
+  title: 'the package enlarges the neighbour table; an overflow is reported, and its remedy works',
+  async run(machine) {
+    const limit = '/proc/sys/net/ipv4/neigh/default/gc_thresh3'
+    assert.equal(await machine.run(`cat ${limit}`), '262144\n')
+    await machine.run(
+      `echo 0 >${limit}; violin exec n/a -- ip link set eth0 arp off; violin exec n/a -- ip link set eth0 arp on`
+    )
+    assert.notEqual((await machine.attempt('violin exec n/a -- ping -c 1 -W 2 b')).status, 0)
+    await machine.run(
+      "timeout 120 sh -c 'until journalctl -u violin | grep neighbour-table-full; do sleep 5; done'"
+    )
+    const [, remedy] =
+      /packets were dropped.*?sudo (sysctl \S+)/s.exec(await machine.run('violin status')) ?? []
+    await machine.run(remedy ?? assert.fail('`status` has no remedy'))
+    await ping(machine, 'n/a', 'b')
+    assert.doesNotMatch(await machine.run('violin status'), /neighbour/)
+  }
+}
+
 export const limitMemory: Step = {
   title: '`memory:` kills a program, also with swap',
   async run(machine) {

@@ -20,6 +20,7 @@ import { readSettings } from '../local/settings-task.ts'
 import type { Settings } from '../local/settings.ts'
 import { readJail } from '../slices/start.ts'
 import { failed, failedBy, limited, passed } from './check.ts'
+import { checkNeighbourTables } from './neighbour-tables.ts'
 import type { Check, FolderState } from '#api/tasks.ts'
 import type { WallTime } from '#core/base/ids.ts'
 import { isAlive } from '#process/process-id.ts'
@@ -50,7 +51,8 @@ export async function folderState(dir: string): Promise<FolderState> {
   const { name, checks } = await checkFolder(dir)
   const homes = await readdir(join(dir, 'slices')).catch(() => [])
   const jails = await Promise.all(homes.map((home) => readJail(join(dir, 'slices', home))))
-  return { name, checks, slices: jails.filter((jail) => jail !== null && isAlive(jail)).length }
+  const slices = jails.filter((jail) => jail !== null && isAlive(jail)).length
+  return { name, checks: slices === 0 ? checks : [...checks, await checkNeighbourTables()], slices }
 }
 
 /** Returns a folder, or the nearest one above it that exists. */

@@ -100,6 +100,8 @@ export const eventKinds = {
   renamed: 'This host was renamed.',
   'clock-wrong': 'The clock of this host differs from those of its neighbours; set it.',
   'clock-right': 'The clock of this host agrees with those of its neighbours again.',
+  'neighbour-table-full':
+    'The kernel dropped packets of this host or its `netns` machines; raise its limit by the command in the text.',
   'store-failed': 'The store cannot be written; correct the cause in the text, such as a full disk.',
   'store-well': 'The store can be written again.',
   'store-mended': 'The store was damaged and was repaired; the text says where the damaged copy is.',
@@ -128,6 +130,7 @@ export const faultKinds: ReadonlySet<EventKind> = new Set<EventKind>([
   'exit-blocked',
   'image-not-dropped',
   'files-damaged',
+  'neighbour-table-full',
   'host-lost',
   'isolated',
   'invite-used',
