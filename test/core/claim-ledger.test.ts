@@ -28,3 +28,18 @@ test('a failure and the start after a takeover are published at once, even while
   assert.equal(isUrgent(1, ['booting', 'pending'], ['failed', 'pending']), true)
   assert.equal(isUrgent(2, ['booting', 'pending'], ['running', 'pending']), true)
 })
+
+test('the age of a claim counts from its first decision, and begins again with the next claim', () => {
+  const self = 'self' as HostId
+  const ledger = new ClaimLedger(self, () => ({ runs: new Map(), violins: new Map() }))
+  const listed = [{ name: 'm', hosts: [self], generation: 0, restart: 'failover' }] as never
+  const view = { self, lostForMs: () => null, hasLeft: () => false, isDraining: () => false, isolated: false }
+  const ageAt = (now: number, claim: number) => {
+    ledger
+      .entities(violin)
+      .set('m', { claim, state: 'pending', reason: '', superseded: 0, supersededBy: null })
+    const contact = { now, startedAt: 0, syncedAt: () => 0, isConnected: () => true }
+    return ledger.claimInputs(violin, listed, new Map(), [self], view, contact)[0]?.claimedForMs
+  }
+  assert.deepEqual([ageAt(500, 2), ageAt(800, 2), ageAt(900, 3)], [0, 300, 0])
+})

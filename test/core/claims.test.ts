@@ -9,6 +9,7 @@ import {
   hostLossTimeoutMs,
   nextClaim,
   maxConcurrentTakeovers,
+  takeoverTurnMs,
   type ClaimInput,
   type HostView,
   type PeerClaim,
@@ -496,6 +497,30 @@ test('boots at most two entities at once during a takeover', () => {
       }
     )
   )
+})
+
+const orphan = claimInput({ claims: claimsOf([A, 1, 'running']) })
+
+test('takeovers that cannot start delay the others only for their turn', () => {
+  const decideAfter = (claimedForMs: number) => {
+    const stuck = { ...orphan, claimedForMs, local: { claim: 2, state: 'pending', superseded: 0 } } as const
+    return decideAll([stuck, stuck, orphan], viewOf(B, { lostForMs: lost(A) }))[2]
+  }
+  assert.partialDeepStrictEqual(decideAfter(takeoverTurnMs - 300), { kind: 'stand-down', retryInMs: 300 })
+  assert.partialDeepStrictEqual(decideAfter(takeoverTurnMs), { kind: 'run', claim: 2 })
+})
+
+test('many entities of a lost host start in large batches, and those of a draining host in pairs', () => {
+  const countNew = (booting: number, view: HostView): number => {
+    const local = { claim: 2, state: 'booting', superseded: 0 } as const
+    const inputs = Array.from({ length: 800 }, (_, i) => (i < booting ? { ...orphan, local } : orphan))
+    return decideAll(inputs, view).filter((one) => one.kind === 'run' && one.isNew).length
+  }
+  assert.deepEqual(
+    [0, 26, 25].map((booting) => countNew(booting, viewOf(B, { lostForMs: lost(A) }))),
+    [50, 0, 25]
+  )
+  assert.equal(countNew(0, viewOf(B, { isDraining: (host) => host === A })), 2)
 })
 
 test('a new claim for a running machine does not wait for booting ones', () => {

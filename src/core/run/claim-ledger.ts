@@ -14,7 +14,7 @@ import {
   type PeerContact,
   restoreFormerClaims
 } from './claim-inputs.ts'
-import { type ClaimInput, type HostView, isFirstRun, stateAfterRestart } from './claims.ts'
+import { type ClaimInput, type HostView, isFirstRun, isStarting, stateAfterRestart } from './claims.ts'
 
 /** An entity that this host claims, refused or failed to start. */
 export interface LedgerEntry extends LocalEntity {
@@ -29,14 +29,16 @@ export interface LedgerEntry extends LocalEntity {
 /** The reason of entities that a restart ended and that `restart: never` keeps from starting again. */
 export const neverRestartsReason = 'it ended, and has `restart: never`'
 
+/** The latest value of each entity, and when this host first saw it. */
+type FirstSeen = Map<string, { readonly value: number; readonly at: number }>
+
 export class ClaimLedger {
   readonly #self: HostId
   readonly #view: () => Pick<MeshView, 'runs' | 'violins'>
   readonly #entries = new Map<ViolinId, Map<string, LedgerEntry>>()
   /** Claims of entities that ran here before a restart and that only this host may start again. */
   readonly #former = new Map<ViolinId, Map<string, number>>()
-  /** When this host learned of the generation of each entity that has moved. */
-  readonly #moves = new Map<ViolinId, Map<string, { readonly generation: number; readonly at: number }>>()
+  readonly #ages = new Map<ViolinId, Readonly<Record<'generations' | 'claims', FirstSeen>>>()
   /** Versions of the `runs` records published since the start, and of those restored from before it. */
   readonly #publishedVersions = new Map<ViolinId, number>()
   readonly #restoredVersions = new Map<ViolinId, number>()
@@ -76,7 +78,7 @@ export class ClaimLedger {
   forget(violin: ViolinId): void {
     this.#entries.delete(violin)
     this.#former.delete(violin)
-    this.#moves.delete(violin)
+    this.#ages.delete(violin)
   }
 
   /** Returns the inputs for decisions about the entities that list this host. Drops outdated entries. */
@@ -93,13 +95,16 @@ export class ClaimLedger {
     if (formerClaims !== undefined) restoreFormerClaims(claims, formerClaims, listed, entries, this.#self)
     const inputs = buildClaimInputs(listed, claims, entries, holders, view, contact)
     for (const { name, local } of inputs) if (local === null) entries.delete(name)
-    const moves = this.#moves.get(violin) ?? new Map<string, { generation: number; at: number }>()
-    this.#moves.set(violin, moves)
+    const ages = this.#ages.get(violin) ?? { generations: new Map(), claims: new Map() }
+    this.#ages.set(violin, ages)
     return inputs.map((input) => {
-      const { name, generation } = input
-      if (generation === 0) return input
-      if (moves.get(name)?.generation !== generation) moves.set(name, { generation, at: contact.now })
-      return { ...input, movedForMs: contact.now - (moves.get(name)?.at as number) }
+      const { name, generation, local } = input
+      const moved =
+        generation === 0
+          ? input
+          : { ...input, movedForMs: ageOf(ages.generations, name, generation, contact.now) }
+      if (local === null || !isStarting(local)) return moved
+      return { ...moved, claimedForMs: ageOf(ages.claims, name, local.claim, contact.now) }
     })
   }
 
@@ -149,9 +154,8 @@ export class ClaimLedger {
   #summary(violin: ViolinId): string {
     const rows = this.#rows(violin)
     const hasQueue = rows.some((row) => isFirstRun(row) && row.state === 'pending')
-    const isStarting = (row: (typeof rows)[number]): boolean =>
-      row.state === 'pending' || row.state === 'booting' || (hasQueue && isFirstRun(row))
-    return JSON.stringify(rows.map((row) => [row.name, row.claim, isStarting(row) ? 'starting' : row.state]))
+    const starts = (row: (typeof rows)[number]): boolean => isStarting(row) || (hasQueue && isFirstRun(row))
+    return JSON.stringify(rows.map((row) => [row.name, row.claim, starts(row) ? 'starting' : row.state]))
   }
 
   /**
@@ -179,4 +183,12 @@ export class ClaimLedger {
       }
     }
   }
+}
+
+/** Returns for how long an entity has had a value. */
+function ageOf(seen: FirstSeen, name: string, value: number, now: number): number {
+  const first = seen.get(name)
+  if (first?.value === value) return now - first.at
+  seen.set(name, { value, at: now })
+  return 0
 }

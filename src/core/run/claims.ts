@@ -23,6 +23,10 @@ export const hostLossTimeoutMs = 10_000
 const moveGraceMs = 3_000
 /** Entities that a host boots at once when it takes over, so that the load of a dead host arrives in batches. */
 export const maxConcurrentTakeovers = 2
+/** Batches grow with the number of entities, because each one costs a record and a configuration with all of them. */
+const maxTakeoverBatches = 16
+/** Time for which a takeover delays the next ones. It may never end, as when only the lost host has its image. */
+export const takeoverTurnMs = 10_000
 
 /** A host's claim on an entity, as its `runs` record publishes it. */
 export interface PeerClaim {
@@ -49,6 +53,8 @@ export interface ClaimInput {
   readonly claims: ReadonlyMap<HostId, PeerClaim>
   /** Null: this host has no claim. */
   readonly local: LocalClaim | null
+  /** Age of that claim while the entity starts; absent: 0. */
+  readonly claimedForMs?: number
   /** The host whose claim closed the ports here; null: they are open. */
   readonly supersededBy: HostId | null
   /** Records were synchronised with the superseding host after it closed the ports here. */
@@ -89,17 +95,25 @@ export type Decision =
 
 /** Decides for all entities of a host, in their order, and limits how many takeovers boot at once. */
 export function decideAll(inputs: readonly ClaimInput[], view: HostView): Decision[] {
-  let freeBoots = maxConcurrentTakeovers
-  for (const { local, hosts } of inputs)
-    if (local !== null && isStarting(local) && isTakeover(local.claim, view.self, hosts)) freeBoots--
+  const starting = inputs.filter(
+    ({ local, hosts }) => local !== null && isStarting(local) && isTakeover(local.claim, view.self, hosts)
+  )
+  const turnsMs = starting.map(({ claimedForMs = 0 }) => takeoverTurnMs - claimedForMs).filter((ms) => ms > 0)
+  const retryInMs = Math.min(takeoverTurnMs, ...turnsMs)
+  const batch = Math.max(maxConcurrentTakeovers, Math.floor(inputs.length / maxTakeoverBatches))
+  const freeRestarts = turnsMs.length > batch / 2 ? 0 : batch - turnsMs.length
+  // A machine that still runs elsewhere loses what it writes during its move, so moves must not slow each other down.
+  const freeMoves = maxConcurrentTakeovers - starting.length
+  let begun = 0
   return inputs.map((input): Decision => {
     const decision = decide(input, view)
     // A machine that runs already continues under its new claim without a boot.
     const boots = input.local === null || !isActive(input.local.state)
     if (decision.kind === 'stand-down' || !decision.isNew || !boots) return decision
     if (!isTakeover(decision.claim, view.self, input.hosts)) return decision
-    if (freeBoots <= 0) return standDown('waiting for other takeovers to boot')
-    freeBoots--
+    if (begun >= (claimHolder(input, view) === null ? freeRestarts : freeMoves))
+      return standDown('waiting for other takeovers to boot', retryInMs)
+    begun++
     return decision
   })
 }
@@ -429,7 +443,7 @@ function isActive(state: RunState): boolean {
   return isStarting({ state }) || state === 'running'
 }
 
-function isStarting({ state }: Pick<PeerClaim, 'state'>): boolean {
+export function isStarting({ state }: Pick<PeerClaim, 'state'>): boolean {
   return state === 'pending' || state === 'booting'
 }
 

@@ -37,8 +37,8 @@ import type { Slices } from '../slices/slices.ts'
 
 /** Delay after an entity's report, so that one reconciliation handles the reports of many entities. */
 const reportsDelayMs = 20
-/** First runs are not urgent. Their delay grows with the number of entities, as the work of a reconciliation does. */
-const firstRunDelayPerEntityMs = 20
+/** The delay grows with the number of entities, as the work of a reconciliation does. First runs are not urgent. */
+const delayPerEntityMs = { firstRun: 20, other: 1 } as const
 
 interface ReconcilerParts {
   readonly host: Host
@@ -256,8 +256,8 @@ export class Reconciler {
     if (supersededBy !== null)
       void this.#parts.records.sync.runInBackground(supersededBy).then(() => this.reconcile())
     if (!changed && supersededBy === null) return
-    const count = supersededBy === null && isFirstRun(entity) ? this.#parts.claims.entities(violin).size : 0
-    this.#reconcileWithin(Math.max(reportsDelayMs, count * firstRunDelayPerEntityMs))
+    const eachMs = delayPerEntityMs[supersededBy === null && isFirstRun(entity) ? 'firstRun' : 'other']
+    this.#reconcileWithin(Math.max(reportsDelayMs, eachMs * this.#parts.claims.entities(violin).size))
   }
 
   #reconcileWithin(ms: number): void {
