@@ -1,6 +1,7 @@
 /** What happens to the VIOLINs of a host that leaves, on hosts that were away. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { Progress } from '#api/results.ts'
@@ -128,4 +129,37 @@ test('apply reports entities on a draining host, and places no others there', as
     collect(owner.changes.apply(unpinned('more'), true, 20_000)),
     /^ViolinError: no host can run vhost1 \(princeton is draining\)$/
   )
+})
+
+test('`leave --yes` waits while entities keep moving, and stops only one that does not', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  let nowMs = 0
+  t.mock.method(performance, 'now', () => nowMs)
+  const here = ['a', 'b', 'c', 'stuck']
+  const spec = { entities: here.map((name) => ({ name, hosts: ['other'] })) }
+  const watchers = new Set<() => void>()
+  const watch = (notify: () => void) => watchers.add(notify).delete.bind(watchers, notify)
+  const view = {
+    violins: new Map([['id', { id: 'id', name: 'net', spec }]]),
+    members: new Map([['other', { body: { draining: false } }]])
+  }
+  const leaving = new Departure({
+    host: { identity: { id: 'self' } },
+    // A revoked host publishes nothing.
+    records: { view, set: { isRevoked: () => true }, onChange: watch },
+    reconciler: { entitiesToRun: () => here, violins: { watch } },
+    violins: { listWithOneOwnerKey: () => [] },
+    mesh: { members: () => ['other'], addresses: () => [] }
+  } as never).leave(true)
+  const nextAfter = async (ms: number, hasMoved: boolean): Promise<string> => {
+    const next = leaving.next()
+    await setImmediate()
+    nowMs += ms
+    t.mock.timers.tick(ms)
+    if (hasMoved) here.shift()
+    for (const notify of watchers) notify()
+    return texts([(await next).value as Progress])
+  }
+  for (const name of ['a', 'b', 'c']) assert.equal(await nextAfter(100_000, true), `moved net/${name}`)
+  assert.equal(await nextAfter(120_000, false), 'net/stuck did not move: stopped')
 })

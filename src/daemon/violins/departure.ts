@@ -5,6 +5,7 @@
  */
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { listFirst } from '#core/base/list-first.ts'
 import type { Progress } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
@@ -19,8 +20,9 @@ import type { Violins } from '../status/violins.ts'
 
 /** Time limit for slices to stop. If one takes longer, the departure is aborted. */
 const stopTimeoutMs = 30_000
-/** Time limit for other hosts to take over the entities. */
+/** Time without a completed move after which a host that leaves gives up the others. */
 const moveTimeoutMs = 120_000
+const maxNamed = 5
 /** Number of members to notify before leaving. They notify the other members. */
 const maxNotifiedMembers = 8
 const notifyTimeoutMs = 3_000
@@ -60,7 +62,7 @@ export class Departure {
     this.draining = true
     await this.#publishState()
     yield { kind: 'step', text: `${this.#parts.host.identity.name} accepts no new entities` }
-    yield* this.#handOverAll(timeoutMs)
+    yield* this.#handOverAll(timeoutMs, 'all')
     const remaining = this.#runningHere()
     const kept = this.#parts.reconciler
       .keptHere()
@@ -83,7 +85,7 @@ export class Departure {
   }
 
   /** Moves entities and vSwitches to the next host in their lists; reports those that cannot move. */
-  async *#handOverAll(timeoutMs: number): AsyncGenerator<Progress, void, void> {
+  async *#handOverAll(timeoutMs: number, timeoutFor: 'each' | 'all'): AsyncGenerator<Progress, void, void> {
     const failed = new Set<string>()
     for (const { violin, entity, name } of this.#runningHere()) {
       const objection = this.#objectionToMove(violin, entity)
@@ -95,13 +97,18 @@ export class Departure {
       this.#runningHere()
         .map(({ name }) => name)
         .filter((name) => !failed.has(name))
-    const namesToMove = movable()
-    await this.#until(
-      () => movable().length === 0,
-      timeoutMs,
-      () => `${movable().join(', ')} did not move`
-    )
-    for (const name of namesToMove) yield { kind: 'step', text: `moved ${name}` }
+    const deadline = performance.now() + timeoutMs
+    for (let waiting = movable(); waiting.length > 0;) {
+      const before = waiting
+      await this.#until(
+        () => movable().length < before.length,
+        timeoutFor === 'each' ? timeoutMs : Math.max(0, deadline - performance.now()),
+        () => `${listFirst(movable(), maxNamed)} did not move`
+      )
+      waiting = movable()
+      const remaining = new Set(waiting)
+      for (const name of before) if (!remaining.has(name)) yield { kind: 'step', text: `moved ${name}` }
+    }
     yield* this.#handOverSwitches()
   }
 
@@ -211,7 +218,7 @@ export class Departure {
   async *#moveAway(stop: boolean): AsyncGenerator<Progress, void, void> {
     yield* this.#giveUpCheckpoints(stop)
     try {
-      yield* this.#handOverAll(moveTimeoutMs)
+      yield* this.#handOverAll(moveTimeoutMs, 'each')
     } catch (error: unknown) {
       if (!stop) throw error
       yield { kind: 'warning', text: `${errorData(error).message}: stopped` }
@@ -220,7 +227,7 @@ export class Departure {
     if (remaining.length > 0 && !stop)
       throw new ViolinError(
         'entities-running',
-        `${remaining.length} entities run on this host and cannot move (${remaining.slice(0, 5).join(', ')})`,
+        `${remaining.length} entities run on this host and cannot move (${listFirst(remaining, maxNamed)})`,
         'delete them first, or stop them with `violin leave --yes`'
       )
     const kept = this.#parts.reconciler.keptHere().join(', ')
