@@ -13,7 +13,7 @@ export const wait: Command<Context> = buildCommand<Flags, [name: string], Contex
   docs: { brief: 'Wait until a VIOLIN runs or is gone' },
   parameters: {
     flags: {
-      for: { kind: 'enum', values: ['running', 'gone'], brief: 'The state to wait for' },
+      for: { kind: 'enum', values: ['running', 'gone'], default: 'running', brief: 'The state to wait for' },
       timeout: durationFlag('Longest time to wait', '60s'),
       ...jsonFlag
     },

@@ -110,7 +110,7 @@ export function withGuests(topology: Topology, formerSpec: Spec | null): Topolog
     throw new ViolinError(
       'name-taken',
       `${duplicate.name} is already the name of a host attached to ${duplicate.nics[0]?.lan}`,
-      'rename it in the file, or detach the other: `violin detach` on its host, or `violin offer --withdraw` here'
+      'rename it in the file, or detach the other: `violin detach` on its host, or `violin offer NAME/LAN --to HOST --withdraw` here'
     )
   const admit = topology.admit ?? formerSpec?.admit
   const withPrefix = (lan: TopologyLan): TopologyLan => {
