@@ -505,7 +505,9 @@ export class Entities {
   #watchScript(entry: EntityEntry, run: MachineRun): void {
     if (run.spec.run === '') return
     setTimeout(() => {
-      if (entry.state === 'booting') this.#handleState(entry, run, 'booting', scriptNotice)
+      if (entry.state !== 'booting') return
+      this.#handleState(entry, run, 'booting', scriptNotice)
+      this.#reconcilePending(entry)
     }, slowScriptMs).unref()
   }
 
@@ -576,9 +578,11 @@ export class Entities {
     })
   }
 
+  /** Leaves out machines with a slow script, which may wait for a machine that has not booted yet. */
   #countBooting(): number {
     let count = 0
-    for (const { state } of this.#entries.values()) if (state === 'booting') count++
+    for (const { state, reason } of this.#entries.values())
+      if (state === 'booting' && reason !== scriptNotice) count++
     return count
   }
 

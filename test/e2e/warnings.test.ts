@@ -90,3 +90,15 @@ routers:
   assert.deepEqual(s?.warnings, [])
   await remove(home, 'pim')
 })
+
+test('scripts that wait for a later machine do not keep it from booting', async () => {
+  const input = `name: waiting
+driver: netns
+lans: { a: { subnet: 10.1.0.0/24 } }
+hosts:
+  client: { lan: a, count: 4, run: "until ping -c 1 -W 1 server; do :; done\\n" }
+  server: { lan: a }
+`
+  succeeded(await home.runViolin(['apply', '-'], { input }))
+  await remove(home, 'waiting')
+})
