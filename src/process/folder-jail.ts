@@ -7,6 +7,7 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, statSync } from 'node:fs'
 import { rename, rm, statfs } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { busyboxPath } from './guest-system.ts'
 import { programPath } from './programs.ts'
 import { run } from './spawn.ts'
@@ -56,6 +57,18 @@ export function inFolder(
   return [program, rest]
 }
 
+let lastStart: Promise<void> = Promise.resolve()
+
+/**
+ * Runs a command in the folder, and throws as `run` does. Each one starts in its own turn of the event loop. The forks for
+ * hundreds of machines would otherwise block a daemon until other hosts take it for dead.
+ */
+export async function runInFolder(folder: string, command: readonly string[]): Promise<string> {
+  lastStart = lastStart.then(() => setImmediate())
+  await lastStart
+  return run(...inFolder(folder, command))
+}
+
 /** Returns the start of a command that has the ids of the machines of this slice or ordinary user; empty: they have one. */
 function withMachineIds(): string[] {
   const users = inheritedUsers()
@@ -79,7 +92,7 @@ export async function removeGuestFiles(path: string): Promise<void> {
   const remove = (): Promise<void> => rm(path, { recursive: true, force: true })
   if (process.getuid?.() === 0 || !existsSync(path)) return remove()
   try {
-    await run(...inFolder(dirname(path), ['rm', '-rf', `./${basename(path)}`]))
+    await runInFolder(dirname(path), ['rm', '-rf', `./${basename(path)}`])
   } catch {
     // The host may permit no jails.
     await remove().catch(async () => {
@@ -93,7 +106,7 @@ export async function removeGuestFiles(path: string): Promise<void> {
 /** Returns the disk space of an entry of the folder, bytes. Throws as `run` does. */
 export async function usedBytes(folder: string, name: string): Promise<number> {
   // du also fails for files that vanish meanwhile, and still prints the sum.
-  const output = await run(...inFolder(folder, ['du', '-sk', `./${name}`])).catch((error: unknown) => {
+  const output = await runInFolder(folder, ['du', '-sk', `./${name}`]).catch((error: unknown) => {
     const { stdout = '' } = error as { readonly stdout?: string }
     if (/^\d+\s/.test(stdout)) return stdout
     throw error

@@ -13,7 +13,7 @@ import { printable } from '#core/base/printable.ts'
 import { driverTraits } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { renameDurably, syncFileSystem, syncPath } from '#process/durable.ts'
-import { inFolder, removeGuestFiles } from '#process/folder-jail.ts'
+import { inFolder, removeGuestFiles, runInFolder } from '#process/folder-jail.ts'
 import { idsProblem } from '#process/ids/subordinate-ids.ts'
 import { programPath } from '#process/programs.ts'
 import { run, spawn } from '#process/spawn.ts'
@@ -114,7 +114,7 @@ export async function removeEntry(entry: KeptEntry): Promise<void> {
   // No guest can change these files while they are deleted.
   await removeGuestFiles(stagingPath(entry))
   if (lstatSync(join(entry.folder, entry.name), { throwIfNoEntry: false }) === undefined) return
-  await run(...inFolder(entry.folder, ['rm', '-rf', `./${entry.name}`]))
+  await runInFolder(entry.folder, ['rm', '-rf', `./${entry.name}`])
 }
 
 /** Fills a folder where the slice cannot reach it, and then gives it to the slice. */

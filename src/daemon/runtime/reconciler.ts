@@ -2,6 +2,7 @@
  * Makes the slices of this host match the records. core/run/reconcile.ts decides the steps. This file executes them,
  * one at a time for each VIOLIN, retries failed steps with back-off, and publishes the state.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { ViolinId } from '#core/base/ids.ts'
@@ -60,6 +61,7 @@ export class Reconciler {
   readonly #busy = new Set<ViolinId>()
   /** Configurations that are on their way to a slice. */
   readonly #configuring = new Map<ViolinId, LocalPart>()
+  readonly #nextStatuses = new Map<ViolinId, Promise<SliceStatus | null>>()
   readonly #readiness: Readiness
   readonly #publisher: RunStatePublisher
   readonly #backoff = new Backoff<ViolinId>(() => this.reconcile())
@@ -152,11 +154,10 @@ export class Reconciler {
     const usesThem = ({ name, keptSince }: LocalPart['entities'][number]): boolean =>
       name === entity && keptSince === since
     if (!isSettled()) return false
-    const slice = this.#parts.slices.get(violin)
-    if (slice === null) return true
+    if (this.#parts.slices.get(violin) === null) return true
     const { part = null } = this.violins.get(violin) ?? {}
     if (part === null || part.entities.some(usesThem)) return false
-    const status = await slice.call('status', {}).catch(() => null)
+    const status = await this.#sharedStatus(violin)
     const machine = findByName(status?.entities ?? [], entity)
     // A machine that is about to boot has no run yet.
     return (
@@ -164,6 +165,23 @@ export class Reconciler {
       (machine === undefined ||
         (machine.run === undefined ? machine.state !== 'booting' : machine.run.keptSince !== since))
     )
+  }
+
+  /** Returns a status that is requested after this call. The calls for many machines share it, because it lists them all. */
+  #sharedStatus(violin: ViolinId): Promise<SliceStatus | null> {
+    const request = async (): Promise<SliceStatus | null> => {
+      await sleep(delayPerEntityMs.other * (this.violins.get(violin)?.entities.size ?? 0))
+      this.#nextStatuses.delete(violin)
+      return (
+        this.#parts.slices
+          .get(violin)
+          ?.call('status', {})
+          .catch(() => null) ?? null
+      )
+    }
+    const status = this.#nextStatuses.get(violin) ?? request()
+    this.#nextStatuses.set(violin, status)
+    return status
   }
 
   /** Publishes the state again if its record expires soon. */

@@ -10,8 +10,7 @@ import type { Log } from '#core/base/log.ts'
 import { reservedDiskMiB } from '#core/run/kept-files.ts'
 import { sizeOfFile, parentFolders } from '#core/spec/stored-files.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
-import { freeBytes, inFolder } from '#process/folder-jail.ts'
-import { run } from '#process/spawn.ts'
+import { freeBytes, runInFolder } from '#process/folder-jail.ts'
 import { measureAtStart, watchUsage } from '../kept-usage.ts'
 
 export interface OpenFolder {
@@ -88,7 +87,7 @@ export class SharedFolders {
   async #remove(path: string): Promise<void> {
     // A machine can still run. The removal of these files must not reach the folder of its lab (cli/lab-folder).
     await chmod(path, 0).catch(() => undefined)
-    await run(...inFolder(this.#folder, ['rm', '-rf', basename(path)])).catch((error: unknown) =>
+    await runInFolder(this.#folder, ['rm', '-rf', basename(path)]).catch((error: unknown) =>
       this.#log.warn('shared folder not removed', { error: errorData(error).message })
     )
   }
