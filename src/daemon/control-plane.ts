@@ -8,6 +8,7 @@ import type { ImageStore } from '#images/store.ts'
 import { createMesh } from '#mesh/mesh.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
+import { isAcknowledged } from '#syscalls/sockets/tcp.ts'
 import { bypassTo } from './local/bypass.ts'
 import { proxyTo } from './local/mesh-proxy.ts'
 import type { Doors } from './doors/doors.ts'
@@ -97,6 +98,7 @@ export function createHostMesh(
   return createMesh({
     proxyTo,
     directTo: bypassTo,
+    isAcknowledged,
     hostSeed: identity.hostSeed,
     networkKey: identity.networkKey,
     onNetworkMismatch: (mismatch) =>

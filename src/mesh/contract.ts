@@ -58,6 +58,8 @@ export interface MeshOptions {
   readonly proxyTo?: ((host: string, port: number) => OpenSocket | null) | undefined
   /** Returns how to reach an address without a proxy; null, the default: as any other program does. */
   readonly directTo?: MeshOptions['proxyTo']
+  /** Returns whether the peer's kernel acknowledges the data of a socket. Default: unknown, which counts as no. */
+  readonly isAcknowledged?: (socket: Socket) => boolean
   /** Returns whether this host relays connections between other members. Default: always. */
   readonly relays?: () => boolean
   /** Overrides of the default limits, for networks that are slower or faster than most. */

@@ -45,7 +45,7 @@ export async function createMesh(options: MeshOptions): Promise<Mesh> {
     () => mesh.membership,
     (peer, signal) => mesh.connectionFor(peer, signal)
   )
-  const lastReceived = new LastReceived()
+  const lastReceived = new LastReceived(options.isAcknowledged)
   const plainSockets = new PlainSockets(options.networkKey != null, options)
   const privateNetwork = new PrivateNetwork(options.networkKey ?? null, plainSockets, (mismatch) =>
     options.onNetworkMismatch?.(mismatch)

@@ -7,6 +7,7 @@ import { setTimeout } from 'node:timers/promises'
 import { bytes, join, node, timeoutSignal, text } from './nodes.ts'
 import { relayTo } from './relay.ts'
 import type { HostId } from '#core/base/ids.ts'
+import { isAcknowledged } from '#syscalls/sockets/tcp.ts'
 
 /** Faster than the defaults of 1 s and 2.5 s, to keep the tests short. */
 const quick = { pingIntervalMs: 50, pingTimeoutMs: 250, minRedialDelayMs: 20, maxRedialDelayMs: 100 }
@@ -74,6 +75,20 @@ test('a stalled member is lost after the ping time-out, and reconnected when it 
   b.kill('SIGCONT')
   await a.event('member-connected', b.id)
   assert.equal(text(await a.mesh.request(b.id, 'echo', bytes('x'), timeoutSignal())), 'x')
+})
+
+test('a request outlasts a short stall of a member whose kernel answers, but a long stall ends the connection', async () => {
+  const pingTimeoutMs = 1_000
+  await using a = await node('a', { bounds: { ...quick, pingTimeoutMs }, isAcknowledged })
+  await using b = await child('b', 0)
+  await a.mesh.dial(b.addresses, timeoutSignal())
+  await a.event('member-connected', b.id)
+  b.kill('SIGSTOP')
+  const resumed = setTimeout(2 * pingTimeoutMs).then(() => b.kill('SIGCONT'))
+  assert.equal(text(await a.mesh.request(b.id, 'echo', bytes('x'), timeoutSignal())), 'x')
+  await resumed
+  b.kill('SIGSTOP')
+  await a.event('member-disconnected', b.id)
 })
 
 test('both sides notice a path that drops everything silently', async () => {

@@ -20,6 +20,11 @@ const OVERLOADED = 0.5
  * Consecutive time-outs tolerated while other data arrives. After that, no answer to the ping is expected any more.
  */
 const MAX_LATE_TIMEOUTS = 12
+/**
+ * The same while only the peer's kernel answers. Its daemon is then busy, and would lose its sessions and transfers with
+ * the connection. The number is low, because a proxy also answers for a dead host.
+ */
+const MAX_BUSY_TIMEOUTS = 3
 
 interface PingMonitorOptions {
   readonly membership: {
@@ -147,7 +152,7 @@ export class PingMonitor {
     // Failures are handled below. Without this line, a failure before that would count as an unhandled rejection.
     reply.catch(() => undefined)
     try {
-      for (let timeoutsLeft = MAX_LATE_TIMEOUTS; ; timeoutsLeft--) {
+      for (let timeouts = 0; ; timeouts++) {
         const begin = performance.now()
         const usage = performance.eventLoopUtilization()
         const rttMs = await withTimeout(reply, bounds.pingTimeoutMs)
@@ -158,9 +163,10 @@ export class PingMonitor {
         const waitedMs = performance.now() - begin
         const wasSuspended = waitedMs > bounds.pingTimeoutMs + SUSPENDED_MS
         const wasOverloaded = performance.eventLoopUtilization(usage).utilization > OVERLOADED
-        if (!wasSuspended && !wasOverloaded && lastReceived.silenceMs(connection) >= waitedMs)
+        const isPeerBusy = timeouts < MAX_BUSY_TIMEOUTS && lastReceived.isAcknowledged(connection)
+        if (!wasSuspended && !wasOverloaded && !isPeerBusy && lastReceived.silenceMs(connection) >= waitedMs)
           throw new Error('no data received')
-        if (timeoutsLeft === 0) throw new Error('no reply to a ping')
+        if (timeouts === MAX_LATE_TIMEOUTS) throw new Error('no reply to a ping')
       }
     } catch (error: unknown) {
       if (this.#closing.aborted || connection.status !== 'open') return

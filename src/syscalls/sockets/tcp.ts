@@ -1,14 +1,17 @@
-/** TCP connections that a thread uses without Node's event loop (tcp(7)). */
+/** Calls for TCP connections that Node lacks (tcp(7)). */
 import type { Socket } from 'node:net'
 import { allocate, check, libc } from '../libc.ts'
 
 const F_DUPFD_CLOEXEC = 1030
 const IPPROTO_TCP = 6
+const TCP_ESTABLISHED = 1
+const TCP_INFO = 11
 const TCP_USER_TIMEOUT = 18
 const TCP_NOTSENT_LOWAT = 25
 
 const fcntlCall = libc.func('int fcntl(int fd, int command, ...)')
 const optionCall = libc.func('int setsockopt(int fd, int level, int name, uint64_t value, uint32_t length)')
+const readOptionCall = libc.func('int getsockopt(int fd, int level, int name, void *value, void *length)')
 const scratch = allocate(4)
 
 export interface TakenSocket {
@@ -20,9 +23,8 @@ export interface TakenSocket {
 
 /** Takes a connected socket away from Node. Throws SyscallError. */
 export function takeSocket(socket: Socket): TakenSocket {
-  const { _handle: handle } = socket as unknown as { readonly _handle: { readonly fd: number } | null }
   try {
-    const fd = check(fcntlCall(handle?.fd ?? -1, F_DUPFD_CLOEXEC, 'int', 0) as number, 'fcntl')
+    const fd = check(fcntlCall(descriptorOf(socket), F_DUPFD_CLOEXEC, 'int', 0) as number, 'fcntl')
     return { fd, received: Uint8Array.from((socket.read() as Buffer | null) ?? []) }
   } finally {
     socket.destroy()
@@ -41,4 +43,23 @@ export function limitUnsent(fd: number, timeoutMs: number, unsentBytes: number):
     scratch.view.setInt32(0, value, true)
     check(optionCall(fd, IPPROTO_TCP, name, scratch.address, 4) as number, 'setsockopt')
   }
+}
+
+/** Returns whether the peer's kernel acknowledges the sent data: no retransmission or window probe is unanswered. */
+export function isAcknowledged(socket: Socket): boolean {
+  // struct tcp_info begins with: state, congestion state, retransmissions, probes.
+  const info = Buffer.alloc(4)
+  const result = readOptionCall(
+    descriptorOf(socket),
+    IPPROTO_TCP,
+    TCP_INFO,
+    info,
+    Uint32Array.of(info.length)
+  ) as number
+  return result === 0 && info[0] === TCP_ESTABLISHED && info[2] === 0 && info[3] === 0
+}
+
+function descriptorOf(socket: Socket): number {
+  const { _handle: handle } = socket as unknown as { readonly _handle: { readonly fd: number } | null }
+  return handle?.fd ?? -1
 }
