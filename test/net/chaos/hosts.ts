@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import type { HostRow, Show } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
 import { argumentsOf } from '#lab/processes.ts'
-import { kill, type ProcessId } from '#process/process-id.ts'
+import { kill, type ProcessId, readProc } from '#process/process-id.ts'
 import type { Fault } from './script.ts'
 
 /** Drops all packets that a host sends, since every packet is longer than this burst. */
@@ -34,7 +34,7 @@ export async function injectFault(fault: Fault, hosts: readonly LabHost[]): Prom
       await host.stopDaemon()
       return () => startAgain(host)
     case 'stall':
-      return stalled(host.processes())
+      return stalled(host.processes().filter((id) => !isGuestProgram(id)))
     case 'stall-slices':
       return stalled(slicesOf(host))
     case 'cut':
@@ -51,6 +51,12 @@ export async function injectFault(fault: Fault, hosts: readonly LabHost[]): Prom
 
 async function startAgain(host: LabHost): Promise<void> {
   if (host.daemonProcesses().length === 0) await host.startDaemon()
+}
+
+/** These pause with their kernel. It would mistake a signal to a new one for the end of its start; a suspend sends none. */
+function isGuestProgram({ pid }: ProcessId): boolean {
+  const parent = /^PPid:\s+(\d+)/m.exec(readProc(pid, 'status') ?? '')?.[1]
+  return parent !== undefined && readProc(Number(parent), 'comm') === 'linux.uml\n'
 }
 
 function stalled(processes: readonly ProcessId[]): () => Promise<void> {

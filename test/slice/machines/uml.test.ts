@@ -4,6 +4,8 @@ import { closeSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { after, before, test } from 'node:test'
+import { findProcess, kill } from '#process/process-id.ts'
+import { childrenOf } from '#slice/machines/children.ts'
 import { commandKernel } from '#slice/machines/uml/mconsole.ts'
 import { testedEntity, testSessions } from './session-tests.ts'
 import { call, type Guest, makeWorld, processIdsOf, run, type World } from './uml-world.ts'
@@ -51,6 +53,18 @@ test('root in a guest sees only the jail of the host, and cannot write to it', p
 test('io_uring, with which Node would crash the kernel, is disabled', patience, async () => {
   const { stdout } = await run(guest.machine, ['cat', '/proc/sys/kernel/io_uring_disabled'])
   assert.equal(stdout.toString(), '2\n')
+})
+
+test('a machine and its programs survive SIGSTOP and SIGCONT of all its processes', patience, async () => {
+  await using paused = await world.start({ name: 'paused' })
+  await paused.until('running')
+  const busy = call(paused.machine, ['sh', '-c', 'echo started; until [ -e /end ]; do :; done'])
+  await busy.untilOutput(/started/)
+  const kernel = processIdsOf(paused.folder).flatMap(childrenOf)
+  const processes = [...kernel, ...kernel.flatMap(childrenOf)].flatMap((pid) => findProcess(pid) ?? [])
+  for (const signal of ['SIGSTOP', 'SIGCONT'] as const) for (const id of processes) kill(id, signal)
+  assert.equal((await run(paused.machine, ['touch', '/end'])).status, 0)
+  assert.equal((await busy.done).status, 0)
 })
 
 test('an entity fails with the last output of its failed `run` script', patience, async () => {
