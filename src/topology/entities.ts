@@ -9,6 +9,7 @@ import { cutOf, mergeLinkSettings, type LinkSettings, linkSettingsOrNull } from 
 import {
   filesMemory,
   hasStandardUmlMemory,
+  nicsMemory,
   limitsProgramsField,
   parseMemoryMiB,
   standardMemory
@@ -91,7 +92,8 @@ function readEntity(
   const ownFiles = files.readFor(entity, path, file.defaults, names)
   if (words.seed === 'none') checkNeedsNoSeed(source, path, ownFiles)
   const filesMiB = filesMemory({ ...ownFiles, ...words })
-  const memoryMiB = readMemory(source, path, settings.memory, { image, driver, filesMiB })
+  const addedMiB = filesMiB + nicsMemory({ driver, nics })
+  const memoryMiB = readMemory(source, path, settings.memory, { image, driver, filesMiB, addedMiB })
   const isStated = settings.memory !== undefined
   return names.map((entityName) => {
     checkName(source, path, entityName, kind === 'host' ? 'a vHost' : 'a vRouter', 'key')
@@ -106,7 +108,7 @@ function readEntity(
           memoryMiB,
           limitsPrograms: limitsProgramsField({ driver, image, memoryMiB }, isStated),
           isMemoryStated:
-            (isStated && hasStandardUmlMemory({ driver, image, memoryMiB }, filesMiB)) || undefined,
+            (isStated && hasStandardUmlMemory({ driver, image, memoryMiB }, addedMiB)) || undefined,
           nics,
           env: readEnv(source, [...path, 'env'], settings.env ?? {}),
           files: ownFiles.files,
@@ -322,17 +324,23 @@ function readMemory(
   {
     image,
     driver,
-    filesMiB
-  }: { readonly image: string; readonly driver: DriverName; readonly filesMiB: number }
+    filesMiB,
+    addedMiB
+  }: {
+    readonly image: string
+    readonly driver: DriverName
+    readonly filesMiB: number
+    readonly addedMiB: number
+  }
 ): number {
   const memoryMiB =
-    text === undefined ? standardMemory(image, driver) + filesMiB : (parseMemoryMiB(text) as number)
+    text === undefined ? standardMemory(image, driver) + addedMiB : (parseMemoryMiB(text) as number)
   const at = [...path, 'memory']
   if (memoryMiB <= filesMiB)
     throw source.errorAt(
       at,
       `${text} is not enough for its files, which can fill half of the memory`,
-      `use ${filesMiB + standardMemory(image, driver)}M, or omit \`memory:\``
+      `use ${addedMiB + standardMemory(image, driver)}M, or omit \`memory:\``
     )
   const { minMemoryMiB } = driverTraits[driver]
   if (memoryMiB < minMemoryMiB)

@@ -86,8 +86,8 @@ test('rejects unknown vLANs and entities, taken addresses, and too many vNICs', 
   let full = three
   for (let count = 1; count < maxNicsPerEntity; count++) full = addNic(full, 'z', { lan: 'a' }).spec
   refuses('refused', () => addNic(full, 'z', { lan: 'a' }))
-  full = { ...three, entities: three.entities.map((one) => ({ ...one, driver: 'uml' })) }
-  for (let count = 1; count < 40; count++) full = addNic(full, 'x', { lan: 'a' }).spec
+  full = { ...three, entities: three.entities.map((one) => ({ ...one, driver: 'qemu' })) }
+  for (let count = 1; count < 24; count++) full = addNic(full, 'x', { lan: 'a' }).spec
   refuses('topology-invalid', () => addNic(full, 'x', { lan: 'a' }))
 })
 

@@ -125,27 +125,30 @@ links:
 })
 
 test('a namespace has 64 vNICs and a virtual machine its most, and each carries frames between hosts', async () => {
-  const most = { uml: 40, qemu: 24 }[vmDriver]
+  const most = { uml: 64, qemu: 24 }[vmDriver]
   const list = (length: number, item: (at: number) => string): string =>
     Array.from({ length }, (_, at) => item(at)).join()
   const nics = (count: number, host: number): string =>
     list(count, (at) => `{ lan: l${at}, ip: 10.1.${at}.${host} }`)
-  await apply(
-    home,
-    `
+  const wide = (count: number): string => `
 name: wide
 lans: { ${list(64, (at) => `l${at}: { subnet: 10.1.${at}.0/24 }`)} }
 hosts:
   a: { on: p1, driver: netns, nics: [${nics(64, 1)}] }
-  b: { on: p2, driver: ${vmDriver}, nics: [${nics(most, 2)}] }
+  b: { on: p2, driver: ${vmDriver}, nics: [${nics(count, 2)}] }
   c: { on: p2, driver: netns, nics: [${nics(64, 3)}] }
 `
-  )
-  const pings = `for at in $(seq 0 63); do ping -c 1 10.1.$at.3; [ $at -ge ${most} ] || ping -c 1 10.1.$at.2; done`
-  await inside(home, 'wide/a', 'sh', '-ec', pings)
+  await apply(home, wide(most - 6))
+  await inside(home, 'wide/b', 'touch', '/root/work')
+  // The plan announces no restart for new vNICs.
+  await apply(home, wide(most))
+  await inside(home, 'wide/b', 'ls', '/root/work')
+  const pings = (count: number, host: number): string =>
+    `for at in $(seq 0 ${count - 1}); do ping -c 1 10.1.$at.${host}; done`
+  await inside(home, 'wide/a', 'sh', '-ec', [pings(most, 2), pings(64, 3)].join('\n'))
   refused(
     await home.runViolin(['nic', 'add', 'wide/b', '--lan', 'l40']),
-    new RegExp(`${most + 1} vNICs, but the driver ${vmDriver} supports ${most}`)
+    { uml: /already has 64 vNICs/, qemu: /25 vNICs, but the driver qemu supports 24/ }[vmDriver]
   )
 })
 

@@ -35,3 +35,14 @@ test('routers beyond the 1,023 private AS numbers of two bytes get private ones 
     /^router bgp (\d+)/m.exec(frrConf(spec, entity) ?? '')?.[1]
   assert.deepEqual(spec.entities.slice(-2).map(asOf), ['65534', '4200001023'])
 })
+
+test('a uml machine with over 16 vNICs gets memory for their buffers', () => {
+  const memoryOf = (count: number, more = ''): number | undefined => {
+    const machine = `{ nics: [${'{ lan: l },'.repeat(count)}], ${more} }`
+    const text = `name: n\nlans: { l: { subnet: 10.0.0.0/24 } }\nhosts: { a: ${machine} }`
+    return parseTopology(text, { file: 't.yaml', readFile: () => assert.fail('no file') }).entities[0]
+      ?.memoryMiB
+  }
+  assert.deepEqual([memoryOf(16), memoryOf(17), memoryOf(64)], [64, 160, 160])
+  assert.deepEqual([memoryOf(64, 'memory: 128M'), memoryOf(64, 'driver: netns')], [128, 64])
+})

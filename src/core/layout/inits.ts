@@ -1,6 +1,6 @@
 /** Decides which machines start their container image as a system, with its init as the first process. */
 import { ViolinError } from '../base/errors.ts'
-import { filesMemory, hasStandardUmlMemory } from '../spec/memory.ts'
+import { filesMemory, hasStandardUmlMemory, nicsMemory } from '../spec/memory.ts'
 import type { Topology, TopologyEntity } from '../spec/spec.ts'
 import type { Inherited } from './inherited.ts'
 
@@ -34,9 +34,9 @@ export function withInits(topology: Topology, programs: Programs, inherited: rea
         `${name} has \`boot: init\`, but its image has no program to start`,
         'use a container image with `entrypoint: /sbin/init`, or omit `boot:`'
       )
-    const filesMiB = filesMemory(entity)
-    const isStandard = entity.isMemoryStated !== true && hasStandardUmlMemory(entity, filesMiB)
-    const memoryMiB = isStandard ? initMemoryMiB + filesMiB : entity.memoryMiB
+    const addedMiB = filesMemory(entity) + nicsMemory(entity)
+    const isStandard = entity.isMemoryStated !== true && hasStandardUmlMemory(entity, addedMiB)
+    const memoryMiB = isStandard ? initMemoryMiB + addedMiB : entity.memoryMiB
     return { ...entity, memoryMiB, container: { ...container, boot } }
   }
   return { ...topology, entities: topology.entities.map(decide) }

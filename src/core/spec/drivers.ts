@@ -12,9 +12,6 @@ export type DriverName = MachineDriver | 'tap'
 export const drivers: readonly DriverName[] = [...machineDrivers, 'tap']
 export const defaultDriver: MachineDriver = 'uml'
 
-/** User-Mode Linux has 64 interrupts. Each vNIC needs one, and the kernel and its consoles need up to 24. */
-const maxUmlNics = 40
-
 /** QEMU's PCI bus has 32 slots, and the chipset, the disks and the console need up to 8. */
 const maxQemuNics = 24
 
@@ -53,7 +50,6 @@ const hostKernel: DriverTraits = {
 export const driverTraits: Readonly<Record<DriverName, DriverTraits>> = {
   /** Debian's kernel for User-Mode Linux. */
   uml: {
-    maxNics: maxUmlNics,
     reservesMemory: true,
     minMemoryMiB: 64,
     packetFilter: 'iptables',

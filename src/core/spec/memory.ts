@@ -1,7 +1,7 @@
 /** The memory of machines: its defaults, and when it limits programs. */
 import type { DriverName } from './drivers.ts'
 import { type ImageRef, tinyImage } from './image.ts'
-import type { SpecEntity, TopologyEntity } from './spec.ts'
+import { formerMaxNics, type SpecEntity, type TopologyEntity } from './spec.ts'
 import { sizeOfFile } from './stored-files.ts'
 
 /** Default memory of a machine, MiB: enough for Debian's UML kernel. */
@@ -53,9 +53,20 @@ export function limitsProgramsField(
 /** Returns whether a `uml` entity has the memory that it would have without `memory:`, and without an init. */
 export function hasStandardUmlMemory(
   entity: Pick<TopologyEntity, 'driver' | 'image' | 'memoryMiB'>,
-  filesMiB: number
+  addedMiB: number
 ): boolean {
-  return entity.driver === 'uml' && entity.memoryMiB === standardMemory(entity.image, 'uml') + filesMiB
+  return entity.driver === 'uml' && entity.memoryMiB === standardMemory(entity.image, 'uml') + addedMiB
+}
+
+/** Memory for 64 vNICs, MiB. The kernel lends each up to 256 pages for received frames. */
+const manyNicsMiB = 96
+
+/**
+ * Returns the memory that vNICs add to a machine, MiB. The standard memory has room for as many as release 0.2.0 permits. It is
+ * one step, because each change of the memory restarts the machine.
+ */
+export function nicsMemory({ driver, nics }: Pick<TopologyEntity, 'driver' | 'nics'>): number {
+  return driver === 'uml' && nics.length > formerMaxNics ? manyNicsMiB : 0
 }
 
 /** Size of a page. Each file in memory occupies whole ones. */

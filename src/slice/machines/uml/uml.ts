@@ -7,12 +7,10 @@ import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Mac } from '#core/base/ids.ts'
-import { quote } from '#core/base/shell.ts'
 import { machineKernel } from '#images/find-kernel.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
-import { driverTraits } from '#core/spec/drivers.ts'
-import type { SpecEntity } from '#core/spec/spec.ts'
+import type { SpecEntity, SpecNic } from '#core/spec/spec.ts'
 import { lanMtu } from '#core/spec/words.ts'
 import type { SliceSpec } from '#slice/contract.ts'
 import type { ConsoleDevice } from '../../vhost/consoles.ts'
@@ -23,6 +21,14 @@ import { Agent } from '../virtual/agent.ts'
 import { cableScript, entityArchive, namingScript, stopMsOf } from '../virtual/archive.ts'
 import { hostFolders } from '../stored-files.ts'
 import { useConsoles, type ConsoleWorkerRef } from './consoles.ts'
+import {
+  deviceArguments,
+  nicDevices,
+  nicSocket,
+  ownInterrupts,
+  plugCommands,
+  unplugCommands
+} from './devices.ts'
 import { writeInitrd } from '../virtual/initrd.ts'
 import { type Jail, jailSockets, startJail } from './jail.ts'
 import { pauseScript, resumeScript } from './pause.ts'
@@ -40,12 +46,6 @@ const bootTimeoutMs = 90_000
 const haltTimeoutMs = 3_000
 /** Further time for a guest to write its disk. */
 const diskSyncMs = 20_000
-/** Devices for vNICs that are added later: a running machine cannot get new devices. */
-const spareNics = 4
-
-/** Virtio device types (virtio 1.2, section 5). */
-const netDevice = 1
-const consoleDevice = 3
 
 /** Starts an entity of driver `uml`. The machine dies with the calling thread, which must be the main one. */
 export const startUml: StartMachine = (setup) => new UmlMachine(setup)
@@ -62,9 +62,8 @@ class UmlMachine implements Machine {
   #names: SliceSpec['names']
   /** The current state: vNICs and routes may have changed since the start. */
   #entity: SpecEntity
-  /** The device number of each vNIC, and the devices without a vNIC. */
+  /** The device number of each vNIC. */
   readonly #devices = new Map<string, number>()
-  #freeDevices: number[] = []
   #sockets = ''
   #paused: PausedProcesses | null = null
   /** The agent handles one upload at a time. */
@@ -143,9 +142,10 @@ class UmlMachine implements Machine {
     const { movedFiles, kept } = this.#setup
     if (kept !== undefined) this.#haltTimeoutMs += diskSyncMs
     const moved = movedFiles === null ? null : await readFile(movedFiles)
+    const plugScript = nicDevices.slice(ownInterrupts, entity.nics.length).map(plugCommands).join('')
     await writeInitrd(
       images,
-      entityArchive({ ...this.#setup, program, moved, folders: hostFolders(this.#setup) }),
+      entityArchive({ ...this.#setup, program, moved, plugScript, folders: hostFolders(this.#setup) }),
       initrd
     )
     this.#consoles = useConsoles()
@@ -156,35 +156,44 @@ class UmlMachine implements Machine {
 
   /** Creates the sockets of the machine's devices and passes them to the workers. Returns their folder. */
   #createSockets(consoles: ConsoleWorkerRef): string {
-    const { entity, folder, attach } = this.#setup
-    const names = ['console', ...entity.nics.map((_, index) => `nic${index}`)]
-    const { folder: sockets, descriptors } = listenAll(folder, names)
+    const { entity, folder } = this.#setup
+    const { folder: sockets, descriptors } = listenAll(folder, ['console'])
     this.#sockets = sockets
-    const [console, ...nics] = descriptors as [number, ...number[]]
-    const device = consoles.attach(console, { maxPorts: consolePorts })
+    const device = consoles.attach(descriptors[0] as number, { maxPorts: consolePorts })
     this.#device = device
     device.once('disconnected', (reason) => this.#lifecycle.failSoon(`its console ended: ${reason}`))
-    const agent = new Agent(device.openPort(0), {
+    const control = device.openPort(0)
+    const agent = new Agent(control, {
       ...this.#lifecycle.agentEvents(),
       started: (session) => this.#sessions?.started(session),
       exit: (session, status) => this.#sessions?.exited(session, status)
     })
     this.#agent = agent
     this.#sessions = new Sessions(agent, (port) => device.openPort(port))
-    for (const [index, { name, mtu = lanMtu }] of entity.nics.entries()) {
-      this.#devices.set(name, index)
-      attach(name, { kind: 'vhost-user', listenFd: nics[index] as number, mtu })
-    }
+    for (const nic of entity.nics.slice(0, ownInterrupts)) this.#attach(nic)
+    // The booting kernel must not find the other sockets: it would run out of interrupts.
+    control.once('opened', () => {
+      try {
+        if (this.#lifecycle.isBooting) for (const nic of entity.nics.slice(ownInterrupts)) this.#attach(nic)
+      } catch (error: unknown) {
+        this.#lifecycle.fail(errorData(error).message)
+      }
+    })
     return sockets
   }
 
+  /** Passes a vNIC to the forwarder, with a new socket for the first free device. Returns that device. */
+  #attach({ name, mtu = lanMtu }: SpecNic): number {
+    const used = new Set(this.#devices.values())
+    const device = nicDevices.find((one) => !used.has(one)) as number
+    this.#devices.set(name, device)
+    const listenFd = replaceSocket(this.#sockets, nicSocket(device))
+    this.#setup.attach(name, { kind: 'vhost-user', listenFd, mtu })
+    return device
+  }
+
   #boot(initrd: string, sockets: string): Jail {
-    const { memoryMiB, nics } = this.#setup.entity
-    const count = Math.min(nics.length + spareNics, driverTraits.uml.maxNics ?? Infinity)
-    this.#freeDevices = Array.from({ length: count - nics.length }, (_, index) => nics.length + index)
-    const networkDevices = Array.from({ length: count }, (_, index) => `nic${index}:${netDevice}`)
-    const devices = [`console:${consoleDevice}`, ...networkDevices]
-    const kernelArguments = devices.map((device) => `virtio_uml.device=${jailSockets}/${device}`)
+    const { memoryMiB } = this.#setup.entity
     const image = imageFolder(this.#setup)
     const kernel = machineKernel(this.#setup.images)
     let killed = 0
@@ -199,7 +208,7 @@ class UmlMachine implements Machine {
       folders: hostFolders(this.#setup),
       memoryMiB,
       onMemoryKill,
-      kernelArguments
+      kernelArguments: deviceArguments(jailSockets)
     })
     void jail.ended.then((outcome) =>
       this.#lifecycle.fail(`${outcome}: ${jail.lastLines() || 'no console output'}`)
@@ -218,28 +227,15 @@ class UmlMachine implements Machine {
   async #change(entity: SpecEntity, macs: ReadonlyMap<string, Mac>): Promise<void> {
     if (this.#agent === null || !this.#lifecycle.isRunning) throw new Error('the machine is not running')
     const { removed, added } = nicChanges(this.#entity, entity)
-    if (added.length > this.#freeDevices.length + removed.length)
-      throw new ViolinError(
-        'refused',
-        'the machine has no free device for another vNIC',
-        'restart it: violin restart NAME/ENTITY'
-      )
-    const unplugged = removed.map(({ name }) => ({ name, device: this.#devices.get(name) as number }))
-    if (unplugged.length > 0) await this.#agent.change(unplugged.map(unplugCommands).join(''))
-    for (const { name, device } of unplugged) {
+    const unplugged = removed.map(({ name }) => unplugCommands(name, this.#devices.get(name) as number))
+    if (unplugged.length > 0) await this.#agent.change(unplugged.join(''))
+    for (const { name } of removed) {
       this.#setup.detach(name)
       this.#devices.delete(name)
-      this.#freeDevices.push(device)
     }
     const before = { ...this.#entity, nics: this.#entity.nics.filter((nic) => !removed.includes(nic)) }
     this.#entity = before
-    for (const { name, mtu = lanMtu } of added) {
-      const device = this.#freeDevices.shift() as number
-      this.#devices.set(name, device)
-      const listenFd = replaceSocket(this.#sockets, `nic${device}`)
-      this.#setup.attach(name, { kind: 'vhost-user', listenFd, mtu })
-    }
-    const plugged = added.map(({ name }) => bindCommand('bind', this.#devices.get(name) as number))
+    const plugged = added.map((nic) => plugCommands(this.#attach(nic)))
     const naming = namingScript({ entity: { ...entity, nics: added }, macs })
     await this.#agent.change(plugged.join('') + naming + changeScript(before, entity) + cableScript(entity))
     this.#entity = entity
@@ -257,16 +253,4 @@ class UmlMachine implements Machine {
     this.#lastRequest = request.catch(() => undefined)
     return request
   }
-}
-
-/**
- * Returns a command that binds or unbinds a vNIC's device. The kernel numbers devices in the order of its command line,
- * and the console is device 0.
- */
-function bindCommand(verb: 'bind' | 'unbind', device: number): string {
-  return `echo virtio-uml.${1 + device} > /sys/bus/platform/drivers/virtio-uml/${verb}\n`
-}
-
-function unplugCommands({ name, device }: { readonly name: string; readonly device: number }): string {
-  return `ip link set ${quote(name)} down\n${bindCommand('unbind', device)}`
 }

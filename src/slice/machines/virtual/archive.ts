@@ -33,6 +33,8 @@ export interface ArchiveInput {
   readonly folders?: readonly HostFolder[]
   /** The script that mounts these folders; absent: that for User-Mode Linux. */
   readonly mountScript?: string
+  /** The script that connects the vNICs which the kernel has not found by itself. */
+  readonly plugScript?: string
 }
 
 /** Mount points in the guest, which would hide files there. */
@@ -45,7 +47,8 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
     text('violin/hostname', `${entity.name}\n`),
     text(
       'violin/network',
-      namingScript(input) +
+      (input.plugScript ?? '') +
+        namingScript(input) +
         prepareKernel(entity) +
         networkScript(entity) +
         negotiationScript(entity) +

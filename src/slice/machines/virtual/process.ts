@@ -11,6 +11,8 @@ const keptConsoleLength = 8_192
 /** Number and length of the console's lines in a reason. */
 const reasonLines = 4
 const longestLine = 160
+/** User-Mode Linux prints this for each device that has no vNIC yet. */
+const unusedDevice = /virtio-uml.* failed with error -2$/
 
 /** Reads the outputs of a machine. Returns a function that returns their last lines, or those around a kernel panic. */
 export function watchConsole(
@@ -45,6 +47,7 @@ function lastLines(console: string): string {
     .split('\n')
     .map((line) => line.replaceAll(/[^\x20-\x7e]/g, '').trim())
     .filter((line) => line !== '' && !/^(\[?<?[0-9a-f]{8}|Stack:|Call Trace:|CPU: )/.test(line))
+    .filter((line) => !unusedDevice.test(line))
   const panic = lines.findIndex((line) => line.includes('Kernel panic'))
   const from = panic === -1 ? Math.max(0, lines.length - reasonLines) : Math.max(0, panic - 1)
   return lines
