@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { vmDriver } from './drivers.ts'
-import { apply, inside, meshOf } from './world.ts'
+import { apply, inside, meshOf, succeeded } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
 after(() => lab[Symbol.asyncDispose]())
@@ -36,3 +36,10 @@ for (const mtu of [9_500, 576])
     ] as const)
       await inside(home, `net/${from}`, 'ping', '-c', '2', '-s', String(mtu - 28), `10.0.0.${to}`)
   })
+
+test('`nic add` warns that a vLAN with an MTU restarts the machine', async () => {
+  const { stderr } = succeeded(await home.runViolin(['nic', 'add', 'net/a', '--lan', 'lan1']))
+  assert.deepEqual(stderr.match(/\w+ restarts.*/g), [
+    'a restarts and loses its files: the MTU of a vNIC changed'
+  ])
+})

@@ -106,6 +106,18 @@ function withKeptFiles(
       }
 }
 
+/** Returns a warning for each machine that an edit without a plan restarts, such as `violin nic add`. */
+export function restartWarnings(before: Spec, after: Spec): string[] {
+  return planChanges(before, after, { entities: new Map(), lans: new Map() }).flatMap(
+    ({ kind, name, why }) => {
+      const entity = kind === 'restart' ? findByName(after.entities, name) : undefined
+      if (entity === undefined || !isMachine(entity) || entity.stopped === true) return []
+      const isSaved = entity.keptSince !== undefined || entity.snapshotSeconds !== undefined
+      return [`${name} restarts${isSaved ? '' : ' and loses its files'}: ${why}`]
+    }
+  )
+}
+
 /** Returns the entities that get a new machine. */
 export function startedBy(changes: readonly Change[]): ReadonlySet<string> {
   return new Set(

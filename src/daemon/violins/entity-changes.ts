@@ -8,6 +8,7 @@ import { listFirst } from '#core/base/list-first.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
 import { addNic, type NicSpec, removeNic } from '#core/layout/nics.ts'
+import { restartWarnings } from '#core/run/plan.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Spec, SpecEntity, SpecNic } from '#core/spec/spec.ts'
 import type { EntityStatus } from '#slice/status.ts'
@@ -96,12 +97,17 @@ export class EntityChanges {
     const deadline = AbortSignal.timeout(timeoutMs)
     const removed = typeof change === 'string' ? change : null
     let added = null as SpecNic | null
+    let warnings: readonly string[] = []
     const violin = await changes.change(name, (spec) => {
-      if (typeof change === 'string') return removeNic(spec, entity, change)
-      const { spec: changed, nic } = addNic(spec, entity, change)
+      const { spec: changed, nic } =
+        typeof change === 'string'
+          ? { spec: removeNic(spec, entity, change), nic: null }
+          : addNic(spec, entity, change)
       added = nic
+      warnings = restartWarnings(spec, changed)
       return changed
     })
+    for (const text of warnings) yield { kind: 'warning', text }
     yield { kind: 'step', text: `version ${violin.version} is signed and stored` }
     yield* changes.distribute(violin)
     for await (const latest of statuses.follow(namedHosts(violin.spec as Spec), violin.id, deadline)) {
