@@ -140,3 +140,45 @@ test('a command measures if it ends with ping or a client of iperf3 whose output
   for (const command of ['ping -c 1 b >/dev/null', 'iperf3 -s -D', 'ping b | wc -l', 'echo sleeping now'])
     assert.ok(!isMeasuring(command), command)
 })
+
+test('a command also measures through `tee`, and with its errors redirected', () => {
+  for (const command of ['iperf3 -c b | tee /tmp/x', 'ping b 2>&1', 'ping b 2>/dev/null'])
+    assert.ok(isMeasuring(command), command)
+  for (const command of ['ping b >/dev/null 2>&1', 'ping b | tee x >/dev/null', 'ping b | tee x | wc -l'])
+    assert.ok(!isMeasuring(command), command)
+})
+
+test('a rate that its unit rounds to 0 follows from the transferred bytes', () => {
+  const coarse = '[  5]   0.00-2.06   sec  2.31 MBytes  0.00 GBytes/sec      receiver\niperf Done.'
+  assert.deepEqual(valuesOf(coarse), { 'rate, Mbit/s': 9.41 })
+})
+
+test('the JSON of a server has no rate for what it sent', () => {
+  const start = { accepted_connection: { port: 1 } }
+  const end = {
+    sum_received: { end: 1, bits_per_second: 9e6, sender: false },
+    sum_received_bidir_reverse: { end: 1, bits_per_second: 0, sender: true }
+  }
+  const events = Object.entries({ start, end }).map(([event, data]) => JSON.stringify({ event, data }))
+  for (const output of [JSON.stringify({ start, intervals: [], end }), events.join('\n')])
+    assert.deepEqual(valuesOf(output), { 'rate, Mbit/s': 9 })
+})
+
+test('each of several tests in a step counts, and they follow each other in the plot', () => {
+  const filtered = `[  5]   0.00-2.00   sec  1.19 MBytes  5.00 Mbits/sec    receiver
+[  5]   0.00-2.00   sec  1.19 MBytes  5.00 Mbits/sec    receiver
+[  7]   0.00-2.00   sec   977 KBytes  4.00 Mbits/sec    receiver
+[SUM]   0.00-2.00   sec  2.15 MBytes  9.00 Mbits/sec    receiver`
+  assert.deepEqual(valuesOf(filtered), { 'rate, Mbit/s': 7 })
+  const [series] = parseMeasurements(linesOf(twoStreams + twoStreams), new Map()).rates
+  assert.deepEqual(
+    series?.points.map(([seconds]) => seconds),
+    [1, 2, 3, 4]
+  )
+})
+
+test('reads numbers as bc, awk and Python print them', () => {
+  for (const text of ['.5', '1e-05', '1.5e+06', '0.30000000000000004'])
+    assert.equal(meansOf(linesOf(text))[0]?.value, Number(text))
+  assert.deepEqual(valuesOf('12e34\n10.0.0.1\n.'), {})
+})

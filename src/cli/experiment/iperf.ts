@@ -15,8 +15,9 @@ export interface IperfRate {
 }
 
 const row =
-  /\[ *(\d+|SUM)\](?:\[([TR])X-([CS])\])? +[\d.]+-([\d.]+) +sec +[\d.]+ \w?Bytes +([\d.]+) ([KMGT]?)(bits|Bytes)\/sec(.*)$/
+  /\[ *(\d+|SUM)\](?:\[([TR])X-([CS])\])? +([\d.]+)-([\d.]+) +sec +([\d.]+) ([KMGT]?)Bytes +([\d.]+) ([KMGT]?)(bits|Bytes)\/sec(.*)$/
 const header = /\[ ID\].* Interval /
+const totalMark = /\b(sender|receiver)\s*$/
 const prefixes = ['', 'K', 'M', 'G', 'T']
 
 const sum = z.object({
@@ -27,8 +28,11 @@ const sum = z.object({
 })
 const interval = z.object({ sum, sum_bidir_reverse: sum.optional() })
 const end = z.object({ sum_received: sum.optional(), sum_received_bidir_reverse: sum.optional() })
+/** Only a server has accepted a connection. */
+const opening = z.object({ accepted_connection: z.object({}).optional() })
 const document = z.union([
-  z.object({ intervals: z.array(interval), end, error: z.string().optional() }),
+  z.object({ event: z.literal('start'), data: opening }),
+  z.object({ start: opening.optional(), intervals: z.array(interval), end, error: z.string().optional() }),
   z.object({ event: z.literal('interval'), data: interval }),
   z.object({ event: z.literal('end'), data: end })
 ])
@@ -40,15 +44,22 @@ export function iperfRates(lines: readonly string[]): IperfRate[] {
   const printed = tablesOf(lines).flatMap(tableRates)
   return [
     ...printed.filter(({ kind, mbps }) => isComplete || kind === 'interval' || mbps > 0),
-    ...documentsOf(lines).flatMap(documentRates)
+    ...documentRates(documentsOf(lines))
   ]
 }
 
-/** Splits lines at the headers of tables. */
+/** Splits lines at the headers of tables. After a filter such as `grep receiver`, a repeated total begins the next test. */
 function tablesOf(lines: readonly string[]): string[][] {
   const tables: string[][] = [[]]
+  const totals = new Set<string>()
   for (const line of lines) {
-    if (header.test(line)) tables.push([])
+    const side = totalMark.exec(line)?.[1]
+    const total = side === undefined ? null : `${side} ${row.exec(line)?.slice(1, 3).join()}`
+    if (header.test(line) || (total !== null && totals.has(total))) {
+      tables.push([])
+      totals.clear()
+    }
+    if (total !== null) totals.add(total)
     tables.at(-1)?.push(line)
   }
   return tables
@@ -58,17 +69,22 @@ function tableRates(lines: readonly string[]): IperfRate[] {
   // Only a sender has the column `Retr`, and only a receiver of UDP has `Jitter`.
   const isSendersTable = /\[ ID\].*Bitrate +(Retr|Total Datagrams)/.test(lines[0] ?? '')
   const rows = lines.flatMap((line) => {
-    const [, stream, role, side, until, value, prefix = '', unit, rest = ''] = row.exec(line) ?? []
+    const [, stream, role, side, from, until, size, sizePrefix = '', value, prefix = '', unit, rest = ''] =
+      row.exec(line) ?? []
     if (stream === undefined || rest.includes('(omitted)')) return []
-    const total = /\b(sender|receiver)\s*$/.exec(rest)?.[1]
+    const total = totalMark.exec(rest)?.[1]
     const scale = unit === 'bits' ? 1_000 ** prefixes.indexOf(prefix) : 8 * 1_024 ** prefixes.indexOf(prefix)
+    const bits = 8 * Number(size) * 1_024 ** prefixes.indexOf(sizePrefix)
+    const seconds = Number(until) - Number(from)
+    // With a large unit of `--format`, the rate has too few digits: 9 Mbit/s are 0.00 GBytes/sec.
+    const isCoarse = Number(value) < 1 && seconds > 0
     const isSending = role === undefined ? isSendersTable : role === 'T'
     const rate: IperfRate = {
       kind: total === undefined ? 'interval' : 'total',
       isReverse: role !== undefined && (role === 'T') === (side === 'S'),
       isSender: total === undefined ? isSending : total === 'sender',
       endSeconds: Number(until),
-      mbps: (Number(value) * scale) / 1e6
+      mbps: (isCoarse ? bits / seconds : Number(value) * scale) / 1e6
     }
     return [{ isSum: stream === 'SUM', rate }]
   })
@@ -99,9 +115,18 @@ function parsed(text: string): unknown {
   }
 }
 
-function documentRates(found: z.infer<typeof document>): IperfRate[] {
-  if ('event' in found) return found.event === 'end' ? totalsOf(found.data) : intervalsOf(found.data)
-  return [...found.intervals.flatMap(intervalsOf), ...(found.error === undefined ? totalsOf(found.end) : [])]
+function documentRates(documents: readonly z.infer<typeof document>[]): IperfRate[] {
+  let start: z.infer<typeof opening> | undefined
+  return documents.flatMap((found) => {
+    if (!('event' in found)) {
+      const totals = found.error === undefined ? totalsOf(found.end, found.start) : []
+      return [...found.intervals.flatMap(intervalsOf), ...totals]
+    }
+    if (found.event === 'interval') return intervalsOf(found.data)
+    if (found.event === 'end') return totalsOf(found.data, start)
+    start = found.data
+    return []
+  })
 }
 
 function intervalsOf(sums: z.infer<typeof interval>): IperfRate[] {
@@ -112,10 +137,11 @@ function intervalsOf(sums: z.infer<typeof interval>): IperfRate[] {
   )
 }
 
-/** The field `sender` of a total tells which end printed it, not which end counted. */
-function totalsOf(sums: z.infer<typeof end>): IperfRate[] {
+/** The field `sender` of a total tells which end printed it, not which end counted. A sending server prints 0 for its client. */
+function totalsOf(sums: z.infer<typeof end>, start: z.infer<typeof opening> | undefined): IperfRate[] {
+  const isServer = start?.accepted_connection !== undefined
   return [sums.sum_received, sums.sum_received_bidir_reverse].flatMap((one, index) =>
-    one === undefined ? [] : [rateOf('total', one, index === 1, false)]
+    one === undefined || (isServer && one.sender === true) ? [] : [rateOf('total', one, index === 1, false)]
   )
 }
 

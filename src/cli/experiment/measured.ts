@@ -25,13 +25,15 @@ export interface Value {
   readonly value: number
 }
 
+/** Also as bc, awk and Python print it: `.5`, `1e-05`. An exponent needs its sign, because `12e34` can be a hash. */
+const printedNumber = /^\s*[+-]?(?:\d{1,15}(?:\.\d+)?|\.\d+)(?:e[+-]\d{1,2})?\s*$/i
+
 /** Each quantity, and how to find its values in the output of a step. */
 const quantities: Readonly<Record<string, (lines: readonly OutputLine[]) => readonly number[]>> = {
   'round trip, ms': (lines) => roundTripsOf(lines).map(([, ms]) => ms),
   'rate, Mbit/s': (lines) => receivedRates(lines, false),
   'reverse rate, Mbit/s': (lines) => receivedRates(lines, true),
-  'printed number': (lines) =>
-    lines.flatMap(({ text }) => (/^\s*-?\d{1,15}(?:\.\d{1,15})?\s*$/.test(text) ? [Number(text)] : []))
+  'printed number': (lines) => lines.flatMap(({ text }) => (printedNumber.test(text) ? [Number(text)] : []))
 }
 
 /** Returns the mean of each quantity that a step measured. */
@@ -48,7 +50,8 @@ export function meansOf(lines: readonly OutputLine[]): Value[] {
 
 /** Returns whether a shell command prints a measurement: it ends with ping or a client of iperf3, and keeps the output. */
 export function isMeasuring(command: string): boolean {
-  return /(?:^|[\s;&(/])(?:ping6?|iperf3 (?:[^;&|>\n]* )?(?:-c|--client))\s[^;&|>\n]*\n?$/.test(command)
+  const unfiltered = command.replaceAll(/ 2>(?:&1| ?[\w/.-]+)|\| *tee\b[^;&|>\n]*/g, ' ')
+  return /(?:^|[\s;&(/])(?:ping6?|iperf3 (?:[^;&|>\n]* )?(?:-c|--client))\s[^;&|>\n]*\n?$/.test(unfiltered)
 }
 
 /** Returns the measurements in `lines`. `startedAtMs`: start of each step, because iperf3 prints relative times. */
@@ -65,11 +68,21 @@ export function parseMeasurements(
       Map.groupBy(intervals, (rate) => seriesName(step, rate)),
       ([name, rows]): Series => ({
         name,
-        points: rows.map(({ endSeconds, mbps }) => [startSeconds + endSeconds, mbps])
+        points: ratePoints(rows, startSeconds)
       })
     )
   })
   return { roundTrips: roundTrips.filter(({ points }) => points.length > 0), rates }
+}
+
+/** Each test of a step counts its time from 0, so a later one continues at the end of the former. */
+function ratePoints(rows: readonly IperfRate[], startSeconds: number): Point[] {
+  let offset = startSeconds
+  return rows.map(({ endSeconds, mbps }, index) => {
+    const former = rows[index - 1]?.endSeconds ?? 0
+    if (endSeconds < former) offset += former
+    return [offset + endSeconds, mbps]
+  })
 }
 
 function seriesName(step: string, { isReverse, isSender }: IperfRate): string {
