@@ -43,6 +43,19 @@ steps:
   )
 })
 
+test('--force replaces only results, and only when the VIOLIN runs', async () => {
+  const [file, folder] = [join(bench.dir, 'taken.yaml'), join(bench.dir, 'former')]
+  await writeFile(file, 'name: t\ntopology: net.violin.yaml\nrepeat: 2\nsteps: [{ exec: a, run: echo 1 }]\n')
+  await mkdir(folder)
+  await writeFile(join(folder, 'summary.csv'), 'mine')
+  const run = ['run', file, '-o', folder, '--force']
+  refused(await bench.violin(run), 1, /does not contain results/)
+  await mkdir(join(folder, 'runs'))
+  await writeFile(join(folder, 'runs.csv'), '')
+  assert.match((await bench.violin(run)).stderr, /net already exists/)
+  assert.equal(await readFile(join(folder, 'summary.csv'), 'utf8'), 'mine')
+})
+
 test('changed files of entities are saved in the folder of the topology', async () => {
   const folder = join(bench.dir, 'saved')
   const inside = join(bench.dir, 'inside')

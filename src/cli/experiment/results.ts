@@ -3,7 +3,7 @@
  * a page with plots, and all files needed to run it again.
  */
 import { createWriteStream, type WriteStream } from 'node:fs'
-import { open } from 'node:fs/promises'
+import { open, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { once } from 'node:events'
 import type { ExperimentStep } from '#core/spec/experiment.ts'
@@ -65,6 +65,12 @@ export type ResultEntry =
     }
   | ({ readonly kind: 'queue' } & TimedSample)
   | { readonly kind: 'never'; readonly atMs: number; readonly step: string; readonly reason: string }
+
+/** Creates an empty folder in place of former results. */
+export async function makeResultsFolder(folder: string): Promise<void> {
+  await rm(folder, { recursive: true, force: true })
+  await makeFolder(folder)
+}
 
 export class Results {
   readonly folder: string

@@ -1,18 +1,16 @@
 /** Runs all runs of a scenario file into a folder of results. */
 import { existsSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
 import { basename, dirname, join, normalize } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
-import { makeFolder } from '#process/durable.ts'
 import { readRuns, type Run } from '#topology/scenario/matrix.ts'
 import type { ParseOptions } from '#topology/parse.ts'
 import { parseScenario, type Scenario } from '#topology/scenario/scenario.ts'
 import { readBeside, readTopologyAndFiles } from '../input/topology-file.ts'
 import { readFileAt } from '../base/user-file.ts'
 import { runExperiment, type RunOptions, type Outcome } from './one-run.ts'
-import { resultNames, Results } from './results.ts'
+import { makeResultsFolder, resultNames, Results } from './results.ts'
 import { runSeries, type SeriesOutcome } from './series.ts'
 
 export interface ExperimentOptions {
@@ -52,15 +50,24 @@ export async function runScenarioFile(
   checkFolder(folder, force)
   if (keep && runs.length > 1)
     throw new ViolinError('usage', '--keep needs an experiment with one run', 'omit it, or use --set')
-  const run = (index: number, into: string): ReturnType<typeof runExperiment> => {
+  const run = (
+    index: number,
+    into: string,
+    onStarted?: () => Promise<void>
+  ): ReturnType<typeof runExperiment> => {
     const { scenario, files } = inputs[index] as ScenarioFiles
     const again = `violin run ${resultNames.experiment}/${basename(path)}${setFlags(settings, runs[index] as Run)}`
     const ofRun: RunOptions = { keep, timeoutMs, again }
-    return runExperiment(service, scenario, () => createResults(into, files), signal, ofRun)
+    const create = async (): Promise<Results> => {
+      await onStarted?.()
+      return createResults(into, files)
+    }
+    return runExperiment(service, scenario, create, signal, ofRun)
   }
   if (runs.length > 1) {
-    await makeResultsFolder(folder)
-    const outcome = await runSeries(name, folder, runs, signal, (one, into) => run(runs.indexOf(one), into))
+    const outcome = await runSeries(name, folder, runs, signal, (one, into, onStarted) =>
+      run(runs.indexOf(one), into, onStarted)
+    )
     return { name, folder, ...outcome }
   }
   const { steps, good, failed, warnings } = await run(0, folder)
@@ -129,16 +136,14 @@ function checkFolder(folder: string, force: boolean): void {
   if (existsSync(folder) && !force)
     throw new ViolinError('refused', `${folder} already exists`, 'choose another with -o, or use --force')
   // Replaces only results of an earlier run, never another folder.
-  const isResult = [resultNames.results, resultNames.summary].some((name) => existsSync(join(folder, name)))
+  const has = (...names: readonly string[]): boolean => names.every((name) => existsSync(join(folder, name)))
+  const isResult =
+    has(resultNames.results, resultNames.experiment) ||
+    has(resultNames.summary, resultNames.values, resultNames.runs)
   if (existsSync(folder) && !isResult)
     throw new ViolinError(
       'refused',
       `${folder} does not contain results of an experiment`,
       'choose another with -o'
     )
-}
-
-async function makeResultsFolder(folder: string): Promise<void> {
-  await rm(folder, { recursive: true, force: true })
-  await makeFolder(folder)
 }

@@ -5,11 +5,10 @@ import { plotSvgFile } from '#plot/file.ts'
 import { figureOf, pageOf } from '#plot/page.ts'
 import { formatNumber } from '#plot/plot.ts'
 import { escape } from '#plot/svg.ts'
-import { makeFolder } from '#process/durable.ts'
 import { reportLine } from '#terminal/print.ts'
 import type { Run } from '#topology/scenario/matrix.ts'
 import type { Outcome } from './one-run.ts'
-import { resultNames } from './results.ts'
+import { makeResultsFolder, resultNames } from './results.ts'
 import {
   type MeasuredRun,
   missingValues,
@@ -32,30 +31,39 @@ export interface SeriesOutcome {
 }
 
 /**
- * Runs an experiment several times. `runOne` writes the results of a run into a folder. Writes a summary even if a run
- * does not start.
+ * Runs an experiment several times. `runOne` writes the results of a run into a folder, and calls `onStarted` before. Former
+ * results stay until the first VIOLIN runs. Writes a summary even if a later run does not start.
  */
 export async function runSeries(
   title: string,
   folder: string,
   runs: readonly Run[],
   signal: AbortSignal,
-  runOne: (run: Run, folder: string) => Promise<Outcome & Pick<MeasuredRun, 'values'>>
+  runOne: (
+    run: Run,
+    folder: string,
+    onStarted: () => Promise<void>
+  ) => Promise<Outcome & Pick<MeasuredRun, 'values'>>
 ): Promise<SeriesOutcome> {
   const measured: MeasuredRun[] = []
   const outcomes: Outcome[] = []
   const variables = [...(runs[0]?.variables.keys() ?? [])]
-  await makeFolder(join(folder, resultNames.runs))
+  let created: Promise<void> | undefined
+  const onStarted = (): Promise<void> => (created ??= makeResultsFolder(folder))
   try {
     for (const [index, run] of runs.entries()) {
       if (signal.aborted) throw new ViolinError('refused', 'the experiment was interrupted', `see ${folder}`)
       reportLine(`run ${index + 1} of ${runs.length}: ${describeRun(run)}`)
-      const { values, ...outcome } = await runOne(run, join(folder, resultNames.runs, String(index + 1)))
+      const { values, ...outcome } = await runOne(
+        run,
+        join(folder, resultNames.runs, String(index + 1)),
+        onStarted
+      )
       measured.push({ ...run, values })
       outcomes.push(outcome)
     }
   } finally {
-    await writeSummary(title, folder, measured, variables)
+    if (created !== undefined) await writeSummary(title, folder, measured, variables)
   }
   const sum = (count: (outcome: Outcome) => number): number =>
     outcomes.reduce((total, outcome) => total + count(outcome), 0)
