@@ -1,5 +1,6 @@
 /** Parses YAML and keeps the place of each value, for error messages. */
 import {
+  type Alias,
   CST,
   type Document,
   isAlias,
@@ -46,6 +47,8 @@ export class Source {
   readonly #included: { readonly source: Source; readonly change: (value: unknown) => unknown }[] = []
   /** Places of parts that a short form stands for, by their path. */
   readonly #redirects = new Map<string, Path>()
+  /** The pairs of maps by their keys: an import asks for the line of each node. */
+  readonly #pairs = new Map<YAMLMap, ReadonlyMap<unknown, Pair>>()
   readonly #document: Document
   readonly #lines: LineCounter
 
@@ -88,8 +91,8 @@ export class Source {
     if (error !== undefined && fence >= 0)
       throw this.#refuseAt(fence, 'a code fence of Markdown', 'remove the lines with ```')
     if (error !== undefined) throw this.#refuseAt(error.pos[0], ...describeYamlError(error))
-    this.#checkKeys()
     this.#checkSize()
+    this.#checkKeys()
   }
 
   /** Rejects keys that are not strings, which plain data cannot represent, and duplicate keys. */
@@ -121,7 +124,7 @@ export class Source {
     })
   }
 
-  /** Limits the size after expanding aliases, and rejects aliases that contain themselves. */
+  /** Limits the size after expanding aliases, and rejects aliases that contain themselves. Binds all others. */
   #checkSize(): void {
     const anchored = new Map<string, Node>()
     const sizes = new Map<Node, number>()
@@ -134,7 +137,9 @@ export class Source {
             `no anchor &${node.source} precedes *${node.source}`,
             'add the anchor, or put the value in quotes'
           )
-        const size = sizes.get(anchored.get(node.source) as Node)
+        const target = anchored.get(node.source) as Node
+        bindAlias(node, target)
+        const size = sizes.get(target)
         if (size !== undefined) return size
         throw this.#refuseAt(
           locationOf(node),
@@ -265,7 +270,11 @@ export class Source {
 
   /** Returns the pair of a key from a map, or from a map merged into it. */
   #find(map: YAMLMap, name: string): Pair | undefined {
-    const ownPair = map.items.find(({ key }) => isScalar(key) && key.value === name)
+    const pairs =
+      this.#pairs.get(map) ??
+      new Map(map.items.map((pair) => [isScalar(pair.key) ? pair.key.value : null, pair]))
+    this.#pairs.set(map, pairs)
+    const ownPair = pairs.get(name)
     if (ownPair !== undefined) return ownPair
     const merged = map.items.flatMap(({ key, value }) =>
       isMerge(key) ? (this.#mergedMaps(value) ?? []) : []
@@ -285,13 +294,33 @@ export class Source {
   }
 }
 
-/** Counts with the lexer alone, which takes a quarter of the parser's time. */
+/** Gives an alias its anchor. The library would search the whole document for it, at each use. */
+function bindAlias(alias: Alias, target: Node): void {
+  const resolve = alias.resolve.bind(alias)
+  alias.resolve = (document, context) =>
+    context === undefined
+      ? (target as ReturnType<Alias['resolve']>)
+      : resolve(document, { ...context, aliasResolveCache: [target] })
+}
+
+/** The lexer's tokens for values without a scalar of their own. */
+const otherValues: ReadonlySet<string> = new Set([
+  'alias',
+  'flow-map-start',
+  'flow-seq-start',
+  'seq-item-ind'
+])
+
+/** Counts with the lexer alone, which takes a quarter of the parser's time. Other values have the same limit. */
 function hasTooManyScalars(text: string): boolean {
   // Each scalar needs a separator.
   if (text.length < 2 * maxScalars) return false
-  let count = 0
-  for (const token of new Lexer().lex(text))
-    if (CST.tokenType(token)?.endsWith('scalar') === true && ++count > maxScalars) return true
+  let [scalars, others] = [0, 0]
+  for (const token of new Lexer().lex(text)) {
+    const type = CST.tokenType(token) ?? ''
+    if (type.endsWith('scalar') && ++scalars > maxScalars) return true
+    if (otherValues.has(type) && ++others > maxScalars) return true
+  }
   return false
 }
 

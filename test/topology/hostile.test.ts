@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import { stringify } from 'yaml'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseTopology } from '#topology/parse.ts'
+import { Source } from '#topology/source.ts'
 
 /** Topology, or the refusal; whatever else is thrown fails the test. */
 function outcome(text: string): 'taken' | 'refused' {
@@ -122,4 +123,23 @@ test('a valid file with random edits is parsed or rejected with a ViolinError', 
 test('a file that is nested too deeply is rejected', () => {
   for (const text of ['['.repeat(100_000), `name: ${'{ a: '.repeat(50_000)}`, '- '.repeat(100_000)])
     assert.equal(outcome(text), 'refused')
+})
+
+test('brackets and aliases count as values before a file is parsed', () => {
+  for (const text of ['['.repeat(400_000), `[${'*a,'.repeat(200_000)}]`])
+    assert.throws(() => new Source(text, 't.yaml'), /more than 100000 keys and values/)
+})
+
+test('merges and the lines of all keys take about as long as parsing', () => {
+  const names = Array.from({ length: 3_000 }, (_, index) => `h${index}`)
+  const parse = (value: string): Source =>
+    new Source(`a: &a { lan: l }\n${names.map((name) => `${name}: ${value}\n`).join('')}`, 't.yaml')
+  const start = process.cpuUsage()
+  parse('{ lan: l }').value()
+  const plain = process.cpuUsage(start).user
+  const source = parse('{ <<: *a }')
+  assert.deepEqual(Object.values(source.value() as object).at(-1), { lan: 'l' })
+  for (const name of names) assert.equal(source.lineOf([name, 'lan']), 1)
+  // A search of the document for each alias takes over 100 times as long.
+  assert.ok(process.cpuUsage(start).user < 20 * plain)
 })
