@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import {
   mkdirSync,
   mkdtempSync,
@@ -12,7 +13,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { containerlab, containerlabFiles, graphml, kathara } from '../topology/import/samples.ts'
-import { runViolin, startBench } from './violin.ts'
+import { program, runViolin, startBench } from './violin.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-import-'))
 const bench = await startBench()
@@ -84,6 +85,30 @@ describe('violin import', () => {
       /^violin: out\/other.violin.yaml already exists; choose another with -o, or use --force$/m
     )
     assert.equal((await run('shop', '-o', 'out/other.violin.yaml', '--force')).status, 0)
+  })
+
+  it('keeps the former files if it cannot write the new ones', () => {
+    lay('large', { 'lab.conf': 'a[0]=A\n', 'a/srv/data': 'x'.repeat(100_000) })
+    lay('full', { 'l.yaml': 'former', 'l.files/a/srv/data': 'former' })
+    const argv = [
+      '--fsize=50000',
+      program,
+      '--dir',
+      bench.dir,
+      'import',
+      'large',
+      '-o',
+      'full/l.yaml',
+      '--force',
+      '--pull',
+      'never'
+    ]
+    assert.match(
+      spawnSync('/usr/bin/prlimit', argv, { cwd: work, encoding: 'utf8' }).stderr,
+      /cannot be written/
+    )
+    assert.equal(readFileSync(join(work, 'full/l.files/a/srv/data'), 'utf8'), 'former')
+    assert.deepEqual(readdirSync(join(work, 'full')), ['l.files', 'l.yaml'])
   })
 
   it('reads declared encodings, and files saved by Windows', async () => {

@@ -1,10 +1,11 @@
 /** Reads and writes the files that users name in commands. */
-import { constants, readdirSync, readFileSync, statSync } from 'node:fs'
-import { access } from 'node:fs/promises'
+import { randomBytes } from 'node:crypto'
+import { constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { access, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
-import { maxFileCount } from '#core/spec/stored-files.ts'
-import { makeFolder, replaceFile } from '#process/durable.ts'
+import { maxFileCount, maxFilesBytes } from '#core/spec/stored-files.ts'
+import { makeFolder, renameDurably, replaceFile } from '#process/durable.ts'
 import type { LocalFile } from '#topology/files.ts'
 
 /** Maximum size of a file to read, bytes. */
@@ -42,6 +43,9 @@ export function listLocal(root: string): string[] | null {
     }
   }
   walk('')
+  const sizes = paths.map((path) => statSync(join(root, path), { throwIfNoEntry: false })?.size ?? 0)
+  if (sizes.reduce((sum, size) => sum + size, 0) > maxFilesBytes)
+    throw new Error(`its files together are larger than ${maxFilesBytes} bytes`)
   return paths.toSorted()
 }
 
@@ -54,6 +58,25 @@ export async function writeUserFile(path: string, data: string | Uint8Array, mod
     })
     await replaceFile(path, data, mode)
   } catch (error: unknown) {
+    throw cannotWrite(path, error)
+  }
+}
+
+/** Creates or replaces a folder. The former one stays until all files, by their paths in it, are written. Throws ViolinError. */
+export async function writeUserFolder(
+  path: string,
+  files: Iterable<readonly [string, LocalFile]>
+): Promise<void> {
+  const staging = join(dirname(path), `.violin-${randomBytes(6).toString('hex')}`)
+  try {
+    for (const [name, { data, mode }] of files) {
+      await makeFolder(dirname(join(staging, name)))
+      await replaceFile(join(staging, name), data, mode)
+    }
+    await rm(path, { recursive: true, force: true })
+    await renameDurably(staging, path)
+  } catch (error: unknown) {
+    if (existsSync(staging)) await rm(staging, { recursive: true })
     throw cannotWrite(path, error)
   }
 }

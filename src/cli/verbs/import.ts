@@ -1,6 +1,5 @@
 import { existsSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
@@ -14,7 +13,7 @@ import { readSource } from '../input/import-source.ts'
 import { findImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { readTopology } from '../input/topology-file.ts'
 import { type JsonFlag, jsonFlag, type LabRootFlag, labRootFlag, pullFlag } from './common.ts'
-import { writeUserFile } from '../base/user-file.ts'
+import { writeUserFile, writeUserFolder } from '../base/user-file.ts'
 
 interface Flags extends JsonFlag, LabRootFlag {
   readonly output?: string
@@ -74,8 +73,8 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
       if (!force && existsSync(path))
         throw new ViolinError('refused', `${path} already exists`, 'choose another with -o, or use --force')
     }
-    if (written.files.size > 0) await rm(join(base, folder), { recursive: true, force: true })
-    for (const [path, { data, mode }] of written.files) await writeUserFile(join(base, path), data, mode)
+    const inFolder = Array.from(written.files, ([path, one]) => [relative(folder, path), one] as const)
+    if (inFolder.length > 0) await writeUserFolder(join(base, folder), inFolder)
     await writeUserFile(file, written.yaml)
     const { lans, entities } = await readTopology(file)
     reportNotes(notes)
