@@ -1,6 +1,6 @@
 /** Checks that a router runs although a part of its configuration fails, and that the failure is reported. */
 import assert from 'node:assert/strict'
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -89,4 +89,28 @@ routers:
   assert.deepEqual(r?.warnings, existsSync('/proc/net/ip_mr_vif') ? [] : [lacks])
   assert.deepEqual(s?.warnings, [])
   await remove(home, 'pim')
+})
+
+test('save puts a changed generated configuration beside a file that has its name', async () => {
+  const file = join(work, 'saved.yaml')
+  const routers = 'routers: { r: { lan: a, routing: ospf } }'
+  writeFileSync(file, `name: saved\ndriver: netns\nlans: { a: { subnet: 10.60.0.0/24 } }\n${routers}\n`)
+  writeFileSync(join(work, 'r.frr.conf'), 'of another topology')
+  await home.violin('apply', file)
+  await inside(home, 'saved/r', 'sh', '-c', 'echo ip route 10.7.0.0/16 blackhole >>/etc/frr/frr.conf')
+  await home.violin('save', 'saved', file)
+  assert.equal(readFileSync(join(work, 'r.frr.conf'), 'utf8'), 'of another topology')
+  assert.match(readFileSync(file, 'utf8'), /frr: r\.2\.frr\.conf/)
+  assert.match(readFileSync(join(work, 'r.2.frr.conf'), 'utf8'), /blackhole/)
+  await remove(home, 'saved')
+})
+
+test('apply prints the warning of each of many scripts that end at once', async () => {
+  const input = `name: many
+lans: { a: { subnet: 10.60.0.0/24 } }
+hosts: { h: { lan: a, driver: netns, count: 12, run: 'echo violin: look' } }
+`
+  const { stderr } = succeeded(await home.runViolin(['apply', '-'], { input }))
+  assert.equal(stderr.match(/^! h\d+: look$/gm)?.length, 12, stderr)
+  await remove(home, 'many')
 })

@@ -1,4 +1,4 @@
-import { statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
@@ -261,7 +261,9 @@ async function saveGeneratedFrr(
     })
     const text = data === null ? null : Buffer.from(data).toString('latin1')
     if (text === null || isSameFrrConfig(text, generated.text)) continue
-    const local = `${entity}.frr.conf`
+    // Another topology in the folder can have a router of the same name.
+    let local = `${entity}.frr.conf`
+    for (let copy = 2; existsSync(join(dirname(file), local)); copy++) local = `${entity}.${copy}.frr.conf`
     const yaml = withFrrFile(decodeText(readFileAt(file, 'choose its folder'), file), entity, local)
     if (yaml === null) {
       skipped.push(`the FRR configuration of ${entity}: ${file} does not list it under \`routers:\``)
