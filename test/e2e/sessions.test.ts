@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { outcomeOf } from '#lab/host.ts'
-import { exec, inside, meshOf, remove, succeeded } from './world.ts'
+import { exec, inside, meshOf, remove, succeeded, until } from './world.ts'
 
 const lab = await meshOf('here', 'there')
 const work = mkdtempSync(join(tmpdir(), 'violin-e2e-'))
@@ -84,6 +85,20 @@ test('cp copies files and folders with their modes in both directions', async ()
   await here.violin('cp', 'net/a:/tmp/tree', join(work, 'got'))
   assert.ok(readFileSync(join(work, 'tree/deep/file')).equals(readFileSync(join(work, 'got/tree/deep/file'))))
   assert.equal(statSync(join(work, 'got/tree/deep/file')).mode & 0o777, 0o750)
+})
+
+test('an interrupted cp leaves the former file, and no part of the new one', async () => {
+  await inside(here, 'net/b', 'sh', '-c', 'mkdir /tmp/cut; echo former >/tmp/cut/file')
+  const pipe = join(work, 'pipe')
+  succeeded(await here.run(['mkfifo', pipe]))
+  await using source = await open(pipe, 'r+')
+  await source.write('part\n')
+  const copy = here.spawn(here.violinArgv('cp', pipe, 'net/b:/tmp/cut/file'))
+  const contents = async (): Promise<string> =>
+    (await exec(here, 'net/b', 'grep', '-rh', '.', '/tmp/cut')).stdout
+  await until('a part has arrived', contents, (text) => text.includes('part'))
+  copy.kill('SIGKILL')
+  await until('the part is gone', contents, (text) => text === 'former\n')
 })
 
 test('console opens a terminal until Ctrl-]', async () => {

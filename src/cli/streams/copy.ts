@@ -63,6 +63,7 @@ async function copyPathIn(service: Service, path: string, target: Remote): Promi
   const script =
     'd=$1; [ -d "$d" ] && d=$d/$2; ' +
     `t=$(dirname "$d")/.violin-${randomBytes(8).toString('hex')}; ` +
+    `trap 'rm -f "$t"; exit 1' HUP PIPE; ` +
     'cat > "$t" && chmod "$3" "$t" && mv -f "$t" "$d" || { rm -f "$t"; exit 1; }'
   const mode = (info.mode & 0o7777).toString(8)
   await using file = await open(path)
