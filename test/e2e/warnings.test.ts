@@ -114,3 +114,15 @@ hosts: { h: { lan: a, driver: netns, count: 12, run: 'echo violin: look' } }
   assert.equal(stderr.match(/^! h\d+: look$/gm)?.length, 12, stderr)
   await remove(home, 'many')
 })
+
+test('scripts that wait for a later machine do not keep it from booting', async () => {
+  const input = `name: waiting
+driver: netns
+lans: { a: { subnet: 10.1.0.0/24 } }
+hosts:
+  client: { lan: a, count: 4, run: "until ping -c 1 -W 1 server; do :; done\\n" }
+  server: { lan: a }
+`
+  succeeded(await home.runViolin(['apply', '-'], { input }))
+  await remove(home, 'waiting')
+})
