@@ -88,13 +88,13 @@ describe('violin import', () => {
   })
 
   it('keeps the former files if it cannot write the new ones', () => {
-    lay('large', { 'lab.conf': 'a[0]=A\n', 'a/srv/data': 'x'.repeat(100_000) })
+    lay('large', { 'lab.conf': 'a[0]=A\n', 'a/srv/data': 'line\n'.repeat(20_000) })
     lay('full', { 'l.yaml': 'former', 'l.files/a/srv/data': 'former' })
     const argv = [
       '--fsize=50000',
       program,
       '--dir',
-      bench.dir,
+      join(work, 'no-daemon'),
       'import',
       'large',
       '-o',
