@@ -2,6 +2,7 @@
  * Reads the jetways of a topology file.
  */
 import { noAddress } from '#core/spec/spec.ts'
+import { hostBridge, interfaceVariable, isHostInterface } from '#core/spec/host-interface.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { isInterface, maxNameLength } from '#core/base/name.ts'
 import { isMachine } from '#core/spec/drivers.ts'
@@ -73,17 +74,19 @@ export function readJetways(
   file: TopologyFile,
   usedNames: Map<string, Path>
 ): PlacedEntity[] {
+  const interfaces = new Set<string>()
   return Object.entries(file.jetways ?? {}).map(([jetwayName, jetway]) => {
     const path = ['jetways', jetwayName]
     checkName(source, path, jetwayName, 'a jetway', 'key')
     reserveName(source, usedNames, jetwayName, path)
     checkLan(source, file, path, jetway.lan)
-    checkMode(source, path, jetway, file.lans[jetway.lan] as FileLan)
+    if (jetway.interface !== undefined) checkInterface(source, path, jetway, interfaces)
+    else checkMode(source, path, jetway, file.lans[jetway.lan] as FileLan)
     const {
       lan,
       on,
       mode,
-      bridge = '',
+      bridge = jetway.interface === undefined ? '' : hostBridge,
       ports,
       ip,
       optional = false,
@@ -99,7 +102,7 @@ export function readJetways(
         ...(on === undefined ? {} : { on }),
         ...(optional ? { optional } : {}),
         nics: [{ name: 'lan', lan, ...(ip === undefined ? {} : { ip }) }],
-        env: {},
+        env: jetway.interface === undefined ? {} : { [interfaceVariable]: jetway.interface },
         files: [],
         jetway: {
           mode,
@@ -112,6 +115,37 @@ export function readJetways(
       nicPaths: [path]
     }
   })
+}
+
+/** Checks a jetway with `interface:`, and adds that name to `used`. */
+function checkInterface(source: Source, path: Path, jetway: FileJetway, used: Set<string>): void {
+  const { interface: name = '', mode, optional } = jetway
+  const at = [...path, 'interface']
+  if (mode !== 'bridge')
+    throw source.errorAt(
+      at,
+      `mode ${mode} does not use \`interface:\``,
+      'omit it, or use `mode: bridge`',
+      'key'
+    )
+  for (const word of ['bridge', 'on', 'ip', 'ports'] as const)
+    if (jetway[word] !== undefined)
+      throw source.errorAt(
+        [...path, word],
+        `a jetway with \`interface:\` does not use \`${word}:\``,
+        'omit it',
+        'key'
+      )
+  if (optional === true && jetway.enabled !== undefined)
+    throw source.errorAt([...path, 'optional'], '`optional:` replaces `enabled:`', 'omit one of them', 'key')
+  if (!isHostInterface(name))
+    throw source.errorAt(
+      at,
+      `${JSON.stringify(name)} is not a valid interface name`,
+      'write it as lab0, without vj or violin at its start'
+    )
+  if (used.has(name)) throw source.errorAt(at, `duplicate interface ${name}`, 'choose another name')
+  used.add(name)
 }
 
 /** Words that only one mode of a jetway has, with the remedy where the word is missing or superfluous. */
@@ -129,7 +163,7 @@ function checkMode(source: Source, path: Path, jetway: FileJetway, lan: FileLan)
   if (optional && (mode !== 'nat' || on !== undefined || jetway.enabled !== undefined))
     throw source.errorAt(
       [...path, 'optional'],
-      '`optional:` is for mode nat without `on:` and `enabled:`',
+      '`optional:` is for mode nat or `interface:`, without `on:` and `enabled:`',
       'omit one of them',
       'key'
     )
@@ -173,7 +207,7 @@ function checkMode(source: Source, path: Path, jetway: FileJetway, lan: FileLan)
       'omit `ip:`',
       'key'
     )
-  if (bridge !== undefined && !isInterface(bridge))
+  if (bridge !== undefined && (!isInterface(bridge) || bridge === hostBridge))
     throw source.errorAt(
       [...path, 'bridge'],
       `${JSON.stringify(bridge)} is not a valid interface name`,

@@ -235,6 +235,10 @@ const jetway = z.strictObject({
       'nat: address translation on the host; bridge: port of a bridge of the host; ports: ports of the host that applies the file lead to machines'
   }),
   bridge: text.exactOptional().meta({ description: 'Bridge of the host, for mode bridge' }),
+  interface: text.exactOptional().meta({
+    description:
+      'For mode bridge, instead of `bridge` and `on`: a new interface of the host that applies the file'
+  }),
   ports: z.array(text).min(1).max(maxPublishedPorts).exactOptional().meta({
     description: 'For mode ports: `8080:web:80` connects port 8080 of the host to port 80 of web'
   }),
@@ -247,7 +251,7 @@ const jetway = z.strictObject({
   }),
   optional: booleanScalar.exactOptional().meta({
     description:
-      'For mode nat, instead of `on` and `enabled`: open on the host that applies the file if that permits it, and otherwise left out with a warning'
+      'For mode nat or with `interface`, instead of `on` and `enabled`: open on the host that applies the file if that permits it, and otherwise left out with a warning'
   })
 } satisfies Shape<FileJetway>)
 
@@ -351,6 +355,7 @@ export interface FileJetway {
   readonly on?: string
   readonly mode: Jetway['mode']
   readonly bridge?: string
+  readonly interface?: string
   readonly ports?: readonly string[]
   readonly ip?: string
   readonly enabled?: boolean

@@ -441,6 +441,33 @@ test('a device with `bridged` reaches the outside only while its host permits th
   await remove(home, 'door')
 })
 
+test('a link to `host` is an interface of the host only while the host permits that', async () => {
+  const end = 'a_long_name_of_its_end'
+  const folder = lay('wire', {
+    'wire.clab.yml': `name: wire
+topology:
+  nodes:
+    a: { kind: linux, exec: [ip address add 10.77.0.1/30 dev eth1] }
+  links:
+    - endpoints: [a:eth1, host:${end}]
+`
+  })
+  const isMissing = async (): Promise<boolean> => (await home.run(['ip', 'link', 'show', end])).status !== 0
+  await home.violin('jetway', 'allow', 'p1')
+  assert.match(await apply(folder, '--local'), /no connection [^]*allow\s+p1\s+--reach\s+host/)
+  assert.ok(await isMissing())
+  await home.violin('jetway', 'allow', 'p1', '--reach', 'host')
+  assert.doesNotMatch(await apply(folder, '--local'), /no connection|restart/)
+  succeeded(await home.run(['ip', 'address', 'add', '10.77.0.2/30', 'dev', end]))
+  assert.doesNotMatch(await apply(folder, '--local'), /no connection|restart/)
+  await reaches('wire/a', '10.77.0.2')
+  const copy = await home.runViolin(['plan', folder, '--name', 'copy', '--driver', 'netns', '--json'])
+  assert.match(copy.stdout, /already has an interface a_long/)
+  await home.violin('jetway', 'forbid', 'p1')
+  await until('the end of the interface', isMissing, Boolean)
+  await remove(home, 'wire')
+})
+
 test('scripts find the folders and accounts of Debian, and learn which commands need a virtual machine', async () => {
   const folder = lay('debian', {
     'lab.conf': 'a[0]=A\nb[0]=A\n',

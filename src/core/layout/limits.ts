@@ -1,4 +1,5 @@
 /** Applies the limits of a host's operator. Each host enforces its own limits, whatever a record says. */
+import { hostBridge } from '../spec/host-interface.ts'
 import type { HostId, PublicKey, ViolinId } from '../base/ids.ts'
 import { driverTraits } from '../spec/drivers.ts'
 import { type ImageRef, kernelImageName, tinyImage } from '../spec/image.ts'
@@ -202,6 +203,7 @@ function jetwayRefusal(claim: Owners, { mode, bridge }: Jetway, limits: Limits):
     return (claim.others ?? []).every((owner) => permissionOf(owner, limits) !== null) ? null : refusal
   const permission = jetwayPermissionOf(claim, limits)
   if (permission === null) return refusal
+  if (bridge === hostBridge) return permission.reach.includes('host') ? null : `${refusal} to the host itself`
   if (mode === 'bridge' && !permission.bridges.includes(bridge)) return `${refusal} to ${bridge}`
   return null
 }

@@ -302,7 +302,7 @@ function rulesOf({ device, reach, lan, ownPorts, leaseKey }: AttachedPlan): stri
 }
 
 /** Makes the host answer ARP requests only for its address on the vLAN, and accept no routes from the vLAN. */
-function isolateInterface(device: string, hasIpv6: boolean): void {
+export function isolateInterface(device: string, hasIpv6: boolean): void {
   for (const [family, name, value] of [
     ['ipv4', 'arp_ignore', '1'],
     ['ipv4', 'arp_announce', '2'],

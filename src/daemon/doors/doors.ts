@@ -14,6 +14,7 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { jetwayPermissionOf, type Limits } from '#core/layout/limits.ts'
 import { addressOf } from '#core/layout/addresses.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
+import { hostInterfaceOf } from '#core/spec/host-interface.ts'
 import { isSamePort } from '#core/spec/published-port.ts'
 import { ownersOf } from '#core/records/sharing/access.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -27,6 +28,7 @@ import type { Records } from '../records/records.ts'
 import { adoptAttached, openAttached } from './attached.ts'
 import { openBridge } from './bridge.ts'
 import type { AdoptedDoor, DevicePorts, Door, DoorPlan } from './door.ts'
+import { openHostInterface } from './host-interface.ts'
 import { Lease } from './lease.ts'
 import { openNat } from './nat.ts'
 import { assertPortsFree, openPorts, publishedPorts } from './ports.ts'
@@ -116,13 +118,14 @@ export class Doors {
 
   /**
    * Returns whether this host may run an entity. An attached entity must be reserved on a host that is not revoked, and a
-   * jetway must be open. Only this host's owner can publish ports here. A device needs an open portal. Other
-   * entities may always run.
+   * jetway must be open. Only this host's owner can publish ports or name interfaces here. A device needs an open
+   * portal. Other entities may always run.
    */
   mayRun(violin: ViolinView, entity: SpecEntity): boolean {
     if (isMachine(entity)) return true
     if (isDevice(entity)) return this.#parts.portals?.().isPermitted(violin.id) === true
-    if (entity.jetway?.mode === 'ports' && !violin.ownerHosts.includes(this.#parts.self)) return false
+    const needsOwner = entity.jetway?.mode === 'ports' || hostInterfaceOf(entity) !== undefined
+    if (needsOwner && !violin.ownerHosts.includes(this.#parts.self)) return false
     if (isAttached(entity)) return this.isReserved(violin.id, entity.name) && !this.#parts.isRevoked()
     return violin.spec !== null && openJetways(violin.spec).has(entity.name)
   }
@@ -313,10 +316,12 @@ export class Doors {
     const entity = findByName(view?.spec?.entities ?? [], name)
     const isPlacedHere = entity !== undefined && view !== undefined && entity.hosts.includes(this.#parts.self)
     const lan = view?.spec?.lans.find((one) => one.name === entity?.nics[0]?.lan)
+    const reach = view && this.#permissionOf(view)?.reach
     const isPermitted =
       isPlacedHere &&
       this.mayRun(view, entity) &&
-      (entity.jetway === undefined || entity.jetway.mode === 'ports' || this.#permissionOf(view) !== null)
+      (entity.jetway === undefined || entity.jetway.mode === 'ports' || reach !== undefined) &&
+      (hostInterfaceOf(entity) === undefined || reach?.includes('host') === true)
     return isPermitted && lan !== undefined ? { entity, lan } : null
   }
 
@@ -413,5 +418,7 @@ function openDoor(plan: DoorPlan, randomNumber: number): Promise<Door> {
   const mode = plan.entity.jetway?.mode
   if (mode === undefined) return openAttached(plan)
   if (mode === 'ports') return openPorts(plan)
+  const name = hostInterfaceOf(plan.entity)
+  if (name !== undefined) return openHostInterface(plan, name)
   return mode === 'nat' ? openNat(plan, randomNumber) : openBridge(plan)
 }

@@ -1,6 +1,7 @@
 /**
  * Combines a VIOLIN's record and the statuses of its hosts into the output of `violin show`. All functions are pure.
  */
+import { hostBridge, hostInterfaceOf } from '#core/spec/host-interface.ts'
 import { entitiesOn } from '#core/spec/lan-index.ts'
 import { selfAssigned } from '#core/layout/addresses.ts'
 import { publishedClaimHolder } from '#core/run/claims.ts'
@@ -337,7 +338,7 @@ export function jetwayRemedy(
   { bridge }: Pick<Jetway, 'bridge'>,
   host: string
 ): string {
-  const flag = bridge === '' ? '' : ` --bridge ${bridge}`
+  const flag = bridge === '' ? '' : bridge === hostBridge ? ' --reach host' : ` --bridge ${bridge}`
   const others = grantedHosts(sharing, 'owner').length === 0 ? '' : ', and the same for each other owner'
   return `ask its operator to run on ${host}: violin jetway allow ${owner}${flag}${others} (docs/guides/jetway.md)`
 }
@@ -360,7 +361,7 @@ function showJetway(
       name,
       lan: nic.lan,
       mode,
-      bridge: mode === 'bridge' ? bridge : null,
+      bridge: mode === 'bridge' ? (hostInterfaceOf(entity) ?? bridge) : null,
       ...(ports === undefined ? {} : { ports }),
       host: nameOf(host ?? (hosts[0] as HostId)),
       hostId: host ?? (hosts[0] as HostId),

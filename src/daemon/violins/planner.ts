@@ -2,6 +2,7 @@
 import { accessWarnings, withBoundAccess } from '#core/access/bind.ts'
 import { expectedRunner, withoutOutdatedSpares } from '#core/run/claims.ts'
 import { ascii, hex } from '#core/base/derive.ts'
+import { findByName } from '#core/base/find-by-name.ts'
 import { withGuests } from '#core/layout/doors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { findInherited, withInherited } from '#core/layout/inherited.ts'
@@ -17,7 +18,8 @@ import { withoutWaiting } from '#core/layout/start-order.ts'
 import type { Quality } from '#core/layout/placement/best-places.ts'
 import { type Placement, resolveTopology } from '#core/layout/resolve.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
-import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
+import { hostInterfaceOf } from '#core/spec/host-interface.ts'
+import type { Spec, SpecEntity, Topology, TopologyEntity } from '#core/spec/spec.ts'
 import { withFileSets } from '#core/spec/stored-files.ts'
 import type { Plan } from '#api/results.ts'
 import { checkFile } from '#slice/machines/virtual/archive.ts'
@@ -26,6 +28,7 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import { someOf } from '#core/base/suggest.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Doors } from '../doors/doors.ts'
+import { assertInterfaceFree } from '../doors/host-interface.ts'
 import { assertForwarding } from '../doors/nat.ts'
 import type { Host } from '../peers/host.ts'
 import type { Images } from '../images/images.ts'
@@ -109,28 +112,44 @@ export class Planner {
   /** Throws ViolinError if the topology cannot be placed. */
   async resolve(opened: OpenedTopology, existing: ViolinView | null, update: boolean): Promise<Planned> {
     const { topology } = opened
-    const optional = new Set(topology.entities.flatMap((one) => (one.optional === true ? one.name : [])))
-    if (optional.size === 0) return this.#resolve(opened, existing, update)
-    let problem = await this.#findNatProblem()
-    if (problem === null) {
-      const planned = await this.#resolve(opened, existing, update)
-      const entities = planned.spec.entities.filter(({ name }) => optional.has(name))
-      const refusal = await this.#parts.loads.findRefusal(existing?.id ?? null, { ...planned.spec, entities })
-      if (refusal === null) return planned
-      problem = `${refusal.reason}; permit it: violin jetway allow ${this.#parts.peers.nameOf(refusal.host)}`
+    const optional = topology.entities.filter((one) => one.optional === true)
+    if (optional.length === 0) return this.#resolve(opened, existing, update)
+    const problems = new Map<string, string>()
+    const resolveOthers = (): Promise<Planned> => {
+      const entities = topology.entities.filter(({ name }) => !problems.has(name))
+      return this.#resolve({ ...opened, topology: { ...topology, entities } }, existing, update)
     }
-    const entities = topology.entities.filter(({ name }) => !optional.has(name))
-    const planned = await this.#resolve({ ...opened, topology: { ...topology, entities } }, existing, update)
-    const warning = `no connection to the real network through ${[...optional].join(', ')}: ${problem}, then apply again`
-    return { ...planned, warnings: [...planned.warnings, warning] }
+    for (const jetway of optional) {
+      const problem = await this.#findJetwayProblem(jetway, existing)
+      if (problem !== null) problems.set(jetway.name, problem)
+    }
+    const [possible, impossible] = [await resolveOthers(), problems.size]
+    for (const entity of optional.flatMap(({ name }) => findByName(possible.spec.entities, name) ?? [])) {
+      const spec = { ...possible.spec, entities: [entity] }
+      const refusal = await this.#parts.loads.findRefusal(existing?.id ?? null, spec)
+      if (refusal === null) continue
+      const command = `violin jetway allow ${this.#parts.peers.nameOf(refusal.host)}`
+      const flag = hostInterfaceOf(entity) === undefined ? '' : ' --reach host'
+      problems.set(entity.name, `${refusal.reason}; permit it: ${command}${flag}`)
+    }
+    const planned = problems.size === impossible ? possible : await resolveOthers()
+    const warnings = Array.from(
+      Map.groupBy(problems.keys(), (name) => problems.get(name)),
+      ([problem, names]) =>
+        `no connection to the real network through ${names.join(', ')}: ${problem}, then apply again`
+    )
+    return { ...planned, warnings: [...planned.warnings, ...warnings] }
   }
 
-  /** Returns why this host cannot translate addresses, with the remedy; null: it can. */
-  async #findNatProblem(): Promise<string | null> {
+  /** Returns why this host cannot open an optional jetway, with the remedy; null: it can. */
+  async #findJetwayProblem(jetway: TopologyEntity, existing: ViolinView | null): Promise<string | null> {
     const [own] = await this.#parts.loads.placementHosts([this.#parts.host.identity.id])
     if (own?.available !== true || !own.drivers.includes('tap'))
       return 'this host opens no jetways; see `violin doctor`'
-    return assertForwarding().then(
+    const name = hostInterfaceOf(jetway)
+    if (name !== undefined && existing?.spec?.entities.some((one) => hostInterfaceOf(one) === name) === true)
+      return null
+    return (name === undefined ? assertForwarding() : assertInterfaceFree(name)).then(
       () => null,
       (error: unknown) => `${errorData(error).message}; ${errorData(error).remedy}`
     )
@@ -246,11 +265,13 @@ export class Planner {
       : [`${violin.name} also belongs to ${others.join(', ')}; the file replaces their earlier changes`]
   }
 
-  /** Places the jetways that publish ports, and optional ones, on this host. */
+  /** Places the jetways that publish ports or name an interface, and optional ones, on this host. */
   #publishHere(topology: Topology): Topology {
     const on = this.#parts.host.identity.id
     const entities = topology.entities.map((entity) =>
-      entity.jetway?.mode === 'ports' || entity.optional === true ? { ...entity, on } : entity
+      entity.jetway?.mode === 'ports' || hostInterfaceOf(entity) !== undefined || entity.optional === true
+        ? { ...entity, on }
+        : entity
     )
     return { ...topology, entities }
   }

@@ -1,14 +1,15 @@
 /**
- * Connections between a lab and the machine that runs it: published ports become a jetway, and so does Docker's bridge if the
- * host permits that. An import opens no other connection, but names the command that does.
+ * Connections between a lab and the machine that runs it: published ports become a jetway, and so do Docker's bridge and links
+ * to the host if the host permits that. An import opens no other connection, but names the command that does.
  */
+import { isHostInterface } from '#core/spec/host-interface.ts'
 import {
   isSamePort,
   maxPublishedPorts,
   parsePublishedPort,
   type PublishedPort
 } from '#core/spec/published-port.ts'
-import type { ForeignCommand, ForeignLab, Notes, Place } from './foreign.ts'
+import type { ForeignCommand, Notes, Place } from './foreign.ts'
 import type { NameAllocator } from './name-allocator.ts'
 import type { Node } from './node.ts'
 
@@ -26,10 +27,15 @@ export interface OutsideLink {
   readonly to: string
   /** Address of the machine on the network; absent: any. */
   readonly ip?: string
+  /** Name of its end on the machine, which has no address; absent: it has another end. */
+  readonly hostInterface?: string
 }
 
 /** Network on which the published ports of all nodes are. */
 export const portNetwork = 'mgmt'
+
+/** Interfaces that one lab can give its host. Each needs two processes there. */
+const maxHostLinks = 64
 
 /** Addresses on Docker's default bridge, 172.17.0.0/16: its gateway, and one that no container of a lab gets. */
 const bridgeGateway = '172.17.0.1'
@@ -58,6 +64,7 @@ const pattern = /^((?:[\d.]+|\[[\da-fA-F:.]+\]):)?(\d+)(?:-(\d+))?:(\d+)(?:-(\d+
 /** Returns the jetways for the ports of all nodes, and for their way to the real network; empty: there are none. */
 export function jetwaysOf(
   nodes: readonly Node[],
+  hostLinks: readonly OutsideLink[],
   lanNames: ReadonlyMap<string, string>,
   naming: NameAllocator,
   notes: Notes
@@ -92,12 +99,35 @@ export function jetwaysOf(
     }
   if (isBridged)
     jetways[naming.entityName('bridged', 'bridged')] = { lan, mode: 'nat', ip: bridgeGateway, optional: true }
+  for (const { network, hostInterface = '' } of hostLinks)
+    jetways[naming.entityName(hostInterface, 'host')] = {
+      lan: lanNames.get(network),
+      mode: 'bridge',
+      interface: hostInterface,
+      optional: true
+    }
   return Object.keys(jetways).length === 0 ? {} : { jetways }
+}
+
+/** Returns the links that become interfaces of the host. A vLAN can have only one, as it can have only one bridge. */
+export function hostLinksOf(
+  outside: readonly OutsideLink[],
+  lanNames: ReadonlyMap<string, string>
+): OutsideLink[] {
+  const [networks, names] = [new Set(lanNames.keys()), new Set<string>()]
+  const links: OutsideLink[] = []
+  for (const link of outside) {
+    const { network, hostInterface = '' } = link
+    if (!isHostInterface(hostInterface) || names.has(hostInterface) || !networks.delete(network)) continue
+    names.add(hostInterface)
+    links.push(link)
+  }
+  return links.slice(0, maxHostLinks)
 }
 
 /** Adds a note for each link to the outside, with the command that connects it. */
 export function noteOutsideLinks(
-  { outside = [] }: ForeignLab,
+  outside: readonly OutsideLink[],
   violin: string,
   lanNames: ReadonlyMap<string, string>,
   notes: Notes

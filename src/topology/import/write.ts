@@ -21,7 +21,7 @@ import { labFunctions, pathWithTools } from './startup/lab-functions.ts'
 import { NameAllocator } from './name-allocator.ts'
 import { type Node, type NodeOptions, readNode } from './node.ts'
 import { addressesOf, ipv4Of, ipv6Of, type Networks, networksOf, statedNetworks } from './numbering.ts'
-import { hasBridge, jetwaysOf, noteOutsideLinks, portNetwork } from './real-network.ts'
+import { hasBridge, hostLinksOf, jetwaysOf, noteOutsideLinks, portNetwork } from './real-network.ts'
 import { execPlaces, labScript, usesIpv6 } from './script.ts'
 import {
   exceedsBusybox,
@@ -118,7 +118,10 @@ function writeDraft(
   const naming = new NameAllocator()
   const nodes = lab.nodes.map((node) => readNode(node, naming, notes, options))
   const lanNames = nameLans(nodes, naming)
-  noteOutsideLinks(lab, name, lanNames, notes)
+  const { outside = [] } = lab
+  const hostLinks = options.isFormer === true ? [] : hostLinksOf(outside, lanNames)
+  const unconnected = outside.filter((link) => !hostLinks.includes(link))
+  noteOutsideLinks(unconnected, name, lanNames, notes)
   noteSharedFolders(lab.nodes, options.isInSync === true, notes)
   const tool = toolOf(lab, options)
   const networks = tool === null ? networksOf(nodes) : statedNetworks(nodes, networksOf(nodes))
@@ -154,7 +157,7 @@ function writeDraft(
     lans: lansOf(nodes, networks, lanNames, tool),
     ...(Object.keys(hosts).length === 0 ? {} : { hosts }),
     ...(hasRouters ? { routers } : {}),
-    ...jetwaysOf(nodes, lanNames, naming, notes)
+    ...jetwaysOf(nodes, hostLinks, lanNames, naming, notes)
   })
   const places = new Map(nodes.map((node) => [node.name, execPlaces(node)]))
   return { name, yaml, execPlaces: places, files: files.all }

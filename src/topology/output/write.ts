@@ -1,4 +1,5 @@
 /** Writes a topology as a file that `apply` accepts, with the files that it needs. */
+import { hostInterfaceOf } from '#core/spec/host-interface.ts'
 import { clickPath, firewallPath, frrPath } from '#core/routing/config-paths.ts'
 import { defaultDriver } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
@@ -189,15 +190,18 @@ function fileLink(link: LinkSettings, { folder, files }: TraceOutput): FileLink 
   })
 }
 
-function fileJetway({ on, nics, jetway, optional }: TopologyEntity): FileJetway {
+function fileJetway(entity: TopologyEntity): FileJetway {
+  const { on, nics, jetway, optional } = entity
+  const hostInterface = hostInterfaceOf(entity)
   const [nic] = nics
   const { mode = 'nat', bridge = '', ports, enabled } = jetway ?? {}
   return defined<FileJetway>({
     lan: nic?.lan ?? '',
-    // The ports open on the host that applies the file.
-    on: mode === 'ports' ? undefined : on,
+    // Ports and interfaces open on the host that applies the file.
+    on: mode === 'ports' || hostInterface !== undefined ? undefined : on,
     mode,
-    bridge: mode === 'bridge' ? bridge : undefined,
+    bridge: mode === 'bridge' && hostInterface === undefined ? bridge : undefined,
+    interface: hostInterface,
     ports,
     ip: mode === 'bridge' ? undefined : nic?.ip,
     enabled: optional ? undefined : enabled,

@@ -648,7 +648,6 @@ topology:
       /yml:42: srl is of kind nokia_srlinux, whose image we cannot test/,
       /yml:43: the `startup-config` of srl is not imported/,
       /yml:49: ethernet-1\/1 of srl is renamed to ethernet-1-1/,
-      /yml:56: frr01\/pc2-host is connected .* `violin attach frr01\/pc2-host`/,
       /yml:58: frr01\/pc2-host-7 is connected/
     ])
   })

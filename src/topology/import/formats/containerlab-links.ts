@@ -142,7 +142,8 @@ function outsideLink(lab: ContainerlabFile, end: End, network: string, place: Pl
   const isHost = end.node === 'host' || lab.kindOf(end.node) === 'host'
   const ip = end.addresses.find((address) => !address.includes(':'))?.replace(/\/.*/, '')
   const to = isHost ? 'host' : end.node === 'macvlan' ? end.nic : end.node
-  return { network, place, to, ...(ip === undefined ? {} : { ip }) }
+  const named = isHost && end.addresses.length === 0 ? { hostInterface: end.nic } : {}
+  return { network, place, to, ...named, ...(ip === undefined ? {} : { ip }) }
 }
 
 /** Returns whether a link has a node of the lab; adds a note otherwise. Throws `topology-invalid` for unknown nodes. */

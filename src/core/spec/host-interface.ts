@@ -1,0 +1,21 @@
+/**
+ * A jetway with `interface:` ends at its host instead of a bridge. Its record has a reserved name as the bridge, and the name
+ * of the interface as a variable. So hosts of earlier releases read it and switch its frames, but cannot open it.
+ */
+
+/** Interfaces that begin with `vj` belong to VIOLIN, so no bridge of an operator has this name. */
+export const hostBridge = 'vj.host'
+export const interfaceVariable = 'INTERFACE'
+
+/** Returns whether Linux accepts a text as an alternative name, and VIOLIN does not need it for an interface of its own. */
+export function isHostInterface(text: string): boolean {
+  return /^(?!vj|violin)[A-Za-z0-9][\w.-]{0,126}$/.test(text)
+}
+
+/** Returns the `interface:` of a jetway, which a record does not check; undefined: it has none. */
+export function hostInterfaceOf(entity: {
+  readonly jetway?: { readonly bridge: string }
+  readonly env: Readonly<Record<string, string>>
+}): string | undefined {
+  return entity.jetway?.bridge === hostBridge ? (entity.env[interfaceVariable] ?? '') : undefined
+}
