@@ -197,6 +197,7 @@ topology:
   nodes:
     web:
       aliases: [www.example.com]
+      certificate: { issue: true }
       dns: { servers: [192.0.2.53], search: [example.com] }
       exec: ["sh -c '(sleep 0.5; touch /ready) &'", ip address add 10.4.0.1/24 dev br0]
       healthcheck: { test: [CMD-SHELL, test -e /ready] }
@@ -212,7 +213,8 @@ topology:
 `
   })
   const output = await apply(folder, '--local')
-  assert.deepEqual(output.match(/\w+: extras\.clab\.yml:\d+/g), ['alone: extras.clab.yml:16'])
+  assert.deepEqual(output.match(/\w+: extras\.clab\.yml:\d+/g), ['alone: extras.clab.yml:17'])
+  assert.deepEqual(readdirSync(join(folder, 'clab-extras/.tls/web')), ['web.key', 'web.pem'])
   assert.match(output, /`cpu` is not imported: alone can use all processors/)
   assert.equal(
     await inside(home, 'extras/web', 'cat', '/healthy', '/etc/resolv.conf'),

@@ -30,6 +30,7 @@ import { declaredVariables, replaceVariables, variablesOfName } from '#topology/
 import { type ExecPlaces, reportNotes } from './import-notes.ts'
 import { findImages, type GetImages } from './lab-images.ts'
 import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
+import { issueCertificates } from '../lab-folder/certificates.ts'
 import { listLocal, maxReadBytes, readFileAt, readLocal } from '../base/user-file.ts'
 
 /** Name of standard input in messages. */
@@ -75,6 +76,8 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   readonly onLab?: (places: ExecPlaces) => void
   /** Adapts a lab to its running VIOLIN, whose shared folders follow the lab's folder; absent: they are only copies. */
   readonly followLab?: (next: Topology) => Promise<Topology>
+  /** Writes the certificates of a lab to its folder; absent: nothing is written. */
+  readonly issuesCertificates?: true
   /** Replaces the name in the file. */
   readonly name?: string | undefined
 }
@@ -86,7 +89,17 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
 export async function readTopology(
   file: string | InlineTopology | undefined,
   service?: Pick<Service, 'images'>,
-  { pullImage, buildImage, getImages, labRoot, onLab, followLab, name, ...settings }: ReadOptions = {}
+  {
+    pullImage,
+    buildImage,
+    getImages,
+    labRoot,
+    onLab,
+    followLab,
+    issuesCertificates,
+    name,
+    ...settings
+  }: ReadOptions = {}
 ): Promise<Topology> {
   const opened =
     typeof file === 'object'
@@ -110,7 +123,15 @@ export async function readTopology(
   }
   const { execPlaces, ...converted } = convertLab(opened, options)
   onLab?.(execPlaces)
-  reportNotes(opened.notes)
+  const { lab, folder = '.', notes } = opened
+  if (issuesCertificates) issueCertificates(lab, folder, notes)
+  else if (lab.certificates !== undefined && followLab === undefined)
+    notes.add(
+      lab.certificates.place,
+      'settings',
+      'only `violin apply` and `violin import` issue certificates'
+    )
+  reportNotes(notes)
   const parsed = {
     ...(await parse(converted)),
     ...(opened.folder === undefined ? {} : { labFolder: opened.folder })

@@ -83,6 +83,7 @@ export async function applySource(
   const request = await requestOf(host.service, source, options, {
     ...imageSources(host, pull, false),
     onLab: (places) => void (execPlaces = places),
+    issuesCertificates: true,
     followLab: (next) => withRunningFolders(host.service, next, true)
   })
   const clash = replace ? null : await findOtherLab(host.service, request)

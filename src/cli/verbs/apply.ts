@@ -109,6 +109,7 @@ export async function applyFile(
     { images: () => withHost(() => service.images({})) },
     {
       onLab: (places) => void (execPlaces = places),
+      issuesCertificates: true,
       followLab: (next) => withHost(() => withRunningFolders(service, next, true)),
       name,
       labRoot,

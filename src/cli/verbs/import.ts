@@ -13,6 +13,7 @@ import { reportNotes } from '../input/import-notes.ts'
 import { readSource } from '../input/import-source.ts'
 import { findImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { readTopology } from '../input/topology-file.ts'
+import { issueCertificates } from '../lab-folder/certificates.ts'
 import { type JsonFlag, jsonFlag, type LabRootFlag, labRootFlag, pullFlag } from './common.ts'
 import { writeUserFile } from '../base/user-file.ts'
 
@@ -78,6 +79,7 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
     for (const [path, { data, mode }] of written.files) await writeUserFile(join(base, path), data, mode)
     await writeUserFile(file, written.yaml)
     const { lans, entities } = await readTopology(file)
+    issueCertificates(lab, base, notes)
     reportNotes(notes)
     const files = [...written.files.keys()].map((path) => join(base, path))
     if (json)

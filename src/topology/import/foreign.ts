@@ -147,6 +147,25 @@ export interface ForeignNode {
   readonly shared?: readonly ForeignFolder[]
 }
 
+export interface CertificateRequest {
+  /** Name of its folder and its files. */
+  readonly name: string
+  readonly commonName: string
+  /** Its names and addresses. */
+  readonly hosts: readonly string[]
+  readonly keyBits: number
+  readonly validSeconds: number
+}
+
+export interface ForeignCertificates {
+  /** Their folder, relative to the lab. */
+  readonly folder: string
+  readonly place: Place
+  /** A new authority, or the lab's own in PEM. */
+  readonly authority: CertificateRequest | { readonly cert: Uint8Array; readonly key: Uint8Array }
+  readonly nodes: readonly CertificateRequest[]
+}
+
 export type LabTool = 'kathara' | 'containerlab' | 'topotest' | 'gns3' | 'core'
 
 export interface ForeignLab {
@@ -160,6 +179,8 @@ export interface ForeignLab {
   readonly readFormer?: () => ForeignLab
   /** Absent: none. */
   readonly outside?: readonly OutsideLink[]
+  /** Absent: none. */
+  readonly certificates?: ForeignCertificates
 }
 
 /** A folder with limited size, without links to the outside. */

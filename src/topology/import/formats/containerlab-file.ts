@@ -9,6 +9,14 @@ const stage = z.looseObject({
   'wait-for': z.array(z.looseObject({ node: z.string(), stage: z.string().optional() })).nullish(),
   exec: z.array(z.looseObject({ command: z.string(), target: z.string().optional() })).nullish()
 })
+const certificate = z.looseObject({
+  issue: text.nullish(),
+  sans: texts,
+  'key-size': text.nullish(),
+  'validity-duration': text.nullish(),
+  cert: text.nullish(),
+  key: text.nullish()
+})
 const settings = z.looseObject({
   kind: z.string().optional(),
   group: z.string().nullish(),
@@ -26,6 +34,7 @@ const settings = z.looseObject({
   'startup-delay': text.nullish(),
   cpu: text.nullish(),
   aliases: texts,
+  certificate: certificate.nullish(),
   dns: z.looseObject({ servers: texts, search: texts, options: texts }).nullish(),
   healthcheck: z
     .looseObject({
@@ -63,6 +72,7 @@ const link = z.looseObject({
 const schema = z.looseObject({
   name: z.string().max(256),
   prefix: z.string().nullish(),
+  settings: z.looseObject({ 'certificate-authority': certificate.nullish() }).nullish(),
   mgmt: z
     .looseObject({
       'ipv4-subnet': z.string().nullish(),
@@ -87,6 +97,11 @@ interface Stage {
   readonly exec?: Optional<readonly { readonly command: string; readonly target?: string | undefined }[]>
 }
 
+/** Those of a node, or of the authority. */
+export type CertificateSettings = { readonly sans?: Optional<readonly string[]> } & {
+  readonly [K in 'issue' | 'key-size' | 'validity-duration' | 'cert' | 'key']?: Optional<string>
+}
+
 export interface Settings {
   readonly [key: string]: unknown
   readonly kind?: string | undefined
@@ -105,6 +120,7 @@ export interface Settings {
   readonly 'startup-delay'?: Optional<string>
   readonly cpu?: Optional<string>
   readonly aliases?: Optional<readonly string[]>
+  readonly certificate?: Optional<CertificateSettings>
   readonly dns?: Optional<{ readonly [K in 'servers' | 'search' | 'options']?: Optional<readonly string[]> }>
   readonly healthcheck?: Optional<
     { readonly test?: Optional<readonly string[]> } & {
@@ -143,6 +159,7 @@ interface Content {
   readonly name: string
   /** First part of the names of containers; absent: `clab`. */
   readonly prefix?: Optional<string>
+  readonly settings?: Optional<{ readonly 'certificate-authority'?: Optional<CertificateSettings> }>
   readonly mgmt?: Optional<{
     readonly 'ipv4-gw'?: Optional<string>
     readonly 'ipv6-gw'?: Optional<string>

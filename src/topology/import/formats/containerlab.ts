@@ -7,6 +7,7 @@ import { type ContainerSettings, isContainerUser, maxWaitSeconds } from '#core/s
 import { resolvPath } from '#core/routing/config-paths.ts'
 import { isRouting, memoryMiBOf } from '../container.ts'
 import { ContainerlabFile, type Found, nodeKeys } from './containerlab-file.ts'
+import { certificatesOf } from './containerlab-certificates.ts'
 import { aliasCommands, healthCommands, resolverFiles } from './containerlab-docker.ts'
 import { isBridge, isExternal, type LinkedNode, readLinks } from './containerlab-links.ts'
 import {
@@ -111,7 +112,8 @@ function readExpanded(
     title: `the containerlab file of ${name}`,
     tool: 'containerlab',
     nodes: withSharedBinds(nodes, notes),
-    outside
+    outside,
+    ...certificatesOf(lab, name, machines, folder)
   }
 }
 
