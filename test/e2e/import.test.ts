@@ -318,7 +318,7 @@ test('a device keeps its name and /hostlab, shares /shared, and runs FRR only af
   assert.match(output, /b: FRR refused \S+ line 1/)
   await inside(home, 'manual/c', 'cat', '/configured')
   const edit =
-    'echo ip route 10.77.0.0/16 Null0 >>/etc/frr/frr.conf; systemctl restart frr; vtysh -c "show run"'
+    'echo ip route 10.58.0.0/16 Null0 >>/etc/frr/frr.conf; systemctl restart frr; vtysh -c "show run"'
   assert.match(await inside(home, 'manual/c', 'sh', '-c', edit), /ip route 10\.77\./)
   for (const name of ['b', 'c'])
     assert.equal(await inside(home, `manual/${name}`, 'cat', '/shared/motd'), 'welcome')
@@ -449,7 +449,7 @@ test('a link to `host` is an interface of the host only while the host permits t
     'wire.clab.yml': `name: wire
 topology:
   nodes:
-    a: { kind: linux, exec: [ip address add 10.77.0.1/30 dev eth1] }
+    a: { kind: linux, exec: [ip address add 10.58.0.1/30 dev eth1] }
   links:
     - endpoints: [a:eth1, host:${end}]
 `
@@ -460,9 +460,9 @@ topology:
   assert.ok(await isMissing())
   await home.violin('jetway', 'allow', 'p1', '--reach', 'host')
   assert.doesNotMatch(await apply(folder, '--local'), /no connection|restart/)
-  succeeded(await home.run(['ip', 'address', 'add', '10.77.0.2/30', 'dev', end]))
+  succeeded(await home.run(['ip', 'address', 'add', '10.58.0.2/30', 'dev', end]))
   assert.doesNotMatch(await apply(folder, '--local'), /no connection|restart/)
-  await reaches('wire/a', '10.77.0.2')
+  await reaches('wire/a', '10.58.0.2')
   const copy = await home.runViolin(['plan', folder, '--name', 'copy', '--driver', 'netns', '--json'])
   assert.match(copy.stdout, /already has an interface a_long/)
   await home.violin('jetway', 'forbid', 'p1')

@@ -647,8 +647,7 @@ topology:
       /yml:21: \/lib\/modules:\/lib\/modules:ro is not imported: it is outside/,
       /yml:42: srl is of kind nokia_srlinux, whose image we cannot test/,
       /yml:43: the `startup-config` of srl is not imported/,
-      /yml:49: ethernet-1\/1 of srl is renamed to ethernet-1-1/,
-      /yml:58: frr01\/pc2-host-7 is connected/
+      /yml:49: ethernet-1\/1 of srl is renamed to ethernet-1-1/
     ])
   })
 
@@ -704,6 +703,28 @@ topology:
       /yml:18: the MTU 9600 is not imported/,
       /yml:20: x\/a-c is connected .* `violin attach x\/a-c --ip 10.2.0.9`/
     ])
+  })
+
+  it('gives the host an interface for each link to it, and notes those that cannot have one', () => {
+    const text = `name: x
+topology:
+  nodes: { a: {}, br: { kind: bridge } }
+  links:
+    - { type: host, host-interface: A_1, endpoint: { node: a, interface: eth1 } }
+    - endpoints: [a:eth2, host:A_1]
+    - endpoints: [a:eth3, host:violin0]
+    - endpoints: [a:eth4, br:p1]
+    - endpoints: [br:p2, host:first]
+    - endpoints: [br:p3, host:second]
+`
+    const read = (all: Notes): ForeignLab => readContainerlab(text, 'x.clab.yml', folderOf({}), all)
+    const { file, notes } = imported(read)
+    assert.deepEqual(file.jetways, {
+      'a-1': { lan: 'a-host', mode: 'bridge', interface: 'A_1', optional: true },
+      first: { lan: 'br', mode: 'bridge', interface: 'first', optional: true }
+    })
+    noted(notes, [/yml:6: .*violin attach/, /yml:7: .*violin attach/, /yml:10: .*violin attach/])
+    assert.equal(formerly(read).file.jetways, undefined)
   })
 
   it('names a variable of an image that is not set, and the flag for a file above its folder', () => {
