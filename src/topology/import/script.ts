@@ -11,6 +11,7 @@ import type { Node } from './node.ts'
 import { type Tools, toolsOf } from './startup/service-tools.ts'
 import type { Address, Address6 } from './subnets.ts'
 
+const containerBusybox = '/usr/lib/violin/busybox'
 const disableIpv6 = 'echo 1 2>/dev/null >/proc/sys/net/ipv6/conf/all/disable_ipv6'
 
 /**
@@ -40,7 +41,7 @@ export function labScript(
   const scripts = scriptCalls(commands)
   return [
     `. ${labFunctionsPath}`,
-    ...(programsMiB === null ? [] : limitLines(programsMiB)),
+    ...(programsMiB === null ? [] : limitLines(node, programsMiB)),
     ...nameLines(node, tool),
     ...(disablesIpv6 ? [disableIpv6] : []),
     ...[...tools].flatMap(([name, lines]) => hereDocument(`tool ${name}`, lines)),
@@ -58,8 +59,10 @@ export function labScript(
 }
 
 /** Returns the commands that move all programs of a virtual machine into a control group. */
-function limitLines(memoryMiB: number): string[] {
+function limitLines({ image }: Node, memoryMiB: number): string[] {
   return [
+    // The init of a container image manages the control groups itself.
+    ...(image === null ? [] : ['! grep -q cgroup /proc/mounts &&']),
     '(mkdir -p /run/violin/groups && mount -t cgroup2 none /run/violin/groups && cd /run/violin/groups &&',
     `  echo +memory >cgroup.subtree_control && mkdir lab && echo ${memoryMiB}M >lab/memory.max &&`,
     '  for p in $(cat cgroup.procs); do [ ! -e /proc/$p/exe ] || echo $p >lab/cgroup.procs || :; done) ||',
@@ -78,12 +81,14 @@ export function shutdownFile({ shutdown = [], place }: ForeignNode): ForeignFile
 }
 
 /** Returns the commands that give a renamed node its host name. In containerlab, its `alias:` makes that name resolve. */
-function nameLines({ name, foreign, files }: Node, tool: LabTool): string[] {
+function nameLines({ name, foreign, files, image }: Node, tool: LabTool): string[] {
   if (name === foreign.name) return []
   const isListed =
     tool === 'containerlab' || !isAlias(foreign.name) || files.some(({ path }) => path === '/etc/hosts')
+  // Docker sets any name, but the `hostname` of Debian refuses one with an underscore.
+  const program = image !== null && foreign.name.includes('_') ? `${containerBusybox} hostname` : 'hostname'
   return [
-    `run hostname ${asWord(foreign.name)}`,
+    `run ${program} ${asWord(foreign.name)}`,
     ...(isListed ? [] : [`echo 127.0.1.1 ${foreign.name} >>/etc/hosts`])
   ]
 }

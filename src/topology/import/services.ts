@@ -1,9 +1,9 @@
 /** Services and programs of imported labs that the image `router` contains and `tiny` lacks. */
 import { dnsmasqPath } from '#core/routing/config-paths.ts'
 import { parseCommand, simpleCommands } from './commands.ts'
-import type { ForeignCommand, LabTool } from './foreign.ts'
+import type { ForeignCommand, LabTool, Notes } from './foreign.ts'
 import { isFrr } from './frr.ts'
-import type { Node } from './node.ts'
+import type { Node, NodeOptions } from './node.ts'
 
 /** Start commands of services, by the names of their units in labs. */
 const services: ReadonlyMap<string, string> = new Map([
@@ -67,6 +67,14 @@ export function startsService(
     const parsed = parseCommand(text)
     return parsed.kind === 'service' && isWanted(parsed.service)
   })
+}
+
+/** Adds a note if a node starts the Apache of its own image in a namespace, where it fails without naming a remedy. */
+export function noteRootOnly({ name, image, foreign }: Node, { driver }: NodeOptions, notes: Notes): void {
+  if (image === null || driver !== 'netns') return
+  const start = foreign.commands.find((command) => startsService([command], (one) => one === 'apache2'))
+  const text = `Apache refuses to run as root, the only user of ${name}; use --driver uml`
+  if (start !== undefined) notes.add(start.place, 'services', text)
 }
 
 /** Returns whether a node has the configuration of a service that only a command may start, as in Kathará. */

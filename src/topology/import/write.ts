@@ -28,6 +28,7 @@ import {
   startsServicesLater,
   isBashScript,
   needsRouterImage,
+  noteRootOnly,
   startCommandOf
 } from './services.ts'
 import { noteMissingPrograms } from './stand-in.ts'
@@ -329,6 +330,7 @@ function entityOf(
   noteCpuLimit(node, options, notes)
   if (foreign.waitSeconds !== undefined) entity['wait'] = `${foreign.waitSeconds}s`
   noteMissingPrograms(node, tool, notes)
+  noteRootOnly(node, options, notes)
   const startsLater = startsServicesLater(node, tool)
   const env = { ...(startsLater ? { PATH: pathWithTools } : {}), ...variablesOf(node, notes) }
   if (Object.keys(env).length > 0) entity['env'] = env

@@ -940,6 +940,34 @@ topology:
 })
 
 describe('a lab whose container images this host has', () => {
+  const withImages = (files: Record<string, string>, options: { readonly driver?: 'netns' } = {}): Imported =>
+    imported(
+      (all) => readKathara(folderOf(files), 'lab', all),
+      () => [],
+      options
+    )
+
+  it('sets a host name with an underscore, which the program of Debian refuses', () => {
+    const { scripts } = withImages({ 'lab.conf': 'pc_1[0]=A\n' })
+    assert.match(scripts['lab.files/pc-1/startup.sh'] ?? '', /violin\/busybox hostname pc_1$/m)
+  })
+
+  it('limits the programs of a small virtual machine, and adds memory for its files', () => {
+    const { file, scripts, notes } = withImages({
+      'lab.conf': 'a[0]=A\na[mem]=24\n',
+      'a/data': 'x'.repeat(2 ** 21)
+    })
+    assert.equal(file.hosts['a']?.memory, '92M')
+    assert.match(scripts['lab.files/a/startup.sh'] ?? '', /! grep -q cgroup [^]*echo 24M >lab\/memory\.max/)
+    noted(notes, [])
+  })
+
+  it('advises virtual machines for Apache', () => {
+    const files = { 'lab.conf': 'a[0]=A\n', 'a.startup': 'true\nsystemctl start apache2\n' }
+    noted(withImages(files, { driver: 'netns' }).notes, [/a\.startup:2: Apache .* use --driver uml/])
+    noted(withImages(files).notes, [])
+  })
+
   it('of containerlab keeps them with their programs, and the files that these read', () => {
     const text = `name: own
 topology:

@@ -19,17 +19,17 @@ export interface Memory {
 export function memoryOf(node: Node, isAsWritten: boolean, { driver }: NodeOptions, notes: Notes): Memory {
   const { memoryMiB: statedMiB, disk, place } = node.foreign
   if (statedMiB === null) return { machineMiB: null, programsMiB: null }
-  const isPlain =
-    isAsWritten && node.frr === null && disk === undefined && filesMemory({ files: node.files }) === 0
-  // The init of another image can manage the control groups itself.
-  const isSmall = isPlain && (driver === 'netns' || node.image === null)
+  const filesMiB = filesMemory({ files: node.files })
+  const isPlain = isAsWritten && node.frr === null && disk === undefined
+  // A namespace has one limit for its files and its programs.
+  const isSmall = isPlain && (driver !== 'netns' || filesMiB === 0)
   const leastMiB = isSmall ? smallMemoryMiB : usualMemoryMiB
   if (statedMiB < leastMiB)
     notes.add(place, 'memory', `${node.name} gets ${leastMiB} MiB of memory instead of ${statedMiB}`)
   const mib = Math.max(leastMiB, Math.min(statedMiB, 999_999))
   return driver === 'netns' || mib >= usualMemoryMiB
     ? { machineMiB: mib, programsMiB: null }
-    : { machineMiB: usualMemoryMiB + mib, programsMiB: mib }
+    : { machineMiB: usualMemoryMiB + filesMiB + mib, programsMiB: mib }
 }
 
 /** Adds a note if a node can use more processors than the lab permits. A virtual machine has one, unless its disk states more. */
