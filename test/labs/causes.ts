@@ -24,7 +24,7 @@ const patterns = [
   ],
   ['real network', /no connection to the real network|add a jetway|violin attach|is not published/],
   ['memory', /MiB of memory instead/],
-  ['setting', /no such setting|no shutdown script/],
+  ['setting', /no such setting|certificates are not issued|no shutdown script/],
   ['routing', /FRR/],
   ['failed command', /ended with status|ended early|still runs|more warnings/]
 ] as const
@@ -44,8 +44,11 @@ export function causesOf({
 }): Map<string, Cause> {
   const causes = new Map<string, Cause>()
   const lacksDevice = new Set<string>()
+  // A lab that has all its images lacks no program of them.
+  const lacksImage = notes.some((note) => patterns[0][1].test(note))
+  const possible = patterns.filter(([cause]) => lacksImage || cause !== 'program of the image')
   for (const note of notes) {
-    const cause = patterns.find(([, pattern]) => pattern.test(note))?.[0] ?? 'other'
+    const cause = possible.find(([, pattern]) => pattern.test(note))?.[0] ?? 'other'
     const [machine = ''] = note.split(': ')
     if (cause === 'kernel') lacksDevice.add(machine)
     const follows =

@@ -6,6 +6,7 @@ import { compare } from './compare.ts'
 import { consequencesOf } from './consequences.ts'
 import { addInterface, newMachine } from './facts.ts'
 import { readProbe } from './probe.ts'
+import { sampleOf } from './sample.ts'
 
 const state = `@@ hostname
 pc
@@ -64,7 +65,17 @@ test('a failed command counts as the image only if its program is missing', () =
     'a: a:1: a command ended with status 127: nginx',
     'a: a:2: a command ended with status 2: ip r a x'
   ]
-  assert.deepEqual([...causesOf({ notes }).values()], ['program of the image', 'failed command'])
+  assert.deepEqual([...causesOf({ notes }).values()], ['failed command', 'failed command'])
+  notes.push('lab.conf:0: an image of VIOLIN replaces kathara/base')
+  assert.deepEqual([...causesOf({ notes }).values()], ['program of the image', 'failed command', 'image'])
+})
+
+test('a sample has labs of Linux machines from each folder, at equal distances', () => {
+  const paths = [...['1', '2', '3', '4', 'vendor'].map((name) => `a/${name}.clab.yml`), 'b/lab.conf']
+  const read = (path: string): string =>
+    path === 'b/lab.conf' ? 'pc[0]=A' : `kind: ${path.includes('vendor') ? 'ceos' : 'linux'}`
+  assert.deepEqual(sampleOf(paths, 2, read), ['a/1.clab.yml', 'a/3.clab.yml', 'b/lab.conf'])
+  assert.equal(sampleOf(paths, 9, read).length, 5)
 })
 
 test('a warning follows from a missing program only if the output of its machine shows that', () => {

@@ -1,7 +1,7 @@
 /**
  * Runs every Kathará and containerlab lab below a folder, and compares its machines with its files:
  *
- *     npm run test:labs -- FOLDER [--only PATTERN] [--jobs N] [--seconds N] [--out FILE]
+ *     npm run test:labs -- FOLDER [--sample N] [--image FILE]... [--only PATTERN] [--jobs N] [--seconds N] [--out FILE]
  *
  * Ends with status 1 if a lab does not run, or differs without a note. Needs root and the bundle (`npm run build`).
  */
@@ -13,11 +13,16 @@ import { meshOf, succeeded } from '../e2e/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { causesOf, missingPrograms } from './causes.ts'
 import { type LabResult, runLab } from './run.ts'
+import { sampleOf } from './sample.ts'
 import { isWrong, summaryOf } from './summary.ts'
+
+const importTimeoutMs = 600_000
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
+    sample: { type: 'string' },
+    image: { type: 'string', multiple: true, default: [] },
     only: { type: 'string', default: '' },
     jobs: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '120' },
@@ -25,12 +30,17 @@ const { values, positionals } = parseArgs({
   }
 })
 const [jobs, seconds] = [Number(values.jobs), Number(values.seconds)]
+const size = Number(values.sample ?? 1)
 const [folder] = positionals
-if (folder === undefined || !(Number.isInteger(jobs) && jobs > 0 && seconds > 0))
-  refuse('usage: npm run test:labs -- FOLDER [--only PATTERN] [--jobs N] [--seconds N] [--out FILE]')
-const paths = globSync('**/{lab.conf,*.clab.yml,*.clab.yaml}', { cwd: folder })
-  .filter((path) => new RegExp(values.only).test(path))
-  .toSorted()
+if (folder === undefined || !([jobs, size].every((one) => Number.isInteger(one) && one > 0) && seconds > 0))
+  refuse(
+    'usage: npm run test:labs -- FOLDER [--sample N] [--image FILE]... [--only PATTERN] [--jobs N] [--seconds N] [--out FILE]'
+  )
+const all = globSync('**/{lab.conf,*.clab.yml,*.clab.yaml}', { cwd: folder }).toSorted()
+const read = (path: string): string => readFileSync(resolve(folder, path), 'utf8')
+const paths = (values.sample === undefined ? all : sampleOf(all, size, read)).filter((path) =>
+  new RegExp(values.only).test(path)
+)
 if (paths.length === 0)
   refuse(`no lab.conf or *.clab.yml below ${folder} matches; choose another folder or pattern`)
 
@@ -64,8 +74,10 @@ const results: LabResult[] = []
   // Devices with `bridged` reach only this namespace, which leads nowhere.
   outside.connect(host)
   succeeded(await host.run(['sysctl', '-w', 'net.ipv4.ip_forward=1']))
-  await host.violin('jetway', 'allow', 'labs')
+  await host.violin('jetway', 'allow', 'labs', '--reach', 'host')
   await giveRouterImage(host.folder)
+  for (const file of values.image)
+    succeeded(await host.runViolin(['image', 'import', resolve(file)], { timeoutMs: importTimeoutMs }))
   const queue = paths.entries()
   // Labs that publish ports run one after the other, because many use the same port.
   let portsFree: Promise<unknown> = Promise.resolve()
@@ -74,7 +86,7 @@ const results: LabResult[] = []
       const file = resolve(folder, path)
       const run = (): Promise<LabResult> =>
         runLab({ host, name: `lab${index}`, timeoutMs: seconds * 1_000 }, file)
-      const hasPorts = /\[port\]|\bports:/.test(readFileSync(file, 'utf8'))
+      const hasPorts = /\[port\]|\bports:/.test(read(path))
       const running = hasPorts ? portsFree.then(run) : run()
       if (hasPorts) portsFree = running
       const result = await running

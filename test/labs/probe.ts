@@ -2,6 +2,9 @@
 import { quote } from '#core/base/shell.ts'
 import { after, canonical, type Machine, present, routeKey } from './facts.ts'
 
+/** Container images have it outside their PATH. */
+export const busybox = 'PATH=$PATH:/usr/lib/violin busybox'
+
 /** Values by the keys of {@link Machine.facts}; a route can have several. */
 export type Observed = ReadonlyMap<string, readonly string[]>
 
@@ -48,7 +51,7 @@ export function probeScript({ facts }: Machine): string {
     sysctl: `sysctl ${rest('sysctl').join(' ')}`,
     file: `md5sum /dev/null ${rest('file').map(quote).join(' ')}`,
     neighbour: `${rest('neighbour')
-      .map((one) => `(busybox arping -q -f -w 3 -I ${one} && echo ${one}) & `)
+      .map((one) => `(${busybox} arping -q -f -w 3 -I ${one} && echo ${one}) & `)
       .join('')}wait`,
     log: 'cat /var/log/run.log'
   }

@@ -73,6 +73,8 @@ interface Topology {
   readonly links?: readonly {
     readonly endpoints?: readonly (string | { readonly node: string; readonly interface: string })[]
     readonly endpoint?: { readonly node: string; readonly interface: string }
+    readonly type?: string
+    readonly 'host-interface'?: string
     readonly mtu?: number
   }[]
 }
@@ -91,17 +93,21 @@ function readContainerlab(path: string): Machine[] {
     return own?.kind ?? topology.groups?.[own?.group ?? '']?.kind ?? topology.defaults?.kind ?? 'linux'
   }
   for (const name of Object.keys(topology.nodes))
-    if (!kindOf(name).endsWith('bridge')) machines.set(name, { ...newMachine(name), isManaged: true })
-  for (const [index, { endpoint, endpoints = endpoint ? [endpoint] : [], mtu = 9_500 }] of (
-    topology.links ?? []
-  ).entries()) {
+    if (!/bridge$|^host$/.test(kindOf(name))) machines.set(name, { ...newMachine(name), isManaged: true })
+  for (const [index, link] of (topology.links ?? []).entries()) {
+    const { endpoint, endpoints = endpoint ? [endpoint] : [], mtu = 9_500 } = link
     const ends = endpoints.map((end) =>
       typeof end === 'string' ? end.split(':') : [end.node, end.interface]
     )
+    const hostEnd =
+      link.type === 'host'
+        ? link['host-interface']
+        : ends.find(([node = '']) => node === 'host' || kindOf(node) === 'host')?.[1]
     const bridge = ends.find(([node = '']) => !machines.has(node))?.[0]
     for (const [node = '', nic = ''] of ends) {
       const [machine, origin] = [machines.get(node), at('links', index)]
       if (machine !== undefined) addInterface(machine, nic, bridge ?? `link ${index}`, origin)
+      if (hostEnd !== undefined) machine?.facts.set(`host ${nic} ${hostEnd}`, { value: present, origin })
       if (bridge === undefined && endpoint === undefined)
         machine?.facts.set(`mtu ${nic}`, { value: String(mtu), origin })
     }

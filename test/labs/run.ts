@@ -11,8 +11,8 @@ import type { LabHost } from '#lab/host.ts'
 import { until } from '../e2e/world.ts'
 import { compare, type Difference, entityOf } from './compare.ts'
 import { consequencesOf } from './consequences.ts'
-import type { Machine } from './facts.ts'
-import { addNeighbours, type Observed, probeScript, readProbe } from './probe.ts'
+import { type Machine, present } from './facts.ts'
+import { addNeighbours, busybox, type Observed, probeScript, readProbe } from './probe.ts'
 import { readLab } from './read.ts'
 
 export interface LabResult {
@@ -45,6 +45,8 @@ interface Run {
 const deleteTimeoutMs = 60_000
 const probeTimeoutMs = 20_000
 const syncTimeoutMs = 30_000
+/** An address for documentation, which the host has on a link only for one request. */
+const hostAddress = '203.0.113.77'
 const logLines = 30
 
 /** `original`: the lab.conf or *.clab.yml. `machines`: what to expect, instead of what its files say. */
@@ -78,7 +80,8 @@ export async function runLab(run: Run, original: string, machines?: readonly Mac
     }
     const observations = new Map<Machine, Observed>()
     for (const machine of expected) {
-      const observed = readProbe(await output(run, machine, probeScript(machine)))
+      const observed = new Map(readProbe(await output(run, machine, probeScript(machine))))
+      for (const key of await workingHostLinks(run, machine)) observed.set(key, [present])
       observations.set(machine, observed)
       const log = observed.get('log') ?? []
       consequences.push(...consequencesOf(machine, log, notes))
@@ -102,6 +105,20 @@ export async function runLab(run: Run, original: string, machines?: readonly Mac
     logs
   }
   return { lab: original, driver, seconds, machines: expected.length, facts, ...found }
+}
+
+/** Returns the facts about links to the host on which the host answers an ARP probe. */
+async function workingHostLinks(run: Run, machine: Machine): Promise<string[]> {
+  const working: string[] = []
+  for (const key of machine.facts.keys()) {
+    const [kind, nic, end = ''] = key.split(' ')
+    if (kind !== 'host') continue
+    await run.host.run(['ip', 'address', 'add', hostAddress, 'dev', end])
+    const answer = await output(run, machine, `${busybox} arping -D -w 3 -I ${nic} ${hostAddress}`)
+    await run.host.run(['ip', 'address', 'delete', `${hostAddress}/32`, 'dev', end])
+    if (answer.includes(`reply from ${hostAddress}`)) working.push(key)
+  }
+  return working
 }
 
 /** Returns the folder above a lab that contains its binds, as the note about such a bind advises. */
