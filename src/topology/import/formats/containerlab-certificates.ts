@@ -65,8 +65,9 @@ function strengthOf(settings: CertificateSettings): Pick<CertificateRequest, 'ke
   const duration = settings['validity-duration'] ?? '0s'
   if (!/^(?:\d{1,7}(?:\.\d+)?[hms]){1,3}$/.test(duration))
     throw new Error('`validity-duration` must be a time such as 25h or 1h30m')
-  const seconds = duration
-    .matchAll(/([\d.]+)([hms])/g)
-    .reduce((sum, [, count, unit = '']) => sum + Number(count) * (unitSeconds[unit] ?? 0), 0)
+  const seconds = [...duration.matchAll(/([\d.]+)([hms])/g)].reduce(
+    (sum, [, count, unit = '']) => sum + Number(count) * (unitSeconds[unit] ?? 0),
+    0
+  )
   return { keyBits, validSeconds: seconds || yearSeconds }
 }
