@@ -7358,6 +7358,7 @@ components:
             - nat
             - ports
         bridge:
+          description: Its `bridge:` or its `interface:`.
           anyOf:
             - type: string
             - type: "null"

@@ -326,6 +326,7 @@ export interface ShowJetway {
   readonly name: string
   readonly lan: string
   readonly mode: Jetway['mode']
+  /** Its `bridge:` or its `interface:`. */
   readonly bridge: string | null
   /** Ports of the host that lead to machines, such as `8080:web:80`; absent in other modes. */
   readonly ports?: readonly string[]
