@@ -39,7 +39,7 @@ describe('violin import', () => {
   it('writes a valid topology file for each format of labs', async () => {
     for (const [source, name, entities] of [
       ['shop', 'shop', 5],
-      ['frr/frr01.clab.yml', 'frr01', 5],
+      ['frr/frr01.clab.yml', 'frr01', 7],
       ['zoo/little.graphml', 'little-net', 5]
     ] as const) {
       const made = await run(source)
@@ -99,7 +99,7 @@ describe('violin import', () => {
     assert.equal((await run('zoo/latin.graphml')).status, 0)
     assert.match(readFileSync(join(work, 'latin.violin.yaml'), 'utf8'), /^ {2}node-zurich:$/m)
     const windows = await run('frr/windows.clab.yml', '-o', 'windows.violin.yaml')
-    assert.match(windows.stdout, /^windows.violin.yaml: 5 entities/, windows.stderr)
+    assert.match(windows.stdout, /^windows.violin.yaml: 7 entities/, windows.stderr)
     const { status, stderr } = await run('frr/latin.clab.yml')
     assert.equal(status, 2)
     assert.match(
