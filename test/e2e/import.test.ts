@@ -318,7 +318,7 @@ test('a device keeps its name and /hostlab, shares /shared, and runs FRR only af
   assert.match(output, /b: FRR refused \S+ line 1/)
   await inside(home, 'manual/c', 'cat', '/configured')
   const edit =
-    'echo ip route 10.58.0.0/16 Null0 >>/etc/frr/frr.conf; systemctl restart frr; vtysh -c "show run"'
+    'echo ip route 10.77.0.0/16 Null0 >>/etc/frr/frr.conf; systemctl restart frr; vtysh -c "show run"'
   assert.match(await inside(home, 'manual/c', 'sh', '-c', edit), /ip route 10\.77\./)
   for (const name of ['b', 'c'])
     assert.equal(await inside(home, `manual/${name}`, 'cat', '/shared/motd'), 'welcome')
