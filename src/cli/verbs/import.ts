@@ -12,6 +12,7 @@ import { reportNotes } from '../input/import-notes.ts'
 import { readSource } from '../input/import-source.ts'
 import { findImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { readTopology } from '../input/topology-file.ts'
+import { issueCertificates } from '../lab-folder/certificates.ts'
 import { type JsonFlag, jsonFlag, type LabRootFlag, labRootFlag, pullFlag } from './common.ts'
 import { writeUserFile, writeUserFolder } from '../base/user-file.ts'
 
@@ -77,6 +78,7 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
     if (inFolder.length > 0) await writeUserFolder(join(base, folder), inFolder)
     await writeUserFile(file, written.yaml)
     const { lans, entities } = await readTopology(file)
+    issueCertificates(lab, base, notes)
     reportNotes(notes)
     const files = [...written.files.keys()].map((path) => join(base, path))
     if (json)
