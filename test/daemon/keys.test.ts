@@ -177,9 +177,10 @@ test('two versions signed during a partition merge into one, and the other is re
       [...slices.specs.values()].some(({ entities }) => entities.some(({ name }) => name === 'h1'))
     )
   const winner = hash(one) === bodies[0] ? one : two
-  // The loser stops the entity, and the winner may have to start it: either can happen last.
-  const runsOnlyOnWinner = (): boolean => runners().length === 1 && runners()[0] === winner
-  await Promise.race(both.map((host) => host.reconciled(runsOnlyOnWinner)))
+  // A version leaves the entity on the absent host if its signer knew that it ran there.
+  const placedOn = onlyViolin(winner)?.spec?.entities.find(({ name }) => name === 'h1')?.hosts[0]
+  const runsOnlyThere = (): boolean => runners().length === 1 && runners()[0]?.host.identity.id === placedOn
+  await Promise.race(both.map((host) => host.reconciled(runsOnlyThere)))
   const loser = winner === one ? two : one
   assert.equal((await winner.violins.show('net')).lost, null)
   const lost = await lostVersionOf(loser)

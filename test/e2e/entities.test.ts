@@ -168,14 +168,14 @@ test('an entity does not fail over while other hosts reach its host', async () =
   succeeded(await home.runViolin(['migrate', 'net/lan1', '--to', third.name]))
   const countEvents = async (what: string): Promise<number> =>
     (await next.violin('events')).split(what).length - 1
-  const [boots, doubts] = [await countEvents('x is booting'), await countEvents('p2 may be down')]
+  const boots = await countEvents('x is booting')
+  const connections = async (): Promise<string> =>
+    succeeded(await next.run(['ss', '-Htn', 'state', 'established', 'dst', runs.address])).stdout
+  await until('a direct connection', connections, (text) => text !== '')
   const way = ['blackhole', `${runs.address}/32`]
   succeeded(await next.run(['ip', 'route', 'replace', ...way]))
-  await until(
-    'it is missed there',
-    () => countEvents('p2 may be down'),
-    (times) => times > doubts
-  )
+  // No event is certain: a relayed connection can replace it before the host is suspected.
+  await until('its end', connections, (text) => text === '')
   // Longer than the timeout for lost hosts.
   const pings = home.runViolin(['exec', 'net/w', '--', 'ping', '-i', '0.1', '-c', '120', '10.0.0.2'])
   await pings.finally(() => next.run(['ip', 'route', 'del', ...way]))
