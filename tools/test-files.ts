@@ -1,12 +1,14 @@
 /** Runs test files, each in a process of its own, and kills a process that neither reports nor ends. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { relative } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { run } from 'node:test'
+import { type Concurrency, runJobs } from './job-slots.ts'
 
 export type TestEvent = { readonly type: string; readonly data: Record<string, unknown> }
 
 export interface Limits {
-  readonly concurrency: number
+  readonly concurrency: Concurrency
   /** A single test may take this long. */
   readonly testMs: number
   /** Time limit for a process to exit after its last test. Node can deadlock while it exits (nodejs/node#54918). */
@@ -15,46 +17,43 @@ export interface Limits {
 
 /** A process may report nothing for this long: before its first test it may build an image. */
 const maxSilenceMs = 900_000
-const lookEveryMs = 1_000
 
-/** Yields the events of all files. A killed process counts as a failed test with the name of its file. */
+/** Yields the events of all files, in their order. A killed process counts as a failed test with the name of its file. */
 export async function* runTestFiles(files: readonly string[], limits: Limits): AsyncGenerator<TestEvent> {
-  const deadlines = new Map<string, number>()
-  const ended = new Set<string>()
-  const timer = setInterval(() => {
-    for (const [file, deadline] of deadlines) {
-      if (performance.now() < deadline) continue
-      deadlines.delete(file)
-      killTestProcess(file)
-      process.stderr.write(`✖ ${relative('.', file)} did not end: killed\n`)
-    }
-  }, lookEveryMs)
-  try {
+  const reports = files.map((file) => ({ file, events: new PassThrough({ objectMode: true }) }))
+  const jobs = reports.map(({ file, events }) => async () => {
+    for await (const event of runTestFile(file, limits)) events.write(event)
+    events.end()
+  })
+  const ended = runJobs(jobs, limits.concurrency)
+  for (const { events } of reports) yield* events
+  await ended
+}
+
+async function* runTestFile(file: string, { testMs, exitMs }: Limits): AsyncGenerator<TestEvent> {
+  const kill = (): void => {
+    killTestProcess(file)
+    process.stderr.write(`✖ ${relative('.', file)} did not end: killed\n`)
+  }
+  const stream = run({
+    files: [file],
+    timeout: testMs,
     // A test that is cut off leaves what it opened; its file would never end by itself.
-    const stream = run({
-      files: [...files],
-      concurrency: limits.concurrency,
-      timeout: limits.testMs,
-      forceExit: true,
-      execArgv: ['./flush-results.ts', '../test/seed.ts'].flatMap((file) => [
-        '--import',
-        import.meta.resolve(file)
-      ])
-    })
+    forceExit: true,
+    execArgv: ['./flush-results.ts', '../test/seed.ts'].flatMap((one) => [
+      '--import',
+      import.meta.resolve(one)
+    ])
+  })
+  let timer = setTimeout(kill, maxSilenceMs)
+  try {
     for await (const event of stream as AsyncIterable<TestEvent>) {
-      const { file, name } = event.data
-      // Tests that several files share report the file that defines them, which has no process.
-      if (typeof file === 'string' && files.includes(file)) {
-        // The results of a file that ended early are reported later, in the order of the files.
-        if (event.type === 'test:complete' && name === file) ended.add(file)
-        if (ended.has(file)) deadlines.delete(file)
-        else if (event.type === 'test:summary') deadlines.set(file, performance.now() + limits.exitMs)
-        else if (event.type !== 'test:enqueue') deadlines.set(file, performance.now() + maxSilenceMs)
-      }
+      clearTimeout(timer)
+      timer = setTimeout(kill, event.type === 'test:summary' ? exitMs : maxSilenceMs)
       yield event
     }
   } finally {
-    clearInterval(timer)
+    clearTimeout(timer)
   }
 }
 

@@ -12,6 +12,7 @@ import { relative, resolve } from 'node:path'
 import { Readable } from 'node:stream'
 import { spec } from 'node:test/reporters'
 import { parseArgs } from 'node:util'
+import type { Concurrency } from './job-slots.ts'
 import { runTestFiles, type TestEvent } from './test-files.ts'
 
 /** Time limit of a test; the longest one boots all of Figure 2 on a busy machine. */
@@ -21,7 +22,7 @@ const exitMs = 30_000
 
 interface Group {
   readonly files: readonly string[]
-  readonly concurrency: number
+  readonly concurrency: Concurrency
 }
 
 interface Phase extends Group {
@@ -48,23 +49,26 @@ const failedPath = '.scratch/failed-tests'
 /** Seconds that each file took in the last run, the slowest first. */
 const timesPath = '.scratch/test-times'
 
+const processors = availableParallelism()
+const oneByOne: Concurrency = { min: 1, max: 1 }
+
 function phases(files: readonly string[]): Phase[] {
-  if (values.failed) return [{ files, concurrency: 1 }]
+  if (values.failed) return [{ files, concurrency: oneByOne }]
   const timed = files.filter((file) => alone.test(file))
   // Tests that measure time mostly wait. They keep half of the processors.
-  const spare = timed.length > 0 ? Math.floor(availableParallelism() / 2) : 0
+  const spare = timed.length > 0 ? Math.floor(processors / 2) : 0
   const beside = files.filter((file) => spare > 0 && computing.test(file) && !alone.test(file))
   const parallel = files.filter((file) => !timed.includes(file) && !beside.includes(file))
   // The long files start first, so that the short ones keep all processors busy until the end.
   const longFirst = parallel.toSorted((a, b) => Number(endToEnd.test(b)) - Number(endToEnd.test(a)))
   return [
-    { files: longFirst, concurrency: availableParallelism() + 1 },
+    { files: longFirst, concurrency: { min: processors + 1, max: 2 * processors + 1 } },
     {
       files: timed.filter((file) => !lossless.test(file)),
-      concurrency: 1,
-      beside: { files: beside, concurrency: spare }
+      concurrency: oneByOne,
+      beside: { files: beside, concurrency: { min: spare, max: spare } }
     },
-    { files: timed.filter((file) => lossless.test(file)), concurrency: 1 }
+    { files: timed.filter((file) => lossless.test(file)), concurrency: oneByOne }
   ]
 }
 

@@ -19,7 +19,7 @@ function resultsOf(t: TestContext, text: string): { file: string; results: [type
     program,
     `const { runTestFiles } = await import(${JSON.stringify(runner)})
     const results = []
-    const limits = { concurrency: 1, testMs: 60_000, exitMs: 100 }
+    const limits = { concurrency: { min: 1, max: 1 }, testMs: 60_000, exitMs: 100 }
     for await (const { type, data } of runTestFiles([${JSON.stringify(file)}], limits))
       if (type === 'test:pass' || type === 'test:fail') results.push([type, data.name])
     console.log(JSON.stringify(results))`
