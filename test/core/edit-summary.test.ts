@@ -41,3 +41,14 @@ test('a note of where the files of a machine are is no edit', () => {
 test('counts the edits after the third', () => {
   assert.equal(summarizeEdit(spec, specOf('x y p q r s t'.split(' '))), 'adds p, adds q, adds r and 2 more')
 })
+
+test('names a move by the host that ran the machine', () => {
+  const summary = (to: string, runner: string | null, before = spec): string =>
+    summarizeEdit(before, withMove(before, 'y', id(to)), () => (runner === null ? null : id(runner)))
+  assert.equal(summary('A', 'A'), 'keeps y on its host')
+  assert.equal(summary('A', null, withPower(spec, 'y', false)), 'keeps y on its host')
+  assert.equal(summary('A', null), 'restarts y')
+  // After a failover.
+  assert.equal(summary('A', 'B'), 'moves y')
+  assert.match(summary('B', 'B'), /^keeps y on its host/)
+})

@@ -1,5 +1,6 @@
 /** Says in one line what a new version of a VIOLIN changes. */
 import { findByName } from '../base/find-by-name.ts'
+import type { HostId } from '../base/ids.ts'
 import { listFirst } from '../base/list-first.ts'
 import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
 import { formatLinkSettings, joinLinkSettings, type LinkSettings } from '../spec/link.ts'
@@ -7,13 +8,22 @@ import type { Spec, SpecEntity } from '../spec/spec.ts'
 
 const maxListed = 3
 
-/** Returns a text such as `cuts r1:eth0, stops pc1`; empty: no entity, vLAN or checkpoint differs. */
-export function summarizeEdit(before: Spec, after: Spec): string {
+/**
+ * Returns a text such as `cuts r1:eth0, stops pc1`; empty: no entity, vLAN or checkpoint differs. `runnerOf` returns the
+ * host that ran an entity before; null: none.
+ */
+export function summarizeEdit(
+  before: Spec,
+  after: Spec,
+  runnerOf: (entity: SpecEntity) => HostId | null = ({ hosts }) => hosts[0] ?? null
+): string {
   const saved = (spec: Spec): { name: string; id: string }[] =>
     (spec.checkpoints ?? []).map(({ name, id }) => ({ name: `the checkpoint ${name}`, id }))
   const edits = [
     ...editsOf(saved(before), saved(after), ({ name }) => [`replaces ${name}`]),
-    ...editsOf(before.entities, after.entities, entityEdits),
+    ...editsOf(before.entities, after.entities, (former, entity) =>
+      entityEdits(former, entity, runnerOf(former))
+    ),
     ...editsOf(before.lans, after.lans, ({ name }) => [`changes ${name}`])
   ]
   return listFirst(edits, maxListed)
@@ -34,13 +44,17 @@ function editsOf<Part extends { readonly name: string }>(
   return [...edits, ...Array.from(remaining.keys(), (name) => `removes ${name}`)]
 }
 
-function entityEdits(before: SpecEntity, after: SpecEntity): string[] {
+function entityEdits(before: SpecEntity, after: SpecEntity, runner: HostId | null): string[] {
   const { name } = after
   if (after.rollback !== undefined && before.rollback !== after.rollback) return [`rolls back ${name}`]
   if (before.stopped !== after.stopped) return [`${after.stopped === true ? 'stops' : 'starts'} ${name}`]
   if (before.generation !== after.generation) {
-    if (before.hosts[0] !== after.hosts[0]) return [`moves ${name}`]
-    if (isDeepEqual(before.hosts, after.hosts)) return [`restarts ${name}`]
+    if ((runner ?? before.hosts[0]) !== after.hosts[0]) return [`moves ${name}`]
+    const hasFailed = runner === null && after.stopped !== true
+    if (hasFailed && isDeepEqual(before.hosts, after.hosts)) return [`restarts ${name}`]
+    const unplaced = { hosts: null, generation: null, keptOn: null }
+    if (isDeepEqual({ ...before, ...unplaced }, { ...after, ...unplaced }))
+      return [`keeps ${name} on its host`]
   }
   const links = after.nics.flatMap(({ name: nic, link = {} }) => {
     const former = findByName(before.nics, nic)?.link ?? {}

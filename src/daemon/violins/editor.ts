@@ -3,6 +3,7 @@ import { directRecipients } from '#core/records/holders.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Signer, HostId, ViolinId } from '#core/base/ids.ts'
+import { publishedClaimHolder } from '#core/run/claims.ts'
 import { startedBy } from '#core/run/plan.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Grant, ShareRole } from '#core/records/format/sharing-body.ts'
@@ -463,7 +464,10 @@ export class ViolinEditor {
     const isInForce = (violin.sharing?.records ?? [violin.record]).some(({ hash }) => hash === record.hash)
     if (!isInForce && content.spec !== null) throw conflictError(violin)
     if (before !== null && violin.sharing !== null && content.spec !== null) this.assertCurrent(before)
-    const edits = before?.spec == null || violin.spec === null ? '' : summarizeEdit(before.spec, violin.spec)
+    const edits =
+      before?.spec == null || violin.spec === null
+        ? ''
+        : summarizeEdit(before.spec, violin.spec, (entity) => publishedClaimHolder(before.runs, entity))
     this.#parts.eventLog.add(
       content.spec === null ? 'deleted' : before === null ? 'created' : 'changed',
       violin,
