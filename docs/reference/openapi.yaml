@@ -1413,6 +1413,8 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
+                dryRun:
+                  type: boolean
                 timeoutMs:
                   type: integer
                   minimum: 0
@@ -1469,6 +1471,8 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
+                dryRun:
+                  type: boolean
                 timeoutMs:
                   type: integer
                   minimum: 0

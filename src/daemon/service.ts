@@ -177,10 +177,9 @@ function entityMethods({
   entityChanges
 }: ServiceParts): Pick<Service, 'addNic' | 'removeNic' | 'link' | 'power'> {
   return {
-    addNic: ({ violin, entity, lan, ip, timeoutMs }) =>
-      entityChanges.changeNics(violin, entity, { lan, ...(ip === undefined ? {} : { ip }) }, timeoutMs),
-    removeNic: ({ violin, entity, nic, timeoutMs }) =>
-      entityChanges.changeNics(violin, entity, nic, timeoutMs),
+    addNic: ({ lan, ip, ...request }) =>
+      entityChanges.changeNics(request, { lan, ...(ip === undefined ? {} : { ip }) }),
+    removeNic: (request) => entityChanges.changeNics(request, request.nic),
     link: (request) => entityChanges.link(request),
     power: (request) => entityChanges.power(request)
   }

@@ -292,6 +292,17 @@ test('a plan names `snapshot:`, `mtu:` and `placement:`, and only the MTU restar
   assert.equal(changesTo(fixed)[0], `change violin ${fixed.name}: changed: placement`)
 })
 
+test('a vNIC on a vLAN with `mtu:` comes and goes without a restart', () => {
+  const both = [...lans, lan('b', '10.0.1.0/24', { mtu: 9_000 })]
+  const on = (names: string): Topology => topology(both, [entity('x', names.split(' '))])
+  for (const [before, after] of [
+    ['a', 'a b'],
+    ['a b', 'a'],
+    ['a', 'b']
+  ] as const)
+    assert.equal(plan(settle(on(before), hosts), on(after)).at(-1)?.kind, 'change')
+})
+
 test('a plan shows the old and new values of each change', () => {
   const motd = (text: string): EntityFile => ({ path: '/etc/motd', mode: 0o644, data: Buffer.from(text) })
   const nics = (ip: string, delayUs: number): TopologyNic[] => [

@@ -18,7 +18,7 @@ function started(folder: string, entities: object[]): FileLosses {
     runs: new Map([[violin, new Map([['old', { body: { entities } }]])]])
   }
   const records = { view, onChange() {}, runsOfHolders: () => view.runs.get(violin) }
-  return new FileLosses({ self: 'new', records, folder, log: silentLog } as never)
+  return new FileLosses({ self: 'new', records, folder, eventLog: { add() {} }, log: silentLog } as never)
 }
 
 test('a host remembers where a machine ran, also after a restart of its daemon', async () => {
@@ -52,4 +52,26 @@ test('a machine that never ran has lost nothing', async () => {
   assert.equal(await abandonedAfter(['refused', 1]), null)
   assert.equal(await abandonedAfter(['booting', 1], ['failed', 1]), null)
   assert.equal(await abandonedAfter(['booting', 1], ['running', 1], ['failed', 1]), 'old')
+})
+
+test('after a vNIC with an MTU was added, a crash is a loss, and a restart for a new MTU is none', async () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-losses-'))
+  const losses = started(folder.path, [])
+  const warningAfter = (run: string, ...mtus: number[]): string => {
+    const nics = mtus.map((mtu, index) => ({ name: `eth${index}`, lan: `lan${index}`, ips: [], mtu }))
+    const machine = {
+      ...entity,
+      files: [],
+      nics,
+      services: nics.map(({ name, mtu }) => `mtu ${name} ${mtu}`)
+    }
+    losses.started({ id: violin } as never, machine, { id: run, origin: null }, 1, false)
+    return losses.warningOf(violin, 'm')
+  }
+  warningAfter('first')
+  warningAfter('first', 9_000)
+  assert.match(warningAfter('second', 9_000), /without the files/)
+  warningAfter('second', 9_000, 1_400)
+  assert.equal(warningAfter('third', 9_000, 1_300), '')
+  await losses.close()
 })

@@ -48,7 +48,7 @@ test('a waiting move ends at once when the entity is moved, stopped or deleted m
   await using stack = new AsyncDisposableStack()
   const [owner, , washington, chicago] = await meshWithVhost(stack)
   const { changes, moves, statuses } = owner
-  const power = new EntityChanges({ changes, statuses })
+  const power = new EntityChanges(owner)
   makeUnresponsive(washington)
   // A change that waited for this would exceed the time limit of the test.
   const neverMs = 3_600_000

@@ -1,8 +1,10 @@
 /** Tests the `mtu:` of a vLAN with both drivers and between hosts. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
+import { onTerminal } from '../cli/violin.ts'
+import { giveRouterImage } from '../images/router-image.ts'
 import { vmDriver } from './drivers.ts'
-import { apply, inside, meshOf, succeeded } from './world.ts'
+import { apply, inside, meshOf, show, succeeded } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
 after(() => lab[Symbol.asyncDispose]())
@@ -10,7 +12,7 @@ const home = lab.host('p1')
 
 const topology = (mtu: number): string => `
 name: net
-lans: { lan1: { subnet: 10.0.0.0/24, mtu: ${mtu} } }
+lans: { lan1: { subnet: 10.0.0.0/24, mtu: ${mtu} }, lan2: { subnet: 10.0.1.0/24, mtu: 4000 } }
 hosts:
   a: { lan: lan1, on: p1, ip: 10.0.0.1, driver: netns }
   b: { lan: lan1, on: p2, ip: 10.0.0.2, driver: netns }
@@ -37,9 +39,30 @@ for (const mtu of [9_500, 576])
       await inside(home, `net/${from}`, 'ping', '-c', '2', '-s', String(mtu - 28), `10.0.0.${to}`)
   })
 
-test('`nic add` warns that a vLAN with an MTU restarts the machine', async () => {
-  const { stderr } = succeeded(await home.runViolin(['nic', 'add', 'net/a', '--lan', 'lan1']))
-  assert.deepEqual(stderr.match(/\w+ restarts.*/g), [
-    'a restarts and loses its files: the MTU of a vNIC changed'
-  ])
+test('a vNIC with an MTU comes and goes while its machine keeps its files', async () => {
+  const machines = ['net/a', 'net/c']
+  for (const machine of machines) {
+    await inside(home, machine, 'touch', '/root/note')
+    const { stderr } = succeeded(await home.runViolin(['nic', 'add', machine, '--lan', 'lan2']))
+    assert.doesNotMatch(stderr, /restarts/)
+    assert.match(await inside(home, machine, 'ip', 'link', 'show', 'eth1'), / mtu 4000 /)
+  }
+  await inside(home, 'net/a', 'ping', '-c', '2', '-s', '3972', '10.0.1.2')
+  await home.violin('nic', 'remove', 'net/a', 'eth1')
+  await apply(home, topology(576))
+  for (const machine of machines) await inside(home, machine, 'ls', '/root/note')
+  assert.doesNotMatch(await home.violin('events', 'net'), /without the files/)
+})
+
+test('`nic` asks only before a restart, and only at a terminal', async () => {
+  const router = 'routers: { r: { nics: [a, b], nat: b, driver: netns, on: p1 } }'
+  await giveRouterImage(home.folder)
+  await apply(home, `name: nat\nlans: { a: { subnet: 10.0.1.0/24 }, b: { subnet: 10.0.2.0/24 } }\n${router}`)
+  const add = (...args: string[]) =>
+    onTerminal({ dir: home.folder }, ['nic', 'add', 'nat/r', '--lan', ...args], 'n\n')
+  assert.match((await add('b')).stdout, /r restarts and loses its files: its services changed\. Continue\?/)
+  assert.equal((await show(home, 'nat')).version, 1)
+  assert.equal((await add('a')).status, 0)
+  assert.equal((await add('b', '--yes')).status, 0)
+  assert.match(succeeded(await home.runViolin(['nic', 'remove', 'nat/r', 'eth3'])).stderr, /r restarts/)
 })

@@ -21,7 +21,7 @@ writeFileSync(
   join(folder, 'q.yaml'),
   `
 name: q
-lans: { a: { subnet: 10.0.1.0/24, cable: true }, b: { subnet: 10.0.2.0/24, mtu: 4000 }, c: { subnet: 10.0.3.0/24 } }
+lans: { a: { subnet: 10.0.1.0/24, cable: true }, b: { subnet: 10.0.2.0/24, mtu: 4000 }, c: { subnet: 10.0.3.0/24, mtu: 3000 } }
 hosts:
   x: { lan: a, driver: netns, on: p1, shared: { /common: '' } }
   y: { lan: c, driver: netns, on: p2 }
@@ -80,7 +80,11 @@ test('vNICs of both models come and go without a restart', async () => {
     const bootId = await sh(target, 'cat /proc/sys/kernel/random/boot_id')
     for (const _ of [1, 2]) {
       await home.violin('nic', 'add', target, '--lan', 'c', ...patience)
-      await sh(target, `grep -x 1 /sys/class/net/${nic}/carrier && ping -c 1 -W 20 -I ${nic} 10.0.3.1`)
+      await sh(
+        target,
+        `grep -x 1 /sys/class/net/${nic}/carrier && ping -c 1 -W 20 -s 2972 -I ${nic} 10.0.3.1`
+      )
+      assert.equal(await sh(target, `cat /sys/class/net/${nic}/mtu`), '3000')
       await home.violin('nic', 'remove', target, nic, ...patience)
       await sh(target, `[ ! -e /sys/class/net/${nic} ]`)
     }

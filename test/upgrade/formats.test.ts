@@ -66,6 +66,15 @@ test('records of release 0.2.0 run after an upgrade and a reboot, and its hosts 
     assert.equal(await inside(h2, `${name}/b`, 'sh', '-c', 'echo ${#KEY23}'), '1000')
     assert.match(await inside(h2, `${name}/b`, 'ip', 'link', 'show', 'eth0'), /mtu 1400/)
   }
+  // Only its slices restart a machine for a vNIC with an MTU.
+  const restarts = async (machine: string, ...args: string[]): Promise<boolean> => {
+    await inside(h1, machine, 'touch', '/root/note')
+    const isAnnounced = succeeded(await h1.runViolin(['nic', ...args])).stderr.includes('loses its files')
+    assert.equal(await inside(h1, machine, 'ls', '/root'), isAnnounced ? '' : 'note')
+    return isAnnounced
+  }
+  assert.equal(await restarts('new/a', 'add', 'new/a', '--lan', 'lan1'), false)
+  assert.equal(await restarts('new/b', 'add', 'new/b', '--lan', 'lan1'), true)
   // That release would run the machine without keeping its files.
   const input =
     'name: kept\ndriver: netns\nlans: { lan1: { subnet: 10.0.0.0/24 } }\nhosts: { a: { lan: lan1, on: h2, keep: true } }\n'
@@ -74,4 +83,19 @@ test('records of release 0.2.0 run after an upgrade and a reboot, and its hosts 
     await h1.runViolin(['link', 'set', 'new/b', '--corrupt', '1%']),
     /h2 would not understand `corrupt: 1%` of b; upgrade violin there, or omit/
   )
+
+  await inside(h1, 'new/b', 'touch', '/root/note')
+  await h2.stopDaemon()
+  h2.program = violinProgram()
+  await h2.startDaemon()
+  await h1.violin('wait', 'new', '--for', 'running')
+  await inside(h1, 'new/b', 'ls', '/root/note')
+  const { stdout } = succeeded(await h1.runViolin(['plan', '-', '--json'], { input: topology('new', 8081) }))
+  assert.partialDeepStrictEqual(JSON.parse(stdout), {
+    steps: [
+      { name: 'a', kind: 'change' },
+      { name: 'b', kind: 'restart' }
+    ]
+  })
+  assert.equal(await restarts('new/b', 'remove', 'new/b', 'eth1'), true)
 })

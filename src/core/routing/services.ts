@@ -128,7 +128,7 @@ export function servicesOf(spec: Spec, entity: SpecEntity, macOf: MacOf): Servic
   return { files, start: startScript(entity, [...serviceFiles, ...files]), services }
 }
 
-/** Lists the MTUs as services, because a machine must restart to apply a new MTU of its vLAN. */
+/** Slices of release 0.2.0 notice a new MTU only by these lines. Later ones ignore them, and compare the vNICs. */
 function mtuServices({ lans }: Spec, { nics }: SpecEntity): string[] {
   return nics.flatMap(({ name, lan }) => {
     const mtu = findByName(lans, lan)?.mtu

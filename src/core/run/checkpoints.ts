@@ -49,7 +49,11 @@ export function topologyDigest(spec: Spec, sha256: (bytes: Uint8Array) => Uint8A
   const machines = ownMachinesOf(spec).map((entity) => {
     const machine = machineSpecOf(spec, entity, () => '' as never)
     const changing = { keptSince: entity.keptSince !== undefined, stopped: undefined, rollback: undefined }
-    const network = { nics: withoutLinkSettings(machine.nics), routes: machine.routes }
+    const network = {
+      nics: withoutLinkSettings(machine.nics),
+      routes: machine.routes,
+      services: machine.services
+    }
     return JSON.stringify({ ...restartValues(machine), ...changing, ...network }, canonical)
   })
   return hex(sha256(ascii(encodeURIComponent(machines.toSorted().join()))).subarray(0, 16))

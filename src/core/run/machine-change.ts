@@ -62,17 +62,41 @@ const restartFields: readonly (keyof MachineSpec)[] = [
   ...wordList(entityWords).flatMap((word) => (word.restarts ? [word.field] : []))
 ]
 
-/** Returns the fields whose change restarts the machine; none if it keeps running. `files` stands for the user's files. */
+/**
+ * Returns the fields whose change restarts the machine; none if it keeps running. `files` stands for the user's files,
+ * and `nics` for the MTU of a vNIC that stays.
+ */
 export function restartCauses(running: MachineSpec, desired: MachineSpec): (keyof MachineSpec)[] {
   const [a, b] = comparable(running, desired)
   const changed = restartFields.filter((field) => !isDeepEqual(a[field], b[field]))
-  return isDeepEqual(ownFiles(a), ownFiles(b)) ? changed : [...changed, 'files']
+  if (!isDeepEqual(ownFiles(a), ownFiles(b))) changed.push('files')
+  if (hasNewMtu(a.nics, b.nics)) changed.push('nics')
+  return changed
 }
 
-/** Returns the values whose change restarts the machine. A word that a later release adds does not change them. */
+export type NicMtu = Pick<SpecNic, 'name' | 'lan' | 'mtu'>
+
+/** Returns whether a vNIC that stays gets another MTU. Its device and its port keep the MTU of their creation. */
+export function hasNewMtu(before: readonly NicMtu[], after: readonly NicMtu[]): boolean {
+  return after.some((nic) => before.some((former) => isSameNic(former, nic) && former.mtu !== nic.mtu))
+}
+
+/** Returns whether a slice of release 0.2.0 restarts the machine for its services, which include each vNIC with an MTU. */
+export function restartsInOlderSlice(running: MachineSpec, desired: MachineSpec): boolean {
+  return !isDeepEqual(running.services, desired.services)
+}
+
+/**
+ * Returns the values whose change restarts the machine, apart from {@link hasNewMtu}. A word that a later release adds
+ * does not change them.
+ */
 export function restartValues(machine: MachineSpec): object {
   const fields = restartFields.toSorted().map((field) => [field, machine[field]])
-  return { ...Object.fromEntries(fields), files: ownFiles(machine) }
+  return { ...Object.fromEntries(fields), services: servicesWithoutMtus(machine), files: ownFiles(machine) }
+}
+
+function servicesWithoutMtus({ services = [] }: MachineSpec): string[] {
+  return services.filter((line) => !line.startsWith('mtu '))
 }
 
 /** Returns whether two specs of an entity need the same machine, so that the machine needs no change. */
@@ -95,7 +119,11 @@ function hasSameLivePart(one: MachineSpec, other: MachineSpec): boolean {
  * that release. So services are not compared then, and the list of generated files on one side is used for both.
  */
 function comparable(a: MachineSpec, b: MachineSpec): readonly [MachineSpec, MachineSpec] {
-  if (a.services !== undefined && b.services !== undefined) return [a, b]
+  if (a.services !== undefined && b.services !== undefined)
+    return [
+      { ...a, services: servicesWithoutMtus(a) },
+      { ...b, services: servicesWithoutMtus(b) }
+    ]
   const common = { services: [], generated: a.generated ?? b.generated ?? [] }
   return [
     { ...a, ...common },
@@ -119,9 +147,13 @@ export function nicChanges(
   after: Pick<SpecEntity, 'nics'>
 ): { readonly removed: readonly SpecNic[]; readonly added: readonly SpecNic[] } {
   const isIn = (nics: readonly SpecNic[], nic: SpecNic): boolean =>
-    nics.some(({ name, lan }) => name === nic.name && lan === nic.lan)
+    nics.some((other) => isSameNic(other, nic))
   return {
     removed: before.nics.filter((nic) => !isIn(after.nics, nic)),
     added: after.nics.filter((nic) => !isIn(before.nics, nic))
   }
+}
+
+function isSameNic(one: NicMtu, other: NicMtu): boolean {
+  return one.name === other.name && one.lan === other.lan
 }

@@ -7,7 +7,7 @@ import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
 import type { Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
 import type { WordTable } from '../spec/word-types.ts'
 import { entityWords, lanWords, violinWords } from '../spec/words.ts'
-import { isLiveChange, type MachineSpec, restartCauses } from './machine-change.ts'
+import { isLiveChange, type MachineSpec, restartCauses, restartsInOlderSlice } from './machine-change.ts'
 import { machineSpecOf } from './reconcile.ts'
 import { entityValueChanges, lanValueChanges, type ValueChange, violinValueChanges } from './value-changes.ts'
 
@@ -26,14 +26,16 @@ export interface Change {
 /**
  * Returns the changes from `before` (null: nothing yet) to `after`, in the file's order, removals last. `runnerOf`
  * returns the host that runs an entity now, which is not the first of its list after a failover or a drain.
- * `hasLostFiles`: the host with its kept files is no longer a member.
+ * `hasLostFiles`: the host with its kept files is no longer a member. `inOlderSlices`: the entities that a slice of
+ * release 0.2.0 runs.
  */
 export function planChanges(
   before: Spec | null,
   after: Spec,
   placement: Placement,
   runnerOf: (entity: SpecEntity) => HostId | null = ({ hosts }) => hosts[0] ?? null,
-  hasLostFiles: (entity: SpecEntity) => boolean = () => false
+  hasLostFiles: (entity: SpecEntity) => boolean = () => false,
+  inOlderSlices: ReadonlySet<string> = new Set()
 ): Change[] {
   const changes = violinChanges(before, after)
   for (const lan of after.lans)
@@ -47,14 +49,14 @@ export function planChanges(
     else {
       const machines = [machineSpecOf(before, former, noMac), machineSpecOf(after, entity, noMac)] as const
       const values = isDeepEqual(former, entity) ? {} : { values: entityValueChanges(former, entity) }
-      changes.push(
-        withKeptFiles(
-          { ...base, ...entityChange([former, entity], machines, placed, runnerOf(former)), ...values },
-          former,
-          entity,
-          hasLostFiles
-        )
+      const change = entityChange(
+        [former, entity],
+        machines,
+        placed,
+        runnerOf(former),
+        inOlderSlices.has(entity.name)
       )
+      changes.push(withKeptFiles({ ...base, ...change, ...values }, former, entity, hasLostFiles))
     }
   }
   for (const lan of before?.lans ?? [])
@@ -107,8 +109,9 @@ function withKeptFiles(
 }
 
 /** Returns a warning for each machine that an edit without a plan restarts, such as `violin nic add`. */
-export function restartWarnings(before: Spec, after: Spec): string[] {
-  return planChanges(before, after, { entities: new Map(), lans: new Map() }).flatMap(
+export function restartWarnings(before: Spec, after: Spec, inOlderSlices: ReadonlySet<string>): string[] {
+  const placement = { entities: new Map(), lans: new Map() }
+  return planChanges(before, after, placement, undefined, undefined, inOlderSlices).flatMap(
     ({ kind, name, why }) => {
       const entity = kind === 'restart' ? findByName(after.entities, name) : undefined
       if (entity === undefined || !isMachine(entity) || entity.stopped === true) return []
@@ -166,7 +169,8 @@ function entityChange(
   [before, after]: readonly [SpecEntity, SpecEntity],
   [running, desired]: readonly [MachineSpec, MachineSpec],
   { why, away = false }: { readonly why: string; readonly away?: boolean },
-  runner: HostId | null
+  runner: HostId | null,
+  isInOlderSlice: boolean
 ): Pick<Change, 'kind' | 'why'> {
   const leavesHost = runner !== null && !after.hosts.includes(runner)
   if (leavesHost) {
@@ -181,13 +185,12 @@ function entityChange(
   if (before.stopped === true && after.stopped !== true) return { kind: 'restart', why: 'it was stopped' }
   const causes = restartCauses(running, desired)
   const changed = `changed: ${changedWords(before, after).join(', ')}`
-  if (causes.some((cause) => cause !== 'services')) return { kind: 'restart', why: changed }
-  if (causes.length > 0) {
-    const hasNewMtu = desired.nics.some(
-      ({ name, mtu }) => running.nics.find((nic) => nic.name === name)?.mtu !== mtu
-    )
-    return { kind: 'restart', why: hasNewMtu ? 'the MTU of a vNIC changed' : 'its services changed' }
-  }
+  if (causes.some((cause) => cause !== 'services' && cause !== 'nics'))
+    return { kind: 'restart', why: changed }
+  if (causes.includes('nics')) return { kind: 'restart', why: 'the MTU of a vNIC changed' }
+  if (causes.length > 0) return { kind: 'restart', why: 'its services changed' }
+  if (isInOlderSlice && restartsInOlderSlice(running, desired))
+    return { kind: 'restart', why: 'an older release runs it, and cannot add or remove a vNIC with `mtu:`' }
   if (!isDeepEqual(before, after)) return { kind: 'change', why: changed }
   if (isLiveChange(running, desired))
     return { kind: 'change', why: 'configuration of its running services changed' }

@@ -97,6 +97,8 @@ export const sliceCapabilities = {
   delayedStarts: { release: '0.3.0', flag: 'delaysStarts' },
   probes: { release: '0.3.0', flag: 'watchesProbes' },
   checkpoints: { release: '0.3.0', flag: 'holdsMachines' },
+  /** It adds and removes a vNIC with an MTU while the machine runs. Older slices restart the machine. */
+  hotplugMtu: { release: '0.3.0', flag: 'hotplugsMtu' },
   /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */
   storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' }
 } as const

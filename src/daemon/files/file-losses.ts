@@ -14,7 +14,8 @@ import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { generationOf } from '#core/run/claims.ts'
-import { type MachineSpec, restartValues } from '#core/run/machine-change.ts'
+import { hasNewMtu, type MachineSpec, type NicMtu, restartValues } from '#core/run/machine-change.ts'
+import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { makeFolder, replaceFile } from '#process/durable.ts'
 import type { EntityRun } from '#slice/status.ts'
@@ -40,11 +41,19 @@ interface OwnRun {
   readonly id: string
   /** Digest of the settings whose change restarts the machine. The plan has announced that loss. */
   readonly settings: string
+  /** Its last vNICs. The plan has announced the restart for a new MTU, too. */
+  readonly nics: readonly NicMtu[]
   /** Empty: it lost no files. */
   readonly warning: string
 }
 
-const ownRun = z.object({ id: z.string(), settings: z.string(), warning: z.string() })
+const nicMtu = z.object({ name: z.string(), lan: z.string(), mtu: z.number().exactOptional() })
+const ownRun = z.object({
+  id: z.string(),
+  settings: z.string(),
+  nics: z.array(nicMtu).default([]),
+  warning: z.string()
+})
 const lastRuns = z.object({
   own: ownRun.exactOptional(),
   host: z.string(),
@@ -135,13 +144,12 @@ export class FileLosses {
     const last = this.#ownRun(violin.id, name)
     const expected = this.#expected.get(`${violin.id} ${name}`)
     const host = this.#parts.self
-    if (last?.id === run.id && expected === undefined) {
-      const highest = this.#runs.get(violin.id)?.get(name)?.claim ?? 0
-      return claim > highest ? this.#store(violin.id, name, { own: last, host, claim }) : undefined
-    }
+    const nics = machine.nics.map((nic) => nicMtu.parse(nic))
+    if (last?.id === run.id && expected === undefined)
+      return this.#continued(violin.id, name, last, nics, claim)
     this.#expected.delete(`${violin.id} ${name}`)
     const settings = hex(crypto.sha256(encodeJson(restartValues(machine))).subarray(0, 8))
-    const isUnplanned = !isComplete && last?.settings === settings
+    const isUnplanned = !isComplete && last?.settings === settings && !hasNewMtu(last.nics, nics)
     const where = expected ?? (isUnplanned ? 'before it, its slice or its host ended' : null)
     const hasCopy = !isComplete && run.origin !== null && machine.snapshotSeconds !== undefined
     const until = run.origin?.at(-1)?.until
@@ -150,8 +158,17 @@ export class FileLosses {
     const text = hasCopy ? `with the files that it had ${copy}` : loss
     if (text !== '')
       this.#parts.eventLog.add(hasCopy ? 'snapshot-used' : 'files-lost', violin, `${name} starts ${text}`)
-    const own = { id: run.id, settings, warning: text === '' ? '' : `it started ${text}` }
+    const own = { id: run.id, settings, nics, warning: text === '' ? '' : `it started ${text}` }
     this.#store(violin.id, name, { own, host, claim })
+  }
+
+  /** Stores the new claim or vNICs of a machine that keeps running. */
+  #continued(violin: ViolinId, name: string, last: OwnRun, nics: readonly NicMtu[], claim: number): void {
+    const runs = this.#runs.get(violin)?.get(name) as LastRuns
+    // A new MTU belongs to the next run.
+    const own = isDeepEqual(last.nics, nics) || hasNewMtu(last.nics, nics) ? last : { ...last, nics }
+    if (claim > runs.claim) this.#store(violin, name, { own, host: this.#parts.self, claim })
+    else if (own !== last) this.#store(violin, name, { ...runs, own })
   }
 
   /** Forgets the machines that their owner has stopped or removed. Resolves when that is stored. */

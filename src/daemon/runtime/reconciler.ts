@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { ViolinId } from '#core/base/ids.ts'
+import type { SliceCapability } from '#core/spec/capabilities.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import {
   type LocalPart,
@@ -129,6 +130,11 @@ export class Reconciler {
   failureOf(violin: ViolinId, entity: string): string | null {
     const entry = this.#parts.claims.entities(violin).get(entity)
     return entry?.state === 'failed' ? entry.reason : null
+  }
+
+  /** Returns whether the slice of a VIOLIN has a release without a capability. */
+  sliceLacks(violin: ViolinId, capability: SliceCapability): boolean {
+    return this.#parts.slices.get(violin)?.supports(capability) === false
   }
 
   refusedBy(limits: Limits): ReturnType<Claims['refusedBy']> {
@@ -384,7 +390,7 @@ export class Reconciler {
 
   /** A slice of an older release would ignore access rules. */
   async #replaceUnfilteredSlice(violin: ViolinId, { lans }: LocalPart): Promise<void> {
-    const isOld = this.#parts.slices.get(violin)?.supports('accessRules') === false
+    const isOld = this.sliceLacks(violin, 'accessRules')
     if (!isOld || lans.every(({ access }) => access === undefined)) return
     this.#closeUnusedDoors(violin, null)
     await this.#parts.slices.remove(violin)

@@ -29,6 +29,8 @@ export interface HostStatus {
   readonly trouble: string
   readonly entities: readonly EntityStatus[]
   readonly switches: readonly SwitchStatus[]
+  /** Whether its slice has the capability `hotplugMtu`; absent: a daemon of an older release. */
+  readonly hotplugsMtu?: boolean
   /** Digest of all other fields, for requests that wait for a change. */
   readonly digest: string
 }
@@ -39,6 +41,7 @@ const status: z.ZodType<HostStatus> = z.object({
   trouble: text,
   entities: z.array(entityStatus).max(specLimits.entities),
   switches: z.array(switchStatus).max(specLimits.lans),
+  hotplugsMtu: z.boolean().exactOptional(),
   digest: text
 })
 
@@ -178,7 +181,8 @@ export class Statuses {
       entities: this.#reconciler.violins
         .entities(violin)
         .map((entity) => withWarning(entity, running?.gap ?? '')),
-      switches: [...(running?.switches.values() ?? [])]
+      switches: [...(running?.switches.values() ?? [])],
+      hotplugsMtu: !this.#reconciler.sliceLacks(violin, 'hotplugMtu')
     }
     return { ...content, digest: hex(crypto.sha256(encodeJson(content)).subarray(0, 8)) }
   }

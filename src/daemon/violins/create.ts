@@ -64,6 +64,7 @@ export function createEditing(
     doors,
     peers,
     violins,
+    statuses,
     waiting,
     loads,
     roundTrips: needs.roundTrips,
@@ -90,6 +91,6 @@ export function createEditing(
       specOf: (violin) => images.topologyFiles.specOf(violin)
     }),
     jetways: new Jetways({ changes, statuses, peers }),
-    entityChanges: new EntityChanges({ changes, statuses })
+    entityChanges: new EntityChanges({ host, peers, violins, changes, statuses })
   }
 }

@@ -17,14 +17,16 @@ import type { Progress } from '#api/results.ts'
 import type { ViolinEditor } from './editor.ts'
 import { formatSeconds } from '../status/state-waiter.ts'
 import { entityState, type StatusMap } from '../status/show.ts'
-import type { HostStatus, Statuses } from '../status/statuses.ts'
+import type { HostStatus } from '../status/statuses.ts'
+import type { Violins } from '../status/violins.ts'
+import { machinesInOlderSlices, type OlderSlicesParts } from './outdated-hosts.ts'
 
 /** Entities that an error names. */
 const maxNamed = 3
 
-export interface EntityChangesParts {
+export interface EntityChangesParts extends OlderSlicesParts {
   readonly changes: ViolinEditor
-  readonly statuses: Statuses
+  readonly violins: Violins
 }
 
 export class EntityChanges {
@@ -85,29 +87,34 @@ export class EntityChanges {
 
   /**
    * Adds a vNIC to an entity (`change` is a spec), or removes one (`change` is its name). Reports the progress until
-   * the machine has applied the change.
+   * the machine has applied the change. With `dryRun`, only reports the warnings.
    */
   async *changeNics(
-    name: string,
-    entity: string,
-    change: NicSpec | string,
-    timeoutMs: number
+    { violin: name, entity, timeoutMs, dryRun }: Omit<Parameters<Service['removeNic']>[0], 'nic'>,
+    change: NicSpec | string
   ): AsyncGenerator<Progress, void, void> {
-    const { changes, statuses } = this.#parts
+    const { changes, statuses, violins } = this.#parts
     const deadline = AbortSignal.timeout(timeoutMs)
     const removed = typeof change === 'string' ? change : null
     let added = null as SpecNic | null
-    let warnings: readonly string[] = []
-    const violin = await changes.change(name, (spec) => {
+    let warnings: readonly Progress[] = []
+    const before = violins.findOwned(name)
+    const inOlderSlices = await machinesInOlderSlices(this.#parts, before)
+    const edit = (spec: Spec): Spec => {
       const { spec: changed, nic } =
         typeof change === 'string'
           ? { spec: removeNic(spec, entity, change), nic: null }
           : addNic(spec, entity, change)
       added = nic
-      warnings = restartWarnings(spec, changed)
+      warnings = restartWarnings(spec, changed, inOlderSlices).map((text) => ({ kind: 'warning', text }))
       return changed
-    })
-    for (const text of warnings) yield { kind: 'warning', text }
+    }
+    if (dryRun === true) {
+      edit(before.spec as Spec)
+      return yield* warnings
+    }
+    const violin = await changes.change(name, edit)
+    yield* warnings
     yield { kind: 'step', text: `version ${violin.version} is signed and stored` }
     yield* changes.distribute(violin)
     for await (const latest of statuses.follow(namedHosts(violin.spec as Spec), violin.id, deadline)) {

@@ -39,7 +39,8 @@ import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { DefinedMachines } from './defined-machines.ts'
 import type { KernelChecks } from './kernel-checks.ts'
-import { readersOf } from './outdated-hosts.ts'
+import { machinesInOlderSlices, readersOf } from './outdated-hosts.ts'
+import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 
 /**
@@ -91,6 +92,7 @@ export interface PlannerParts {
   readonly records: Records
   readonly peers: Peers
   readonly violins: Violins
+  readonly statuses: Statuses
   readonly loads: Loads
   readonly roundTrips: RoundTrips
   readonly kernels: KernelChecks
@@ -180,6 +182,7 @@ export class Planner {
       ...keptImages.map((hash) => [hash, hash] as const)
     ])
     const programs = await this.#parts.images.programsOf(topology.entities, images)
+    const older = await machinesInOlderSlices(this.#parts, existing, topology.lans)
     const rank = (name: string, host: HostId): string =>
       hex(crypto.sha256(ascii(`violin rank ${topology.name} ${name} ${host}`)))
     const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
@@ -195,7 +198,7 @@ export class Planner {
       const { among } = topology
       const placement = among ? placeWhole(among, candidates, formerSpec, placeOn) : placeOn(candidates)
       const spec = withBoundAccess(resolveTopology(wanted, placement, formerSpec, images), formerSpec)
-      const changes = this.#changes(formerSpec, spec, placement, runs)
+      const changes = this.#changes(formerSpec, spec, placement, runs, older)
       // A machine that restarts anyway gets the current values.
       const started = startedBy(changes)
       const staying = inherited.filter(({ entity }) => !started.has(entity.name))
@@ -238,12 +241,25 @@ export class Planner {
     })
   }
 
-  #changes(before: Spec | null, after: Spec, placement: Placement, runs: ViolinView['runs']): Change[] {
+  #changes(
+    before: Spec | null,
+    after: Spec,
+    placement: Placement,
+    runs: ViolinView['runs'],
+    inOlderSlices: ReadonlySet<string>
+  ): Change[] {
     const hasLostFiles = (entity: SpecEntity): boolean => {
       const keeper = expectedKeeper(entity, runs)
       return keeper !== undefined && this.#parts.peers.isFormerMember(keeper)
     }
-    return planChanges(before, after, placement, (entity) => expectedRunner(runs, entity), hasLostFiles)
+    return planChanges(
+      before,
+      after,
+      placement,
+      (entity) => expectedRunner(runs, entity),
+      hasLostFiles,
+      inOlderSlices
+    )
   }
 
   #assertLoadable({ entities }: Spec): void {
