@@ -7,7 +7,7 @@ import type { EventRow, Show } from '#api/results.ts'
 import { controlGroupsOf } from '#lab/control-groups.ts'
 import { workload } from '../e2e/world.ts'
 import { extraViolations } from './extras.ts'
-import { type Machine, members, type Model, topologyOf } from './model.ts'
+import { type Machine, members, type Model, topologyOf, secondMtu } from './model.ts'
 import { networkViolations } from './network.ts'
 import { entityIn, neighbours, type Observation } from './observe.ts'
 import type { World } from './world.ts'
@@ -77,6 +77,10 @@ export const effects: typeof recovery = {
       else if (!isDeepStrictEqual(links, hasSecondNic ? [!isLinkDown, true] : [!isLinkDown]))
         yield `the links of ${name} are up: ${links?.join()}`
       else if (inside.get(name)?.colour !== entry.env.COLOUR) yield `${name} has an outdated environment`
+      else if (
+        !isDeepStrictEqual(inside.get(name)?.mtus, hasSecondNic ? [model.mtu, secondMtu] : [model.mtu])
+      )
+        yield `${name} has the MTUs ${inside.get(name)?.mtus.join()}`
       else if (allowed.host !== null && entity.host !== allowed.host) yield `${name} runs on ${entity.host}`
     }
     if (!isDeepStrictEqual(parse(topologyText), topologyOf(model)))

@@ -6,6 +6,8 @@ export const violin = 'n'
 export const owner = 'h1'
 export const hostNames: readonly string[] = [owner, 'h2', 'h3', 'h4']
 export const jetway = 'out'
+/** MTU of the vLAN on which machines get and lose a vNIC. */
+export const secondMtu = 4_000
 /** A file of every machine that the topology describes. */
 export const notePath = '/etc/note'
 /** All machines begin with the same text, which `save` must not confuse. */
@@ -128,7 +130,7 @@ export function isRestricted({ isDraining, settings }: Host): boolean {
 export function topologyOf({ machines, mtu, jetway: state }: Model): object {
   return {
     name: violin,
-    lans: { lan1: { subnet: '10.0.1.0/24', mtu }, lan2: { subnet: '10.0.2.0/24' } },
+    lans: { lan1: { subnet: '10.0.1.0/24', mtu }, lan2: { subnet: '10.0.2.0/24', mtu: secondMtu } },
     hosts: Object.fromEntries(machines.map(({ name, entry }) => [name, entry])),
     ...(state === null ? {} : { jetways: { [jetway]: { lan: 'lan1', on: owner, mode: 'nat' } } })
   }

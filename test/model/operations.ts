@@ -117,8 +117,6 @@ export const operations: Readonly<Record<string, Operation>> = {
       const adds = (machine.hasSecondNic = !machine.hasSecondNic)
       const args = adds ? ['add', pathOf(machine), '--lan', 'lan2'] : ['remove', pathOf(machine), 'eth1']
       const { text, run } = command(world, 'nic', ...args)
-      // A virtual machine has a limited number of spare devices.
-      if (machine.entry.driver === 'uml' && adds) allowEnd(machine)
       const isDone = async (): Promise<boolean> =>
         entityIn((await world.violin('show', violin, '--json').then(JSON.parse)) as Show, machine.name)?.nics
           .length === (adds ? 2 : 1)
