@@ -47,7 +47,7 @@ function refusal(code: string, message: RegExp): (error: unknown) => boolean {
 test('a waiting move ends at once when the entity is moved, stopped or deleted meanwhile', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, , washington, chicago] = await meshWithVhost(stack)
-  const { changes, moves, statuses } = owner
+  const { changes, moves } = owner
   const power = new EntityChanges(owner)
   makeUnresponsive(washington)
   // A change that waited for this would exceed the time limit of the test.

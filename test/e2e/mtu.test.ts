@@ -4,7 +4,7 @@ import { after, test } from 'node:test'
 import { onTerminal } from '../cli/violin.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { vmDriver } from './drivers.ts'
-import { apply, inside, meshOf, show, succeeded } from './world.ts'
+import { apply, inside, meshOf, show, succeeded, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
 after(() => lab[Symbol.asyncDispose]())
@@ -49,7 +49,13 @@ test('a vNIC with an MTU comes and goes while its machine keeps its files', asyn
   }
   await inside(home, 'net/a', 'ping', '-c', '2', '-s', '3972', '10.0.1.2')
   await home.violin('nic', 'remove', 'net/a', 'eth1')
+  // This also removes lan2 from the host of c.
   await apply(home, topology(576))
+  await until(
+    'the removal',
+    () => inside(home, 'net/c', 'ip', 'link'),
+    (links) => !links.includes('eth1')
+  )
   for (const machine of machines) await inside(home, machine, 'ls', '/root/note')
   assert.doesNotMatch(await home.violin('events', 'net'), /without the files/)
 })

@@ -80,7 +80,7 @@ test('records of release 0.2.0 run after an upgrade and a reboot, and its hosts 
     'name: kept\ndriver: netns\nlans: { lan1: { subnet: 10.0.0.0/24 } }\nhosts: { a: { lan: lan1, on: h2, keep: true } }\n'
   refused(await h1.runViolin(['apply', '-'], { input }), /older release, which does not know `keep:` of a/)
   refused(
-    await h1.runViolin(['link', 'set', 'new/b', '--corrupt', '1%']),
+    await h1.runViolin(['link', 'set', 'new/b:eth0', '--corrupt', '1%']),
     /h2 would not understand `corrupt: 1%` of b; upgrade violin there, or omit/
   )
 

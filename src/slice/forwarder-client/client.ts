@@ -91,6 +91,8 @@ export class ForwarderClient {
   readonly #probes = new Map<number, ProbeEvents>()
   /** Times of the latest failures, by thread. */
   readonly #failures: readonly number[][]
+  /** vLANs that are no longer wanted, but still have the port of a virtual machine. */
+  #leaving = new Set<LanKey>()
   #nextPort = 1
   #nextCapture = 1
   #nextStatus = 1
@@ -113,12 +115,8 @@ export class ForwarderClient {
   /** Sets the complete list of vLANs. Adds, changes and removes vLANs in the worker accordingly. */
   setLans(specs: readonly LanSpec[]): void {
     const names = new Set(specs.map(({ lan }) => lan))
-    for (const lan of this.#lans.keys()) {
-      if (names.has(lan)) continue
-      this.#lans.delete(lan)
-      this.#reports.delete(lan)
-      this.#post(lan, { kind: 'lan-remove', lan })
-    }
+    this.#leaving = new Set([...this.#lans.keys()].filter((lan) => !names.has(lan)))
+    this.#removeUnusedLans()
     const senders = sendingThreads(specs, this.#threads.count)
     for (const spec of specs) {
       const threads = senders.get(spec.lan) ?? []
@@ -129,6 +127,19 @@ export class ForwarderClient {
       this.#lans.set(spec.lan, command)
       this.#threadOf.set(spec.lan, thread)
       this.#post(spec.lan, command)
+    }
+  }
+
+  /** Removing a vLAN closes its ports, and a guest cannot unplug a device whose port has closed. */
+  #removeUnusedLans(): void {
+    const used = new Set<LanKey>()
+    for (const { lan, source } of this.#ports.values()) if (source.kind !== 'tap') used.add(lan)
+    for (const lan of this.#leaving) {
+      if (used.has(lan)) continue
+      this.#leaving.delete(lan)
+      this.#lans.delete(lan)
+      this.#reports.delete(lan)
+      this.#post(lan, { kind: 'lan-remove', lan })
     }
   }
 
@@ -179,6 +190,7 @@ export class ForwarderClient {
     if (command === undefined) return
     this.#ports.delete(port)
     this.#post(command.lan, { kind: 'port-remove', port })
+    if (this.#leaving.has(command.lan)) this.#removeUnusedLans()
   }
 
   setTrunk(session: TrunkSessionParams): void {
@@ -322,7 +334,7 @@ export class ForwarderClient {
         if (!this.#lans.has(report.report.lan)) return
         this.#reports.set(report.report.lan, report.report)
         for (const watch of this.#watchers) watch(report.report)
-        return events.lan(report.report)
+        return this.#leaving.has(report.report.lan) ? undefined : events.lan(report.report)
       case 'trunk':
         return this.#handleTrunk(thread, report)
       case 'trunk-wanted':
