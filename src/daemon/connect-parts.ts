@@ -102,6 +102,7 @@ export function connectParts(
       violins,
       changes,
       handoffs,
+      statuses: plane.statuses,
       ...callbacks
     }),
     sessions: new Sessions(host, records, slices, mesh, () => settings.limits)

@@ -5,6 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { Progress } from '#api/results.ts'
+import { reportProgress } from '#daemon/files/transfer-progress.ts'
 import { Departure } from '#daemon/violins/departure.ts'
 import { publishHostRecord } from '#daemon/peers/host.ts'
 import { blockOwner } from '#daemon/violins/owner-policy.ts'
@@ -136,7 +137,8 @@ test('`leave --yes` waits while entities keep moving, and stops only one that do
   let nowMs = 0
   t.mock.method(performance, 'now', () => nowMs)
   const here = ['a', 'b', 'c', 'stuck']
-  const spec = { entities: here.map((name) => ({ name, hosts: ['other'] })) }
+  const spec = { entities: here.map((name) => ({ name, kind: 'host', driver: 'netns', hosts: ['other'] })) }
+  const arrival = { name: 'stuck', state: 'pending', reason: 'fetches its files from self' }
   const watchers = new Set<() => void>()
   const watch = (notify: () => void) => watchers.add(notify).delete.bind(watchers, notify)
   const view = {
@@ -147,7 +149,8 @@ test('`leave --yes` waits while entities keep moving, and stops only one that do
     host: { identity: { id: 'self' } },
     // A revoked host publishes nothing.
     records: { view, set: { isRevoked: () => true }, onChange: watch },
-    reconciler: { entitiesToRun: () => here, violins: { watch } },
+    reconciler: { entitiesToRun: () => here, keptHere: () => [], violins: { watch } },
+    statuses: { ofAll: () => new Map([['other', { entities: [arrival] }]]) },
     violins: { listWithOneOwnerKey: () => [] },
     mesh: { members: () => ['other'], addresses: () => [] }
   } as never).leave(true)
@@ -161,5 +164,14 @@ test('`leave --yes` waits while entities keep moving, and stops only one that do
     return texts([(await next).value as Progress])
   }
   for (const name of ['a', 'b', 'c']) assert.equal(await nextAfter(100_000, true), `moved net/${name}`)
+  const onProgress = reportProgress(arrival, () => undefined)
+  nowMs += 5_000
+  for (const mib of [1, 2, 3]) {
+    onProgress(mib * 2 ** 20)
+    assert.equal(await nextAfter(100_000, false), `net/stuck: fetches its files from self: ${mib} MiB`)
+  }
+  // The transfer has failed, and begins again.
+  onProgress(2 ** 20)
   assert.equal(await nextAfter(120_000, false), 'net/stuck did not move: stopped')
+  assert.equal(await nextAfter(0, false), 'deleting the files of net/stuck')
 })

@@ -23,7 +23,7 @@ import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import { keptFormatOf } from './kept-formats.ts'
 import { hostIdText, type KeptId, type KeptStore, keyOf } from './kept-store.ts'
-import { openMachineStream, serveMachineStream, sessionOutput } from './machine-files.ts'
+import { type OnProgress, openMachineStream, serveMachineStream, sessionOutput } from './machine-files.ts'
 
 /** Time for an answer, for which a host may have to measure or delete many files. */
 const answerTimeoutMs = 60_000
@@ -110,7 +110,13 @@ export class KeptHandover {
   }
 
   /** Takes the files over from a host, for a machine that this host has claimed. Throws ViolinError. */
-  async fetch(from: HostId, id: KeptId, entity: SpecEntity, maxBytes: number): Promise<void> {
+  async fetch(
+    from: HostId,
+    id: KeptId,
+    entity: SpecEntity,
+    maxBytes: number,
+    onProgress?: OnProgress
+  ): Promise<void> {
     const { mesh, store, records, claimOf } = this.#parts
     // That host checks the request against the record.
     await records.sync.run(from, [id.violin], AbortSignal.timeout(answerTimeoutMs))
@@ -122,7 +128,7 @@ export class KeptHandover {
         const note = { kind: 'received', from, transfer } as const
         await store.add(
           id,
-          (entry) => keptFormatOf(entity).unpack(entry, sessionOutput(stream, maxBytes)),
+          (entry) => keptFormatOf(entity).unpack(entry, sessionOutput(stream, maxBytes, onProgress)),
           note
         )
       } finally {

@@ -206,10 +206,14 @@ export function serveMachineStream<Q>(
   mesh.serveStream(name, (stream, from) => void serve(stream, from))
 }
 
+/** Gets the number of bytes that have arrived so far. */
+export type OnProgress = (bytes: number) => void
+
 interface ReceiveOptions {
   /** Gets the path of the received file. */
   readonly beforeReplacing?: (received: string) => Promise<void>
   readonly maxBytes?: number
+  readonly onProgress?: OnProgress
 }
 
 /**
@@ -219,12 +223,12 @@ interface ReceiveOptions {
 export async function receiveArchive(
   openStream: () => Promise<Duplex>,
   path: string,
-  { beforeReplacing, maxBytes }: ReceiveOptions = {}
+  { beforeReplacing, maxBytes, onProgress }: ReceiveOptions = {}
 ): Promise<boolean> {
   await makeFolder(dirname(path), 0o700)
   const partial = `${path}.new`
   try {
-    if (!(await receive(await openStream(), partial, maxBytes))) return false
+    if (!(await receive(await openStream(), partial, maxBytes, onProgress))) return false
     await assertWhole(partial)
     // The user of the slice reads it, whatever the daemon's umask.
     await chmod(partial, 0o644)
@@ -244,11 +248,12 @@ export async function receiveArchive(
 export async function receive(
   stream: Duplex,
   path: string,
-  maxBytes: number = maxMovedBytes
+  maxBytes: number = maxMovedBytes,
+  onProgress?: OnProgress
 ): Promise<boolean> {
   await using file = await open(path, 'w', 0o644)
   try {
-    for await (const bytes of sessionOutput(stream, maxBytes)) await file.writeFile(bytes)
+    for await (const bytes of sessionOutput(stream, maxBytes, onProgress)) await file.writeFile(bytes)
     return true
   } catch (error: unknown) {
     if (error instanceof ViolinError && error.code === 'not-running-here') return false
@@ -260,7 +265,11 @@ export async function receive(
  * Returns the standard output of a session. Throws ViolinError if the program fails or sends too much, with the code
  * `not-running-here` if the machine is not running yet or cannot tell what changed.
  */
-export async function* sessionOutput(stream: Duplex, maxBytes: number): AsyncGenerator<Uint8Array> {
+export async function* sessionOutput(
+  stream: Duplex,
+  maxBytes: number,
+  onProgress?: OnProgress
+): AsyncGenerator<Uint8Array> {
   const decoder = new SessionDecoder()
   let bytes = 0
   let problem = ''
@@ -285,6 +294,7 @@ export async function* sessionOutput(stream: Duplex, maxBytes: number): AsyncGen
           `they have more than ${maxBytes / 2 ** 20} MiB`,
           'delete files in the machine, or keep it where it is'
         )
+      onProgress?.(bytes)
       yield payload
     }
   throw new ViolinError('refused', 'the connection ended', 'it is retried')

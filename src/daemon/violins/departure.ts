@@ -4,8 +4,11 @@
  * members.
  */
 import { ViolinError, errorData } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
+import { isMachine } from '#core/spec/drivers.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
@@ -16,12 +19,15 @@ import type { Reconciler } from '../runtime/reconciler.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { ViolinEditor } from './editor.ts'
+import { isProgress } from '../files/transfer-progress.ts'
+import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 
 /** Time limit for slices to stop. If one takes longer, the departure is aborted. */
 const stopTimeoutMs = 30_000
-/** Time without a completed move after which a host that leaves gives up the others. */
+/** Time without progress of any move after which a host that leaves gives them up. */
 const moveTimeoutMs = 120_000
+const progressCheckMs = 5_000
 const maxNamed = 5
 /** Number of members to notify before leaving. They notify the other members. */
 const maxNotifiedMembers = 8
@@ -35,6 +41,7 @@ interface DepartureParts {
   readonly violins: Violins
   readonly changes: ViolinEditor
   readonly handoffs: Handoffs
+  readonly statuses: Statuses
   readonly mesh: Mesh
   readonly eventLog: EventLog
   /** Called when the host has left. Stops everything except the API, and deletes the identity. */
@@ -85,7 +92,10 @@ export class Departure {
   }
 
   /** Moves entities and vSwitches to the next host in their lists; reports those that cannot move. */
-  async *#handOverAll(timeoutMs: number, timeoutFor: 'each' | 'all'): AsyncGenerator<Progress, void, void> {
+  async *#handOverAll(
+    timeoutMs: number,
+    timeoutFor: 'progress' | 'all'
+  ): AsyncGenerator<Progress, void, void> {
     const failed = new Set<string>()
     for (const { violin, entity, name } of this.#runningHere()) {
       const objection = this.#objectionToMove(violin, entity)
@@ -97,19 +107,48 @@ export class Departure {
       this.#runningHere()
         .map(({ name }) => name)
         .filter((name) => !failed.has(name))
-    const deadline = performance.now() + timeoutMs
+    let deadline = performance.now() + timeoutMs
+    // A transfer or a boot that fails again and again repeats its lines, which is no progress.
+    const seen = new Set<string>()
     for (let waiting = movable(); waiting.length > 0;) {
       const before = waiting
-      await this.#until(
-        () => movable().length < before.length,
-        timeoutFor === 'each' ? timeoutMs : Math.max(0, deadline - performance.now()),
-        () => `${listFirst(movable(), maxNamed)} did not move`
-      )
+      const waitMs = Math.max(0, Math.min(progressCheckMs, deadline - performance.now()))
+      const hasMoved = await this.#until(() => movable().length < before.length, waitMs)
+      const news = hasMoved ? [] : (await this.#arrivals()).filter((line) => !seen.has(line))
+      for (const line of news) seen.add(line)
+      if (news.length > 0) yield { kind: 'waiting', text: listFirst(news, 1) }
       waiting = movable()
       const remaining = new Set(waiting)
-      for (const name of before) if (!remaining.has(name)) yield { kind: 'step', text: `moved ${name}` }
+      const moved = before.filter((name) => !remaining.has(name))
+      if (timeoutFor === 'progress' && moved.length + news.length > 0)
+        deadline = performance.now() + timeoutMs
+      for (const name of moved) yield { kind: 'step', text: `moved ${name}` }
+      if (moved.length === 0 && performance.now() >= deadline)
+        throw timeoutError(`${listFirst(waiting, maxNamed)} did not move`)
     }
     yield* this.#handOverSwitches()
+  }
+
+  /** Returns a line for each entity of this host that another host boots, or for which it receives data. */
+  async #arrivals(): Promise<string[]> {
+    const { mesh, statuses } = this.#parts
+    const byViolin = Map.groupBy(this.#runningHere(), ({ violin }) => violin)
+    const lines = Array.from(byViolin, async ([violin, here]) => {
+      const listed = new Set(here.flatMap(({ entity }) => this.#entityOf(violin, entity)?.hosts ?? []))
+      const targets = mesh.members().filter((host) => listed.has(host))
+      return [...(await statuses.ofAll(targets, violin)).values()].flatMap((status) =>
+        here.flatMap(({ entity, name }) => {
+          const { state, reason = '' } = findByName(status?.entities ?? [], entity) ?? {}
+          if (state === 'booting') return `${name}: booting`
+          return state === 'pending' && isProgress(reason) ? `${name}: ${reason}` : []
+        })
+      )
+    })
+    return (await Promise.all(lines)).flat()
+  }
+
+  #entityOf(violin: ViolinId, name: string): SpecEntity | undefined {
+    return findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], name)
   }
 
   /** Returns the entities that run or will run here. */
@@ -124,7 +163,7 @@ export class Departure {
   /** Returns why no other host can take over an entity; null: another host can. */
   #objectionToMove(violin: ViolinId, name: string): string | null {
     const { view } = this.#parts.records
-    const entity = view.violins.get(violin)?.spec?.entities.find((one) => one.name === name)
+    const entity = this.#entityOf(violin, name)
     if (entity?.device !== undefined) return 'a device chooses its portal itself'
     const others = (entity?.hosts ?? []).filter((host) => host !== this.#parts.host.identity.id)
     if (others.length === 0)
@@ -218,7 +257,7 @@ export class Departure {
   async *#moveAway(stop: boolean): AsyncGenerator<Progress, void, void> {
     yield* this.#giveUpCheckpoints(stop)
     try {
-      yield* this.#handOverAll(moveTimeoutMs, 'each')
+      yield* this.#handOverAll(moveTimeoutMs, 'progress')
     } catch (error: unknown) {
       if (!stop) throw error
       yield { kind: 'warning', text: `${errorData(error).message}: stopped` }
@@ -230,15 +269,19 @@ export class Departure {
         `${remaining.length} entities run on this host and cannot move (${listFirst(remaining, maxNamed)})`,
         'delete them first, or stop them with `violin leave --yes`'
       )
-    const kept = this.#parts.reconciler.keptHere().join(', ')
-    if (kept === '') return
+    const unkept = this.#runningHere().flatMap(({ violin, entity, name }) => {
+      const machine = this.#entityOf(violin, entity)
+      return machine !== undefined && isMachine(machine) && machine.keptSince === undefined ? name : []
+    })
+    const owners = [...unkept, ...this.#parts.reconciler.keptHere()].join(', ')
+    if (owners === '') return
     if (!stop)
       throw new ViolinError(
         'entities-running',
-        `only this host has the files of ${kept}`,
+        `only this host has the files of ${owners}`,
         'start them on another host first, or delete the files with `violin leave --yes`'
       )
-    yield { kind: 'warning', text: `deleting the files of ${kept}` }
+    yield { kind: 'warning', text: `deleting the files of ${owners}` }
   }
 
   async *#handOverSwitches(): AsyncGenerator<Progress, void, void> {
@@ -274,30 +317,27 @@ export class Departure {
     })
   }
 
-  #waitStopped(): Promise<void> {
+  async #waitStopped(): Promise<void> {
     const allStopped = (): boolean => this.#parts.slices.all().length === 0
-    return this.#until(allStopped, stopTimeoutMs, () => 'some entities did not stop')
+    if (!(await this.#until(allStopped, stopTimeoutMs))) throw timeoutError('some entities did not stop')
   }
 
-  /**
-   * Resolves when a condition is true. Checks it after every change of the running entities or of a record. Throws
-   * `timeout`.
-   */
-  async #until(condition: () => boolean, timeoutMs: number, what: () => string): Promise<void> {
-    if (condition()) return
-    await new Promise<void>((resolve, reject) => {
-      const check = (): void => {
-        if (condition()) settle(resolve)
-      }
-      const settle = (finish: () => void): void => {
-        clearTimeout(timer)
-        for (const unwatch of unwatches) unwatch()
-        finish()
-      }
-      const timeOut = (): void =>
-        settle(() => reject(new ViolinError('timeout', what(), 'see `violin events`, and try again')))
-      const timer = setTimeout(timeOut, timeoutMs)
-      const unwatches = [this.#parts.reconciler.violins.watch(check), this.#parts.records.onChange(check)]
-    })
+  /** Returns whether a condition becomes true in time. Checks it after every change of the running entities or of a record. */
+  async #until(condition: () => boolean, timeoutMs: number): Promise<boolean> {
+    if (condition()) return true
+    const { promise, resolve } = Promise.withResolvers<boolean>()
+    const check = (): void => {
+      if (condition()) resolve(true)
+    }
+    const timer = setTimeout(() => resolve(false), timeoutMs)
+    const unwatches = [this.#parts.reconciler.violins.watch(check), this.#parts.records.onChange(check)]
+    const isTrue = await promise
+    clearTimeout(timer)
+    for (const unwatch of unwatches) unwatch()
+    return isTrue
   }
+}
+
+function timeoutError(message: string): ViolinError {
+  return new ViolinError('timeout', message, 'see `violin events`, and try again')
 }
