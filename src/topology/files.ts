@@ -16,7 +16,7 @@ import {
 } from '#core/spec/stored-files.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { LinkReader } from './links/reader.ts'
-import type { FileEntity, FileSettings } from './schema.ts'
+import type { FileEntity, FileSettings, TopologyFile } from './schema.ts'
 import type { Path, Source } from './source.ts'
 
 /** A file on this machine, or one that a VIOLIN already has. */
@@ -98,6 +98,8 @@ export interface FileAccess {
   readonly readFile: ReadFile
   /** Absent: the topology can name no folders. */
   readonly listFolder?: ListFolder
+  /** Returns the size of a file without reading it, and its full path. Throws. Absent: the files are in memory. */
+  readonly statFile?: (path: string) => { readonly path: string; readonly bytes: number }
   /** Called with each file of `files:` and the words for services. */
   readonly onFiles?: FilesListener
 }
@@ -125,6 +127,33 @@ export class LocalFiles {
     this.#source = source
     this.#access = access
     this.links = new LinkReader(source, access.readFile)
+  }
+
+  /** Rejects `files:` and `shared:` that are too large together, before any is read. Throws ViolinError `topology-invalid`. */
+  checkSizes(file: TopologyFile): void {
+    const { statFile } = this.#access
+    if (statFile === undefined) return
+    const counted = new Set<string>()
+    let total = 0
+    for (const [local, at] of namedPaths(file)) {
+      try {
+        for (const one of this.#list(local, at)?.map((name) => `${local}/${name}`) ?? [local]) {
+          const { path, bytes } = statFile(one)
+          if (!counted.has(path)) total += bytes
+          counted.add(path)
+        }
+      } catch {
+        // `readFor` reports the error with its remedy.
+        return
+      }
+      this.#checkTotal(total, at)
+    }
+  }
+
+  #checkTotal(bytes: number, at: Path): void {
+    if (bytes <= maxFilesBytes) return
+    const what = `the files have at least ${mib(bytes)} MiB in total; the limit is ${mib(maxFilesBytes)} MiB`
+    throw this.#source.errorAt(at, what, lessRemedy)
   }
 
   /** Returns the files of the equal entities `names`, including the defaults. Throws ViolinError `topology-invalid`. */
@@ -304,10 +333,7 @@ export class LocalFiles {
     const content = file.stored?.hash ?? file.data
     if (!this.#counted.has(content)) this.#bytes += sizeOfFile(file)
     this.#counted.add(content)
-    if (this.#bytes > maxFilesBytes) {
-      const what = `the files have at least ${mib(this.#bytes)} MiB in total; the limit is ${mib(maxFilesBytes)} MiB`
-      throw this.#source.errorAt(at, what, lessRemedy)
-    }
+    this.#checkTotal(this.#bytes, at)
     const data = isFileContent(local) ? file.data : convert(file.data)
     const isSame = data === file.data || sameBytes(data, file.data)
     return isSame ? { ...file, original: null } : { ...file, data, original: file.data }
@@ -339,6 +365,26 @@ export class LocalFiles {
       )
     }
   }
+}
+
+/** Returns the local paths of `files:` and `shared:` that any machine uses, each with its first place. */
+function namedPaths(file: TopologyFile): Map<string, Path> {
+  const machines = (['hosts', 'routers'] as const).flatMap((section) =>
+    Object.entries(file[section] ?? {}).map(([name, settings]) => ({ path: [section, name], settings }))
+  )
+  const paths = new Map<string, Path>()
+  const add = (local: string | null, at: Path): void => {
+    if (local !== null && local !== '' && !isFileContent(local) && !paths.has(local)) paths.set(local, at)
+  }
+  for (const word of ['files', 'shared'] as const) {
+    for (const [target, local] of Object.entries(file.defaults?.[word] ?? {}))
+      if (machines.some(({ settings }) => settings?.[word]?.[target] === undefined))
+        add(local, ['defaults', word, target])
+    for (const { path, settings } of machines)
+      for (const [target, local] of Object.entries(settings?.[word] ?? {}))
+        add(local, [...path, word, target])
+  }
+  return paths
 }
 
 /** Folders that a machine needs for itself. */

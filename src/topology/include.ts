@@ -1,5 +1,6 @@
 /** Reads a topology file together with the files of its `include:`. */
 import { reasonOf } from '#core/base/errors.ts'
+import { specLimits } from '#core/spec/limits.ts'
 import * as z from 'zod'
 import { decodeText } from '#core/base/text-file.ts'
 import { commandAsScript, isFileContent, type ReadFile } from './files.ts'
@@ -7,6 +8,12 @@ import { type Path, Source } from './source.ts'
 
 /** Maximum number of files that a topology includes, directly and through others. */
 const maxIncluded = 64
+
+const entityLimit = {
+  paths: ['hosts', 'routers', 'jetways'],
+  max: specLimits.entities,
+  remedy: 'split it into several VIOLINs'
+}
 
 /** Schema of `include:`, paths relative to the file. */
 export const include: z.ZodType<string | readonly string[]> = z.union([
@@ -21,7 +28,7 @@ const pathKeys = ['run', 'frr', 'firewall'] as const
 export function openSource(text: string, file: string, readFile: ReadFile): Source {
   let count = 0
   const open = (content: string, name: string, folder: string, chain: readonly string[]): Source => {
-    const source = new Source(content, name)
+    const source = new Source(content, name, entityLimit)
     for (const { local, path } of includedBy(source)) {
       const at = join(folder, local)
       if (chain.includes(at)) throw source.errorAt(path, `${local} includes itself`, 'remove it')

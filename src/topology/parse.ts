@@ -50,6 +50,7 @@ export function parseTopology(text: string, options: ParseOptions): Topology {
   const usedNames = new Map<string, Path>()
   const lans = readLans(source, file, usedNames)
   const files = new LocalFiles(source, options)
+  files.checkSizes(file)
   const machines = readRelations(source, readEntities(source, file, usedNames, files))
   const entities = [...machines, ...readJetways(source, file, usedNames)]
   if (options.images !== undefined) checkImages(source, entities, options.images)

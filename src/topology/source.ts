@@ -14,12 +14,12 @@ import {
   LineCounter,
   type Node,
   type Pair,
-  parseDocument,
   type ScalarTag,
   visit,
   type YAMLMap
 } from 'yaml'
 import { ViolinError } from '#core/base/errors.ts'
+import { type EntryLimit, parseBounded } from './bounded-yaml.ts'
 import { describeYamlError } from './yaml-errors.ts'
 
 /** Maximum size of a topology file, bytes: a thousand entities need some 100 KiB. */
@@ -34,6 +34,15 @@ const textTags = ['int', 'float', 'bool'].map((name): ScalarTag => ({
   tag: `tag:yaml.org,2002:${name}`,
   resolve: (text) => text
 }))
+
+const yamlOptions: Parameters<typeof parseBounded>[2] = {
+  // Keeps scalars as typed, so that 0123 and 1.10 stay text unless the schema needs a number (scalars.ts).
+  schema: 'failsafe',
+  customTags: ['null', ...textTags],
+  merge: true,
+  // The library compares each key with all others. `#checkKeys` finds duplicates faster.
+  uniqueKeys: false
+}
 
 export type Path = readonly (string | number)[]
 
@@ -51,9 +60,11 @@ export class Source {
   readonly #pairs = new Map<YAMLMap, ReadonlyMap<unknown, Pair>>()
   readonly #document: Document
   readonly #lines: LineCounter
+  /** The document as plain data; undefined: it has changed, or was not converted yet. */
+  #ownValue: unknown
 
   /** Parses YAML. Throws ViolinError `topology-invalid` with the place of the first mistake. */
-  constructor(yaml: string, file: string) {
+  constructor(yaml: string, file: string, limit?: EntryLimit) {
     this.#file = file
     this.#lines = new LineCounter()
     if (yaml.length > maxFileBytes) {
@@ -71,16 +82,12 @@ export class Source {
         `${file} has more than ${maxScalars} keys and values`,
         'use `count:` and `defaults:`, or split it into several VIOLINs'
       )
-    this.#document = parseDocument(text, {
-      // Keeps scalars as typed, so that 0123 and 1.10 stay text unless the schema needs a number (scalars.ts).
-      schema: 'failsafe',
-      customTags: ['null', ...textTags],
-      merge: true,
-      lineCounter: this.#lines,
-      prettyErrors: false,
-      // The library compares each key with all others. `#checkKeys` finds duplicates faster.
-      uniqueKeys: false
-    })
+    const parsed = parseBounded(text, this.#lines, yamlOptions, limit)
+    if ('path' in parsed) {
+      const { max, remedy } = limit as EntryLimit
+      throw this.#refuseAt(parsed.offset, `\`${parsed.path}:\` exceeds the limit of ${max} entries`, remedy)
+    }
+    this.#document = parsed
     // YAML only warns about unknown tags and directives; here they are errors.
     const error = this.#document.errors[0] ?? this.#document.warnings[0]
     // Text copied from web pages may contain no-break spaces, which YAML treats as letters.
@@ -161,12 +168,12 @@ export class Source {
     sizeOf(this.#document.contents)
   }
 
-  /** Returns the content as plain data, merged with that of included files. */
+  /** Returns the content as plain data, merged with that of included files. Callers must not change it. */
   value(): unknown {
-    const own: unknown = this.#document.toJS({ maxAliasCount: -1 })
+    this.#ownValue ??= this.#document.toJS({ maxAliasCount: -1 })
     return this.#included.reduceRight(
       (value, { source, change }) => mergeContents(change(source.value()), value),
-      own
+      this.#ownValue
     )
   }
 
@@ -178,6 +185,7 @@ export class Source {
   /** Replaces the text of each value, except for those below the top-level key `except`. */
   replaceValues(except: string, replace: (text: string) => string): void {
     for (const { source } of this.#included) source.replaceValues(except, replace)
+    this.#ownValue = undefined
     visit(this.#document, {
       Pair: (_, { key }, path) =>
         // Path to a top-level pair: document, map.

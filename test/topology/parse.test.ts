@@ -596,6 +596,31 @@ describe('a topology file is rejected with place and remedy for', () => {
     )
   })
 
+  it('too many written entities, before the rest of the file is parsed', () => {
+    const hosts = Array.from({ length: 5_010 }, (_, i) => `  h${i}: *h`)
+    for (const section of [['hosts:', ...hosts], [`"hosts": {${hosts.join()}}`]])
+      assert.match(refusal(lines(...head, ...section, ']')), /: `hosts:` exceeds the limit of 5000 entries; /)
+  })
+
+  it('files that are too large together, before any is read', () => {
+    const options = {
+      file: 't.yaml',
+      readFile: () => assert.fail('read'),
+      statFile: (path: string) => ({ path: path.replace('./', ''), bytes: 400 * 2 ** 20 })
+    }
+    const parseFiles = (last: string) => () =>
+      parseTopology(
+        lines(
+          ...head,
+          'defaults: { files: { /a: unused, /b: b } }',
+          `hosts: { h: { files: { /a: a, /c: ${last} } } }`
+        ),
+        options
+      )
+    assert.throws(parseFiles('c'), /t\.yaml:5:\d+: the files have at least 1200 MiB in total/)
+    assert.throws(parseFiles('./a'), /a cannot be read/)
+  })
+
   it('too many entities', () => {
     const text = lines(...head, 'hosts: { a: { count: 5000 }, b: {} }')
     assert.match(refusal(text), /^t\.yaml:1:7: 5001 entities exceed the limit of 5000; /)

@@ -87,7 +87,7 @@ export class EditedFile {
   }
 
   #access(before: (local: string) => void): FileAccess {
-    const { readFile, listFolder } = readBeside(dirname(this.path))
+    const { readFile, listFolder, statFile } = readBeside(dirname(this.path))
     return {
       readFile: (local) => {
         before(local)
@@ -96,6 +96,10 @@ export class EditedFile {
       listFolder: (local) => {
         before(local)
         return listFolder(local)
+      },
+      statFile: (local) => {
+        before(local)
+        return statFile(local)
       }
     }
   }

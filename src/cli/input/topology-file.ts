@@ -259,7 +259,7 @@ function convertLab(
 }
 
 /** Reads each file once, because a topology is parsed again after its images are known. */
-export function readBeside(folder: string): Required<Pick<FileAccess, 'readFile' | 'listFolder'>> {
+export function readBeside(folder: string): Required<Omit<FileAccess, 'onFiles'>> {
   const files = new Map<string, LocalFile>()
   const readFile: ReadFile = (local) => {
     const path = resolve(folder, local)
@@ -267,7 +267,11 @@ export function readBeside(folder: string): Required<Pick<FileAccess, 'readFile'
     files.set(path, file)
     return file
   }
-  return { readFile, listFolder: (local) => listLocal(resolve(folder, local)) }
+  return {
+    readFile,
+    listFolder: (local) => listLocal(resolve(folder, local)),
+    statFile: (local) => ({ path: resolve(folder, local), bytes: statSync(resolve(folder, local)).size })
+  }
 }
 
 /**

@@ -1,5 +1,6 @@
 /** The content of a containerlab file. A node inherits settings from its group, its kind and `defaults`. */
 import * as z from 'zod'
+import { maxEntities } from '../../schema.ts'
 import { type Path, Source } from '../../source.ts'
 import type { Notes, Place } from '../foreign.ts'
 
@@ -211,7 +212,8 @@ export class ContainerlabFile {
 
   /** Throws `topology-invalid`. */
   constructor(yaml: string, file: string, notes: Notes) {
-    this.source = new Source(yaml, file)
+    const limit = { paths: ['topology.nodes'], max: maxEntities, remedy: 'split it into several labs' }
+    this.source = new Source(yaml, file, limit)
     this.#file = file
     this.notes = notes
     const parsed = schema.safeParse(withCurrentKeys(this.source.value()))
