@@ -87,6 +87,24 @@ test('cp copies files and folders with their modes in both directions', async ()
   assert.equal(statSync(join(work, 'got/tree/deep/file')).mode & 0o777, 0o750)
 })
 
+test('cp merges a folder into an existing one, and changes nothing if the disk of the machine is full', async () => {
+  const folder = join(work, 'merged')
+  mkdirSync(join(folder, '.sub'), { recursive: true })
+  writeFileSync(join(folder, '.sub/a b'), randomBytes(200_000))
+  const sh = (script: string): Promise<string> => inside(here, 'net/a', 'sh', '-ec', script)
+  await sh(`mkdir /small; mount -t tmpfs -o size=64k none /small; mkdir -p /small/merged/.sub
+cd /small/merged/.sub; echo former >'a b'; echo other >c`)
+  const content = (): Promise<string> => sh('find /small | sort; cat /small/merged/.sub/* | head -c 99')
+  const before = await content()
+  for (const target of ['/small', '/small/new']) {
+    assert.equal((await here.runViolin(['cp', folder, `net/a:${target}`])).status, 1)
+    assert.equal(await content(), before)
+  }
+  writeFileSync(join(folder, '.sub/a b'), 'new\n')
+  await here.violin('cp', folder, 'net/a:/small')
+  assert.equal(await content(), before.replace('former', 'new'))
+})
+
 test('an interrupted cp leaves the former file, and no part of the new one', async () => {
   await inside(here, 'net/b', 'sh', '-c', 'mkdir /tmp/cut; echo former >/tmp/cut/file')
   const pipe = join(work, 'pipe')

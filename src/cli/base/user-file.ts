@@ -62,10 +62,14 @@ export async function writeUserFile(path: string, data: string | Uint8Array, mod
   }
 }
 
-/** Creates or replaces a folder. The former one stays until all files, by their paths in it, are written. Throws ViolinError. */
+/**
+ * Creates or replaces a folder. The former one stays until all files, by their paths in it, are written, and
+ * `beforeReplacing` has succeeded. Throws ViolinError.
+ */
 export async function writeUserFolder(
   path: string,
-  files: Iterable<readonly [string, LocalFile]>
+  files: Iterable<readonly [string, LocalFile]>,
+  beforeReplacing: () => Promise<void>
 ): Promise<void> {
   const staging = join(dirname(path), `.violin-${randomBytes(6).toString('hex')}`)
   try {
@@ -73,11 +77,12 @@ export async function writeUserFolder(
       await makeFolder(dirname(join(staging, name)))
       await replaceFile(join(staging, name), data, mode)
     }
+    await beforeReplacing()
     await rm(path, { recursive: true, force: true })
     await renameDurably(staging, path)
   } catch (error: unknown) {
     if (existsSync(staging)) await rm(staging, { recursive: true })
-    throw cannotWrite(path, error)
+    throw error instanceof ViolinError ? error : cannotWrite(path, error)
   }
 }
 

@@ -3,9 +3,10 @@
  * a page with plots, and all files needed to run it again.
  */
 import { createWriteStream, type WriteStream } from 'node:fs'
-import { open, rm } from 'node:fs/promises'
+import { open } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { once } from 'node:events'
+import { errorData } from '#core/base/errors.ts'
 import type { ExperimentStep } from '#core/spec/experiment.ts'
 import { makeFolder, syncPath } from '#process/durable.ts'
 import type { AppendableFile } from './actions.ts'
@@ -66,12 +67,6 @@ export type ResultEntry =
   | ({ readonly kind: 'queue' } & TimedSample)
   | { readonly kind: 'never'; readonly atMs: number; readonly step: string; readonly reason: string }
 
-/** Creates an empty folder in place of former results. */
-export async function makeResultsFolder(folder: string): Promise<void> {
-  await rm(folder, { recursive: true, force: true })
-  await makeFolder(folder)
-}
-
 export class Results {
   readonly folder: string
   readonly #stream: WriteStream
@@ -116,7 +111,13 @@ export class Results {
 
   /** Writes a file in the folder. */
   async writeFile(path: string, data: Uint8Array | string): Promise<void> {
-    await writeUserFile(join(this.folder, path), data)
+    await writeUserFile(join(this.folder, path), data).catch((error: Error) => this.#fail(error))
+  }
+
+  /** A full disk fails the whole experiment, so that its results replace no former ones. */
+  #fail(error: Error): never {
+    if (errorData(error).code === 'disk-full') this.#writeError = error
+    throw error
   }
 
   /** Creates a file in the folder for appending. */
@@ -128,10 +129,10 @@ export class Results {
       await syncPath(join(this.folder, path))
       await syncPath(dirname(join(this.folder, path)))
     }
-    return { append: (data) => file.appendFile(data), close }
+    return { append: (data) => file.appendFile(data).catch((error: Error) => this.#fail(error)), close }
   }
 
-  /** Writes the plots and the page, and closes the log. Throws if lines of the log could not be written. */
+  /** Writes the plots and the page, and closes the log. Throws if the log could not be written, or the disk was full. */
   async close(title: string, summary: string, steps: readonly ExperimentStep[]): Promise<void> {
     const startedAtMs = new Map(
       this.#entries.flatMap((one) => (one.kind === 'began' ? [[one.step, one.atMs] as const] : []))

@@ -4,13 +4,15 @@ import { basename, dirname, join, normalize } from 'node:path'
 import type { Service } from '#api/contract.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
+import { makeFolder } from '#process/durable.ts'
 import { readRuns, type Run } from '#topology/scenario/matrix.ts'
 import type { ParseOptions } from '#topology/parse.ts'
 import { parseScenario, type Scenario } from '#topology/scenario/scenario.ts'
 import { readBeside, readTopologyAndFiles } from '../input/topology-file.ts'
 import { readFileAt } from '../base/user-file.ts'
 import { runExperiment, type RunOptions, type Outcome } from './one-run.ts'
-import { makeResultsFolder, resultNames, Results } from './results.ts'
+import { replaceResults } from './results-folder.ts'
+import { resultNames, Results } from './results.ts'
 import { runSeries, type SeriesOutcome } from './series.ts'
 
 export interface ExperimentOptions {
@@ -53,24 +55,26 @@ export async function runScenarioFile(
   const run = (
     index: number,
     into: string,
-    onStarted?: () => Promise<void>
+    onStarted: () => Promise<void>
   ): ReturnType<typeof runExperiment> => {
     const { scenario, files } = inputs[index] as ScenarioFiles
     const again = `violin run ${resultNames.experiment}/${basename(path)}${setFlags(settings, runs[index] as Run)}`
     const ofRun: RunOptions = { keep, timeoutMs, again }
     const create = async (): Promise<Results> => {
-      await onStarted?.()
+      await onStarted()
       return createResults(into, files)
     }
     return runExperiment(service, scenario, create, signal, ofRun)
   }
   if (runs.length > 1) {
-    const outcome = await runSeries(name, folder, runs, signal, (one, into, onStarted) =>
-      run(runs.indexOf(one), into, onStarted)
+    const outcome = await replaceResults(folder, (createFolder) =>
+      runSeries(name, { folder, createFolder }, runs, signal, (one, into, onStarted) =>
+        run(runs.indexOf(one), into, onStarted)
+      )
     )
     return { name, folder, ...outcome }
   }
-  const { steps, good, failed, warnings } = await run(0, folder)
+  const { steps, good, failed, warnings } = await replaceResults(folder, (create) => run(0, folder, create))
   return { name, folder, steps, good, failed, warnings }
 }
 
@@ -126,7 +130,7 @@ function readScenario(path: string, data: Uint8Array, run: Run, settings: Settin
 
 /** Creates the folder of results, with the files that repeat the experiment. */
 async function createResults(folder: string, files: ScenarioFiles['files']): Promise<Results> {
-  await makeResultsFolder(folder)
+  await makeFolder(folder)
   const results = new Results(folder)
   for (const [local, data] of files) await results.writeFile(join(resultNames.experiment, local), data)
   return results

@@ -8,7 +8,7 @@ import { escape } from '#plot/svg.ts'
 import { reportLine } from '#terminal/print.ts'
 import type { Run } from '#topology/scenario/matrix.ts'
 import type { Outcome } from './one-run.ts'
-import { makeResultsFolder, resultNames } from './results.ts'
+import { resultNames } from './results.ts'
 import {
   type MeasuredRun,
   missingValues,
@@ -36,7 +36,7 @@ export interface SeriesOutcome {
  */
 export async function runSeries(
   title: string,
-  folder: string,
+  { folder, createFolder }: { readonly folder: string; readonly createFolder: () => Promise<void> },
   runs: readonly Run[],
   signal: AbortSignal,
   runOne: (
@@ -49,7 +49,7 @@ export async function runSeries(
   const outcomes: Outcome[] = []
   const variables = [...(runs[0]?.variables.keys() ?? [])]
   let created: Promise<void> | undefined
-  const onStarted = (): Promise<void> => (created ??= makeResultsFolder(folder))
+  const onStarted = (): Promise<void> => (created ??= createFolder())
   try {
     for (const [index, run] of runs.entries()) {
       if (signal.aborted) throw new ViolinError('refused', 'the experiment was interrupted', `see ${folder}`)

@@ -4,12 +4,13 @@ import { once } from 'node:events'
 import { type FileHandle, lstat, mkdtemp, open, rm, stat, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { PassThrough, type Readable, Writable } from 'node:stream'
-import { reasonOf, ViolinError } from '#core/base/errors.ts'
+import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import type { Service } from '#api/contract.ts'
 import { placeFolder, replaceFile } from '#process/durable.ts'
 import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
+import { cannotWrite } from '../base/user-file.ts'
 import { runSession } from './session.ts'
 import { unpack } from './unpack.ts'
 
@@ -39,7 +40,9 @@ export function copyIn(service: Service, path: string, target: Remote): Promise<
 
 /** Copies a file or folder of an entity to a local path. Throws ViolinError. */
 export function copyOut(service: Service, source: Remote, path: string): Promise<void> {
-  return copyPathOut(service, source, path).catch(rethrow)
+  return copyPathOut(service, source, path).catch((error: unknown) =>
+    rethrow(errorData(error).code === 'disk-full' ? cannotWrite(path, error) : error)
+  )
 }
 
 /** Converts errors of local files, such as missing permissions, to a ViolinError. */
@@ -62,7 +65,7 @@ async function copyPathIn(service: Service, path: string, target: Remote): Promi
   // Writes to a temporary file, so that an interrupted copy keeps the old file.
   const script =
     'd=$1; [ -d "$d" ] && d=$d/$2; ' +
-    `t=$(dirname "$d")/.violin-${randomBytes(8).toString('hex')}; ` +
+    `t=$(dirname "$d")/${temporaryName()}; ` +
     `trap 'rm -f "$t"; exit 1' HUP PIPE; ` +
     'cat > "$t" && chmod "$3" "$t" && mv -f "$t" "$d" || { rm -f "$t"; exit 1; }'
   const mode = (info.mode & 0o7777).toString(8)
@@ -76,8 +79,29 @@ async function copyPathIn(service: Service, path: string, target: Remote): Promi
   )
 }
 
+function temporaryName(): string {
+  return `.violin-${randomBytes(8).toString('hex')}`
+}
+
+/** Unpacks into the temporary folder $3 and then renames, so that a full disk or an interruption changes no file. */
+const unpackFolder = `d=$1; [ -d "$d" ] && d=$d/$2
+case $d in /*) ;; *) d=./$d ;; esac
+if [ -d "$d" ]; then t=$d/$3; elif [ -e "$d" ]; then echo "$d is not a folder" >&2; exit 1; else t=$(dirname "$d")/$3; fi
+trap 'rm -rf "$t"' EXIT
+trap 'exit 1' HUP PIPE
+merge() {
+  if [ -L "$1" ] && [ -L "$2" ]; then rm -f "$2"; fi
+  if [ ! -d "$2" ]; then mv -f "$1" "$2"; return; fi
+  if [ -L "$1" ] || [ ! -d "$1" ]; then echo "$2 is a folder" >&2; return 1; fi
+  for path in "$1"/* "$1"/.[!.]* "$1"/..?*; do
+    if [ -e "$path" ] || [ -L "$path" ]; then merge "$path" "$2/\${path##*/}" || return; fi
+  done
+  chmod "$(stat -c %a "$1")" "$2" || :
+}
+mkdir -p "$t" && tar -C "$t" -xf - && merge "$t" "\${d%/}"`
+
 async function copyFolderIn(service: Service, path: string, target: Remote): Promise<void> {
-  const script = 'd=$1; [ -d "$d" ] && d=$d/$2; mkdir -p "$d" && tar -C "$d" -xf -'
+  const argv = ['sh', '-c', unpackFolder, 'sh', target.path, basename(path), temporaryName()]
   const tar = spawn(programPath('tar'), ['-C', path, '-cf', '-', '.'], {
     stdio: ['ignore', 'pipe', 'pipe']
   })
@@ -87,7 +111,7 @@ async function copyFolderIn(service: Service, path: string, target: Remote): Pro
   // Reads immediately: Node discards the output of a child that ends before it is read.
   const archive = tar.stdout.pipe(new PassThrough())
   try {
-    await run(service, target, ['sh', '-c', script, 'sh', target.path, basename(path)], archive, null)
+    await run(service, target, argv, archive, null)
   } finally {
     tar.kill()
   }

@@ -75,8 +75,8 @@ export const importVerb: Command<Context> = buildCommand<Flags, [source: string]
         throw new ViolinError('refused', `${path} already exists`, 'choose another with -o, or use --force')
     }
     const inFolder = Array.from(written.files, ([path, one]) => [relative(folder, path), one] as const)
-    if (inFolder.length > 0) await writeUserFolder(join(base, folder), inFolder)
-    await writeUserFile(file, written.yaml)
+    const writeYaml = (): Promise<void> => writeUserFile(file, written.yaml)
+    await (inFolder.length > 0 ? writeUserFolder(join(base, folder), inFolder, writeYaml) : writeYaml())
     const { lans, entities } = await readTopology(file)
     issueCertificates(lab, base, notes)
     reportNotes(notes)

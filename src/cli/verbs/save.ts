@@ -1,4 +1,4 @@
-import { existsSync, statSync } from 'node:fs'
+import { existsSync, rmSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
@@ -270,7 +270,10 @@ async function saveGeneratedFrr(
       continue
     }
     await writeUserFile(join(dirname(file), local), Buffer.from(withoutAddedLines(text), 'latin1'))
-    await writeUserFile(file, yaml)
+    await writeUserFile(file, yaml).catch((error: unknown) => {
+      rmSync(join(dirname(file), local))
+      throw error
+    })
     saved.push({ file: join(dirname(file), local), entities: [entity] })
   }
   return { files: saved, skipped }
