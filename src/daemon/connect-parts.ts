@@ -105,7 +105,7 @@ export function connectParts(
       statuses: plane.statuses,
       ...callbacks
     }),
-    sessions: new Sessions(host, records, slices, mesh, () => settings.limits)
+    sessions: new Sessions(host, records, slices, mesh, () => settings.limits, plane)
   }
 }
 

@@ -27,7 +27,7 @@ function pack(t: TestContext, names: readonly string[], prelude = '') {
   for (const folder of ['bin', 'dev', 'root', 'run/violin'])
     mkdirSync(join(root, folder), { recursive: true })
   copyFileSync(busyboxPath, join(root, 'bin/busybox'))
-  for (const name of 'sh stat date find awk cut cpio sed gzip echo rm'.split(' '))
+  for (const name of 'sh stat date find awk tr cpio sed gzip echo rm'.split(' '))
     symlinkSync('busybox', join(root, 'bin', name))
   writeFileSync(join(root, 'run/violin/started'), '')
   for (const name of names) writeFileSync(join(root, 'root', name), name)
@@ -51,21 +51,24 @@ function pack(t: TestContext, names: readonly string[], prelude = '') {
   return { status, problem: stderr.toString(), list }
 }
 
+test('packs unusual names and hard links, although files vanish after they were listed', needsRoot, (t) => {
+  const kept = ['first', 'ends ', ' begins', 'back\\slash', 'two\nlines', '\n', '1\\n\\c%s', 'grüße', 'last']
+  const vanish = 'cpio() { rm -f /root/gone1 /root/gone2 /root/gone?3; busybox cpio "$@"; }'
+  const { status, problem, list } = pack(t, [...kept, 'gone1', 'gone2', 'gone\\3'], vanish)
+  assert.equal(status, 0, problem)
+  assert.deepEqual(list(), [...kept, 'link'].toSorted())
+})
+
 test(
-  'packs names with spaces and hard links, although files vanish after they were listed',
+  'fails if cpio fails, if a name would end the archive, and if the clock was set back',
   needsRoot,
   (t) => {
-    const kept = ['first', 'ends ', ' begins', 'back\\slash', 'last']
-    const vanish = 'cpio() { rm -f /root/gone1 /root/gone2 /root/gone3; busybox cpio "$@"; }'
-    const { status, problem, list } = pack(t, [...kept, 'gone1', 'gone2', 'gone3'], vanish)
-    assert.equal(status, 0, problem)
-    assert.deepEqual(list(), [...kept, 'link'].toSorted())
+    const failed = pack(t, ['one'], 'cpio() { echo "cpio: short read" >&2; return 1; }')
+    assert.deepEqual([failed.status, failed.problem], [1, 'cpio: short read\n'])
+    const broken = pack(t, ['../TRAILER!!!'])
+    assert.deepEqual([broken.status, broken.problem], [1, 'cpio cannot pack a file named /TRAILER!!!\n'])
+    const early = pack(t, ['one'], 'date() { echo $(($(busybox date +%s) - 30)); }')
+    assert.equal(early.status, 1)
+    assert.match(early.problem, /^its clock was set back/)
   }
 )
-
-test('fails if cpio fails, and if a name cannot be listed', needsRoot, (t) => {
-  const failed = pack(t, ['one'], 'cpio() { echo "cpio: short read" >&2; return 1; }')
-  assert.deepEqual([failed.status, failed.problem], [1, 'cpio: short read\n'])
-  const broken = pack(t, ['two\nlines'])
-  assert.deepEqual([broken.status, broken.problem], [1, 'a file has a line break in its name\n'])
-})

@@ -1,13 +1,16 @@
 /** The files of machines after failures: copies of `snapshot:`, and reports of losses. */
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { globSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { gunzipSync } from 'node:zlib'
 import type { ShowEntity } from '#api/results.ts'
-import type { LabHost } from '#lab/host.ts'
-import { apply, exec, inside, killSlices, meshOf, remove, show, succeeded, until } from './world.ts'
+import { type LabHost, outcomeOf } from '#lab/host.ts'
+import { vmDriver } from './drivers.ts'
+import { apply, exec, inside, killSlices, meshOf, refused, remove, show, succeeded, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
 after(() => lab[Symbol.asyncDispose]())
@@ -141,3 +144,78 @@ test('apply leaves a machine on a host whose daemon is away', async () => {
   await inside(home, 'away/m', 'ls', '/root/work')
   await remove(home, 'away')
 })
+
+async function otherHostOf(name: string): Promise<string> {
+  return (await show(home, name)).entities[0]?.host === 'p1' ? 'p2' : 'p1'
+}
+
+test('a move after a failed one has the files that were written in between', async () => {
+  await apply(home, single('retry', `run: '[ ! -e /root/broken ]'`))
+  const migrate = ['migrate', 'retry/m', '--to', await otherHostOf('retry')]
+  await inside(home, 'retry/m', 'touch', '/root/broken')
+  refused(await home.runViolin(migrate), /: run ended with status 1; it stays on its former host/)
+  await inside(home, 'retry/m', 'mv', '/root/broken', '/root/work')
+  await home.violin(...migrate)
+  assert.equal(await inside(home, 'retry/m', 'ls', '/root'), 'work')
+  await remove(home, 'retry')
+})
+
+test('a command during a slow move fails, or its files arrive', async () => {
+  await apply(home, single('slow', `run: '[ ! -e /root/first ] || sleep 4'`))
+  await inside(home, 'slow/m', 'touch', '/root/first')
+  const written = ['first']
+  const move = { hasEnded: false }
+  // This command begins before the move, and writes when its files were packed.
+  const late = 'echo; read _; touch /root/late'
+  const session = home.spawn(home.violinArgv('exec', '-i', 'slow/m', '--', 'sh', '-c', late))
+  await once(session.stdout as Readable, 'data')
+  const to = await otherHostOf('slow')
+  const boots = until(
+    'the boot',
+    () => lab.host(to).violin('events'),
+    (text) => /slow.* m is booting/.test(text)
+  )
+  const ended = boots.then(() => outcomeOf(session, '\n'))
+  const moved = home.violin('migrate', 'slow/m', '--to', to)
+  void moved.catch(() => null).then(() => (move.hasEnded = true))
+  for (let turn = 0; !move.hasEnded; turn++) {
+    const { status } = await exec(lab.hosts[turn % 2] as LabHost, 'slow/m', 'touch', `/root/${turn}`)
+    if (status === 0) written.push(String(turn))
+  }
+  await moved
+  const { status, stderr } = await ended
+  assert.equal(status, 125)
+  assert.match(stderr, /m has moved to another host, without the changes/)
+  assert.deepEqual((await inside(home, 'slow/m', 'ls', '/root')).split('\n').toSorted(), written.toSorted())
+  await remove(home, 'slow')
+})
+
+test('a copy of a virtual machine starts it with another driver', async () => {
+  await apply(home, single('driver', `driver: ${vmDriver}, snapshot: 10s`))
+  await inside(home, 'driver/m', 'sh', '-c', 'echo portable >/root/file')
+  await untilCopied(home, 'portable')
+  await apply(home, single('driver', 'snapshot: 10s'))
+  assert.equal(await inside(home, 'driver/m', 'cat', '/root/file'), 'portable')
+  await remove(home, 'driver')
+})
+
+for (const driver of ['netns', vmDriver])
+  test(`edits, programs, times and replaced folders move there and back: ${driver}`, async () => {
+    const words = (text: string): string =>
+      `driver: ${driver}, files: { /etc/own: "${text}\\n", /etc/motd: "hello\\n", /etc/flat: "1\\n", /www/html/index: "1\\n" }`
+    await apply(home, single('kinds', words('first')))
+    const shell = (script: string): Promise<string> => inside(home, 'kinds/m', 'sh', '-ec', script)
+    const files =
+      '/etc/own /etc/motd /etc/resolv.conf /usr/bin/tool /lib/tool.so /etc/flat/x /www/html/y "/root/a\nb"'
+    await shell(`rm -r /etc/flat /www/html; ln -s /root /www/html; mkdir -p /lib /etc/flat
+      for file in ${files}; do echo '# mine' >>"$file"; touch -d '2001-02-03 04:05' "$file"; done`)
+    const describe = `cat ${files}; stat -c '%n %Y' ${files}; readlink /www/html`
+    const before = await shell(describe)
+    for (const _ of ['there', 'back']) {
+      await home.violin('migrate', 'kinds/m', '--to', await otherHostOf('kinds'))
+      assert.equal(await shell(describe), before)
+    }
+    await apply(home, single('kinds', `${words('second')}, on: ${await otherHostOf('kinds')}`))
+    assert.equal(await shell('cat /etc/own'), 'second')
+    await remove(home, 'kinds')
+  })

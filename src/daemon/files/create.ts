@@ -1,6 +1,6 @@
 /** Creates the parts that keep, copy and move the files of machines. */
 import { join } from 'node:path'
-import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { HostId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { EventLog } from '../events/event-log.ts'
@@ -41,12 +41,13 @@ interface Runtime {
   isLost(host: HostId): boolean
   claimOf: KeptHandoverParts['claimOf']
   runsHere: SnapshotsParts['runsHere']
-  entitiesOf(violin: ViolinId): Parameters<MovedFiles['provide']>[1]
+  entitiesOf: MachineFilesParts['entitiesOf']
   isUnused: KeptHandoverParts['isUnused']
   onChange: () => void
 }
 
 export interface Files {
+  readonly machineFiles: MachineFiles
   readonly movedFiles: MovedFiles
   readonly keptFiles: KeptFiles
   readonly checkpoints: CheckpointStore
@@ -56,7 +57,7 @@ export interface Files {
 /** Creates the parts; `cleanup` closes them. */
 export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files {
   const { dir, host, records, mesh, peers, slices, settings, eventLog, log, runtime } = needs
-  const { claimOf, runsHere, isUnused, onChange } = runtime
+  const { claimOf, entitiesOf, runsHere, isUnused, onChange } = runtime
   const common = {
     ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange },
     hasDiskImage: needs.hasDiskImage,
@@ -65,14 +66,14 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     isLost: (one: HostId): boolean => (peers.isFormerMember(one) ? !mesh.isMember(one) : runtime.isLost(one)),
     isConnected: (one: HostId): boolean => mesh.isMember(one)
   }
-  const files = new MachineFiles({ ...common, specOf: needs.specOf })
+  const files = new MachineFiles({ ...common, claimOf, entitiesOf, specOf: needs.specOf })
   const snapshots = cleanup.adopt(
     new Snapshots({
       ...common,
       files,
       folder: join(dir, 'snapshots'),
       runsHere,
-      onOwnCopy: (violin) => movedFiles.provide(violin, runtime.entitiesOf(violin))
+      onOwnCopy: (violin) => movedFiles.provide(violin, entitiesOf(violin))
     }),
     (one) => one.close()
   )
@@ -101,5 +102,5 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     connect: (one) => peers.connect(one)
   })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
-  return { movedFiles, keptFiles, checkpoints, checkpointSteps }
+  return { machineFiles: files, movedFiles, keptFiles, checkpoints, checkpointSteps }
 }

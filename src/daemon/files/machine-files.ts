@@ -2,6 +2,7 @@
  * Copies the changed files of machines between hosts: a host fetches those of a machine that runs on another host, which
  * packs them with a program inside the machine.
  */
+import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { chmod, open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -15,7 +16,6 @@ import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { printable } from '#core/base/printable.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { livePaths, servicePaths } from '#core/routing/config-paths.ts'
 import { extendHistory } from '#core/run/file-history.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
@@ -24,15 +24,15 @@ import type { Mesh } from '#mesh/contract.ts'
 import type { Protocol } from '#mesh/protocols.ts'
 import { splice } from '#api/splice.ts'
 import { makeFolder, renameDurably, syncPath } from '#process/durable.ts'
-import { usualBusyboxPath } from '#process/guest-system.ts'
 import { encodeHistory } from '#slice/archive-history.ts'
 import type { EntityRun } from '#slice/status.ts'
 import { failSession } from '#process/fail-session.ts'
 import { firstLine } from '../local/first-line.ts'
 import { parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
+import type { Slice } from '../slices/slice.ts'
 import type { Slices } from '../slices/slices.ts'
-import { noMarkStatus, packScript } from './pack-script.ts'
+import { noMarkStatus, packScript, skippedPaths } from './pack-script.ts'
 
 /** Maximum size of the compressed files of a machine that moves, unless it has a disk image. */
 export const maxMovedBytes: number = 64 * 2 ** 20
@@ -41,32 +41,21 @@ export const openTimeoutMs: number = 5_000
 const protocol = 'moved-files'
 /** Part of the error output of a failed program that is reported. */
 const maxProblemLength = 200
-/** Paths that every start creates anew. */
-const ownPaths = [
-  '/proc',
-  '/sys',
-  '/dev',
-  '/run',
-  '/violin',
-  '/.names',
-  '/etc/hosts',
-  '/etc/hostname',
-  '/etc/motd'
-]
-/** The programs of the image `tiny`. Busybox is a file of the host, whose ctime changes when a slice starts. */
-const tinyPrograms = ['/bin', '/lib', usualBusyboxPath]
 
 export interface MachineRequest {
   readonly violin: string
   readonly entity: string
   /** As in a session's request. Only hosts that run disk images get it. */
   readonly diskRoomMiB?: number
+  /** Only for a move: the digest of the topology's files on the new host. If they are the same, their edits move, too. */
+  readonly startsWith?: string
 }
 
 export const machineRequest: z.ZodType<MachineRequest> = z.strictObject({
   violin: z.string().regex(hex256),
   entity: z.string().max(128),
-  diskRoomMiB: z.int().min(0).exactOptional()
+  diskRoomMiB: z.int().min(0).exactOptional(),
+  startsWith: z.string().regex(hex256).exactOptional()
 })
 
 export interface MachineFilesParts {
@@ -76,10 +65,22 @@ export interface MachineFilesParts {
   readonly mesh: Mesh
   /** Returns the specification with the files of its entities. */
   readonly specOf: (violin: ViolinView) => Spec | null
+  /** Returns the entities with which the slice is configured. */
+  readonly entitiesOf: (violin: ViolinId) => readonly SpecEntity[]
+  /** Returns the claim under which this host runs an entity; 0: none. */
+  readonly claimOf: (violin: ViolinId, entity: string) => number
+}
+
+/** A move for which a machine of this host has packed its files. */
+export interface PackedMove {
+  readonly to: HostId
+  /** The claim of this host at that time. */
+  readonly claim: number
 }
 
 export class MachineFiles {
   readonly #parts: MachineFilesParts
+  readonly #moves = new WeakMap<Slice, Map<string, PackedMove>>()
 
   constructor(parts: MachineFilesParts) {
     this.#parts = parts
@@ -119,10 +120,23 @@ export class MachineFiles {
     return this.otherHost(violin, entity, (host) => this.#parts.mesh.isMember(host))
   }
 
-  /** Opens a session with the changed files of an entity on a host, which may be this one. Throws ViolinError. */
-  async open(from: HostId, violin: ViolinId, entity: string, diskRoomMiB?: number): Promise<Duplex> {
+  /** Returns the last move of a machine from here; null: there is none, or this host has claimed the machine since. */
+  lastMove(slice: Slice, entity: string): PackedMove | null {
+    const move = this.#moves.get(slice)?.get(entity)
+    return move === undefined || this.#parts.claimOf(slice.violin, entity) > move.claim ? null : move
+  }
+
+  /** Opens a session with the changed files of a machine that moves here. Throws ViolinError. */
+  openForMove(from: HostId, violin: ViolinId, entity: SpecEntity, diskRoomMiB?: number): Promise<Duplex> {
+    const { mesh, records } = this.#parts
+    const startsWith = records.hasCapability(from, 'movedEdits') ? digestOfFiles(entity) : undefined
+    return openMachineStream(mesh, from, protocol, { violin, entity: entity.name, diskRoomMiB, startsWith })
+  }
+
+  /** Opens a session with a copy of the changed files of an entity on a host, which may be this one. Throws ViolinError. */
+  async open(from: HostId, violin: ViolinId, entity: string): Promise<Duplex> {
     const { mesh, self } = this.#parts
-    const request = { violin, entity, ...(diskRoomMiB === undefined ? {} : { diskRoomMiB }) }
+    const request = { violin, entity }
     if (from !== self) return openMachineStream(mesh, from, protocol, request)
     const { history, session } = await this.#pack(request, self)
     session.unshift(history)
@@ -141,10 +155,10 @@ export class MachineFiles {
 
   /** Starts to pack the changed files of an entity for a host that may run it. `history` precedes the session's frames. */
   async #pack(
-    request: MachineRequest,
+    { startsWith, ...request }: MachineRequest,
     to: HostId
   ): Promise<{ readonly history: Uint8Array; readonly session: Duplex }> {
-    const { records, slices, specOf } = this.#parts
+    const { records, slices, specOf, entitiesOf, claimOf } = this.#parts
     const { violin, entity: name } = request
     const view = records.view.violins.get(violin as ViolinId)
     const entity = findByName((view && specOf(view))?.entities ?? [], name)
@@ -152,15 +166,13 @@ export class MachineFiles {
     if (entity === undefined || !entity.hosts.includes(to) || slice === null)
       throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
     const tools = toolsOf(entity.image)
-    // The topology's files come from its record, which may have changed. Stored ones can be too many for arguments.
-    const skipped = [
-      ...ownPaths,
-      ...(entity.image.hash === null ? tinyPrograms : []),
-      ...servicePaths,
-      ...livePaths,
-      ...entity.files.flatMap(({ path, stored }) => (stored === undefined ? [path] : []))
-    ]
+    const running = findByName(entitiesOf(slice.violin), name)
+    const skipped = skippedPaths(entity, running !== undefined && digestOfFiles(running) === startsWith)
     const argv = [`${tools}/sh`, '-c', `PATH=${tools}\n${packScript}`, 'sh', ...skipped]
+    if (startsWith !== undefined) {
+      const moves = this.#moves.get(slice) ?? new Map<string, PackedMove>()
+      this.#moves.set(slice, moves.set(name, { to, claim: claimOf(slice.violin, name) }))
+    }
     const until = Date.now()
     const runOf = async (): Promise<EntityRun | undefined> =>
       findByName((await slice.call('status', {})).entities, name)?.run
@@ -174,6 +186,13 @@ export class MachineFiles {
     const history = encodeHistory(extendHistory(run.origin, { run: run.id, until }))
     return { history: encodeSessionFrame(sessionFrameType.stdout, history), session }
   }
+}
+
+function digestOfFiles({ files }: SpecEntity): string {
+  const hash = createHash('sha256')
+  for (const { path, mode, data, stored } of files)
+    hash.update(JSON.stringify([path, mode, stored?.hash, data.length])).update(data)
+  return hash.digest('hex')
 }
 
 /** Sends a request about a machine to a host. The stream returns session frames. Throws ViolinError. */

@@ -13,6 +13,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import { hostLossTimeoutMs } from '#core/run/claims.ts'
 import { reservedDiskMiB } from '#core/run/kept-files.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
+import { fetchFailedReason, fetchingReason } from '#core/run/move-progress.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { freeBytes } from '#process/folder-jail.ts'
 import { movedMemoryName } from '#slice/contract.ts'
@@ -26,6 +27,8 @@ import type { Snapshots } from './snapshots.ts'
 import { reportProgress } from './transfer-progress.ts'
 
 const retryMs = 5_000
+/** Files that no machine has started with after this time are fetched again, because the former machine changes them. */
+const maxAgeMs = 10_000
 /** Interval at which this host checks whether the hosts with copies are connected. */
 const connectedCheckMs = 200
 
@@ -56,6 +59,9 @@ interface Transfer {
   reason: string
   /** The archive from the machine that ran on another host; null: there is none. */
   path: string | null
+  /** The claim of the start for which it is. A later one follows a failed move, during which the machine kept running. */
+  readonly claim: number
+  endedAt: number
 }
 
 export class MovedFiles {
@@ -77,14 +83,20 @@ export class MovedFiles {
    * Returns why an entity that this host will run must wait for its files; null: it can start. Starts to fetch them if
    * another host may have them.
    */
-  waitsFor(violin: ViolinView, entity: SpecEntity): string | null {
+  waitsFor(violin: ViolinView, entity: SpecEntity & { readonly claim: number }): string | null {
     if (entity.keptSince !== undefined) return null
     const { files, losses, nameOf, isLost } = this.#parts
     const key = `${violin.id} ${entity.name}`
     const existing = this.#transfers.get(key)
-    if (existing !== undefined) return existing.reason === '' ? null : existing.reason
+    if (existing !== undefined && existing.reason !== '') return existing.reason
     // A host whose daemon restarts still runs the machine. The transfer fails then, and is retried.
     const from = files.otherHost(violin, entity, (host) => !isLost(host))
+    if (
+      existing?.claim === entity.claim &&
+      (from === null || performance.now() - existing.endedAt < maxAgeMs)
+    )
+      return null
+    this.#forget(key)
     const lost = from === null ? files.otherHost(violin, entity, isLost) : null
     if (lost !== null && this.#lostHosts.get(key) !== lost)
       losses.expect(violin.id, entity.name, `on ${nameOf(lost)}, which is lost`)
@@ -94,8 +106,8 @@ export class MovedFiles {
     if (former !== null)
       losses.expect(violin.id, entity.name, `on ${nameOf(former)}, which no longer runs it`)
     if (from === null && entity.snapshotSeconds === undefined) return null
-    const reason = from === null ? 'looks for copies of its files' : `fetches its files from ${nameOf(from)}`
-    const transfer = { reason, path: null }
+    const reason = from === null ? 'looks for copies of its files' : `${fetchingReason} from ${nameOf(from)}`
+    const transfer = { reason, path: null, claim: entity.claim, endedAt: Infinity }
     this.#transfers.set(key, transfer)
     void this.#fetch(from, violin.id, entity, transfer)
     return reason
@@ -163,11 +175,12 @@ export class MovedFiles {
       if (transfer.path === null && entity.snapshotSeconds !== undefined)
         await this.#fetchCopy(violin, entity)
       transfer.reason = ''
+      transfer.endedAt = performance.now()
       onChange()
     } catch (error: unknown) {
       const { message } = errorData(error)
       const files = from === null ? 'the copy of its files' : `its files from ${nameOf(from)}`
-      transfer.reason = `cannot fetch ${files}: ${message}`
+      transfer.reason = `${fetchFailedReason} ${files}: ${message}`
       log.warn('files not moved', { violin, entity: name, from, reason: message })
       onChange()
       setTimeout(() => {
@@ -192,7 +205,7 @@ export class MovedFiles {
     // Compression makes random data slightly longer.
     const limit = roomMiB === undefined ? {} : { maxBytes: Math.ceil(roomMiB * 1.01 + 1) * 2 ** 20 }
     if (
-      await receiveArchive(() => files.open(from, violin, entity.name, roomMiB), path, {
+      await receiveArchive(() => files.openForMove(from, violin, entity, roomMiB), path, {
         ...limit,
         onProgress
       })

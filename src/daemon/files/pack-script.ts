@@ -1,23 +1,71 @@
 /** The script that packs the changed files of a machine. It runs inside the machine, with busybox. */
+import { livePaths, servicePaths } from '#core/routing/config-paths.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import { usualBusyboxPath } from '#process/guest-system.ts'
 
 /** Exit status if the machine was started by an older release, which did not mark the time. */
 export const noMarkStatus = 3
 
+/** Paths that every start creates anew. */
+const ownPaths = ['/proc', '/sys', '/dev', '/run', '/violin', '/.names', '/etc/hosts', '/etc/hostname']
+/** The programs of the image `tiny`. In `netns` they are files of the host, whose ctime changes when a slice starts. */
+const tinyPrograms = {
+  netns: ['/bin', usualBusyboxPath],
+  virtual: ['/bin/busybox', '/lib/violin', '/lib/modules']
+} as const
+/** A virtual machine gets this file unless the topology has it. */
+const motdPath = '/etc/motd'
+
 /**
- * Reads lines `CTIME LINKS PATH`, and prints those of changed files. `find` compares times in minutes only. A path gets
+ * Returns the arguments of the script. Without `withEdits` the topology's files are left out, because the machine may
+ * start with newer ones. Stored files can be too many for arguments.
+ */
+export function skippedPaths({ driver, image, files }: SpecEntity, withEdits: boolean): string[] {
+  const inRecord = files.flatMap(({ path, stored }) => (stored === undefined ? [path] : []))
+  const paths = [
+    ...ownPaths,
+    ...(image.hash === null ? tinyPrograms[driver === 'netns' ? driver : 'virtual'] : []),
+    ...(withEdits ? [] : [motdPath, ...servicePaths, ...livePaths, ...inRecord])
+  ]
+  return paths.map((path) => path.replaceAll(/[*?[\\]/g, '\\$&'))
+}
+
+/** Matches the links to the programs of `tiny` in a virtual machine, which date from 1970. `netns` cannot unpack them. */
+const tinyLinks = String.raw`-type l -mtime +20000 \( -path './bin/*' -o -path './usr/*bin' \)`
+
+/** Puts a path on one line, with the escapes of `printf %b`. */
+const oneLine = String.raw`
+function escaped(text, separator, escape,  parts, count, i) {
+  count = split(text, parts, separator)
+  for (i = 2; i <= count; i++) parts[1] = parts[1] escape parts[i]
+  return parts[1]
+}
+function oneLine(path) { return escaped(escaped(path, "\\", "\\\\"), "\n", "\\n") }`
+
+/**
+ * Reads entries `CTIME LINKS PATH//`, and prints those of changed files. `find` compares times in minutes only. A path gets
  * `H` before it if it may be a hard link, else `P`. Other lines are errors, unless a file has only vanished.
  */
-const selectChanged = String.raw`
-/^[0-9]+ [0-9]+ \.\// { if ($1 >= started) print ($2 > 1 ? "H" : "P") substr($0, index($0, "./") + 2); next }
-!/\.\/.*: No such file or directory$/ { print >"/dev/stderr"; failed = 1 }
+const selectChanged = String.raw`${oneLine}
+function fail(reason) { print reason >"/dev/stderr"; failed = 1 }
+/^[0-9]+ [0-9]+ \.\// {
+  path = substr($0, index($0, "./") + 2)
+  while (path !~ /\/\/$/ && (getline more) > 0) path = path "\n" more
+  sub(/\/\/$/, "", path)
+  if (path == "TRAILER!!!") fail("cpio cannot pack a file named /" path)
+  if ($1 >= started) print ($2 > 1 ? "H" : "P") oneLine(path)
+  next
+}
+!/\.\/.*: No such file or directory$/ { fail($0) }
 END { exit failed }`
 
 /**
  * Prints the part of the list that is not packed yet, after cpio has stopped at the path `$gone`. cpio writes files with
  * several links at its end, so these all remain.
  */
-const selectRest = String.raw`
-substr($0, 2) == ENVIRON["gone"] { found = 1; next }
+const selectRest = String.raw`${oneLine}
+BEGIN { gone = oneLine(ENVIRON["gone"]) }
+substr($0, 2) == gone { found = 1; next }
 found || /^H/
 END { exit !found }`
 
@@ -31,19 +79,22 @@ END { exit !found }`
 export const packScript: string = String.raw`cd / && mark=run/violin/started && [ -e $mark ] || exit ${noMarkStatus}
 set -o pipefail
 started=$(stat -c %Y $mark)
+[ $(date +%s) -ge $started ] || { echo 'its clock was set back, which hides changes; set it forward' >&2; exit 1; }
 minutes=$((($(date +%s) - started) / 60 + 2))
 for path; do
   shift
   set -- "$@" -path ".$path" -o
 done
 list=$({
-  find . -xdev -mindepth 1 \( "$@" -type s \) -prune -o -name '*
-*' -cmin -$minutes -exec echo 'a file has a line break in its name' \; -prune -o \
-    -cmin -$minutes -exec stat -c '%Z %h %n' {} + 2>&1
+  find . -xdev -mindepth 1 \( "$@" -type s -o ${tinyLinks} \) -prune -o \
+    -cmin -$minutes -exec stat -c '%Z %h %n//' {} + 2>&1
   [ $? -le 123 ] || echo 'the list of files is incomplete'
 } | awk -v started=$started '${selectChanged}') || exit
+paths() {
+  escaped=$(printf %s "$list" | sed 's/^.//; s/$/\\0000/' | tr -d '\n') && printf %b "$escaped"
+}
 pack() {
-  until problem=$(printf %s "$list" | cut -c 2- | cpio -o -H newc 2>&1 >&3); do
+  until problem=$(paths | cpio -0 -o -H newc 2>&1 >&3); do
     gone=$(printf %s "$problem" | sed -n 's/^cpio: \(.*\): No such file or directory$/\1/p')
     list=$(printf %s "$list" | gone=$gone awk '${selectRest}') || { echo "$problem" >&2; return 1; }
   done

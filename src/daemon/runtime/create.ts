@@ -16,6 +16,7 @@ import { Handoffs } from './handoff.ts'
 import { Reconciler } from './reconciler.ts'
 import type { CheckpointSteps } from '../files/checkpoint-steps.ts'
 import { createFiles } from '../files/create.ts'
+import type { MachineFiles } from '../files/machine-files.ts'
 
 interface Needs {
   readonly dir: string
@@ -35,6 +36,7 @@ export interface Runtime {
   readonly reconciler: Reconciler
   readonly handoffs: Handoffs
   readonly checkpointSteps: CheckpointSteps
+  readonly machineFiles: MachineFiles
   readonly isLost: (host: HostId) => boolean
 }
 
@@ -78,6 +80,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
   return {
     reconciler,
     isLost: (one) => claims.isLost(one),
+    machineFiles: files.machineFiles,
     checkpointSteps: files.checkpointSteps,
     handoffs: new Handoffs({ host, records, slices, peers, mesh })
   }

@@ -24,6 +24,8 @@ interface ReadinessParts {
   readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles'>
   readonly movedFiles: MovedFiles
   readonly keptFiles: KeptFiles
+  /** Configurations that are on their way to a slice. */
+  readonly configuring: ReadonlyMap<ViolinId, LocalPart>
 }
 
 /** A VIOLIN, and its part on this host according to the record. */
@@ -124,6 +126,7 @@ export class Readiness {
 
   /** Returns the configuration without entities whose image or files are missing, and sets their status to pending. */
   #readyToStart(violin: ViolinView, part: LocalPart, missing: ReadonlyMap<ImageHash, string>): LocalPart {
+    const starting = this.#parts.configuring.get(violin.id)?.entities ?? []
     const ready = part.entities.filter((entity) => {
       const { name, image } = entity
       const keptReason = this.#parts.keptFiles.waitsFor(violin, entity)
@@ -131,7 +134,8 @@ export class Readiness {
       const imageReason = image.hash === null ? undefined : missing.get(image.hash)
       const canUse = image.hash === null || this.#parts.images.canUse(violin, image.hash)
       // The slice restarts a failed machine by itself, with the files that it has.
-      const hasFiles = this.#parts.violins.configured(violin.id, name) !== undefined
+      const hasFiles =
+        (this.#parts.violins.configured(violin.id, name) ?? findByName(starting, name)) !== undefined
       const reason =
         keptReason ??
         imageReason ??

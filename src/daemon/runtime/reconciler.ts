@@ -83,7 +83,7 @@ export class Reconciler {
     this.violins = new RunningViolins(records, claims, doors, eventLog, (violin, entity) =>
       movedFiles.warningOf(violin, entity)
     )
-    this.#readiness = new Readiness({ ...parts, violins: this.violins })
+    this.#readiness = new Readiness({ ...parts, violins: this.violins, configuring: this.#configuring })
     this.#publisher = new RunStatePublisher({
       host,
       records,

@@ -22,6 +22,7 @@ import { signingKeyFor } from '../peers/owner-keys.ts'
 import { RequestVerifier, type SignedRequest, signRequest, signedRequest } from '../peers/owner-request.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
+import { guardAgainstMoves, type MoveGuardParts } from './move-guard.ts'
 
 const openTimeoutMs = 5_000
 
@@ -40,8 +41,17 @@ export class Sessions {
   readonly #mesh: Mesh
   readonly #verifier: RequestVerifier
   readonly #limits: () => Limits
+  readonly #moves: MoveGuardParts
 
-  constructor(host: Host, records: Records, slices: Slices, mesh: Mesh, limits: () => Limits) {
+  constructor(
+    host: Host,
+    records: Records,
+    slices: Slices,
+    mesh: Mesh,
+    limits: () => Limits,
+    moves: MoveGuardParts
+  ) {
+    this.#moves = moves
     this.#limits = limits
     this.#host = host
     this.#records = records
@@ -77,7 +87,8 @@ export class Sessions {
         'delete the VIOLIN and apply it again'
       )
     // Send the VIOLIN's id, so that a slice can reject a session for another VIOLIN.
-    return slice.session({ ...request, violin })
+    const session = await slice.session({ ...request, violin })
+    return 'entity' in request ? guardAgainstMoves(this.#moves, slice, request.entity, session) : session
   }
 
   async #serve(stream: Duplex, from: HostId): Promise<void> {

@@ -109,6 +109,8 @@ export function signalGroup(child: ChildProcess, signal: NodeJS.Signals): void {
 }
 
 export interface RunOptions extends ProgramContext {
+  /** Name of the program in an error; absent: its first two words. */
+  readonly name?: string
   readonly input?: Uint8Array
   readonly timeoutMs: number
 }
@@ -145,10 +147,11 @@ export async function runInside(jail: Jail, argv: readonly string[], options: Ru
     for (const chunk of readRest()) keep(chunk)
     if (failure === null) return output
     signalGroup(child, 'SIGKILL')
-    const name = argv.slice(0, 2).join(' ')
+    const { name = argv.slice(0, 2).join(' ') } = options
+    const lastWords = lastLines(output)
     throw new ViolinError(
       'boot-failed',
-      `${name} ${failure}: ${lastLines(output)}`,
+      `${name} ${failure}${lastWords && `: ${lastWords}`}`,
       'correct the topology file and apply it again'
     )
   } finally {

@@ -38,6 +38,7 @@ import { watchMemoryKills } from '../memory-kills.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { hostFolders, storedFilesScript } from '../stored-files.ts'
 import { programScript, programStopMs } from '../program-script.ts'
+import { makeWayScript, unpackScript } from '../unpack-scripts.ts'
 
 /** Time for one step of the configuration. */
 const stepTimeoutMs = 20_000
@@ -272,8 +273,9 @@ class NetnsMachine implements Machine {
     const { movedFiles } = this.#setup
     if (movedFiles === null) return
     const options = { env: { PATH: jail.tools }, input: await readFile(movedFiles), timeoutMs: runTimeoutMs }
-    const script = 'set -o pipefail; umask 0; cd / && gunzip -c | cpio -idu'
-    await runInside(jail, [`${jail.tools}/sh`, '-c', script], options)
+    const run = (script: string): Promise<string> =>
+      runInside(jail, [`${jail.tools}/sh`, '-c', script], { ...options, name: 'unpacking its files' })
+    await run(unpackScript).catch(() => run(makeWayScript).then(() => run(unpackScript)))
   }
 
   async #stopProgram(jail: Jail): Promise<void> {
@@ -291,7 +293,7 @@ class NetnsMachine implements Machine {
     const command = name === 'run' ? ['-c', withRunLog(script.path, jail.tools)] : [script.path]
     const argv = [`${jail.tools}/setsid`, '/bin/sh', ...command]
     const context = name === 'run' ? this.#context : { env: this.#env }
-    return runInside(jail, argv, { ...context, timeoutMs: runTimeoutMs })
+    return runInside(jail, argv, { ...context, name, timeoutMs: runTimeoutMs })
   }
 
   async #writeNames(jail: Jail, names: SliceSpec['names']): Promise<void> {

@@ -17,6 +17,7 @@ import { environmentOf, hostsFile, networkScript } from '../guest-setup.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { type HostFolder, storedFilesScript } from '../stored-files.ts'
 import { programScript, programStopMs } from '../program-script.ts'
+import { makeWayScript, unpackScript } from '../unpack-scripts.ts'
 import { bootScript, initStopMs } from './boot-script.ts'
 
 /** The inputs of the archive. */
@@ -60,7 +61,11 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   if (input.program !== null && input.program.argv.length > 0)
     scripts.push(programEntry(entity, input.program))
   if (input.moved !== null)
-    scripts.push({ kind: 'file', path: 'violin/moved', mode: 0o600, data: input.moved })
+    scripts.push(
+      { kind: 'file', path: 'violin/moved', mode: 0o600, data: input.moved },
+      text('violin/unpack', unpackScript),
+      text('violin/make-way', makeWayScript)
+    )
   if (entity.run !== '') scripts.push(text('violin/run', entity.run))
   const texts = [
     text('etc/hostname', `${entity.name}\n`),
