@@ -5,10 +5,13 @@ import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import type { LocalFile } from '#topology/files.ts'
-import { looksLikeContainerlab, readContainerlab } from '#topology/import/formats/containerlab.ts'
-import { readCoreImn } from '#topology/import/formats/core-imn.ts'
-import { looksLikeCoreXml, readCoreXml } from '#topology/import/formats/core-xml.ts'
-import { readGns3 } from '#topology/import/formats/gns3.ts'
+import {
+  looksLikeContainerlab,
+  readContainerlab
+} from '#topology/import/formats/containerlab/containerlab.ts'
+import { readCoreImn } from '#topology/import/formats/core/imn.ts'
+import { looksLikeCoreXml, readCoreXml } from '#topology/import/formats/core/xml.ts'
+import { readGns3 } from '#topology/import/formats/gns3/gns3.ts'
 import type { Folder, ForeignLab, Notes } from '#topology/import/foreign.ts'
 import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { readKathara } from '#topology/import/formats/kathara.ts'

@@ -1,13 +1,13 @@
 /**
  * The common form of imported labs: the readers of each format return it, and
- * {@link writeTopology} (write.ts) converts it to a topology file.
+ * {@link writeTopology} (output/write.ts) converts it to a topology file.
  */
 import type { ContainerSettings } from '#core/spec/words.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import type { EntityFile, EntityKind, SharedFolder } from '#core/spec/spec.ts'
 import type { ForeignDisk } from './disk.ts'
 import { type NoteKind, noteKinds } from './note-kinds.ts'
-import type { ForeignPort, OutsideLink } from './real-network.ts'
+import type { ForeignPort, OutsideLink } from './network/real-network.ts'
 
 /** A place in an imported file. */
 export interface Place {

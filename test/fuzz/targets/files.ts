@@ -18,14 +18,14 @@ import { isTraceData } from '#core/spec/link/trace.ts'
 import { formatTraceFile, parseTraceFile } from '#core/spec/link/trace-file.ts'
 import { MalformedDataError } from '#core/base/cbor.ts'
 import { decodeText } from '#core/base/text-file.ts'
-import { expandVariables, parseEnvFile } from '#topology/import/formats/containerlab-variables.ts'
+import { expandVariables, parseEnvFile } from '#topology/import/formats/containerlab/variables.ts'
 import { Notes } from '#topology/import/foreign.ts'
-import { readCoreImn } from '#topology/import/formats/core-imn.ts'
-import { readCoreXml } from '#topology/import/formats/core-xml.ts'
-import { readGns3 } from '#topology/import/formats/gns3.ts'
+import { readCoreImn } from '#topology/import/formats/core/imn.ts'
+import { readCoreXml } from '#topology/import/formats/core/xml.ts'
+import { readGns3 } from '#topology/import/formats/gns3/gns3.ts'
 import { readGraphml } from '#topology/import/formats/graphml.ts'
-import { parseMac } from '#topology/import/mac.ts'
-import { formatAddress6, parseAddress, parseAddress6 } from '#topology/import/subnets.ts'
+import { parseMac } from '#topology/import/network/mac.ts'
+import { formatAddress6, parseAddress, parseAddress6 } from '#topology/import/network/subnets.ts'
 import { parseTopology } from '#topology/parse.ts'
 import { parseChecks } from '#topology/checks/read.ts'
 import { parseScenario } from '#topology/scenario/scenario.ts'
@@ -171,9 +171,9 @@ const graphs: Target = {
 const drawnLabs: Target = {
   name: 'GNS3 project and CORE scenario',
   enters: [
-    'topology/import/formats/gns3-file.ts parseGns3',
-    'topology/import/formats/core-xml.ts readCoreXml',
-    'topology/import/formats/core-imn.ts readCoreImn'
+    'topology/import/formats/gns3/file.ts parseGns3',
+    'topology/import/formats/core/xml.ts readCoreXml',
+    'topology/import/formats/core/imn.ts readCoreImn'
   ],
   form: 'text',
   samples: [JSON.stringify(JSON.parse(gns3['project.gns3'] as string)), coreXml, coreImn].map(bytesOf),
@@ -212,9 +212,9 @@ const words: Target = {
   name: 'words of a link, and addresses of other labs',
   enters: [
     'core/spec/link/parameters.ts parseLinkParameter',
-    'topology/import/mac.ts parseMac',
-    'topology/import/subnets.ts parseAddress',
-    'topology/import/subnets.ts parseAddress6'
+    'topology/import/network/mac.ts parseMac',
+    'topology/import/network/subnets.ts parseAddress',
+    'topology/import/network/subnets.ts parseAddress6'
   ],
   form: 'text',
   samples: ['20ms', '1.5%', '10mbit', '100', '10.0.0.1/24', 'fd00:1::2/64', '02-00-00-00-00-0A'].map(bytesOf),
@@ -304,8 +304,8 @@ const texts: Target = {
 const variables: Target = {
   name: 'variables of containerlab',
   enters: [
-    'topology/import/formats/containerlab-variables.ts parseEnvFile',
-    'topology/import/formats/containerlab-variables.ts expandVariables'
+    'topology/import/formats/containerlab/variables.ts parseEnvFile',
+    'topology/import/formats/containerlab/variables.ts expandVariables'
   ],
   form: 'text',
   samples: ['A=1\nexport B="two" # words\r\n', 'C=${A:-${B}} $A $$ ${D:+x}\n'].map(bytesOf),

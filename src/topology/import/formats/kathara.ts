@@ -18,9 +18,9 @@ import type {
   Notes,
   Place
 } from '../foreign.ts'
-import { parseMac } from '../mac.ts'
+import { parseMac } from '../network/mac.ts'
 import type { NoteKind } from '../note-kinds.ts'
-import { bridgeCommands, type ForeignPort, portNetwork } from '../real-network.ts'
+import { bridgeCommands, type ForeignPort, portNetwork } from '../network/real-network.ts'
 
 const confName = 'lab.conf'
 /** File with the devices that start before others: `pc2: pc1 r1`. */

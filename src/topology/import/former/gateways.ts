@@ -3,8 +3,8 @@ import { formatIpv4 } from '#core/ip/ipv4.ts'
 import { formatIpv6, parseIpv6 } from '#core/ip/ipv6.ts'
 import { noGateway } from '#core/spec/spec.ts'
 import type { Node } from '../node.ts'
-import type { Networks } from '../numbering.ts'
-import { portNetwork } from '../real-network.ts'
+import type { Networks } from '../network/numbering.ts'
+import { portNetwork } from '../network/real-network.ts'
 import { rewrittenLines } from './script.ts'
 
 /**

@@ -1,0 +1,405 @@
+/** Reads a containerlab file (`*.clab.yml`): nodes become entities, links and bridges become vLANs. */
+import { reasonOf } from '#core/base/errors.ts'
+import { decodeText } from '#core/base/text-file.ts'
+import { fromFields } from '#core/base/fields.ts'
+import { splitWords } from '#core/base/shell.ts'
+import { type ContainerSettings, isContainerUser, maxWaitSeconds } from '#core/spec/words.ts'
+import { resolvPath } from '#core/routing/config-paths.ts'
+import { isRouting, memoryMiBOf } from '../../container.ts'
+import { ContainerlabFile, type Found, nodeKeys } from './file.ts'
+import { certificatesOf } from './certificates.ts'
+import { aliasCommands, healthCommands, resolverFiles } from './docker.ts'
+import { isBridge, isExternal, type LinkedNode, readLinks } from './links.ts'
+import { isManaged, managementOf, statedManagementOf, statesManagementAddress } from './management.ts'
+import { genericVmDisk } from './vm.ts'
+import { vendorGuide } from '../../disk.ts'
+import { expandMagic, expandVariables, parseEnvFile, splitCommand } from './variables.ts'
+import {
+  type Folder,
+  type ForeignCommand,
+  type ForeignFile,
+  type ForeignImage,
+  type ForeignLab,
+  type ForeignNode,
+  Notes,
+  type Place
+} from '../../foreign.ts'
+import { type ForeignPort, portNetwork } from '../../network/real-network.ts'
+import { placeholderFile } from '../../startup/lab-paths.ts'
+import { withSharedBinds } from '../shared-folders.ts'
+
+/** Kinds of nodes that run FRR, whose configuration is their `startup-config`. */
+const frrKinds: ReadonlySet<string> = new Set(['frr', 'frrouting'])
+/** Kinds of nodes that run on Linux. Other kinds, such as `vr-sros`, have a system that containerlab starts in its own way. */
+const linuxKinds: ReadonlySet<string> = new Set(['', 'linux', ...frrKinds])
+/** Longest `startup-delay` in release 0.2.0, which slept in the start-up script. */
+const formerDelaySeconds = 240
+
+interface Context {
+  readonly lab: ContainerlabFile
+  readonly name: string
+  readonly folder: Folder
+  /** Whether the lab is read as release 0.2.0 did. */
+  readonly isFormer: boolean
+  /** The commands that add all `aliases` to /etc/hosts. */
+  readonly aliases: readonly ForeignCommand[]
+  /** Whether the lab sets addresses of the management network. */
+  readonly hasManagementAddresses: boolean
+  /** The part of each node in the management network. */
+  readonly management: ReadonlyMap<string, LinkedNode>
+}
+
+/**
+ * Reads a containerlab file in `folder`. `env` has the environment variables that the file can use. Throws
+ * `topology-invalid`.
+ */
+export function readContainerlab(
+  text: string,
+  file: string,
+  folder: Folder,
+  notes: Notes,
+  env: Readonly<Record<string, string | undefined>> = {}
+): ForeignLab {
+  const readFormer = (): ForeignLab =>
+    readExpanded(
+      expandVariables(text, env, () => ''),
+      file,
+      folder,
+      new Notes(),
+      true
+    )
+  return { ...readExpanded(expandVariables(text, env), file, folder, notes, false), readFormer }
+}
+
+function readExpanded(
+  expanded: string,
+  file: string,
+  folder: Folder,
+  notes: Notes,
+  isFormer: boolean
+): ForeignLab {
+  const lab = new ContainerlabFile(expanded, file, notes)
+  const { topology } = lab.content
+  lab.noteUnsupported([], lab.content, new Set(['name', 'topology', 'prefix', 'mgmt', 'settings']))
+  lab.noteUnsupported(['topology'], topology, new Set(['defaults', 'kinds', 'groups', 'nodes', 'links']))
+  const names = Object.keys(topology.nodes)
+  if (names.length === 0) throw lab.source.errorAt(['topology', 'nodes'], 'has no node', 'add a node')
+  for (const node of names.filter((node) => isExternal(lab, node) && lab.all(node, 'exec').length > 0))
+    notes.add(
+      lab.at(['topology', 'nodes', node]),
+      'start-up commands',
+      `the commands of ${node} are for this host, and are not run`
+    )
+  const { nodes: links, outside } = readLinks(lab, isFormer)
+  const machines = names.filter((node) => !isBridge(lab, node) && !isExternal(lab, node))
+  const hasManagementAddresses = machines.some((node) => statesManagementAddress(lab, node))
+  const managed = machines.filter((node) => isManaged(lab, node, links.get(node)))
+  const management = isFormer ? formerManagementOf(lab, managed, machines) : managementOf(lab, managed)
+  const aliases = isFormer ? [] : aliasCommands(lab, managed)
+  const name = lab.content.name.replaceAll(/__git(?:Branch|Hash)__/g, 'none')
+  const context: Context = { lab, name, folder, isFormer, aliases, hasManagementAddresses, management }
+  const outsideNetworks = new Set(outside.map(({ network }) => network))
+  const nodes = machines.map((node) =>
+    readNode(context, node, links.get(node) ?? { nics: [], commands: [] }, outsideNetworks)
+  )
+  return {
+    name,
+    title: `the containerlab file of ${name}`,
+    tool: 'containerlab',
+    nodes: withSharedBinds(nodes, notes),
+    outside,
+    ...certificatesOf(lab, name, machines, folder)
+  }
+}
+
+function readNode(
+  context: Context,
+  name: string,
+  links: LinkedNode,
+  outsideNetworks: ReadonlySet<string>
+): ForeignNode {
+  const { lab } = context
+  const path = ['topology', 'nodes', name]
+  for (const part of lab.settingsOf(name)) lab.noteUnsupported(part.path, part.value, nodeKeys)
+  const group = lab.first(name, 'group')
+  // Without any groups, the word only sorts the nodes of a picture.
+  const { groups } = lab.content.topology
+  if (group !== null && groups != null && !Object.hasOwn(groups, group.value))
+    lab.notes.add(lab.at(group.path), 'settings', `${name} has a group without entry under \`groups:\``)
+  const kind = lab.kindOf(name)
+  const managed = context.management.get(name) ?? { nics: [], commands: [] }
+  const wiring = {
+    nics: [...managed.nics, ...links.nics],
+    commands: [...managed.commands, ...links.commands]
+  }
+  const disk = kind === 'generic_vm' ? genericVmDisk(lab, name, wiring) : null
+  if (!linuxKinds.has(kind) && disk === null)
+    lab.notes.add(
+      lab.at([...path, 'kind']),
+      'nodes',
+      `${name} is of kind ${kind.slice(0, 60)}, whose image we cannot test: it becomes a plain Linux entity; to run its system, see ${vendorGuide}`
+    )
+  const image = linuxKinds.has(kind) ? imageOf(context, name) : null
+  noteNetworkMode(lab, name)
+  const commands = commandsOf(context, name)
+  const files = filesOf(context, name, kind)
+  const networks = new Set(links.nics.map(({ network }) => network))
+  for (const network of [...outsideNetworks, portNetwork]) networks.delete(network)
+  const isRouter = kind !== 'linux' || isRouting(image?.reference ?? '')
+  return {
+    name,
+    place: lab.at(path),
+    kind: (isRouter && links.nics.length > 0) || networks.size > 1 ? 'router' : 'host',
+    image,
+    ...(disk === null ? {} : { disk }),
+    // Release 0.2.0 computed the routes of a node that has no commands and no files.
+    definesRoutes: context.hasManagementAddresses || commands.length > 0 || files.length > 0,
+    after: predecessorsOf(context, name),
+    ...limitsOf(context, name),
+    nics: wiring.nics,
+    ports: managed.nics.length === 0 ? [] : portsOf(context, name),
+    commands: [...containerNames(context), ...context.aliases, ...wiring.commands, ...commands],
+    env: { ...envFilesOf(context, name), ...lab.merged(name, 'env') },
+    memoryMiB: memoryOf(lab, name),
+    files: [
+      ...files,
+      ...(context.isFormer || disk !== null || files.some(({ path: one }) => one === resolvPath)
+        ? []
+        : resolverFiles(lab, name)),
+      ...(frrKinds.has(kind) && files.length === 0 ? [frrDaemonsFile(lab.at(path))] : [])
+    ]
+  }
+}
+
+/** Returns the `startup-delay` and the `cpu` of a node. */
+function limitsOf({ lab, isFormer }: Context, name: string): Pick<ForeignNode, 'waitSeconds' | 'cpuLimit'> {
+  if (isFormer) return {}
+  const [seconds, cpu] = [delayOf(lab, name), lab.first(name, 'cpu')]
+  if (seconds > maxWaitSeconds)
+    lab.notes.add(
+      lab.at(['topology', 'nodes', name]),
+      'start order',
+      `${name} waits only ${maxWaitSeconds} s before its start`
+    )
+  return {
+    ...(seconds > 0 ? { waitSeconds: Math.min(seconds, maxWaitSeconds) } : {}),
+    ...(cpu === null || Number(cpu.value) === 0
+      ? {}
+      : { cpuLimit: { cpus: Number(cpu.value), place: lab.at(cpu.path) } })
+  }
+}
+
+function delayOf(lab: ContainerlabFile, name: string): number {
+  return Math.trunc(Number(lab.first(name, 'startup-delay')?.value ?? 0)) || 0
+}
+
+/** Returns the image of a node with its `entrypoint`, `cmd` and `user`; null: none. */
+function imageOf({ lab }: Context, name: string): ForeignImage | null {
+  const image = lab.first(name, 'image')
+  if (image === null) return null
+  const unset = /\$\{?(\w+)/.exec(image.value)?.[1]
+  if (unset !== undefined)
+    lab.notes.add(lab.at(image.path), 'variables', `the environment variable ${unset} is not set`)
+  const words = (key: 'entrypoint' | 'cmd'): string[] | undefined => {
+    const found = lab.first(name, key)
+    return found === null || found.value === '' ? undefined : splitWords(found.value)
+  }
+  const user = lab.first(name, 'user')
+  if (user !== null && !isContainerUser(user.value))
+    lab.notes.add(lab.at(user.path), 'settings', `the user of ${name} is not imported: it is not valid`)
+  const settings = fromFields<ContainerSettings>({
+    entrypoint: words('entrypoint'),
+    command: words('cmd'),
+    user: user !== null && isContainerUser(user.value) ? user.value : undefined,
+    services: undefined,
+    boot: undefined
+  })
+  return { reference: image.value, place: lab.at(image.path), settings }
+}
+
+/** Returns the file `daemons` of nodes that run FRR without a configuration of their own. */
+function frrDaemonsFile(place: Place): ForeignFile {
+  const data = new TextEncoder().encode('bgpd=yes\nospfd=yes\nospf6d=yes\nisisd=yes\n')
+  return { path: '/etc/frr/daemons', mode: 0o644, data, place }
+}
+
+function noteNetworkMode(lab: ContainerlabFile, name: string): void {
+  const mode = lab.first(name, 'network-mode')
+  if (mode !== null && mode.value !== 'none')
+    lab.notes.add(
+      lab.at(mode.path),
+      mode.value === 'host' ? 'real network' : 'nodes',
+      `${name} has a network of its own instead of \`network-mode: ${mode.value.slice(0, 60)}\``
+    )
+}
+
+/** Release 0.2.0 had a management network only in labs that state its addresses or publish ports. */
+function formerManagementOf(
+  lab: ContainerlabFile,
+  managed: readonly string[],
+  machines: readonly string[]
+): Context['management'] {
+  const isUsed = machines.some(
+    (node) => statesManagementAddress(lab, node) || lab.all(node, 'ports').length > 0
+  )
+  return new Map(isUsed ? managed.map((node) => [node, statedManagementOf(lab, node)]) : [])
+}
+
+function portsOf({ lab }: Context, name: string): ForeignPort[] {
+  return lab.all(name, 'ports').map(({ value, path }) => ({ text: value, place: lab.at(path) }))
+}
+
+/** Returns the command that adds the names of the containers, such as `clab-LAB-NODE`, to /etc/hosts. */
+function containerNames({ lab, name }: Context): ForeignCommand[] {
+  const { prefix = 'clab' } = lab.content
+  const before = prefix === '__lab-name' ? `${name}-` : `${prefix ?? ''}-${name}-`
+  if ((prefix ?? '') === '' || !/^[\w-]+$/.test(before)) return []
+  const script = String.raw`/localhost/!s/\t\([^ ]*\)$/\t\1 ${before}\1/`
+  const text = `hosts=$(sed '${script}' /etc/hosts) && echo "$hosts" > /etc/hosts`
+  return [{ text, place: lab.at(['name']), role: 'setting' }]
+}
+
+/** Returns the commands that containerlab runs in a node: kernel settings, those of its stages, `exec`, and its health check. */
+function commandsOf({ lab, name: labName, isFormer }: Context, name: string): ForeignCommand[] {
+  const path = ['topology', 'nodes', name]
+  const settings = Object.entries(lab.merged(name, 'sysctls')).map(([key, value]): ForeignCommand => ({
+    text: /^[\w./-]+$/.test(key) && /^[\w ./-]*$/.test(value) ? `sysctl -w ${key}='${value}'` : ':',
+    place: lab.at([...path, 'sysctls']),
+    role: 'setting'
+  }))
+  const staged = lab.settingsOf(name).flatMap(({ value, path: at }) =>
+    Object.entries(value.stages ?? {}).flatMap(([stage, steps]) =>
+      (steps?.exec ?? []).flatMap(({ command, target }): Found<string>[] => {
+        const place = [...at, 'stages', stage, 'exec']
+        if (target !== 'host') return [{ value: command, path: place }]
+        lab.notes.add(lab.at(place), 'start-up commands', `a command of ${name} for the host is not imported`)
+        return []
+      })
+    )
+  )
+  const toCommand = ({ value, path: at }: Found<string>): ForeignCommand => ({
+    text: expandMagic(value, labName, name).replaceAll(/[\r\n]+/g, ' '),
+    place: lab.at(at),
+    role: 'exec',
+    words: splitCommand(expandMagic(value, labName, name))
+  })
+  const exec = lab.all(name, 'exec')
+  if (!isFormer) {
+    const healthy = staged.filter((one) => one.path.at(-2) === 'healthy')
+    const first = [...staged.filter((one) => !healthy.includes(one)), ...exec]
+    return [...settings, ...first.map(toCommand), ...healthCommands(lab, name), ...healthy.map(toCommand)]
+  }
+  const seconds = Math.min(formerDelaySeconds, delayOf(lab, name))
+  const sleep: ForeignCommand[] =
+    seconds > 0 ? [{ text: `sleep ${seconds}`, place: lab.at(path), role: 'setting' }] : []
+  return [...settings, ...sleep, ...[...staged, ...exec].map(toCommand)]
+}
+
+/** Returns the nodes for which a node waits. */
+function predecessorsOf({ lab }: Context, name: string): string[] {
+  const waits = lab
+    .settingsOf(name)
+    .flatMap(({ value }) => Object.values(value.stages ?? {}))
+    .flatMap((stage) => stage?.['wait-for'] ?? [])
+  return [...new Set(waits.map(({ node }) => node))]
+}
+
+function envFilesOf({ lab, name: labName, folder }: Context, name: string): Record<string, string> {
+  const parts = lab.all(name, 'env-files').map(({ value, path }) => {
+    const local = localPath(expandMagic(value, labName, name))
+    try {
+      if (!folder.files.includes(local)) throw new Error('it is not in the folder of the lab')
+      return parseEnvFile(decodeText(folder.read(local).data))
+    } catch (error: unknown) {
+      const why = reasonOf(error)
+      lab.notes.add(lab.at(path), 'variables', `${value.slice(0, 200)} is not imported: ${why}`)
+      return {}
+    }
+  })
+  return Object.assign({}, ...parts) as Record<string, string>
+}
+
+function memoryOf(lab: ContainerlabFile, name: string): number | null {
+  const found = lab.first(name, 'memory')
+  if (found === null) return null
+  const memory = memoryMiBOf(found.value, 'bytes')
+  if (memory === null)
+    lab.notes.add(
+      lab.at(found.path),
+      'memory',
+      `the memory of ${name} is not imported: it is not a valid size`
+    )
+  return memory
+}
+
+/** Returns the bound files of a node. Of several with the same path inside, the last one counts. */
+function filesOf(context: Context, name: string, kind: string): ForeignFile[] {
+  const { lab } = context
+  const config = lab.first(name, 'startup-config')
+  if (config !== null && !frrKinds.has(kind))
+    lab.notes.add(
+      lab.at(config.path),
+      'nodes',
+      `the \`startup-config\` of ${name} is not imported: VIOLIN does not run its system`
+    )
+  const binds = [
+    ...(config !== null && frrKinds.has(kind)
+      ? [{ value: `${config.value}:/etc/frr/frr.conf`, path: config.path }]
+      : []),
+    ...lab.all(name, 'binds')
+  ]
+  const files = binds.flatMap((bind) => readBind(context, name, bind))
+  return [...new Map(files.map((file) => [file.path, file])).values()]
+}
+
+/** Returns a bound file, or all files of a bound folder. */
+function readBind({ lab, name: labName, folder }: Context, name: string, bind: Found<string>): ForeignFile[] {
+  const { value, path } = bind
+  const [from = '', to = '', flags = ''] = expandMagic(value, labName, name).split(':')
+  const place = lab.at(path)
+  const skip = (what: string, why: string): ForeignFile[] => {
+    lab.notes.add(place, 'files', `${what.slice(0, 200)} is not imported: ${why}`)
+    return []
+  }
+  const local = localPath(from)
+  const inside = to.replace(/\/+$/, '')
+  const children = folder.files.filter((one) => one.startsWith(`${local}/`))
+  const isFile = folder.files.includes(local)
+  const isEmpty = children.length === 0 && folder.folders?.includes(local) === true
+  if (inside === '' || (!isFile && !isEmpty && children.length === 0)) {
+    if (/^[/~]/.test(from)) return skip(value, 'it is outside the folder of the lab')
+    const parent = /^(?:\.\.\/)+/.exec(local)?.[0]
+    const isAllowed = parent === undefined || folder.files.some((one) => one.startsWith(parent))
+    const remedy = 'allow a folder that contains both with --lab-root FOLDER'
+    return skip(
+      value,
+      isAllowed ? 'the file does not exist' : `it is outside the folder of the lab; ${remedy}`
+    )
+  }
+  const isWritable = !isFile && !flags.split(',').includes('ro')
+  const bound = isWritable
+    ? { bind: { path: inside, source: local, count: Math.max(1, children.length) } }
+    : {}
+  if (isEmpty)
+    return [{ path: `${inside}/${placeholderFile}`, place, ...bound, data: new Uint8Array(), mode: 0o644 }]
+  const read = (source: string, target: string): ForeignFile[] => {
+    try {
+      return [{ path: target, place, ...bound, ...folder.read(source) }]
+    } catch (error: unknown) {
+      return skip(source, reasonOf(error))
+    }
+  }
+  return isFile
+    ? read(local, inside)
+    : children.flatMap((one) => read(one, `${inside}${one.slice(local.length)}`))
+}
+
+/** Returns a path relative to the folder of the lab. */
+function localPath(path: string): string {
+  return path.replace(/^(\.\/+)+/, '').replace(/\/+$/, '')
+}
+
+/** Returns whether a YAML text looks like a containerlab file. */
+export function looksLikeContainerlab(text: string): boolean {
+  return /^topology:/m.test(text) && /^\s+nodes:/m.test(text)
+}

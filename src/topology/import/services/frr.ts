@@ -1,0 +1,168 @@
+/** Finds the configuration of FRR, Quagga or Zebra among the files of a node. */
+import { frrPath } from '#core/routing/config-paths.ts'
+import type { ForeignFile, ForeignNode, Notes, Place } from '../foreign.ts'
+import { type Address, type Address6, parseAddress, parseAddress6 } from '../network/subnets.ts'
+
+/** Folders of the configuration, and daemons with a file of their own. */
+const folders = ['/etc/frr', '/etc/quagga', '/etc/zebra'] as const
+const daemons = [
+  'zebra',
+  'ospfd',
+  'ospf6d',
+  'bgpd',
+  'ripd',
+  'ripngd',
+  'isisd',
+  'pimd',
+  'staticd',
+  'bfdd'
+] as const
+/** Daemons whose files release 0.2.0 left out. */
+const furtherDaemons = [
+  'ldpd',
+  'babeld',
+  'eigrpd',
+  'vrrpd',
+  'pbrd',
+  'nhrpd',
+  'pathd',
+  'pim6d',
+  'fabricd',
+  'mgmtd'
+]
+/** Files that are no part of the configuration. */
+const ignoredFiles: ReadonlySet<string> = new Set([
+  'daemons',
+  'vtysh.conf',
+  'debian.conf',
+  'daemons.conf',
+  'support_bundle_commands.conf'
+])
+/** Names of FRR's services in labs. */
+export const frrServices: readonly string[] = ['frr', 'quagga', 'zebra']
+
+export interface FoundFrr {
+  /** Null: none. */
+  readonly conf: ForeignFile | null
+  /** First address of each vNIC in the configuration, by its name in the lab. */
+  readonly addresses: ReadonlyMap<string, Address>
+  readonly ipv6: ReadonlyMap<string, Address6>
+  /** The other files of the node. */
+  readonly rest: readonly ForeignFile[]
+}
+
+/** Separates the FRR configuration from the files of a node, and joins the files of single daemons. `isFormer`: as release 0.2.0. */
+export function findFrr(node: ForeignNode, notes: Notes, isFormer: boolean): FoundFrr {
+  const { name, files } = node
+  for (const folder of folders) {
+    const folderFiles = files.filter(({ path }) => path.startsWith(`${folder}/`))
+    const combined = folderFiles.find(({ path }) => /\/(frr|Quagga)\.conf$/.test(path))
+    const parts = [...daemons, ...(isFormer ? [] : furtherDaemons)].flatMap((daemon) =>
+      folderFiles.filter(({ path }) => path === `${folder}/${daemon}.conf`)
+    )
+    const [first] = combined === undefined ? parts : [combined]
+    if (first === undefined) continue
+    const sources = combined === undefined ? parts : [combined]
+    for (const file of folderFiles) {
+      const base = file.path.slice(folder.length + 1)
+      if (!sources.includes(file) && !ignoredFiles.has(base))
+        notes.add(
+          file.place,
+          'files',
+          `${file.path} of ${name} is not imported: it does not belong to the configuration of FRR`
+        )
+    }
+    const list = isFormer ? undefined : folderFiles.find(({ path }) => path === `${folder}/daemons`)
+    // Last, so that FRR reports the line numbers of the lab's file.
+    const text = joinFiles(
+      [...sources, ...(list === undefined ? [] : [emptyConfig(list)])].map((file) => file.data)
+    )
+    const data = Buffer.from(
+      folder === '/etc/frr' ? text : withQuaggaDefaults(isFormer ? text : withFrrDebugging(text)),
+      'latin1'
+    )
+    return {
+      conf: { path: frrPath, mode: 0o644, data, place: first.place },
+      ...addressesIn(sources, node),
+      rest: files.filter((file) => !folderFiles.includes(file))
+    }
+  }
+  const file = files.find(({ path }) => folders.some((folder) => path === `${folder}/daemons`))
+  const [conf, rest] =
+    file === undefined ? [null, files] : [emptyConfig(file), files.filter((one) => one !== file)]
+  return { conf, addresses: new Map(), ipv6: new Map(), rest }
+}
+
+/** Returns a configuration that only starts the daemons in a file `daemons`, for labs that are configured with vtysh. */
+function emptyConfig(file: ForeignFile): ForeignFile {
+  const enabled = new TextDecoder().decode(file.data).matchAll(/^\s*(\w+d)\s*=\s*["']?(?:yes|1)\b/gm)
+  const names = Array.from(enabled, ([, name = '']) => name).filter((name) => name !== 'zebra')
+  return configOfDaemons(names, file.place)
+}
+
+/** Returns a configuration that only starts zebra and these daemons. */
+export function configOfDaemons(names: readonly string[], place: Place): ForeignFile {
+  return {
+    path: frrPath,
+    mode: 0o644,
+    data: new TextEncoder().encode(`! daemons: ${names.join(' ')}\n`),
+    place
+  }
+}
+
+/** Returns the first address of each vNIC and family. */
+function addressesIn(
+  files: readonly ForeignFile[],
+  { nics }: ForeignNode
+): Pick<FoundFrr, 'addresses' | 'ipv6'> {
+  const addresses = new Map<string, Address>()
+  const ipv6 = new Map<string, Address6>()
+  for (const { nic, text } of addressLines(files)) {
+    if (nic === 'lo' || !nics.some(({ name }) => name === nic)) continue
+    const [v4, v6] = [parseAddress(text), parseAddress6(text)]
+    if (v4 !== null && !addresses.has(nic)) addresses.set(nic, v4)
+    if (v6 !== null && !ipv6.has(nic)) ipv6.set(nic, v6)
+  }
+  return { addresses, ipv6 }
+}
+
+/** Returns the lines that set an IPv4 or IPv6 address of an interface. */
+function* addressLines(
+  files: readonly ForeignFile[]
+): Generator<{ readonly nic: string; readonly text: string }> {
+  for (const { data } of files) {
+    let nic: string | null = null
+    for (const line of new TextDecoder().decode(data).split(/\r?\n/)) {
+      const head = /^int(?:erface)? (\S+)(?:\s|$)/.exec(line)?.[1]
+      const text = /^\s*ip(?:v6)? address ([\da-fA-F.:]+\/\d+)(?:\s|$)/.exec(line)?.[1]
+      if (head !== undefined) nic = head
+      // These lines end the block of an interface, even if they are indented.
+      else if (/^(exit|end|router|route-map|line|vrf)\b/.test(line.trim())) nic = null
+      if (nic !== null && text !== undefined) yield { nic, text }
+    }
+  }
+}
+
+/** Returns whether a service is FRR. */
+export function isFrr(service: string): boolean {
+  return frrServices.includes(service)
+}
+
+/** Joins files as latin1, because comments may have any encoding. */
+function joinFiles(parts: readonly Uint8Array[]): string {
+  return `${parts.map((part) => Buffer.from(part).toString('latin1').trimEnd()).join('\n!\n')}\n`
+}
+
+/** Defaults of Quagga that differ in FRR: eBGP without a policy, and `network` without a route. */
+const quaggaBgp = ['no bgp ebgp-requires-policy', 'no bgp network import-check']
+
+function withQuaggaDefaults(text: string): string {
+  return text.replaceAll(/^\s*router bgp \d.*$/gm, (line) => [line, ...quaggaBgp].join('\n '))
+}
+
+/** Replaces Quagga's `debug bgp` topics by those under which FRR logs the same messages. */
+function withFrrDebugging(text: string): string {
+  return text
+    .replaceAll(/^debug bgp(?: events| fsm)?[ \t]*$/gm, 'debug bgp neighbor-events')
+    .replaceAll(/^debug bgp filters[ \t]*$/gm, 'debug bgp updates')
+}

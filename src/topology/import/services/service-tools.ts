@@ -1,0 +1,90 @@
+/** Gives a node with an image of VIOLIN `systemctl`, `service`, `ifup` and /etc/init.d, as far as its commands need them. */
+import { quote } from '#core/base/shell.ts'
+import { laterFrrStart } from '#core/routing/services.ts'
+import { isCommand, parseCommand, plainWords, simpleCommands } from '../startup/commands.ts'
+import type { ForeignCommand, LabTool, Notes } from '../foreign.ts'
+import { frrServices, isFrr } from './frr.ts'
+import { dhcpInterfaces, withInterfaces } from '../startup/ifupdown.ts'
+import type { Node } from '../node.ts'
+import { startsServicesLater, isStartedByFiles, startCommandOf } from './services.ts'
+import { toolsFolder, withWarnings } from '../startup/lab-functions.ts'
+
+/** Starts FRR in a node where it does not run before the script. With `restart`, it reads its configuration again. */
+const frrTool = 'start-frr'
+const stopFrr = [
+  'running() { for p in $(cat /run/frr/*.pid 2>/dev/null); do ! readlink /proc/$p/exe | grep -q /frr/ || echo $p; done; }',
+  '[ "$1" != restart ] || for n in 1 2 3 4 5 6 7 8 9 10; do [ -n "$(running)" ] || break; kill $(running); sleep 1; done',
+  '[ -z "$(running)" ] || exit 0'
+]
+
+/** Programs by their names or paths in the lab, each with the lines of a shell script. */
+export type Tools = ReadonlyMap<string, readonly string[]>
+
+export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
+  const { foreign } = node
+  const calls = new Map<string, string>()
+  let previous = ''
+  for (const command of foreign.commands.flatMap(simpleCommands)) {
+    const parsed = parseCommand(command.text)
+    const service = parsed.kind === 'service' ? parsed.service : null
+    const start =
+      interfacesStart(node, tool, command) ?? (service === null ? null : startOf(node, tool, service))
+    const call = plainWords(command.text).join(' ')
+    if (start !== null && call !== '') {
+      // `stop` and then `start` is a restart.
+      const isStopped = previous === call.replace(/\bstart\b/, 'stop')
+      if (isStopped) calls.set(previous, ':')
+      calls.set(
+        call,
+        start.endsWith(frrTool) && (isStopped || /\brestart\b/.test(call)) ? `${start} restart` : start
+      )
+    } else if (service !== null)
+      notes.add(command.place, 'services', `${service} is not started: no image has such a service`)
+    previous = call
+  }
+  const tools = new Map<string, readonly string[]>()
+  if (startsServicesLater(node, tool)) {
+    if (node.frr !== null) tools.set(frrTool, [...stopFrr, ...withWarnings(laterFrrStart(node.frr.data))])
+    for (const name of node.frr === null ? ['dnsmasq'] : frrServices)
+      for (const verb of isFrr(name) ? ['start', 'restart'] : ['start'])
+        for (const call of [
+          `systemctl ${verb} ${name}`,
+          `service ${name} ${verb}`,
+          `/etc/init.d/${name} ${verb}`
+        ])
+          if (!calls.has(call)) calls.set(call, isFrr(name) ? `${toolsFolder}/${frrTool} ${verb}` : name)
+  }
+  for (const { nic, place } of tool === 'gns3' ? [] : dhcpInterfaces(foreign))
+    notes.add(
+      place,
+      'services',
+      `${nic.slice(0, 60)} of ${node.name} gets no address: no DHCP client is started`
+    )
+  for (const [program, own] of Map.groupBy(calls, ([call]) => call.replace(/ .*/, ''))) {
+    const cases = own.map(([call, start]) => `${quote(call.slice(program.length + 1))}) ${start}\n;;`)
+    tools.set(program, ['case "$*" in', ...cases, '*) exit 127', 'esac'])
+  }
+  return tools
+}
+
+/** Returns the commands that configure interfaces, which continue after a failure; null: it is another command. */
+function interfacesStart(node: Node, tool: LabTool, command: ForeignCommand): string | null {
+  const steps = withInterfaces({ commands: [command], files: node.foreign.files })
+  if (steps[0] === command) return null
+  // If FRR starts before the script, it can have set the same address.
+  const isFirst = node.frr === null || startsServicesLater(node, tool)
+  const lines = steps
+    .map(({ text }) => (isFirst ? text : text.replace(/^ip address add /, 'ip address replace ')))
+    .filter(isCommand)
+  return ['s=0', ...lines.map((line) => `${line}\ns=$((s|$?))`), 'exit $s'].join('\n')
+}
+
+/** Returns the command that starts a service; null: the node cannot run it. */
+function startOf(node: Node, tool: LabTool, service: string): string | null {
+  // Without an interfaces file, this service has nothing to do.
+  if (service === 'networking') return ':'
+  if (!isStartedByFiles(node, service)) return startCommandOf(service) ?? null
+  if (isFrr(service) && startsServicesLater(node, tool)) return `${toolsFolder}/${frrTool}`
+  // FRR follows new addresses. dnsmasq can have failed to bind to one that the script had not set yet.
+  return isFrr(service) ? ':' : 'killall -q -HUP dnsmasq || dnsmasq'
+}

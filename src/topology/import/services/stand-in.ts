@@ -1,0 +1,69 @@
+/** Notes the programs of a lab that the images of VIOLIN lack. Other missing programs are reported when they fail. */
+import type { LabTool, Notes } from '../foreign.ts'
+import type { Node } from '../node.ts'
+
+/** Programs of usual lab images. */
+const programs = [
+  ...[
+    'apk',
+    'apt',
+    'apt-get',
+    'yum',
+    'dnf',
+    'pip3?',
+    'python[23]?',
+    'perl',
+    'java',
+    'node',
+    'gcc',
+    'make',
+    'git'
+  ],
+  ...['apache2(?:ctl)?', 'a2en(?:mod|site)', 'nginx', 'lighttpd', 'haproxy', 'squid', 'named', 'unbound'],
+  ...['dhclient', 'dhcpd', 'dhcrelay', 'dhcpcd', 'birdc?6?', 'gobgpd?', 'exabgp', 'keepalived', 'lldpd'],
+  ...[
+    'ovs-[a-z]+',
+    'simple_switch\\w*',
+    'wg',
+    'wg-quick',
+    'openvpn',
+    'ipsec',
+    'swanctl',
+    'ipset',
+    'ifreload'
+  ],
+  ...['sshd?', 'ssh-keygen', 'openssl', 'sudo', 'tshark', 'nmap', 'hping3', 'scapy', 'jq', 'mgen', 'vsftpd']
+]
+/** Matches these programs alone, or after another command. */
+const missingProgram = new RegExp(
+  String.raw`(?:^|[;&|(]|\b(?:then|do|else|exec|nohup)\s)\s*(?:/[\w/]+/)?(${programs.join('|')})(?=[\s;&|)]|$)`
+)
+
+/** Adds a note for the first use of each program, if an image of VIOLIN replaces that of the node. */
+export function noteMissingPrograms(
+  { name, image, commands, files, foreign }: Node,
+  tool: LabTool | null,
+  notes: Notes
+): void {
+  if (image !== null) return
+  const start = foreign.image?.settings.command?.join(' ') ?? 'sh'
+  if (tool === 'gns3' && !/^\S*sh$/.test(start))
+    notes.add(
+      foreign.place,
+      'programs',
+      `the start command of ${name} does not run without its image: ${start}`
+    )
+  const remedy =
+    foreign.image === null
+      ? 'build an image with it (docs/guides/images.md)'
+      : "import the lab's own image: violin image import FILE"
+  const known = new Set(files.map(({ path }) => path.slice(path.lastIndexOf('/') + 1)))
+  for (const { text, place, isInHereDoc } of commands.lines) {
+    const program = isInHereDoc
+      ? undefined
+      : missingProgram.exec(text.slice(0, 300).replace(/#.*|["'].*/, ''))?.[1]
+    if (program === undefined || known.has(program)) continue
+    known.add(program)
+    notes.add(place, 'programs', `${name} runs ${program}, which the images of VIOLIN lack; ${remedy}`)
+  }
+}

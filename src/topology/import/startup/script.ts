@@ -1,0 +1,141 @@
+/** Writes the start-up script of a node. It runs the commands of the lab unchanged, by the rules of the lab's tool. */
+import { isAlias } from '#core/base/name.ts'
+import { quote } from '#core/base/shell.ts'
+import { labFunctionsPath } from '#core/spec/stored-files.ts'
+import { configuresIpv6, readCommands } from './commands.ts'
+import type { ForeignCommand, ForeignFile, ForeignNode, LabTool, Notes, Place } from '../foreign.ts'
+import { healthScript, healthTool, hereDocument, toolsFolder } from './lab-functions.ts'
+import { shutdownPath } from './lab-paths.ts'
+import { macLines } from '../network/mac.ts'
+import type { Node } from '../node.ts'
+import { type Tools, toolsOf } from '../services/service-tools.ts'
+import type { Address, Address6 } from '../network/subnets.ts'
+
+const containerBusybox = '/usr/lib/violin/busybox'
+const disableIpv6 = 'echo 1 2>/dev/null >/proc/sys/net/ipv6/conf/all/disable_ipv6'
+
+/**
+ * Returns the lines of the script. `assigned`: the addresses of the tool's settings that the vNICs already have.
+ * `programsMiB`: the limit of its programs; null: none.
+ */
+export function labScript(
+  node: Node,
+  tool: LabTool,
+  assigned: ReadonlySet<Address | Address6>,
+  programsMiB: number | null,
+  notes: Notes
+): string[] {
+  const { commands, disablesIpv6 = false } = node.foreign
+  const settings = node.commands.lines.flatMap(({ text, role, address }) =>
+    role === 'setting' && (address === null || !assigned.has(address)) ? [text] : []
+  )
+  const tools: Tools = node.image === null ? toolsOf(node, tool, notes) : new Map()
+  const needsIfconfig =
+    node.image === null && commands.some(({ text }) => /\bifconfig\s/.test(text) && text.includes('/'))
+  const isTool = (program: string): boolean => tools.has(program) || (needsIfconfig && program === 'ifconfig')
+  const programs = commands.flatMap(({ words: [program, ...rest] = [] }) =>
+    program === undefined
+      ? []
+      : [[isTool(program) ? pathOf(program) : program, ...rest].map(asWord).join(' ')]
+  )
+  const scripts = scriptCalls(commands)
+  return [
+    `. ${labFunctionsPath}`,
+    ...(programsMiB === null ? [] : limitLines(node, programsMiB)),
+    ...nameLines(node, tool),
+    ...(disablesIpv6 ? [disableIpv6] : []),
+    ...[...tools].flatMap(([name, lines]) => hereDocument(`tool ${name}`, lines)),
+    ...(commands.some(({ words }) => words?.[0] === healthTool)
+      ? hereDocument(`tool ${healthTool}`, healthScript)
+      : []),
+    ...(needsIfconfig ? ['ifconfig_tool'] : []),
+    ...macLines(node, !disablesIpv6 && usesIpv6(node)).map((line) => `run ${line}`),
+    ...settings.map((line) => (/^(?:ip|sysctl) /.test(line) ? `run ${line}` : line)),
+    ...(programs.length === 0 ? [] : ['_n=0', ...programs.map((line) => `run ${line}`)]),
+    ...(scripts.length === 0 ? [] : [...scripts, 'scripts']),
+    // Other tools ignore the status of a script. In VIOLIN, a script that fails is a failed boot.
+    'true'
+  ]
+}
+
+/** Returns the commands that move all programs of a virtual machine into a control group. */
+function limitLines({ image }: Node, memoryMiB: number): string[] {
+  return [
+    // The init of a container image manages the control groups itself.
+    ...(image === null ? [] : ['! grep -q cgroup /proc/mounts &&']),
+    '(mkdir -p /run/violin/groups && mount -t cgroup2 none /run/violin/groups && cd /run/violin/groups &&',
+    `  echo +memory >cgroup.subtree_control && mkdir lab && echo ${memoryMiB}M >lab/memory.max &&`,
+    '  for p in $(cat cgroup.procs); do [ ! -e /proc/$p/exe ] || echo $p >lab/cgroup.procs || :; done) ||',
+    `  echo 'violin: its programs are not limited to ${memoryMiB} MiB'`
+  ]
+}
+
+/** Returns the script that runs the shutdown scripts of a node, each in a shell of its own; null: it has none. */
+export function shutdownFile({ shutdown = [], place }: ForeignNode): ForeignFile | null {
+  const scripts = [...Map.groupBy(shutdown, (line) => line.place.file).values()]
+  const calls = scripts.map(
+    (lines) => `$(command -v bash || echo sh) -c ${quote(lines.map(({ text }) => text).join('\n'))}\n`
+  )
+  if (calls.length === 0) return null
+  return { path: shutdownPath, mode: 0o644, data: new TextEncoder().encode(calls.join('')), place }
+}
+
+/** Returns the commands that give a renamed node its host name. In containerlab, its `alias:` makes that name resolve. */
+function nameLines({ name, foreign, files, image }: Node, tool: LabTool): string[] {
+  if (name === foreign.name) return []
+  const isListed =
+    tool === 'containerlab' || !isAlias(foreign.name) || files.some(({ path }) => path === '/etc/hosts')
+  // Docker sets any name, but the `hostname` of Debian refuses one with an underscore.
+  const program = image !== null && foreign.name.includes('_') ? `${containerBusybox} hostname` : 'hostname'
+  return [
+    `run ${program} ${asWord(foreign.name)}`,
+    ...(isListed ? [] : [`echo 127.0.1.1 ${foreign.name} >>/etc/hosts`])
+  ]
+}
+
+/** Returns the places of the `exec` lines of a node, which its warnings count from 1 as `exec:N`. */
+export function execPlaces({ foreign }: Node): Place[] {
+  return foreign.commands.flatMap(({ role, words, place }) =>
+    role === 'exec' && words?.length !== 0 ? [place] : []
+  )
+}
+
+/** Returns whether the commands or the FRR configuration of a node configure IPv6. */
+export function usesIpv6({ commands, ipv6 }: Node): boolean {
+  return ipv6.size > 0 || commands.lines.some(({ text }) => configuresIpv6(text))
+}
+
+function asWord(word: string): string {
+  return /^[\w./:=,+-]+$/.test(word) ? word : quote(word)
+}
+
+/** Returns the calls of the script files in their order, and then one for all `exec` lines that need a shell. */
+function scriptCalls(commands: readonly ForeignCommand[]): string[] {
+  const scripts = Map.groupBy(
+    commands.filter(({ role, words }) => role !== 'setting' && words === undefined),
+    ({ role, place }) => (role === 'exec' ? 'exec' : place.file.slice(place.file.lastIndexOf('/') + 1))
+  )
+  return [...scripts].flatMap(([name, own]) => {
+    const lines = own.map(({ text }) => text)
+    if (lines.every((line) => /^\s*(?:#|$)/.test(line))) return []
+    const text = lines.at(-1) === '' ? lines.slice(0, -1) : lines
+    return hereDocument(`script ${name}`, [...text, ...backgroundChecks(own)])
+  })
+}
+
+/** Returns lines that report missing programs of commands in the background, which have no status. */
+function backgroundChecks(script: readonly ForeignCommand[]): string[] {
+  const checks = readCommands(script, new Set()).lines.flatMap(({ text, isInHereDoc }, index) => {
+    const program = /^(?:nohup )?([\w/-][\w./-]{0,99}) /.exec(text)?.[1]
+    const isInBackground = !isInHereDoc && /[^&\\]&$/.test(text.trimEnd()) && !text.includes(';')
+    // The trap is line 1 of the stored script.
+    return program !== undefined && isInBackground
+      ? [`command -v ${program} >/dev/null || _w 127 ${index + 2}`]
+      : []
+  })
+  return checks.length === 0 ? [] : ['', ...checks]
+}
+
+function pathOf(program: string): string {
+  return program.startsWith('/') ? program : `${toolsFolder}/${program}`
+}
