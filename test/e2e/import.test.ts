@@ -150,7 +150,7 @@ test('the commands of a containerlab file run as containerlab runs them', async 
   const folder = lay('rules', {
     'configs/motd': 'welcome\n',
     'topology/daemons': 'zebra=yes\nospfd=yes\n',
-    'topology/frr.conf': 'interface eth1\n ip address 10.12.0.2/24\n',
+    'topology/frr.conf': 'interface eth1\n ip address 10.12.0.2/24\nexit\nexit\nrouter rip\n',
     'topology/rules.clab.yml': `name: rules
 topology:
   nodes:
@@ -166,13 +166,19 @@ topology:
         - cat /missing
         - sh -c 'for n in 1 2; do touch /tmp/file$n; done'
         - echo no shell > /tmp/third
-    r: { kind: linux, binds: [daemons:/etc/frr/daemons, frr.conf:/etc/frr/frr.conf] }
+    r:
+      kind: linux
+      binds: [daemons:/etc/frr/daemons, frr.conf:/etc/frr/frr.conf]
+      exec: [ip addr add 10.12.0.2/24 dev eth1]
   links:
     - endpoints: [a:eth1, r:eth1]
 `
   })
   const output = await apply(join(folder, 'topology'), '--lab-root', folder)
   assert.match(output, /\ba: rules\.clab\.yml:13: a command ended with status 1: cat \/missing/)
+  assert.doesNotMatch(output, /ip addr \w+ 10\.12\.0\.2/)
+  assert.match(output, /r runs ripd, which this file does not enable/)
+  assert.match(output, /r: \S+ line 5: an `exit` before/)
   await inside(home, 'rules/a', 'ping', '-c', '1', '-W', '10', '10.12.0.2')
   assert.equal(
     await inside(home, 'rules/a', 'sh', '-c', 'cd /tmp; echo *; cat first second /etc/motd'),
@@ -300,7 +306,9 @@ test('a device keeps its name and /hostlab, shares /shared, and runs FRR only af
   const output = await apply(
     lay('manual', {
       'lab.conf': 'R_1[0]=A\nb[0]=A\nc[0]=A\n',
-      'R_1.startup': 'cp /hostlab/R_1/etc/motd /shared\n',
+      'R_1.startup': 'chmod 644 /etc/quagga/*.conf && cp /hostlab/R_1/etc/motd /shared\n',
+      'R_1/etc/quagga/daemons': 'zebra=yes\r\nripd=yes\r\nbgpd=no\r\n',
+      'R_1/etc/quagga/bgpd.conf': 'router bgp 1',
       'R_1/etc/motd': 'welcome\n',
       'R_1/etc/quagga/ripd.conf': 'router rip\n network 10.7.0.0/16\n',
       'b.startup':
@@ -314,6 +322,9 @@ test('a device keeps its name and /hostlab, shares /shared, and runs FRR only af
   await inside(home, 'manual/R_1', 'sh', '-c', 'ping -c 1 $(hostname) && ! pidof zebra')
   await inside(home, 'R_1', 'systemctl', 'start', 'quagga')
   assert.match(await inside(home, 'manual/R_1', 'vtysh', '-c', 'show running-config'), /network 10\.7\./)
+  const exercise = `! pidof bgpd && cd /etc/quagga && sed -i s/=no/=yes/ daemons && sed -i s/1/7/ bgpd.conf &&
+    /etc/init.d/quagga restart && vtysh -c 'show run' && systemctl stop quagga && ! vtysh -c 'show run'`
+  assert.match(await inside(home, 'manual/R_1', 'sh', '-c', exercise), /router bgp 7\n no bgp ebgp-requires/)
   await inside(home, 'manual/b', 'sh', '-c', 'cat /later && pidof zebra')
   assert.match(output, /b: FRR refused \S+ line 1/)
   await inside(home, 'manual/c', 'cat', '/configured')

@@ -45,13 +45,17 @@ const dnsmasqStart = `said=$(dnsmasq -C ${dnsmasqPath} 2>&1) || echo "no DHCP, D
 const multicastCheck =
   "[ -e /proc/net/ip_mr_vif ] || echo 'no IPv4 multicast is forwarded: the kernel of this host is built without CONFIG_IP_MROUTE; use driver: uml'"
 
+const surplusExit =
+  'an `exit` before this line is one too many; VIOLIN loads the rest, which FRR alone would refuse'
 /**
  * If FRR refuses a `router …` line, the block's `exit` leaves the configuration mode, and vtysh refuses all further
- * lines (`[3]`). In that case, a command without effect replaces `exit`.
+ * lines (`[3]`). In that case, a command without effect replaces `exit`. A surplus `exit` has the same effect, and gets a
+ * warning of its own, because no line is refused then.
  */
 const keepBlocks = [
   `if vtysh -C -f ${frrPath} 2>&1 | grep -q 'command\\[3\\]'; then`,
   `  sed 's/^exit *$/service integrated-vtysh-config/' ${frrPath} >/run/frr/start.conf`,
+  `  vtysh -C -f ${frrPath} 2>&1 | grep -m 1 '^line ' | sed -n 's|^\\(line [0-9]*\\).*command\\[3\\].*|${frrPath} \\1: ${surplusExit}|p'`,
   "  load='-f /run/frr/start.conf'",
   'fi'
 ].join('\n')
@@ -165,11 +169,13 @@ export function clickStart(program: string): string[] {
   ]
 }
 
-/** Returns the commands that start FRR in a machine with `services: none`. `conf`: its configuration. */
-export function laterFrrStart(conf: Uint8Array): string[] {
-  // FRR's own scripts always start staticd.
-  const daemons = [...new Set([...frrDaemons(latin1Text(conf)), 'staticd'])]
-  return [`printf '${vtyshConf}' >${vtyshPath}`, ...frrStart(daemons, true, false)]
+/** Returns the commands that start FRR in a machine with `services: none`. `daemons`: words of the shell. */
+export function laterFrrStart(conf: Uint8Array, daemons: readonly string[]): string[] {
+  return [
+    `printf '${vtyshConf}' >${vtyshPath}`,
+    ...(frrDaemons(latin1Text(conf)).includes('pimd') ? [multicastCheck] : []),
+    ...frrStart(daemons, true, false)
+  ]
 }
 
 /** Starts FRR's daemons, then configures them. */

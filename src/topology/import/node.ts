@@ -8,8 +8,15 @@ import { formerMaxLanMtu } from '#core/spec/words.ts'
 import { type Commands, readCommands } from './startup/commands.ts'
 import { imageReference, type MissingImages } from './container.ts'
 import { withDisk } from './disk.ts'
-import { type ForeignFile, type ForeignNode, Notes } from './foreign.ts'
-import { configOfDaemons, findFrr, isFrr } from './services/frr.ts'
+import { type ForeignFile, type ForeignNode, type LabTool, Notes } from './foreign.ts'
+import {
+  configOfDaemons,
+  findFrr,
+  isFrr,
+  isGeneratedFrrFile,
+  noteAddedDaemons,
+  withChecksum
+} from './services/frr.ts'
 import { withInterfaces } from './startup/ifupdown.ts'
 import { NameAllocator } from './name-allocator.ts'
 import { portNetwork } from './network/real-network.ts'
@@ -53,6 +60,7 @@ export interface NodeOptions {
 /** Reads a node, and adds notes for unsupported parts. */
 export function readNode(
   node: ForeignNode,
+  tool: LabTool | null,
   naming: NameAllocator,
   notes: Notes,
   { driver: chosen = defaultDriver, missingImages, isFormer }: NodeOptions
@@ -88,15 +96,22 @@ export function readNode(
   const files = writable.map((file) => ({ ...file, data: contentAt(file.path, file.data) }))
   // The topology gets the originals, so that `plan` lists the files that it converts.
   const originals = new Map(files.map((file, index) => [file, writable[index]]))
-  // The programs of its own image read all files.
+  // The programs of its own image read all files. In Kathará, scripts and users edit them before FRR starts.
+  const keepsFiles = image !== null || tool === 'kathara'
   const {
     conf: own,
     addresses,
     ipv6,
     rest
-  } = findFrr({ ...foreign, files }, image === null ? notes : new Notes(), isFormer === true)
+  } = findFrr({ ...foreign, files }, keepsFiles ? new Notes() : notes, isFormer === true)
   const startsBare = isFormer !== true && image === null && startsService(foreign.commands, isFrr)
   const conf = own ?? (startsBare ? configOfDaemons([], foreign.place) : null)
+  if (own !== null && tool !== null && !keepsFiles) noteAddedDaemons(foreign, own, notes)
+  const kept = keepsFiles
+    ? files
+        .filter((file) => image !== null || conf === null || !isGeneratedFrrFile(file))
+        .map(withoutComments)
+    : rest
   const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
   const commands = readCommands([...withInterfaces(foreign), ...(foreign.implied ?? [])], names)
   const shutdown = isFormer === true ? null : shutdownFile(foreign)
@@ -109,11 +124,8 @@ export function readNode(
     commands,
     addresses: new Map([...addresses, ...commands.addresses]),
     ipv6: new Map([...ipv6, ...commands.ipv6]),
-    frr: image === null ? conf : null,
-    files: [
-      ...(image === null ? rest : files.map(withoutComments)).map((file) => originals.get(file) ?? file),
-      ...(shutdown === null ? [] : [shutdown])
-    ]
+    frr: image !== null || conf === null ? null : keepsFiles ? withChecksum(conf, files) : conf,
+    files: [...kept.map((file) => originals.get(file) ?? file), ...(shutdown === null ? [] : [shutdown])]
   }
 }
 

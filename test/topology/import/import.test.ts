@@ -61,7 +61,10 @@ function imported(
       // Devices of Kathará have this image if the lab names none.
       .filter((note) => !/:0: an image of VIOLIN replaces kathara\/base: /.test(note)),
     scripts: Object.fromEntries(
-      Array.from(files, ([path, { data }]) => [path, new TextDecoder().decode(data)])
+      Array.from(files, ([path, { data }]) => [
+        path,
+        new TextDecoder().decode(data).replace(/^! joined from .*\n/m, '')
+      ])
     )
   }
 }
@@ -190,7 +193,11 @@ true
 
   it('merges the files of its routing daemons, and adds no other routes', () => {
     assert.equal(file.routers['r2']?.frr, 'lab.files/r2/frr.conf')
-    assert.equal(file.routers['r2']?.files, undefined)
+    assert.deepEqual(Object.keys(file.routers['r2']?.files ?? {}), [
+      '/etc/quagga/daemons',
+      '/etc/quagga/ospfd.conf',
+      '/etc/quagga/zebra.conf'
+    ])
     assert.equal(
       scripts['lab.files/r2/frr.conf'],
       'hostname r2\npassword zebra\n!\nrouter ospf\n network 0.0.0.0/0 area 0\n!\n! daemons: ospfd\n'

@@ -145,7 +145,7 @@ const ospf = `router ospf
 `
 
 export const containerlabFiles: Readonly<Record<string, string>> = {
-  daemons: 'zebra=yes\n',
+  daemons: 'zebra=yes\nospfd=yes\n',
   'router1/frr.conf': `hostname router1
 ${ospf}`,
   'router2/frr.conf': `hostname router2

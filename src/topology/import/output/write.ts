@@ -124,14 +124,14 @@ function writeDraft(
 ): WrittenTopology {
   const name = options.name ?? violinNameOf(lab)
   const naming = new NameAllocator()
-  const nodes = lab.nodes.map((node) => readNode(node, naming, notes, options))
+  const tool = toolOf(lab, options)
+  const nodes = lab.nodes.map((node) => readNode(node, tool, naming, notes, options))
   const lanNames = nameLans(nodes, naming)
   const { outside = [] } = lab
   const hostLinks = options.isFormer === true ? [] : hostLinksOf(outside, lanNames)
   const unconnected = outside.filter((link) => !hostLinks.includes(link))
   noteOutsideLinks(unconnected, name, lanNames, notes)
   noteSharedFolders(lab.nodes, options.isInSync === true, notes)
-  const tool = toolOf(lab, options)
   const networks = tool === null ? networksOf(nodes) : statedNetworks(nodes, networksOf(nodes))
   const files = new OutputFiles(options.filesFolder, options.isFormer === true ? filesBytes : null, notes)
   const labFiles = tool === null ? {} : files.addFunctions(labFunctions(tool))

@@ -1,10 +1,17 @@
 /** Finds the configuration of FRR, Quagga or Zebra among the files of a node. */
+import { hash } from 'node:crypto'
 import { frrPath } from '#core/routing/config-paths.ts'
+import { frrDaemons } from '#core/routing/frr.ts'
+import { latin1Text } from '#core/routing/services.ts'
 import type { ForeignFile, ForeignNode, Notes, Place } from '../foreign.ts'
 import { type Address, type Address6, parseAddress, parseAddress6 } from '../network/subnets.ts'
 
+export const frrFolder = '/etc/frr'
+/** Begins the last line of a joined configuration, which has the checksum of its parts. */
+export const checksumComment = '! joined from files with the checksum '
+
 /** Folders of the configuration, and daemons with a file of their own. */
-const folders = ['/etc/frr', '/etc/quagga', '/etc/zebra'] as const
+const folders = [frrFolder, '/etc/quagga', '/etc/zebra'] as const
 const daemons = [
   'zebra',
   'ospfd',
@@ -78,7 +85,7 @@ export function findFrr(node: ForeignNode, notes: Notes, isFormer: boolean): Fou
       [...sources, ...(list === undefined ? [] : [emptyConfig(list)])].map((file) => file.data)
     )
     const data = Buffer.from(
-      folder === '/etc/frr' ? text : withQuaggaDefaults(isFormer ? text : withFrrDebugging(text)),
+      folder === frrFolder ? text : withQuaggaDefaults(isFormer ? text : withFrrDebugging(text)),
       'latin1'
     )
     return {
@@ -91,6 +98,73 @@ export function findFrr(node: ForeignNode, notes: Notes, isFormer: boolean): Fou
   const [conf, rest] =
     file === undefined ? [null, files] : [emptyConfig(file), files.filter((one) => one !== file)]
   return { conf, addresses: new Map(), ipv6: new Map(), rest }
+}
+
+/** The files from which a node's configuration comes. */
+export interface FrrSources {
+  readonly folder: string
+  /** Names of the files that are joined if they exist, without `.conf`; none: the lab has /etc/frr/frr.conf. */
+  readonly parts: readonly string[]
+  /** Whether the lab has a file `daemons`. */
+  readonly listsDaemons: boolean
+}
+
+export function frrSourcesOf({ files }: Pick<ForeignNode, 'files'>): FrrSources {
+  const has = (wanted: string): boolean => files.some(({ path }) => path === wanted)
+  const [combined, single] = [
+    ['Quagga', 'frr'],
+    [...daemons, ...furtherDaemons]
+  ]
+  const folder =
+    folders.find((one) => [...combined, ...single].some((name) => has(`${one}/${name}.conf`))) ??
+    folders.find((one) => has(`${one}/daemons`)) ??
+    frrFolder
+  const whole = combined.find((name) => has(`${folder}/${name}.conf`))
+  const parts = has(frrPath) ? [] : whole === undefined ? single : [whole]
+  return { folder, parts, listsDaemons: has(`${folder}/daemons`) }
+}
+
+/** Returns whether VIOLIN writes a file itself in a node that runs its FRR. */
+export function isGeneratedFrrFile({ path }: ForeignFile): boolean {
+  return path === frrPath || path === `${frrFolder}/vtysh.conf`
+}
+
+/** Adds the checksum by which a machine finds out that the parts of its configuration changed. */
+export function withChecksum(conf: ForeignFile, files: readonly ForeignFile[]): ForeignFile {
+  const { folder, parts } = frrSourcesOf({ files })
+  if (parts.length === 0) return conf
+  const contents = parts.flatMap(
+    (name) => files.find(({ path }) => path === `${folder}/${name}.conf`)?.data ?? []
+  )
+  const line = `${checksumComment}${hash('sha1', Buffer.concat(contents))}\n`
+  return { ...conf, data: Buffer.concat([conf.data, Buffer.from(line)]) }
+}
+
+/** Adds a note if the configuration starts daemons that the lab's file `daemons` does not enable. */
+export function noteAddedDaemons(node: ForeignNode, conf: ForeignFile, notes: Notes): void {
+  const { folder } = frrSourcesOf(node)
+  const list = node.files.find(({ path }) => path === `${folder}/daemons`)
+  if (list === undefined) return
+  const enabled = new Set(['staticd', ...frrDaemons(latin1Text(emptyConfig(list).data))])
+  const added = frrDaemons(latin1Text(conf.data)).filter((name) => !enabled.has(name))
+  const why = 'an image of VIOLIN starts each configured daemon'
+  if (added.length > 0)
+    notes.add(
+      list.place,
+      'routing',
+      `${node.name} runs ${added.join(', ')}, which this file does not enable: ${why}`
+    )
+}
+
+/**
+ * Returns the words of a command, with `replace` for the `add` of an address that FRR sets too. In containerlab, `exec` runs
+ * while FRR still starts, and succeeds. Here FRR is first.
+ */
+export function withoutAddressRace(words: readonly string[], conf: ForeignFile | null): readonly string[] {
+  const [, address, device] = /^ip (?:-[46] )?a\w* add (\S+) dev (\S+)$/.exec(words.join(' ')) ?? []
+  if (conf === null || address === undefined) return words
+  const isSet = [...addressLines([conf])].some(({ nic, text }) => nic === device && text === address)
+  return isSet ? words.with(-4, 'replace') : words
 }
 
 /** Returns a configuration that only starts the daemons in a file `daemons`, for labs that are configured with vtysh. */
@@ -155,6 +229,13 @@ function joinFiles(parts: readonly Uint8Array[]): string {
 
 /** Defaults of Quagga that differ in FRR: eBGP without a policy, and `network` without a route. */
 const quaggaBgp = ['no bgp ebgp-requires-policy', 'no bgp network import-check']
+
+/** A program for `sed -E` with the effect of the two functions below, for files that change in a machine. */
+export const quaggaEdits: string = [
+  String.raw`s/^\s*router bgp [0-9].*/${['&', ...quaggaBgp].join(String.raw`\n `)}/`,
+  String.raw`s/^debug bgp( events| fsm)?\s*$/debug bgp neighbor-events/`,
+  String.raw`s/^debug bgp filters\s*$/debug bgp updates/`
+].join(';')
 
 function withQuaggaDefaults(text: string): string {
   return text.replaceAll(/^\s*router bgp \d.*$/gm, (line) => [line, ...quaggaBgp].join('\n '))

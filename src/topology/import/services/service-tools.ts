@@ -1,21 +1,13 @@
 /** Gives a node with an image of VIOLIN `systemctl`, `service`, `ifup` and /etc/init.d, as far as its commands need them. */
 import { quote } from '#core/base/shell.ts'
-import { laterFrrStart } from '#core/routing/services.ts'
 import { isCommand, parseCommand, plainWords, simpleCommands } from '../startup/commands.ts'
 import type { ForeignCommand, LabTool, Notes } from '../foreign.ts'
-import { frrServices, isFrr } from './frr.ts'
+import { frrServices, frrSourcesOf, isFrr } from './frr.ts'
+import { frrTool, frrToolLines } from './frr-tool.ts'
 import { dhcpInterfaces, withInterfaces } from '../startup/ifupdown.ts'
 import type { Node } from '../node.ts'
 import { startsServicesLater, isStartedByFiles, startCommandOf } from './services.ts'
-import { toolsFolder, withWarnings } from '../startup/lab-functions.ts'
-
-/** Starts FRR in a node where it does not run before the script. With `restart`, it reads its configuration again. */
-const frrTool = 'start-frr'
-const stopFrr = [
-  'running() { for p in $(cat /run/frr/*.pid 2>/dev/null); do ! readlink /proc/$p/exe | grep -q /frr/ || echo $p; done; }',
-  '[ "$1" != restart ] || for n in 1 2 3 4 5 6 7 8 9 10; do [ -n "$(running)" ] || break; kill $(running); sleep 1; done',
-  '[ -z "$(running)" ] || exit 0'
-]
+import { toolsFolder } from '../startup/lab-functions.ts'
 
 /** Programs by their names or paths in the lab, each with the lines of a shell script. */
 export type Tools = ReadonlyMap<string, readonly string[]>
@@ -33,20 +25,17 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
     if (start !== null && call !== '') {
       // `stop` and then `start` is a restart.
       const isStopped = previous === call.replace(/\bstart\b/, 'stop')
-      if (isStopped) calls.set(previous, ':')
-      calls.set(
-        call,
-        start.endsWith(frrTool) && (isStopped || /\brestart\b/.test(call)) ? `${start} restart` : start
-      )
+      if (isStopped) calls.set(previous, start.endsWith(frrTool) ? `${start} stop` : ':')
+      calls.set(call, start.endsWith(frrTool) && /\brestart\b/.test(call) ? `${start} restart` : start)
     } else if (service !== null)
       notes.add(command.place, 'services', `${service} is not started: no image has such a service`)
     previous = call
   }
   const tools = new Map<string, readonly string[]>()
   if (startsServicesLater(node, tool)) {
-    if (node.frr !== null) tools.set(frrTool, [...stopFrr, ...withWarnings(laterFrrStart(node.frr.data))])
+    if (node.frr !== null) tools.set(frrTool, frrToolLines(node.frr.data, frrSourcesOf(node.foreign)))
     for (const name of node.frr === null ? ['dnsmasq'] : frrServices)
-      for (const verb of isFrr(name) ? ['start', 'restart'] : ['start'])
+      for (const verb of isFrr(name) ? ['start', 'stop', 'restart'] : ['start'])
         for (const call of [
           `systemctl ${verb} ${name}`,
           `service ${name} ${verb}`,

@@ -8,6 +8,7 @@ import { healthScript, healthTool, hereDocument, toolsFolder } from './lab-funct
 import { shutdownPath } from './lab-paths.ts'
 import { macLines } from '../network/mac.ts'
 import type { Node } from '../node.ts'
+import { withoutAddressRace } from '../services/frr.ts'
 import { type Tools, toolsOf } from '../services/service-tools.ts'
 import type { Address, Address6 } from '../network/subnets.ts'
 
@@ -33,11 +34,12 @@ export function labScript(
   const needsIfconfig =
     node.image === null && commands.some(({ text }) => /\bifconfig\s/.test(text) && text.includes('/'))
   const isTool = (program: string): boolean => tools.has(program) || (needsIfconfig && program === 'ifconfig')
-  const programs = commands.flatMap(({ words: [program, ...rest] = [] }) =>
-    program === undefined
+  const programs = commands.flatMap(({ words = [] }) => {
+    const [program, ...rest] = withoutAddressRace(words, node.frr)
+    return program === undefined
       ? []
       : [[isTool(program) ? pathOf(program) : program, ...rest].map(asWord).join(' ')]
-  )
+  })
   const scripts = scriptCalls(commands)
   return [
     `. ${labFunctionsPath}`,
