@@ -65,7 +65,13 @@ const manyNicsMiB = 96
  * Returns the memory that vNICs add to a machine, MiB. The standard memory has room for as many as release 0.2.0 permits. It is
  * one step, because each change of the memory restarts the machine.
  */
-export function nicsMemory({ driver, nics }: Pick<TopologyEntity, 'driver' | 'nics'>): number {
+export function nicsMemory({
+  driver,
+  nics
+}: {
+  readonly driver: DriverName
+  readonly nics: readonly unknown[]
+}): number {
   return driver === 'uml' && nics.length > formerMaxNics ? manyNicsMiB : 0
 }
 

@@ -71,11 +71,15 @@ export function readNode(
   const nicNaming = new NameAllocator()
   const maxNics = isFormer === true ? formerMaxNics : (driverTraits[driver].maxNics ?? maxNicsPerEntity)
   const imported = foreign.nics.slice(0, maxNics)
+  const remedy =
+    maxNics < maxNicsPerEntity && foreign.disk === undefined
+      ? 'use --driver uml or netns'
+      : 'remove links of the node, or combine them as VLANs'
   for (const { name, place } of foreign.nics.slice(maxNics))
     notes.add(
       place,
       'links',
-      `${name} of ${foreign.name} is not imported: an entity has at most ${maxNics} vNICs`
+      `${name} of ${foreign.name} is not imported: ${driver === 'qemu' ? 'a `qemu` machine' : 'an entity'} has at most ${maxNics} vNICs; ${remedy}`
     )
   const nics = imported.map((nic) => {
     const name = nicNaming.nicName(nic.name)

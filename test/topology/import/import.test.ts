@@ -43,7 +43,7 @@ interface Imported {
 function imported(
   read: (notes: Notes) => ForeignLab,
   missing: (images: readonly string[]) => readonly string[] = (images) => images,
-  options: { readonly isFormer?: true; readonly driver?: 'netns' } = {}
+  options: { readonly isFormer?: true; readonly driver?: 'netns' | 'qemu' } = {}
 ): Imported {
   const notes = new Notes()
   const lab = read(notes)
@@ -947,7 +947,10 @@ topology:
 })
 
 describe('a lab whose container images this host has', () => {
-  const withImages = (files: Record<string, string>, options: { readonly driver?: 'netns' } = {}): Imported =>
+  const withImages = (
+    files: Record<string, string>,
+    options: { readonly driver?: 'netns' | 'qemu' } = {}
+  ): Imported =>
     imported(
       (all) => readKathara(folderOf(files), 'lab', all),
       () => [],
@@ -1223,4 +1226,22 @@ hosts:
     resolveTopology(topology, nobody, null).entities.map(({ nics }) => nics[0]?.ips),
     [[], ['10.0.0.2/24']]
   )
+})
+
+it('adds the memory of many vNICs to the size that a lab states for a virtual machine', () => {
+  const nics = Array.from({ length: 17 }, (_, index) => `a[${index}]=n${index}\n`).join('')
+  const memoryOf = (size: string, options = {}): unknown => {
+    const lab = folderOf({ 'lab.conf': `${nics}a[mem]=${size}\n` })
+    return imported((all) => readKathara(lab, 'lab', all), undefined, options).topology.entities[0]?.memoryMiB
+  }
+  assert.deepEqual([memoryOf('64m'), memoryOf('32m')], [160, 192])
+  assert.deepEqual([memoryOf('64m', { driver: 'netns' }), memoryOf('64m', { isFormer: true })], [64, 64])
+})
+
+it('names a remedy for the vNICs that a qemu machine cannot have', () => {
+  const conf = Array.from({ length: 25 }, (_, index) => `a[${index}]=n${index}\n`).join('')
+  const { notes } = imported((all) => readKathara(folderOf({ 'lab.conf': conf }), 'lab', all), undefined, {
+    driver: 'qemu'
+  })
+  noted(notes, [/eth24 of a is not imported: a `qemu` machine has at most 24 vNICs; use --driver uml/])
 })

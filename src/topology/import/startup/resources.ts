@@ -1,5 +1,6 @@
 /** Converts the limits of a container to those of a machine. */
-import { filesMemory } from '#core/spec/memory.ts'
+import { defaultDriver } from '#core/spec/drivers.ts'
+import { filesMemory, nicsMemory } from '#core/spec/memory.ts'
 import type { Notes } from '../foreign.ts'
 import type { Node, NodeOptions } from '../node.ts'
 
@@ -16,7 +17,12 @@ export interface Memory {
 }
 
 /** Returns the memory of a node, and adds a note if it needs more than the lab states. `isAsWritten`: its scripts run unchanged. */
-export function memoryOf(node: Node, isAsWritten: boolean, { driver }: NodeOptions, notes: Notes): Memory {
+export function memoryOf(
+  node: Node,
+  isAsWritten: boolean,
+  { driver = defaultDriver }: NodeOptions,
+  notes: Notes
+): Memory {
   const { memoryMiB: statedMiB, disk, place } = node.foreign
   if (statedMiB === null) return { machineMiB: null, programsMiB: null }
   const filesMiB = filesMemory({ files: node.files })
@@ -26,10 +32,12 @@ export function memoryOf(node: Node, isAsWritten: boolean, { driver }: NodeOptio
   const leastMiB = isSmall ? smallMemoryMiB : usualMemoryMiB
   if (statedMiB < leastMiB)
     notes.add(place, 'memory', `${node.name} gets ${leastMiB} MiB of memory instead of ${statedMiB}`)
-  const mib = Math.max(leastMiB, Math.min(statedMiB, 999_999))
+  // The limit of a container does not cover the buffers of its interfaces.
+  const nicsMiB = disk === undefined ? nicsMemory({ driver, nics: node.nics }) : 0
+  const mib = Math.max(leastMiB, Math.min(statedMiB, 999_999 - nicsMiB))
   return driver === 'netns' || mib >= usualMemoryMiB
-    ? { machineMiB: mib, programsMiB: null }
-    : { machineMiB: usualMemoryMiB + filesMiB + mib, programsMiB: mib }
+    ? { machineMiB: mib + nicsMiB, programsMiB: null }
+    : { machineMiB: usualMemoryMiB + filesMiB + nicsMiB + mib, programsMiB: mib }
 }
 
 /** Adds a note if a node can use more processors than the lab permits. A virtual machine has one, unless its disk states more. */
