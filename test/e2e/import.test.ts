@@ -73,12 +73,30 @@ test('a Kathará lab is imported and runs: routes, files, scripts and variables'
 test('apply imports and runs a Kathará folder in one step', async () => {
   const folder = lay('pair', {
     'lab.conf': 'pc1[0]=A\npc2[0]=A\npc2[mem]=24m\n',
-    'pc1.startup': 'ifconfig eth0 10.0.0.1/24 up\ncat /missing\n',
-    'pc2.startup': 'ifup eth0\n',
-    'pc2/etc/network/interfaces': 'iface eth0 inet static\n  address 10.0.0.2/24\n'
+    'pc1.startup': `ifconfig eth0 10.0.0.1/24 up
+cat /missing
+mkdir -p /etc/network; echo iface eth0 inet static >/etc/network/interfaces
+service networking start
+`,
+    'pc2.startup': 'ifup eth0 lo\n',
+    'pc2/etc/network/interfaces': `iface lo inet static\r
+  address 192.0.2.9/32
+iface eth0 inet static
+  address 10.0.0.2
+  gateway 192.0.2.1
+  metric 5
+  mtu 1400
+  up ip route add 198.51.100.0/24 dev $IFACE
+  bridge_ports eth1
+`
   })
   const { stderr } = succeeded(await home.runViolin(['apply', folder, '--pull', 'never']))
-  assert.deepEqual(stderr.match(/\w+\.startup:\d+/g), ['pc1.startup:2'])
+  assert.deepEqual(stderr.match(/\w+\.startup:\d+/g), ['pc1.startup:2', 'pc1.startup:4'])
+  assert.match(stderr, /`bridge_ports` of pc2 is not applied/)
+  assert.match(
+    await inside(home, 'pair/pc2', 'sh', '-c', 'ip address; ip route'),
+    /192\.0\.2\.9\/32[^]*mtu 1400[^]*10\.0\.0\.2\/8 brd [^]*via 192\.0\.2\.1 .*metric 5[^]*198\.51\.100/
+  )
   await inside(home, 'pair/pc1', 'ping', '-c', '1', '-W', '10', '10.0.0.2')
   const allocate = async (size: string): Promise<number | null> =>
     (await exec(home, 'pair/pc2', 'dd', 'if=/dev/zero', 'of=/dev/null', 'count=1', `bs=${size}`)).status

@@ -117,7 +117,7 @@ export function readNode(
         .map(withoutComments)
     : rest
   const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
-  const commands = readCommands([...withInterfaces(foreign), ...(foreign.implied ?? [])], names)
+  const commands = readCommands([...withInterfaces(foreign, isFormer), ...(foreign.implied ?? [])], names)
   const shutdown = isFormer === true ? null : shutdownFile(foreign)
   return {
     foreign,

@@ -4,7 +4,7 @@ import { isCommand, parseCommand, plainWords, simpleCommands } from '../startup/
 import type { ForeignCommand, LabTool, Notes } from '../foreign.ts'
 import { frrServices, frrSourcesOf, isFrr } from './frr.ts'
 import { frrTool, frrToolLines } from './frr-tool.ts'
-import { dhcpInterfaces, withInterfaces } from '../startup/ifupdown.ts'
+import { dhcpInterfaces, noteIgnoredOptions, unchangedCheck, withInterfaces } from '../startup/ifupdown.ts'
 import type { Node } from '../node.ts'
 import { startsServicesLater, isStartedByFiles, startCommandOf } from './services.ts'
 import { toolsFolder } from '../startup/lab-functions.ts'
@@ -20,7 +20,7 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
     const parsed = parseCommand(command.text)
     const service = parsed.kind === 'service' ? parsed.service : null
     const start =
-      interfacesStart(node, tool, command) ?? (service === null ? null : startOf(node, tool, service))
+      interfacesStart(node, tool, command, notes) ?? (service === null ? null : startOf(node, tool, service))
     const call = plainWords(command.text).join(' ')
     if (start !== null && call !== '') {
       // `stop` and then `start` is a restart.
@@ -57,21 +57,23 @@ export function toolsOf(node: Node, tool: LabTool, notes: Notes): Tools {
 }
 
 /** Returns the commands that configure interfaces, which continue after a failure; null: it is another command. */
-function interfacesStart(node: Node, tool: LabTool, command: ForeignCommand): string | null {
+function interfacesStart(node: Node, tool: LabTool, command: ForeignCommand, notes: Notes): string | null {
   const steps = withInterfaces({ commands: [command], files: node.foreign.files })
   if (steps[0] === command) return null
+  noteIgnoredOptions(node.foreign, notes)
   // If FRR starts before the script, it can have set the same address.
   const isFirst = node.frr === null || startsServicesLater(node, tool)
   const lines = steps
     .map(({ text }) => (isFirst ? text : text.replace(/^ip address add /, 'ip address replace ')))
     .filter(isCommand)
+    .concat(unchangedCheck(node.foreign))
   return ['s=0', ...lines.map((line) => `${line}\ns=$((s|$?))`), 'exit $s'].join('\n')
 }
 
 /** Returns the command that starts a service; null: the node cannot run it. */
 function startOf(node: Node, tool: LabTool, service: string): string | null {
   // Without an interfaces file, this service has nothing to do.
-  if (service === 'networking') return ':'
+  if (service === 'networking') return unchangedCheck(node.foreign)
   if (!isStartedByFiles(node, service)) return startCommandOf(service) ?? null
   if (isFrr(service) && startsServicesLater(node, tool)) return `${toolsFolder}/${frrTool}`
   // FRR follows new addresses. dnsmasq can have failed to bind to one that the script had not set yet.

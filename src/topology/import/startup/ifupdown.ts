@@ -1,11 +1,17 @@
 /** Converts /etc/network/interfaces (interfaces(5)) to the commands with which `ifup` configures the interfaces. */
+import { hash } from 'node:crypto'
+import { contentAt } from '#core/spec/line-ends.ts'
 import { parseCommand, prefixOf } from './commands.ts'
-import type { ForeignCommand, ForeignFile, ForeignNode, Place } from '../foreign.ts'
+import type { ForeignCommand, ForeignFile, ForeignNode, Notes, Place } from '../foreign.ts'
 import { parseMac } from '../network/mac.ts'
 
 const interfacesPath = '/etc/network/interfaces'
 /** Words that begin a part of the file. */
 const partWords = /^(?:iface|auto|allow-\S+|mapping|source|source-directory|no-auto-down|no-scripts)$/
+
+/** Options that {@link commandsOf} applies, and those without an effect at the start of a container. */
+const knownOptions =
+  /^(?:address|netmask|broadcast|gateway|metric|mtu|hwaddress|network|dns-\S+|(?:pre-|post-)?(?:up|down))$/
 
 interface Interface {
   readonly nic: string
@@ -16,12 +22,12 @@ interface Interface {
 
 /**
  * Returns the commands of a node, with the contents of its interfaces file in place of `ifup` and of the service
- * `networking`.
+ * `networking`. `isBasic`: only addresses, gateways and hooks, as in release 0.2.0.
  */
-export function withInterfaces({
-  commands,
-  files
-}: Pick<ForeignNode, 'commands' | 'files'>): readonly ForeignCommand[] {
+export function withInterfaces(
+  { commands, files }: Pick<ForeignNode, 'commands' | 'files'>,
+  isBasic = false
+): readonly ForeignCommand[] {
   const file = files.find(({ path }) => path === interfacesPath)
   if (file === undefined) return commands
   const { interfaces, automatic } = readInterfaces(file)
@@ -29,8 +35,10 @@ export function withInterfaces({
     const nics = startedNics(command.text, automatic)
     if (nics === null) return [command]
     return interfaces
-      .filter(({ nic }) => nic !== 'lo' && nics.has(nic))
-      .flatMap((one) => commandsOf(one).map((text) => ({ text, place: file.place })))
+      .filter(({ nic }) => nics.has(nic))
+      .flatMap((one) =>
+        (isBasic ? basicCommandsOf : commandsOf)(one).map((text) => ({ text, place: file.place }))
+      )
   })
 }
 
@@ -43,6 +51,30 @@ export function dhcpInterfaces({
   return readInterfaces(file).interfaces.flatMap(({ nic, method }) =>
     method === 'dhcp' ? [{ nic, place: file.place }] : []
   )
+}
+
+/** Adds a note for each word of a node's interfaces file that has no effect. */
+export function noteIgnoredOptions({ name, files }: ForeignNode, notes: Notes): void {
+  const file = files.find(({ path }) => path === interfacesPath)
+  if (file === undefined) return
+  const words = readInterfaces(file).interfaces.flatMap(({ options }) => options.map(([word]) => word))
+  if (files.some(({ path }) => path.startsWith(`${interfacesPath}.d/`))) words.push('interfaces.d')
+  for (const word of words.filter((one) => !knownOptions.test(one)))
+    notes.add(
+      file.place,
+      'services',
+      `\`${word.slice(0, 60)}\` of ${name} is not applied; use commands of \`ip\`, or the lab's image`
+    )
+}
+
+/** Returns a command that fails if the interfaces file of a machine is not that of the lab, from which its commands come. */
+export function unchangedCheck({ files }: ForeignNode): string {
+  const file = files.find(({ path }) => path === interfacesPath)
+  const test =
+    file === undefined
+      ? `! grep -s '^ *iface ' ${interfacesPath} | grep -qv loopback`
+      : `sha1sum ${interfacesPath} | grep -q ${hash('sha1', contentAt(file.path, file.data))}`
+  return `${test} || { echo "changes of ${interfacesPath} are not applied: edit it in the lab, or use its image" >&2; false; }`
 }
 
 /** Returns the interfaces that a command brings up; null: it is another command. */
@@ -76,16 +108,62 @@ function readInterfaces(file: ForeignFile): {
   return { interfaces, automatic }
 }
 
-function commandsOf({ nic, isIpv6, options }: Interface): string[] {
-  const first = (word: string): string | undefined => options.find(([one]) => one === word)?.[1]
-  const all = (...words: string[]): string[] =>
-    options.flatMap(([word, value]) => (words.includes(word) ? [value] : []))
+function valuesOf({ options }: Interface, ...words: string[]): string[] {
+  return options.flatMap(([word, value]) => (words.includes(word) ? [value] : []))
+}
+
+/** Follows what `ifup --no-act` of Debian prints. */
+function commandsOf(stanza: Interface): string[] {
+  const { nic, isIpv6 } = stanza
+  const option = (word: string, name = word): string =>
+    valuesOf(stanza, word).map((value) => ` ${name} ${value}`)[0] ?? ''
+  const hooks = (...words: string[]): string[] =>
+    valuesOf(stanza, ...words).flatMap((line) =>
+      line.includes('IFACE') ? [`export IFACE=${nic}`, line] : line
+    )
+  const [device = nic, alias] = nic.split(':')
+  const [, parent, vlan] = /^(.+)\.(\d+)$/.exec(nic) ?? []
+  const [address, via] = [addressOf(stanza), option('gateway', 'via')]
+  const mac = parseMac(valuesOf(stanza, 'hwaddress')[0]?.replace(/^ether\s+/, '') ?? '')
+  const broadcast = isIpv6 ? '' : option('broadcast') || ' broadcast +'
+  const label = alias === undefined ? '' : ` label ${nic}`
+  return [
+    ...hooks('pre-up'),
+    ...(vlan === undefined
+      ? []
+      : [`[ -e /sys/class/net/${nic} ] || ip link add link ${parent} name ${nic} type vlan id ${vlan}`]),
+    ...(mac === null ? [] : [`ip link set dev ${device} address ${mac}`]),
+    ...(address === null ? [] : [`ip address add ${address}${broadcast} dev ${device}${label}`]),
+    ...(nic === 'lo' ? [] : [`ip link set dev ${device}${option('mtu')} up`]),
+    ...(via === ''
+      ? []
+      : [
+          `ip ${isIpv6 ? '-6 route replace' : 'route add'} default${via}${option('metric')} dev ${device} onlink`
+        ]),
+    ...hooks('up', 'post-up')
+  ]
+}
+
+/** Returns the address with its prefix length, which is by default that of its class; null: none. */
+function addressOf(stanza: Interface): string | null {
+  const [address, stated] = valuesOf(stanza, 'address')[0]?.split('/') ?? []
+  if (address === undefined) return null
+  const octet = Number.parseInt(address, 10)
+  const usual = stanza.isIpv6 ? '128' : octet < 128 ? '8' : octet < 192 ? '16' : '24'
+  const mask = valuesOf(stanza, 'netmask')[0] ?? stated ?? usual
+  return `${address}/${mask.includes('.') ? (prefixOf(mask) ?? mask) : mask}`
+}
+
+function basicCommandsOf(stanza: Interface): string[] {
+  const { nic, isIpv6 } = stanza
+  if (nic === 'lo') return []
+  const first = (word: string): string | undefined => valuesOf(stanza, word)[0]
   const [address, gateway] = [first('address'), first('gateway')]
   const mac = parseMac(first('hwaddress')?.replace(/^ether\s+/, '') ?? '')
   const netmask = first('netmask') ?? (isIpv6 ? '64' : '24')
   const prefix = netmask.includes('.') ? prefixOf(netmask) : netmask
   return [
-    ...all('pre-up'),
+    ...valuesOf(stanza, 'pre-up'),
     ...(mac === null ? [] : [`ip link set dev ${nic} address ${mac}`]),
     ...(address === undefined
       ? []
@@ -93,6 +171,6 @@ function commandsOf({ nic, isIpv6, options }: Interface): string[] {
     ...(gateway === undefined
       ? []
       : [`ip ${isIpv6 ? '-6 ' : ''}route replace default via ${gateway} dev ${nic}`]),
-    ...all('up', 'post-up')
+    ...valuesOf(stanza, 'up', 'post-up')
   ]
 }

@@ -42,7 +42,7 @@ export function dockerParts(
   const place = context.project.placeOf(node.node_id)
   const files = filesOf(node, context)
   const command = splitWords(start ?? '')
-  const implied = withInterfaces({ commands: [{ text: 'ifup -a', place }], files })
+  const implied = withInterfaces({ commands: [{ text: 'ifup -a', place }], files }, true)
   const interfaces = files.find(({ path }) => path === '/etc/network/interfaces')
   const configures = interfaces === undefined ? [] : ifup.map((text) => ({ text, place: interfaces.place }))
   return {
