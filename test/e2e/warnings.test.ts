@@ -91,7 +91,7 @@ routers:
   await remove(home, 'pim')
 })
 
-test('save puts a changed generated configuration beside a file that has its name', async () => {
+test('save puts a changed generated configuration beside a file that has its name, and loses no daemon', async () => {
   const file = join(work, 'saved.yaml')
   const routers = 'routers: { r: { lan: a, routing: ospf } }'
   writeFileSync(file, `name: saved\ndriver: netns\nlans: { a: { subnet: 10.60.0.0/24 } }\n${routers}\n`)
@@ -102,6 +102,16 @@ test('save puts a changed generated configuration beside a file that has its nam
   assert.equal(readFileSync(join(work, 'r.frr.conf'), 'utf8'), 'of another topology')
   assert.match(readFileSync(file, 'utf8'), /frr: r\.2\.frr\.conf/)
   assert.match(readFileSync(join(work, 'r.2.frr.conf'), 'utf8'), /blackhole/)
+
+  const own = join(work, 'r.2.frr.conf')
+  writeFileSync(own, '! daemons: bgpd\nrouter rip\n network eth0\n')
+  await home.violin('apply', file, '--yes')
+  await inside(home, 'saved/r', 'vtysh', '-c', 'configure', '-c', 'router rip', '-c', 'network eth1')
+  await home.violin('save', 'saved', file)
+  assert.match(readFileSync(own, 'utf8'), /network eth1[^]*^! daemons: bgpd$/m)
+  await inside(home, 'saved/r', 'killall', '-9', 'ripd')
+  assert.match((await home.runViolin(['save', 'saved', file])).stderr, /not saved: .* ripd is not running/)
+  assert.match(readFileSync(own, 'utf8'), /network eth1/)
   await remove(home, 'saved')
 })
 

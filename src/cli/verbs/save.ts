@@ -6,6 +6,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { frrPath, startedPath } from '#core/routing/config-paths.ts'
+import { frrDaemons } from '#core/routing/frr.ts'
 import { contentAt } from '#core/spec/line-ends.ts'
 import { withFileContent, withFrrFile } from '#topology/output/edit.ts'
 import { maxFilesBytes, maxScriptBytes } from '#core/spec/stored-files.ts'
@@ -186,7 +187,7 @@ async function saveFiles(
     const changed: { readonly user: TopologyPath; readonly data: Uint8Array }[] = []
     for (const user of users.filter(({ entity }) => isRunning(entity))) {
       const data = await readChange(service, violin, user.entity, user.path, former)
-      if (data === undefined) skipped.push(`${user.path} of ${user.entity} cannot be read`)
+      if (typeof data === 'string') skipped.push(`${user.path} of ${user.entity} ${data}`)
       else if (data !== null) changed.push({ user, data })
     }
     if (changed[0] === undefined) continue
@@ -220,23 +221,32 @@ function replaceContent(topologyFile: string, { at, local }: TopologyPath, data:
   return withFileContent(yaml, at, local, content)
 }
 
-/** Returns the new content of a file inside an entity; null: unchanged, undefined: it cannot be read. */
+/** Returns the new content of a file inside an entity; null: unchanged, a text: why it is not saved. */
 async function readChange(
   service: Service,
   violin: string,
   entity: string,
   path: string,
   former: Uint8Array
-): Promise<Uint8Array | null | undefined> {
+): Promise<Uint8Array | null | string> {
   const isFrr = path === frrPath
   const argv = isFrr ? ['vtysh', '-c', 'show running-config'] : ['cat', path]
   const data = await readOutput(service, { violin, entity, argv, maxBytes: maxFilesBytes })
-  if (data === null) return undefined
+  if (data === null) return 'cannot be read'
   if (!isFrr)
     return [former, contentAt(path, former)].some((one) => Buffer.compare(data, one) === 0) ? null : data
   const running = withoutAddedLines(Buffer.from(data).toString('latin1'))
-  const isSame = isSameFrrConfig(running, Buffer.from(contentAt(path, former)).toString('latin1'))
-  return isSame ? null : Buffer.from(running, 'latin1')
+  const stored = Buffer.from(contentAt(path, former)).toString('latin1')
+  if (isSameFrrConfig(running, stored)) return null
+  // vtysh prints neither comments nor the statements of a daemon that does not run.
+  const named = /^! daemons: .*$/m.exec(stored)?.[0] ?? ''
+  const printed = frrDaemons(running)
+  for (const daemon of frrDaemons(stored.replace(named, '')).filter((one) => !printed.includes(one))) {
+    const ask = ['vtysh', '-d', daemon, '-c', 'show version']
+    if ((await readOutput(service, { violin, entity, argv: ask, maxBytes: maxScriptBytes })) === null)
+      return `would lose statements, because ${daemon} is not running; start it, or remove them from the file`
+  }
+  return Buffer.from(named === '' ? running : `${running}${named}\n`, 'latin1')
 }
 
 /** Saves the FRR configurations that VIOLIN generated and users changed, and adds them to the topology file. */
