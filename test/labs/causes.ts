@@ -59,6 +59,15 @@ export function causesOf({
   return causes
 }
 
+/**
+ * Returns whether a text only reports the result of a lab's own line. All others state that VIOLIN differs from the lab's
+ * tool. Only a replay can show that the line has the same result there.
+ */
+export function isWarning(text: string, cause: Cause): boolean {
+  const result = /^[\w-]+: (?:FRR refused |\S+ (?:a command ended with|ended early with|still runs after) )/
+  return cause !== 'kernel' && result.test(text)
+}
+
 /** Returns the programs and services that an image of VIOLIN lacks. */
 export function missingPrograms(notes: readonly string[]): string[] {
   return notes.flatMap((note) => {

@@ -7,6 +7,7 @@ import { consequencesOf } from './consequences.ts'
 import { addInterface, newMachine } from './facts.ts'
 import { readProbe } from './probe.ts'
 import { sampleOf } from './sample.ts'
+import { summaryOf } from './summary.ts'
 
 const state = `@@ hostname
 pc
@@ -68,6 +69,21 @@ test('a failed command counts as the image only if its program is missing', () =
   assert.deepEqual([...causesOf({ notes }).values()], ['failed command', 'failed command'])
   notes.push('lab.conf:0: an image of VIOLIN replaces kathara/base')
   assert.deepEqual([...causesOf({ notes }).values()], ['program of the image', 'failed command', 'image'])
+})
+
+test('the summary counts warnings about lines of a lab apart from differences of VIOLIN', () => {
+  const lab = { lab: '', driver: 'netns', seconds: 0, machines: 1, facts: 1, failure: null } as const
+  const summary = summaryOf(
+    [
+      'lab.conf:0: an image of VIOLIN replaces kathara/base',
+      'a: a.startup:2: a command ended with status 2: ip r a x',
+      'a: FRR refused /etc/frr/frr.conf line 1: % Unknown command: x',
+      'a: a.startup:2: a command ended with status 2: ip link add b type bond',
+      'x.clab.yml:3: `cpu` is not imported'
+    ].map((note) => ({ ...lab, notes: [note], consequences: [], differences: [], logs: {} }))
+  )
+  assert.equal(summary['no note beyond their image, any warnings'], 3)
+  assert.equal(summary['no note or warning beyond their image'], 1)
 })
 
 test('a sample has labs of Linux machines from each folder, at equal distances', () => {
