@@ -68,33 +68,7 @@ export function readNode(
   const foreign = withDisk(node, missingImages, notes)
   const driver = foreign.disk === undefined ? chosen : 'qemu'
   const image = ownImageOf(foreign, missingImages, notes)
-  const nicNaming = new NameAllocator()
-  const maxNics = isFormer === true ? formerMaxNics : (driverTraits[driver].maxNics ?? maxNicsPerEntity)
-  const imported = foreign.nics.slice(0, maxNics)
-  const remedy =
-    maxNics < maxNicsPerEntity && foreign.disk === undefined
-      ? 'use --driver uml or netns'
-      : 'remove links of the node, or combine them as VLANs'
-  for (const { name, place } of foreign.nics.slice(maxNics))
-    notes.add(
-      place,
-      'links',
-      `${name} of ${foreign.name} is not imported: ${driver === 'qemu' ? 'a `qemu` machine' : 'an entity'} has at most ${maxNics} vNICs; ${remedy}`
-    )
-  const nics = imported.map((nic) => {
-    const name = nicNaming.nicName(nic.name)
-    if (name !== nic.name)
-      notes.add(nic.place, 'names', `${nic.name.slice(0, 100)} of ${foreign.name} is renamed to ${name}`)
-    const { mac, mtu } = nic
-    return {
-      foreign: nic.name,
-      name,
-      network: nic.network,
-      link: nic.link ?? {},
-      ...(mac === undefined ? {} : { mac }),
-      ...(mtu === undefined || (isFormer === true && mtu > formerMaxLanMtu) ? {} : { mtu })
-    }
-  })
+  const nics = readNics(foreign, driver, isFormer === true, notes)
   const networks = new Set(nics.map(({ network }) => network).filter((network) => network !== portNetwork))
   const writable = driver === 'netns' && isFormer !== true ? withoutPrograms(foreign, notes) : foreign.files
   const files = writable.map((file) => ({ ...file, data: contentAt(file.path, file.data) }))
@@ -131,6 +105,41 @@ export function readNode(
     frr: image !== null || conf === null ? null : keepsFiles ? withChecksum(conf, files) : conf,
     files: [...kept.map((file) => originals.get(file) ?? file), ...(shutdown === null ? [] : [shutdown])]
   }
+}
+
+function readNics(
+  foreign: ForeignNode,
+  driver: MachineDriver,
+  isFormer: boolean,
+  notes: Notes
+): Node['nics'] {
+  const nicNaming = new NameAllocator()
+  const maxNics = isFormer ? formerMaxNics : (driverTraits[driver].maxNics ?? maxNicsPerEntity)
+  const imported = foreign.nics.slice(0, maxNics)
+  const remedy =
+    maxNics < maxNicsPerEntity && foreign.disk === undefined
+      ? 'use --driver uml or netns'
+      : 'remove links of the node, or combine them as VLANs'
+  for (const { name, place } of foreign.nics.slice(maxNics))
+    notes.add(
+      place,
+      'links',
+      `${name} of ${foreign.name} is not imported: ${driver === 'qemu' ? 'a `qemu` machine' : 'an entity'} has at most ${maxNics} vNICs; ${remedy}`
+    )
+  return imported.map((nic) => {
+    const name = nicNaming.nicName(nic.name)
+    if (name !== nic.name)
+      notes.add(nic.place, 'names', `${nic.name.slice(0, 100)} of ${foreign.name} is renamed to ${name}`)
+    const { mac, mtu } = nic
+    return {
+      foreign: nic.name,
+      name,
+      network: nic.network,
+      link: nic.link ?? {},
+      ...(mac === undefined ? {} : { mac }),
+      ...(mtu === undefined || (isFormer && mtu > formerMaxLanMtu) ? {} : { mtu })
+    }
+  })
 }
 
 /** Returns the files of a node outside the folders of programs, which are read-only in a `netns` machine. */
