@@ -47,8 +47,8 @@ function refusal(code: string, message: RegExp): (error: unknown) => boolean {
 test('a waiting move ends at once when the entity is moved, stopped or deleted meanwhile', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, , washington, chicago] = await meshWithVhost(stack)
-  const { changes, moves, statuses } = owner
-  const power = new EntityChanges({ changes, statuses })
+  const { changes, moves } = owner
+  const power = new EntityChanges(owner)
   makeUnresponsive(washington)
   // A change that waited for this would exceed the time limit of the test.
   const neverMs = 3_600_000
