@@ -5,17 +5,24 @@ import type { LinkSettings } from '#core/spec/link.ts'
 import { referenceRemedy } from '#core/spec/image-reference.ts'
 import { type EntityKind, formerMaxNics, maxNicsPerEntity } from '#core/spec/spec.ts'
 import { formerMaxLanMtu } from '#core/spec/words.ts'
-import { type Commands, readCommands } from './commands.ts'
+import { type Commands, readCommands } from './startup/commands.ts'
 import { imageReference, type MissingImages } from './container.ts'
 import { withDisk } from './disk.ts'
-import { type ForeignFile, type ForeignNode, Notes } from './foreign.ts'
-import { configOfDaemons, findFrr, isFrr } from './frr.ts'
-import { withInterfaces } from './ifupdown.ts'
+import { type ForeignFile, type ForeignNode, type LabTool, Notes } from './foreign.ts'
+import {
+  configOfDaemons,
+  findFrr,
+  isFrr,
+  isGeneratedFrrFile,
+  noteAddedDaemons,
+  withChecksum
+} from './services/frr.ts'
+import { withInterfaces } from './startup/ifupdown.ts'
 import { NameAllocator } from './name-allocator.ts'
-import { portNetwork } from './real-network.ts'
-import { shutdownFile } from './script.ts'
-import { startsService } from './services.ts'
-import type { Address, Address6 } from './subnets.ts'
+import { portNetwork } from './network/real-network.ts'
+import { shutdownFile } from './startup/script.ts'
+import { startsService } from './services/services.ts'
+import type { Address, Address6 } from './network/subnets.ts'
 
 export interface Node {
   readonly foreign: ForeignNode
@@ -53,6 +60,7 @@ export interface NodeOptions {
 /** Reads a node, and adds notes for unsupported parts. */
 export function readNode(
   node: ForeignNode,
+  tool: LabTool | null,
   naming: NameAllocator,
   notes: Notes,
   { driver: chosen = defaultDriver, missingImages, isFormer }: NodeOptions
@@ -60,45 +68,30 @@ export function readNode(
   const foreign = withDisk(node, missingImages, notes)
   const driver = foreign.disk === undefined ? chosen : 'qemu'
   const image = ownImageOf(foreign, missingImages, notes)
-  const nicNaming = new NameAllocator()
-  const maxNics = isFormer === true ? formerMaxNics : (driverTraits[driver].maxNics ?? maxNicsPerEntity)
-  const imported = foreign.nics.slice(0, maxNics)
-  for (const { name, place } of foreign.nics.slice(maxNics))
-    notes.add(
-      place,
-      'links',
-      `${name} of ${foreign.name} is not imported: an entity has at most ${maxNics} vNICs`
-    )
-  const nics = imported.map((nic) => {
-    const name = nicNaming.nicName(nic.name)
-    if (name !== nic.name)
-      notes.add(nic.place, 'names', `${nic.name.slice(0, 100)} of ${foreign.name} is renamed to ${name}`)
-    const { mac, mtu } = nic
-    return {
-      foreign: nic.name,
-      name,
-      network: nic.network,
-      link: nic.link ?? {},
-      ...(mac === undefined ? {} : { mac }),
-      ...(mtu === undefined || (isFormer === true && mtu > formerMaxLanMtu) ? {} : { mtu })
-    }
-  })
+  const nics = readNics(foreign, driver, isFormer === true, notes)
   const networks = new Set(nics.map(({ network }) => network).filter((network) => network !== portNetwork))
   const writable = driver === 'netns' && isFormer !== true ? withoutPrograms(foreign, notes) : foreign.files
   const files = writable.map((file) => ({ ...file, data: contentAt(file.path, file.data) }))
   // The topology gets the originals, so that `plan` lists the files that it converts.
   const originals = new Map(files.map((file, index) => [file, writable[index]]))
-  // The programs of its own image read all files.
+  // The programs of its own image read all files. In Kathará, scripts and users edit them before FRR starts.
+  const keepsFiles = image !== null || tool === 'kathara'
   const {
     conf: own,
     addresses,
     ipv6,
     rest
-  } = findFrr({ ...foreign, files }, image === null ? notes : new Notes(), isFormer === true)
+  } = findFrr({ ...foreign, files }, keepsFiles ? new Notes() : notes, isFormer === true)
   const startsBare = isFormer !== true && image === null && startsService(foreign.commands, isFrr)
   const conf = own ?? (startsBare ? configOfDaemons([], foreign.place) : null)
+  if (own !== null && tool !== null && !keepsFiles) noteAddedDaemons(foreign, own, notes)
+  const kept = keepsFiles
+    ? files
+        .filter((file) => image !== null || conf === null || !isGeneratedFrrFile(file))
+        .map(withoutComments)
+    : rest
   const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
-  const commands = readCommands([...withInterfaces(foreign), ...(foreign.implied ?? [])], names)
+  const commands = readCommands([...withInterfaces(foreign, isFormer), ...(foreign.implied ?? [])], names)
   const shutdown = isFormer === true ? null : shutdownFile(foreign)
   return {
     foreign,
@@ -109,12 +102,44 @@ export function readNode(
     commands,
     addresses: new Map([...addresses, ...commands.addresses]),
     ipv6: new Map([...ipv6, ...commands.ipv6]),
-    frr: image === null ? conf : null,
-    files: [
-      ...(image === null ? rest : files.map(withoutComments)).map((file) => originals.get(file) ?? file),
-      ...(shutdown === null ? [] : [shutdown])
-    ]
+    frr: image !== null || conf === null ? null : keepsFiles ? withChecksum(conf, files) : conf,
+    files: [...kept.map((file) => originals.get(file) ?? file), ...(shutdown === null ? [] : [shutdown])]
   }
+}
+
+function readNics(
+  foreign: ForeignNode,
+  driver: MachineDriver,
+  isFormer: boolean,
+  notes: Notes
+): Node['nics'] {
+  const nicNaming = new NameAllocator()
+  const maxNics = isFormer ? formerMaxNics : (driverTraits[driver].maxNics ?? maxNicsPerEntity)
+  const imported = foreign.nics.slice(0, maxNics)
+  const remedy =
+    maxNics < maxNicsPerEntity && foreign.disk === undefined
+      ? 'use --driver uml or netns'
+      : 'remove links of the node, or combine them as VLANs'
+  for (const { name, place } of foreign.nics.slice(maxNics))
+    notes.add(
+      place,
+      'links',
+      `${name} of ${foreign.name} is not imported: ${driver === 'qemu' ? 'a `qemu` machine' : 'an entity'} has at most ${maxNics} vNICs; ${remedy}`
+    )
+  return imported.map((nic) => {
+    const name = nicNaming.nicName(nic.name)
+    if (name !== nic.name)
+      notes.add(nic.place, 'names', `${nic.name.slice(0, 100)} of ${foreign.name} is renamed to ${name}`)
+    const { mac, mtu } = nic
+    return {
+      foreign: nic.name,
+      name,
+      network: nic.network,
+      link: nic.link ?? {},
+      ...(mac === undefined ? {} : { mac }),
+      ...(mtu === undefined || (isFormer && mtu > formerMaxLanMtu) ? {} : { mtu })
+    }
+  })
 }
 
 /** Returns the files of a node outside the folders of programs, which are read-only in a `netns` machine. */

@@ -11,13 +11,13 @@ import { specToWire } from '#core/records/format/spec-body.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import type { Topology } from '#core/spec/spec.ts'
 import { imagesOf, isRouting, memoryMiBOf } from '#topology/import/container.ts'
-import { readContainerlab } from '#topology/import/formats/containerlab.ts'
+import { readContainerlab } from '#topology/import/formats/containerlab/containerlab.ts'
 import { type ForeignLab, Notes } from '#topology/import/foreign.ts'
 import { type LocalFile, readerOf } from '#topology/files.ts'
 import { readGraphml } from '#topology/import/formats/graphml.ts'
 import { readKathara } from '#topology/import/formats/kathara.ts'
 import { readTopotest } from '#topology/import/formats/topotest.ts'
-import { writeTopology } from '#topology/import/write.ts'
+import { writeTopology } from '#topology/import/output/write.ts'
 import { writeTopologyText } from '#topology/output/write.ts'
 import { parseTopology } from '#topology/parse.ts'
 import type { FileEntity } from '#topology/schema.ts'
@@ -43,7 +43,7 @@ interface Imported {
 function imported(
   read: (notes: Notes) => ForeignLab,
   missing: (images: readonly string[]) => readonly string[] = (images) => images,
-  options: { readonly isFormer?: true; readonly driver?: 'netns' } = {}
+  options: { readonly isFormer?: true; readonly driver?: 'netns' | 'qemu' } = {}
 ): Imported {
   const notes = new Notes()
   const lab = read(notes)
@@ -61,7 +61,10 @@ function imported(
       // Devices of Kathará have this image if the lab names none.
       .filter((note) => !/:0: an image of VIOLIN replaces kathara\/base: /.test(note)),
     scripts: Object.fromEntries(
-      Array.from(files, ([path, { data }]) => [path, new TextDecoder().decode(data)])
+      Array.from(files, ([path, { data }]) => [
+        path,
+        new TextDecoder().decode(data).replace(/^! joined from .*\n/m, '')
+      ])
     )
   }
 }
@@ -190,7 +193,11 @@ true
 
   it('merges the files of its routing daemons, and adds no other routes', () => {
     assert.equal(file.routers['r2']?.frr, 'lab.files/r2/frr.conf')
-    assert.equal(file.routers['r2']?.files, undefined)
+    assert.deepEqual(Object.keys(file.routers['r2']?.files ?? {}), [
+      '/etc/quagga/daemons',
+      '/etc/quagga/ospfd.conf',
+      '/etc/quagga/zebra.conf'
+    ])
     assert.equal(
       scripts['lab.files/r2/frr.conf'],
       'hostname r2\npassword zebra\n!\nrouter ospf\n network 0.0.0.0/0 area 0\n!\n! daemons: ospfd\n'
@@ -940,7 +947,10 @@ topology:
 })
 
 describe('a lab whose container images this host has', () => {
-  const withImages = (files: Record<string, string>, options: { readonly driver?: 'netns' } = {}): Imported =>
+  const withImages = (
+    files: Record<string, string>,
+    options: { readonly driver?: 'netns' | 'qemu' } = {}
+  ): Imported =>
     imported(
       (all) => readKathara(folderOf(files), 'lab', all),
       () => [],
@@ -1216,4 +1226,22 @@ hosts:
     resolveTopology(topology, nobody, null).entities.map(({ nics }) => nics[0]?.ips),
     [[], ['10.0.0.2/24']]
   )
+})
+
+it('adds the memory of many vNICs to the size that a lab states for a virtual machine', () => {
+  const nics = Array.from({ length: 17 }, (_, index) => `a[${index}]=n${index}\n`).join('')
+  const memoryOf = (size: string, options = {}): unknown => {
+    const lab = folderOf({ 'lab.conf': `${nics}a[mem]=${size}\n` })
+    return imported((all) => readKathara(lab, 'lab', all), undefined, options).topology.entities[0]?.memoryMiB
+  }
+  assert.deepEqual([memoryOf('64m'), memoryOf('32m')], [160, 192])
+  assert.deepEqual([memoryOf('64m', { driver: 'netns' }), memoryOf('64m', { isFormer: true })], [64, 64])
+})
+
+it('names a remedy for the vNICs that a qemu machine cannot have', () => {
+  const conf = Array.from({ length: 25 }, (_, index) => `a[${index}]=n${index}\n`).join('')
+  const { notes } = imported((all) => readKathara(folderOf({ 'lab.conf': conf }), 'lab', all), undefined, {
+    driver: 'qemu'
+  })
+  noted(notes, [/eth24 of a is not imported: a `qemu` machine has at most 24 vNICs; use --driver uml/])
 })
