@@ -51,6 +51,13 @@ async function listenersOf(from: string, to: string, others: readonly string[]):
   return others.filter((_, at) => Math.round(((later[at] ?? 0) - (earlier[at] ?? 0)) / (40 * 1_442)) === 1)
 }
 
+test('an interface has the state UP, also after it was down', async () => {
+  const state = 'cat /sys/class/net/eth0/operstate'
+  for (const name of ['a', 'c']) assert.equal(await shell(name, state), 'up', name)
+  const cycle = `ip link set eth0 down; ${state}; ip link set eth0 up; ${state}`
+  assert.equal(await shell('a', cycle), 'down\nup')
+})
+
 test('a hub sends unicast frames to all vNICs, on the same host and on others', async () => {
   assert.deepEqual(await listenersOf('a', 'b', ['c', 'd']), [])
   await apply(home, topology('hub'))

@@ -12,8 +12,8 @@ import { close } from '#syscalls/libc.ts'
 import { isNetworkNamespace, namespaceOwner } from '#syscalls/namespace-owner.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
 import { openNetworkSysfs, openRouteSocket, openTunDevice } from '#syscalls/jails/enter.ts'
-import { configureLink } from '#syscalls/jails/rtnetlink.ts'
-import { configureInterface, createTap, openTap } from '#syscalls/tap.ts'
+import { configureLink, openOwnRouteSocket } from '#syscalls/jails/rtnetlink.ts'
+import { createTap, openTap } from '#syscalls/tap.ts'
 import { bindDescriptorSocket, receiveDescriptor, sendDescriptor } from '#syscalls/sockets/descriptors.ts'
 
 /**
@@ -145,8 +145,8 @@ function openConfigured(namespace: number, wanted: Extract<SliceEvent, { kind: '
     ? inNetworkNamespaceFd(namespace, () => openTap(nic, wanted))
     : createTap(openTunDevice(namespace), nic, wanted)
   try {
-    if (isRoot) inNetworkNamespaceFd(namespace, () => configureInterface(nic, settings))
-    else configureLink((socket = openRouteSocket(namespace)), nic, settings)
+    socket = isRoot ? inNetworkNamespaceFd(namespace, openOwnRouteSocket) : openRouteSocket(namespace)
+    configureLink(socket, nic, settings)
     return fd
   } catch (error: unknown) {
     close(fd)

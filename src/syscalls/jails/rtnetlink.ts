@@ -3,6 +3,9 @@ import { readSync, writeSync } from 'node:fs'
 import { check, errno, libc, SyscallError } from '../libc.ts'
 import { AF_INET, AF_INET6, parseIp } from '../sockets/socket-address.ts'
 
+const AF_NETLINK = 16
+const NETLINK_ROUTE = 0
+const SOCK_RAW_CLOEXEC = 3 | 0o2000000
 const RTM_NEWLINK = 16
 const RTM_NEWADDR = 20
 const RTM_NEWROUTE = 24
@@ -12,6 +15,8 @@ const IFF_UP = 1
 const IFLA_ADDRESS = 1
 const IFLA_MTU = 4
 const IFLA_TXQLEN = 13
+const IFLA_OPERSTATE = 16
+const IF_OPER_UP = 6
 const IFA_ADDRESS = 1
 const IFA_LOCAL = 2
 const IFA_BROADCAST = 4
@@ -27,6 +32,7 @@ const SIOCGIFINDEX = 0x8933
 const headerBytes = 16
 
 const ioctlCall = libc.func('int ioctl(int fd, uint64_t request, void *argument)')
+const socketCall = libc.func('int socket(int domain, int type, int protocol)')
 
 interface Prefix {
   readonly family: number
@@ -34,12 +40,20 @@ interface Prefix {
   readonly length: number
 }
 
+/** Opens a socket for the caller's network namespace. */
+export function openOwnRouteSocket(): number {
+  return check(socketCall(AF_NETLINK, SOCK_RAW_CLOEXEC, NETLINK_ROUTE) as number, 'socket')
+}
+
 export function setLinkUp(socket: number, device: string): void {
   // struct ifinfomsg: family and type 4, index 4, flags 4, changed flags 4.
   request(socket, `set ${device} up`, RTM_NEWLINK, 0, [words(0, indexOf(socket, device), IFF_UP, IFF_UP)])
 }
 
-/** Unlike the requests of netdevice(7), this sets the length of the queue without a capability of the host. */
+/**
+ * Unlike the requests of netdevice(7), this sets the length of the queue without a capability of the host. A TAP also gets
+ * the state UP, for which scripts wait: it would be UNKNOWN until its carrier changes.
+ */
 export function configureLink(
   socket: number,
   device: string,
@@ -49,7 +63,8 @@ export function configureLink(
     words(0, indexOf(socket, device), 0, 0),
     attribute(IFLA_ADDRESS, Buffer.from(mac.replaceAll(':', ''), 'hex')),
     attribute(IFLA_MTU, words(mtu)),
-    attribute(IFLA_TXQLEN, words(txQueueLength))
+    attribute(IFLA_TXQLEN, words(txQueueLength)),
+    attribute(IFLA_OPERSTATE, Buffer.of(IF_OPER_UP))
   ])
 }
 

@@ -40,7 +40,8 @@ const plainFile = /^-.* (?:[a-z0-9-]+\.img|network|run)$/
 
 /**
  * Returns a script that prints the settings of the network that programs can change, and that criu does not restore in
- * an existing namespace. The kernel derives the table `local` from the addresses.
+ * an existing namespace. The kernel derives the table `local` from the addresses. Release 0.2.0 leaves the state of vNICs
+ * UNKNOWN.
  */
 export function networkStateScript(tools: string): string {
   return `PATH=/usr/sbin:/usr/bin:/sbin:/bin:${tools}
@@ -48,7 +49,7 @@ export function networkStateScript(tools: string): string {
 tc qdisc show | grep -v ' 0: '; nft list ruleset
 cd /proc/sys/net && grep -s . ipv4/ip_forward ipv4/tcp_congestion_control ipv4/conf/*/forwarding ipv4/conf/*/rp_filter \
   ipv4/conf/*/proxy_arp ipv6/conf/*/forwarding ipv6/conf/*/disable_ipv6 ipv6/conf/*/accept_ra
-} 2>/dev/null | sed 's/ tentative//; / table local /d'`
+} 2>/dev/null | sed 's/ tentative//; s/ state UP / state UNKNOWN /; / table local /d'`
 }
 
 /** Returns a script that packs the run-time files of programs, which a start creates anew. */
