@@ -44,3 +44,23 @@ test('a host takes a copy if the next host has failed or is away', async (t) => 
   assert.equal(await beginsCopy(t, 'failed', true), true)
   assert.equal(await beginsCopy(t, 'pending', false), true)
 })
+
+test('a machine that hangs does not stop the copies of others', async (t) => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-snapshots-'))
+  const entities = [entity, { ...entity, name: 'next' }]
+  const records = { view: { violins: new Map([[id, { id, spec: { entities } }]]) } }
+  const opened = { m: Promise.withResolvers<void>(), next: Promise.withResolvers<void>() }
+  const open = (_host: string, _violin: string, name: keyof typeof opened) =>
+    new Promise(() => opened[name].resolve())
+  const files = { isMoving: () => false, open: t.mock.fn(open) }
+  const mesh = { serve() {}, serveStream() {} }
+  t.mock.timers.enable({ apis: ['setInterval', 'setTimeout'] })
+  const parts = { self: 'old', records, mesh, files, folder: folder.path, runsHere: () => true }
+  const snapshots = new Snapshots(parts as never)
+  t.mock.timers.tick(5_000)
+  await opened.m.promise
+  t.mock.timers.tick(10_000)
+  await opened.next.promise
+  snapshots.close()
+  assert.equal(files.open.mock.callCount(), 2)
+})

@@ -192,10 +192,20 @@ test('a command during a slow move fails, or its files arrive', async () => {
 
 test('a copy of a virtual machine starts it with another driver', async () => {
   await apply(home, single('driver', `driver: ${vmDriver}, snapshot: 10s`))
-  await inside(home, 'driver/m', 'sh', '-c', 'echo portable >/root/file')
-  await untilCopied(home, 'portable')
+  await inside(home, 'driver/m', 'sh', '-c', 'echo from-the-vm >/root/file')
+  for (const host of lab.hosts) await untilCopied(host, 'from-the-vm')
   await apply(home, single('driver', 'snapshot: 10s'))
-  assert.equal(await inside(home, 'driver/m', 'cat', '/root/file'), 'portable')
+  assert.equal(await inside(home, 'driver/m', 'cat', '/root/file'), 'from-the-vm')
+})
+
+test('`show` warns as long as the copies of a machine fail', async () => {
+  const warnings = async (): Promise<string> => String((await show(home, 'driver')).entities[0]?.warnings)
+  await inside(home, 'driver/m', 'touch', '/TRAILER!!!')
+  await until('the warning', warnings, (text) =>
+    text.includes('its files are not copied: they could not be packed')
+  )
+  await home.violin('restart', 'driver/m')
+  assert.equal(await warnings(), '')
   await remove(home, 'driver')
 })
 

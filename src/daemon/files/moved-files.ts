@@ -148,7 +148,8 @@ export class MovedFiles {
 
   /** Returns the warning about the files of a running machine; empty: none. */
   warningOf(violin: ViolinId, entity: string): string {
-    return this.#parts.losses.warningOf(violin, entity)
+    const { losses, snapshots } = this.#parts
+    return [losses.warningOf(violin, entity), snapshots.warningOf(violin, entity)].filter(Boolean).join('; ')
   }
 
   /** Deletes all files of machines that their owner has stopped or removed, or that must run on other hosts. */

@@ -33,6 +33,8 @@ import {
 
 /** Interval at which this host looks for copies that are due. */
 const checkMs = 5_000
+/** Time for which other copies wait for one. A machine that hangs never ends its copy. */
+const turnMs = 10_000
 /** Pause after a failed copy. */
 const retryMs = 30_000
 /** Maximum pause of the copies of a machine that moves. */
@@ -99,6 +101,14 @@ export class Snapshots {
     return this.#isKept(entity) && existsSync(path) ? path : null
   }
 
+  /** Returns a warning if the last copy of a machine has failed; empty: it has not. */
+  warningOf(violin: ViolinId, name: string): string {
+    if (this.#failures.size === 0) return ''
+    const entity = findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], name)
+    const failure = entity && this.#failures.get(this.#pathOf(violin, entity))
+    return failure === undefined ? '' : `its files are not copied: ${failure}`
+  }
+
   /**
    * Makes the newest copy of these hosts this host's own. Throws ViolinError if one of them does not answer, or the
    * transfer fails.
@@ -127,6 +137,8 @@ export class Snapshots {
       if (violin === undefined && records.missingRecordGraceMs(id) > 0) continue
       const entities = (violin?.spec?.entities ?? []).filter((entity) => this.#isKept(entity))
       const kept = entities.map((entity) => this.#pathOf(id, entity))
+      for (const path of this.#failures.keys())
+        if (path.startsWith(join(folder, id)) && !kept.includes(path)) this.#failures.delete(path)
       const paths = readdirSync(join(folder, id)).map((name) => join(folder, id, name))
       const unused = paths.filter((path) => !kept.some((one) => `${path}.`.startsWith(`${one}.`)))
       for (const path of kept.length === 0 ? [join(folder, id)] : unused)
@@ -163,7 +175,8 @@ export class Snapshots {
     try {
       for (const violin of this.#parts.records.view.violins.values())
         for (const entity of violin.spec?.entities ?? [])
-          if (this.#isKept(entity) && this.#isDue(violin.id, entity)) await this.#copy(violin, entity)
+          if (this.#isKept(entity) && this.#isDue(violin.id, entity))
+            await Promise.race([this.#copy(violin, entity), turnEnd()])
       this.prune()
     } finally {
       this.#isChecking = false
@@ -176,7 +189,7 @@ export class Snapshots {
 
   #isDue(violin: ViolinId, entity: SpecEntity): boolean {
     const path = this.#pathOf(violin, entity)
-    if ((this.#retryAt.get(path) ?? 0) > performance.now()) return false
+    if (this.#transfers.has(path) || (this.#retryAt.get(path) ?? 0) > performance.now()) return false
     if (this.#waitsForMove(violin, entity)) return false
     const copiedAt = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
     // A time in the future is from before the clock was corrected.
@@ -245,6 +258,10 @@ export class Snapshots {
     const text = `${entity.name} did not start from its copy of ${new Date(former.at).toISOString()}, which stays in ${aside(1)}`
     eventLog.add('snapshot-set-aside', records.view.violins.get(id) ?? null, text)
   }
+}
+
+function turnEnd(): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, turnMs).unref())
 }
 
 function copyAt(path: string): Copy | null {
