@@ -72,7 +72,7 @@ export function connectParts(
   cleanup.defer(() => doors.close())
   const pathRates = cleanup.adopt(new PathRates(slices, () => records.isQuiet), (one) => one.close())
   const plane = createControlPlane({ ...open, mesh, doors, slices, pathRates }, cleanup)
-  const { reconciler, peers, images, violins, changes, handoffs } = plane
+  const { reconciler, peers, images, changes } = plane
   const trunks = createTrunks({ identity, records, slices, mesh, peers, settings, programs, log }, cleanup)
   cleanup.adopt(new HolderConnections({ self, records, peers, log }), (one) => one.close())
   const portals: Portals = cleanup.adopt(
@@ -92,19 +92,7 @@ export function connectParts(
     deviceService: createDeviceService({ ...open, ...plane, mesh, portals }),
     confirmation: new Confirmation({ ...open, ...plane, ...networks, mesh }),
     reachability: new Reachability({ mesh, peers }),
-    departure: new Departure({
-      eventLog,
-      host,
-      records,
-      mesh,
-      reconciler,
-      slices,
-      violins,
-      changes,
-      handoffs,
-      statuses: plane.statuses,
-      ...callbacks
-    }),
+    departure: new Departure({ ...open, ...plane, mesh, slices, ...callbacks }),
     sessions: new Sessions(host, records, slices, mesh, () => settings.limits)
   }
 }

@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import type { Progress } from '#api/results.ts'
-import { reportProgress } from '#daemon/files/transfer-progress.ts'
+import { SentFiles } from '#daemon/files/sent-files.ts'
 import { Departure } from '#daemon/violins/departure.ts'
 import { publishHostRecord } from '#daemon/peers/host.ts'
 import { blockOwner } from '#daemon/violins/owner-policy.ts'
@@ -138,7 +138,8 @@ test('`leave --yes` waits while entities keep moving, and stops only one that do
   t.mock.method(performance, 'now', () => nowMs)
   const here = ['a', 'b', 'c', 'stuck']
   const spec = { entities: here.map((name) => ({ name, kind: 'host', driver: 'netns', hosts: ['other'] })) }
-  const arrival = { name: 'stuck', state: 'pending', reason: 'fetches its files from self' }
+  const arrival = { name: 'stuck', state: 'pending', reason: '' }
+  const sentFiles = new SentFiles()
   const watchers = new Set<() => void>()
   const watch = (notify: () => void) => watchers.add(notify).delete.bind(watchers, notify)
   const view = {
@@ -150,13 +151,19 @@ test('`leave --yes` waits while entities keep moving, and stops only one that do
     // A revoked host publishes nothing.
     records: { view, set: { isRevoked: () => true }, onChange: watch },
     reconciler: { entitiesToRun: () => here, keptHere: () => [], violins: { watch } },
-    statuses: { ofAll: () => new Map([['other', { entities: [arrival] }]]) },
+    sentFiles,
+    statuses: { of: () => ({ entities: [arrival] }) },
     violins: { listWithOneOwnerKey: () => [] },
-    mesh: { members: () => ['other'], addresses: () => [] }
+    mesh: { members: () => ['other'], isMember: () => true, addresses: () => [] }
   } as never).leave(true)
-  const nextAfter = async (ms: number, hasMoved: boolean): Promise<string> => {
+  const nextAfter = async (
+    ms: number,
+    hasMoved: boolean,
+    send?: (chunk: Uint8Array) => void
+  ): Promise<string> => {
     const next = leaving.next()
     await setImmediate()
+    send?.(new Uint8Array(2 ** 20))
     nowMs += ms
     t.mock.timers.tick(ms)
     if (hasMoved) here.shift()
@@ -164,14 +171,13 @@ test('`leave --yes` waits while entities keep moving, and stops only one that do
     return texts([(await next).value as Progress])
   }
   for (const name of ['a', 'b', 'c']) assert.equal(await nextAfter(100_000, true), `moved net/${name}`)
-  const onProgress = reportProgress(arrival, () => undefined)
-  nowMs += 5_000
-  for (const mib of [1, 2, 3]) {
-    onProgress(mib * 2 ** 20)
-    assert.equal(await nextAfter(100_000, false), `net/stuck: fetches its files from self: ${mib} MiB`)
-  }
-  // The transfer has failed, and begins again.
-  onProgress(2 ** 20)
-  assert.equal(await nextAfter(120_000, false), 'net/stuck did not move: stopped')
+  arrival.reason = 'downloading the image x: 1 of 9 MiB'
+  assert.equal(await nextAfter(100_000, false), `net/stuck: ${arrival.reason}`)
+  const begin = () => sentFiles.begin('id' as ViolinId, 'stuck')
+  // Each transfer fails, and the sixth no longer counts.
+  for (const send of Array.from({ length: 5 }, begin))
+    for (const mib of [1, 2])
+      assert.equal(await nextAfter(100_000, false, send), `net/stuck: sent ${mib} MiB`)
+  assert.equal(await nextAfter(120_000, false, begin()), 'net/stuck did not move: stopped')
   assert.equal(await nextAfter(0, false), 'deleting the files of net/stuck')
 })

@@ -19,6 +19,7 @@ import { KeptStore } from './kept-store.ts'
 import { MachineFiles, type MachineFilesParts } from './machine-files.ts'
 import { MachineMemory } from './machine-memory.ts'
 import { MovedFiles, type MovedFilesParts } from './moved-files.ts'
+import { SentFiles } from './sent-files.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
 
 interface Needs {
@@ -48,6 +49,7 @@ interface Runtime {
 
 export interface Files {
   readonly movedFiles: MovedFiles
+  readonly sentFiles: SentFiles
   readonly keptFiles: KeptFiles
   readonly checkpoints: CheckpointStore
   readonly checkpointSteps: CheckpointSteps
@@ -57,8 +59,9 @@ export interface Files {
 export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files {
   const { dir, host, records, mesh, peers, slices, settings, eventLog, log, runtime } = needs
   const { claimOf, runsHere, isUnused, onChange } = runtime
+  const sentFiles = new SentFiles()
   const common = {
-    ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange },
+    ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange, sentFiles },
     hasDiskImage: needs.hasDiskImage,
     limitMiB: (): number => settings.keptMiB,
     nameOf: (one: HostId): string => peers.nameOf(one),
@@ -101,5 +104,5 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     connect: (one) => peers.connect(one)
   })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
-  return { movedFiles, keptFiles, checkpoints, checkpointSteps }
+  return { movedFiles, sentFiles, keptFiles, checkpoints, checkpointSteps }
 }

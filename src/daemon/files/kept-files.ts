@@ -18,7 +18,6 @@ import type { FileLosses } from './file-losses.ts'
 import { keptFormatOf } from './kept-formats.ts'
 import type { KeptHandover } from './kept-handover.ts'
 import { type KeptId, type KeptStore, keyOf } from './kept-store.ts'
-import { reportProgress } from './transfer-progress.ts'
 
 /** Pause after a failed attempt. It doubles after each failed transfer, which has stopped the machine on its former host. */
 const firstRetryMs = 2_000
@@ -188,14 +187,11 @@ export class KeptFiles {
     attempts.reason = `fetches its files from ${nameOf(place.from)}`
     attempts.transfers++
     onChange()
-    const onProgress = reportProgress(attempts, onChange)
     // Packed files can be larger than those on the disk.
-    await handover
-      .fetch(place.from, id, entity, 2 * limitMiB * 2 ** 20, onProgress)
-      .catch((error: unknown) => {
-        const message = `cannot fetch its files from ${nameOf(place.from)}: ${errorData(error).message}`
-        throw new ViolinError('refused', message, 'it is retried')
-      })
+    await handover.fetch(place.from, id, entity, 2 * limitMiB * 2 ** 20).catch((error: unknown) => {
+      const message = `cannot fetch its files from ${nameOf(place.from)}: ${errorData(error).message}`
+      throw new ViolinError('refused', message, 'it is retried')
+    })
   }
 
   /**

@@ -23,7 +23,8 @@ import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import { keptFormatOf } from './kept-formats.ts'
 import { hostIdText, type KeptId, type KeptStore, keyOf } from './kept-store.ts'
-import { type OnProgress, openMachineStream, serveMachineStream, sessionOutput } from './machine-files.ts'
+import { openMachineStream, serveMachineStream, sessionOutput } from './machine-files.ts'
+import type { SentFiles } from './sent-files.ts'
 
 /** Time for an answer, for which a host may have to measure or delete many files. */
 const answerTimeoutMs = 60_000
@@ -51,6 +52,7 @@ const keptReleaseProtocol = jsonProtocol('kept-release', releaseQuestion, z.bool
 export interface KeptHandoverParts {
   readonly records: Records
   readonly mesh: Mesh
+  readonly sentFiles: SentFiles
   readonly store: KeptStore
   /** Adds the files to the store if a rollback has prepared them here. */
   readonly restore: (id: KeptId) => Promise<void>
@@ -110,13 +112,7 @@ export class KeptHandover {
   }
 
   /** Takes the files over from a host, for a machine that this host has claimed. Throws ViolinError. */
-  async fetch(
-    from: HostId,
-    id: KeptId,
-    entity: SpecEntity,
-    maxBytes: number,
-    onProgress?: OnProgress
-  ): Promise<void> {
+  async fetch(from: HostId, id: KeptId, entity: SpecEntity, maxBytes: number): Promise<void> {
     const { mesh, store, records, claimOf } = this.#parts
     // That host checks the request against the record.
     await records.sync.run(from, [id.violin], AbortSignal.timeout(answerTimeoutMs))
@@ -128,7 +124,7 @@ export class KeptHandover {
         const note = { kind: 'received', from, transfer } as const
         await store.add(
           id,
-          (entry) => keptFormatOf(entity).unpack(entry, sessionOutput(stream, maxBytes, onProgress)),
+          (entry) => keptFormatOf(entity).unpack(entry, sessionOutput(stream, maxBytes)),
           note
         )
       } finally {
@@ -160,7 +156,7 @@ export class KeptHandover {
     stream: Duplex,
     to: HostId
   ): Promise<void> {
-    const { store, claimOf, isUnused, onChange } = this.#parts
+    const { store, claimOf, isUnused, onChange, sentFiles } = this.#parts
     const entity = this.#assertMayRun(id, to)
     const hold = { to, transfer }
     await store.inTurn(id, async () => {
@@ -176,7 +172,11 @@ export class KeptHandover {
       onChange()
       const signal = AbortSignal.timeout(holdTimeoutMs)
       while (!(await isUnused(id))) await sleep(stoppedCheckMs, undefined, { signal })
-      await sendOutput(stream, keptFormatOf(entity).pack(store.entryOf(id)))
+      await sendOutput(
+        stream,
+        keptFormatOf(entity).pack(store.entryOf(id)),
+        sentFiles.begin(id.violin, id.entity)
+      )
       setTimeout(() => this.#endHold(id, hold), holdTimeoutMs).unref()
     } catch (error: unknown) {
       this.#endHold(id, hold)

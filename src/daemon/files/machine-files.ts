@@ -33,6 +33,7 @@ import { parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import { noMarkStatus, packScript } from './pack-script.ts'
+import type { SentFiles } from './sent-files.ts'
 
 /** Maximum size of the compressed files of a machine that moves, unless it has a disk image. */
 export const maxMovedBytes: number = 64 * 2 ** 20
@@ -74,6 +75,7 @@ export interface MachineFilesParts {
   readonly records: Records
   readonly slices: Slices
   readonly mesh: Mesh
+  readonly sentFiles: SentFiles
   /** Returns the specification with the files of its entities. */
   readonly specOf: (violin: ViolinView) => Spec | null
 }
@@ -87,6 +89,10 @@ export class MachineFiles {
       const { history, session } = await this.#pack(request, from)
       if (history.length > 0) stream.write(history)
       splice(stream, session)
+      const violin = request.violin as ViolinId
+      const count = parts.sentFiles.begin(violin, request.entity)
+      // The copies of `snapshot:` use this protocol, too.
+      session.on('data', (chunk: Uint8Array) => this.isMoving(violin, request.entity) && count(chunk))
     })
   }
 
@@ -206,14 +212,10 @@ export function serveMachineStream<Q>(
   mesh.serveStream(name, (stream, from) => void serve(stream, from))
 }
 
-/** Gets the number of bytes that have arrived so far. */
-export type OnProgress = (bytes: number) => void
-
 interface ReceiveOptions {
   /** Gets the path of the received file. */
   readonly beforeReplacing?: (received: string) => Promise<void>
   readonly maxBytes?: number
-  readonly onProgress?: OnProgress
 }
 
 /**
@@ -223,12 +225,12 @@ interface ReceiveOptions {
 export async function receiveArchive(
   openStream: () => Promise<Duplex>,
   path: string,
-  { beforeReplacing, maxBytes, onProgress }: ReceiveOptions = {}
+  { beforeReplacing, maxBytes }: ReceiveOptions = {}
 ): Promise<boolean> {
   await makeFolder(dirname(path), 0o700)
   const partial = `${path}.new`
   try {
-    if (!(await receive(await openStream(), partial, maxBytes, onProgress))) return false
+    if (!(await receive(await openStream(), partial, maxBytes))) return false
     await assertWhole(partial)
     // The user of the slice reads it, whatever the daemon's umask.
     await chmod(partial, 0o644)
@@ -248,12 +250,11 @@ export async function receiveArchive(
 export async function receive(
   stream: Duplex,
   path: string,
-  maxBytes: number = maxMovedBytes,
-  onProgress?: OnProgress
+  maxBytes: number = maxMovedBytes
 ): Promise<boolean> {
   await using file = await open(path, 'w', 0o644)
   try {
-    for await (const bytes of sessionOutput(stream, maxBytes, onProgress)) await file.writeFile(bytes)
+    for await (const bytes of sessionOutput(stream, maxBytes)) await file.writeFile(bytes)
     return true
   } catch (error: unknown) {
     if (error instanceof ViolinError && error.code === 'not-running-here') return false
@@ -265,11 +266,7 @@ export async function receive(
  * Returns the standard output of a session. Throws ViolinError if the program fails or sends too much, with the code
  * `not-running-here` if the machine is not running yet or cannot tell what changed.
  */
-export async function* sessionOutput(
-  stream: Duplex,
-  maxBytes: number,
-  onProgress?: OnProgress
-): AsyncGenerator<Uint8Array> {
+export async function* sessionOutput(stream: Duplex, maxBytes: number): AsyncGenerator<Uint8Array> {
   const decoder = new SessionDecoder()
   let bytes = 0
   let problem = ''
@@ -294,7 +291,6 @@ export async function* sessionOutput(
           `they have more than ${maxBytes / 2 ** 20} MiB`,
           'delete files in the machine, or keep it where it is'
         )
-      onProgress?.(bytes)
       yield payload
     }
   throw new ViolinError('refused', 'the connection ended', 'it is retried')

@@ -20,10 +20,9 @@ import type { EntityStatus } from '#slice/status.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { FileLosses } from './file-losses.ts'
-import { type MachineFiles, type OnProgress, receiveArchive } from './machine-files.ts'
+import { type MachineFiles, receiveArchive } from './machine-files.ts'
 import type { MachineMemory } from './machine-memory.ts'
 import type { Snapshots } from './snapshots.ts'
-import { reportProgress } from './transfer-progress.ts'
 
 const retryMs = 5_000
 /** Interval at which this host checks whether the hosts with copies are connected. */
@@ -158,8 +157,7 @@ export class MovedFiles {
     const { nameOf, onChange, log } = this.#parts
     const { name } = entity
     try {
-      if (from !== null)
-        transfer.path = await this.#fetchFromMachine(from, violin, entity, reportProgress(transfer, onChange))
+      if (from !== null) transfer.path = await this.#fetchFromMachine(from, violin, entity)
       if (transfer.path === null && entity.snapshotSeconds !== undefined)
         await this.#fetchCopy(violin, entity)
       transfer.reason = ''
@@ -178,12 +176,7 @@ export class MovedFiles {
   }
 
   /** Returns the path of the files of a machine on another host; null: it does not run there. */
-  async #fetchFromMachine(
-    from: HostId,
-    violin: ViolinId,
-    entity: SpecEntity,
-    onProgress: OnProgress
-  ): Promise<string | null> {
+  async #fetchFromMachine(from: HostId, violin: ViolinId, entity: SpecEntity): Promise<string | null> {
     const { files, memory, folder, losses, nameOf, hasDiskImage } = this.#parts
     const path = join(folder, violin, entity.name)
     // From here on the programs do not change their files.
@@ -191,13 +184,7 @@ export class MovedFiles {
     const roomMiB = (await hasDiskImage(entity)) ? await this.#diskRoomMiB() : undefined
     // Compression makes random data slightly longer.
     const limit = roomMiB === undefined ? {} : { maxBytes: Math.ceil(roomMiB * 1.01 + 1) * 2 ** 20 }
-    if (
-      await receiveArchive(() => files.open(from, violin, entity.name, roomMiB), path, {
-        ...limit,
-        onProgress
-      })
-    )
-      return path
+    if (await receiveArchive(() => files.open(from, violin, entity.name, roomMiB), path, limit)) return path
     rmSync(memoryPath(path), { force: true })
     if (files.ranOn(from, violin, entity.name)) losses.expect(violin, entity.name, `on ${nameOf(from)}`)
     return null

@@ -15,6 +15,7 @@ import { Claims } from './claims.ts'
 import { Handoffs } from './handoff.ts'
 import { Reconciler } from './reconciler.ts'
 import type { CheckpointSteps } from '../files/checkpoint-steps.ts'
+import type { SentFiles } from '../files/sent-files.ts'
 import { createFiles } from '../files/create.ts'
 
 interface Needs {
@@ -33,6 +34,7 @@ interface Needs {
 
 export interface Runtime {
   readonly reconciler: Reconciler
+  readonly sentFiles: SentFiles
   readonly handoffs: Handoffs
   readonly checkpointSteps: CheckpointSteps
   readonly isLost: (host: HostId) => boolean
@@ -78,6 +80,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
   return {
     reconciler,
     isLost: (one) => claims.isLost(one),
+    sentFiles: files.sentFiles,
     checkpointSteps: files.checkpointSteps,
     handoffs: new Handoffs({ host, records, slices, peers, mesh })
   }

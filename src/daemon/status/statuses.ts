@@ -73,8 +73,8 @@ export class Statuses {
   }
 
   /** Returns the status on one host; null: the host does not answer. */
-  async of(host: HostId, violin: ViolinId): Promise<HostStatus | null> {
-    return this.#ask(host, violin, null, 0, answerTimeout(answerTimeoutMs)).catch(() => null)
+  async of(host: HostId, violin: ViolinId, timeoutMs: number = answerTimeoutMs): Promise<HostStatus | null> {
+    return this.#ask(host, violin, null, 0, answerTimeout(timeoutMs), timeoutMs).catch(() => null)
   }
 
   /** Returns the statuses on several hosts, which are asked at the same time. */
@@ -142,10 +142,11 @@ export class Statuses {
     violin: ViolinId,
     knownDigest: string | null,
     holdMs: number,
-    signal: AbortSignal
+    signal: AbortSignal,
+    timeoutMs: number = answerTimeoutMs
   ): Promise<HostStatus> {
     if (host === this.#self) return this.#local(violin, knownDigest, holdMs, signal)
-    const bounded = AbortSignal.any([signal, answerTimeout(holdMs + answerTimeoutMs)])
+    const bounded = AbortSignal.any([signal, answerTimeout(holdMs + timeoutMs)])
     return protocol.ask(this.#mesh, host, { violin, known: knownDigest, holdMs }, bounded)
   }
 

@@ -19,15 +19,13 @@ import type { Reconciler } from '../runtime/reconciler.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { ViolinEditor } from './editor.ts'
-import { isProgress } from '../files/transfer-progress.ts'
+import { type Move, MoveProgress, moveTimeoutMs, progressCheckMs } from './move-progress.ts'
+import type { SentFiles } from '../files/sent-files.ts'
 import type { Statuses } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 
 /** Time limit for slices to stop. If one takes longer, the departure is aborted. */
 const stopTimeoutMs = 30_000
-/** Time without progress of any move after which a host that leaves gives them up. */
-const moveTimeoutMs = 120_000
-const progressCheckMs = 5_000
 const maxNamed = 5
 /** Number of members to notify before leaving. They notify the other members. */
 const maxNotifiedMembers = 8
@@ -42,6 +40,7 @@ interface DepartureParts {
   readonly changes: ViolinEditor
   readonly handoffs: Handoffs
   readonly statuses: Statuses
+  readonly sentFiles: SentFiles
   readonly mesh: Mesh
   readonly eventLog: EventLog
   /** Called when the host has left. Stops everything except the API, and deletes the identity. */
@@ -108,15 +107,17 @@ export class Departure {
         .map(({ name }) => name)
         .filter((name) => !failed.has(name))
     let deadline = performance.now() + timeoutMs
-    // A transfer or a boot that fails again and again repeats its lines, which is no progress.
-    const seen = new Set<string>()
+    const { statuses, sentFiles, mesh } = this.#parts
+    using progress = new MoveProgress(statuses, sentFiles, ({ violin, entity }) =>
+      (this.#entityOf(violin, entity)?.hosts ?? []).filter((host) => mesh.isMember(host))
+    )
     for (let waiting = movable(); waiting.length > 0;) {
       const before = waiting
       const waitMs = Math.max(0, Math.min(progressCheckMs, deadline - performance.now()))
-      const hasMoved = await this.#until(() => movable().length < before.length, waitMs)
-      const news = hasMoved ? [] : (await this.#arrivals()).filter((line) => !seen.has(line))
-      for (const line of news) seen.add(line)
-      if (news.length > 0) yield { kind: 'waiting', text: listFirst(news, 1) }
+      progress.poll(this.#runningHere())
+      await this.#until(() => movable().length < before.length, waitMs)
+      const news = progress.takeNews()
+      if (news.length > 0) yield { kind: 'waiting', text: listFirst(news, maxNamed) }
       waiting = movable()
       const remaining = new Set(waiting)
       const moved = before.filter((name) => !remaining.has(name))
@@ -129,30 +130,12 @@ export class Departure {
     yield* this.#handOverSwitches()
   }
 
-  /** Returns a line for each entity of this host that another host boots, or for which it receives data. */
-  async #arrivals(): Promise<string[]> {
-    const { mesh, statuses } = this.#parts
-    const byViolin = Map.groupBy(this.#runningHere(), ({ violin }) => violin)
-    const lines = Array.from(byViolin, async ([violin, here]) => {
-      const listed = new Set(here.flatMap(({ entity }) => this.#entityOf(violin, entity)?.hosts ?? []))
-      const targets = mesh.members().filter((host) => listed.has(host))
-      return [...(await statuses.ofAll(targets, violin)).values()].flatMap((status) =>
-        here.flatMap(({ entity, name }) => {
-          const { state, reason = '' } = findByName(status?.entities ?? [], entity) ?? {}
-          if (state === 'booting') return `${name}: booting`
-          return state === 'pending' && isProgress(reason) ? `${name}: ${reason}` : []
-        })
-      )
-    })
-    return (await Promise.all(lines)).flat()
-  }
-
   #entityOf(violin: ViolinId, name: string): SpecEntity | undefined {
     return findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], name)
   }
 
   /** Returns the entities that run or will run here. */
-  #runningHere(): { readonly violin: ViolinId; readonly entity: string; readonly name: string }[] {
+  #runningHere(): Move[] {
     return [...this.#parts.records.view.violins.values()].flatMap(({ id, name }) =>
       this.#parts.reconciler
         .entitiesToRun(id)
