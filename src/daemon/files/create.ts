@@ -19,6 +19,7 @@ import { KeptStore } from './kept-store.ts'
 import { MachineFiles, type MachineFilesParts } from './machine-files.ts'
 import { MachineMemory } from './machine-memory.ts'
 import { MovedFiles, type MovedFilesParts } from './moved-files.ts'
+import { SentFiles } from './sent-files.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
 
 interface Needs {
@@ -49,6 +50,7 @@ interface Runtime {
 export interface Files {
   readonly machineFiles: MachineFiles
   readonly movedFiles: MovedFiles
+  readonly sentFiles: SentFiles
   readonly keptFiles: KeptFiles
   readonly checkpoints: CheckpointStore
   readonly checkpointSteps: CheckpointSteps
@@ -58,8 +60,9 @@ export interface Files {
 export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files {
   const { dir, host, records, mesh, peers, slices, settings, eventLog, log, runtime } = needs
   const { claimOf, entitiesOf, runsHere, isUnused, onChange } = runtime
+  const sentFiles = new SentFiles()
   const common = {
-    ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange },
+    ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange, sentFiles },
     hasDiskImage: needs.hasDiskImage,
     limitMiB: (): number => settings.keptMiB,
     nameOf: (one: HostId): string => peers.nameOf(one),
@@ -102,5 +105,5 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     connect: (one) => peers.connect(one)
   })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
-  return { machineFiles: files, movedFiles, keptFiles, checkpoints, checkpointSteps }
+  return { machineFiles: files, movedFiles, sentFiles, keptFiles, checkpoints, checkpointSteps }
 }

@@ -15,6 +15,7 @@ import { Claims } from './claims.ts'
 import { Handoffs } from './handoff.ts'
 import { Reconciler } from './reconciler.ts'
 import type { CheckpointSteps } from '../files/checkpoint-steps.ts'
+import type { SentFiles } from '../files/sent-files.ts'
 import { createFiles } from '../files/create.ts'
 import type { MachineFiles } from '../files/machine-files.ts'
 
@@ -34,6 +35,7 @@ interface Needs {
 
 export interface Runtime {
   readonly reconciler: Reconciler
+  readonly sentFiles: SentFiles
   readonly handoffs: Handoffs
   readonly checkpointSteps: CheckpointSteps
   readonly machineFiles: MachineFiles
@@ -81,6 +83,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
     reconciler,
     isLost: (one) => claims.isLost(one),
     machineFiles: files.machineFiles,
+    sentFiles: files.sentFiles,
     checkpointSteps: files.checkpointSteps,
     handoffs: new Handoffs({ host, records, slices, peers, mesh })
   }
