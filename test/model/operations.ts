@@ -2,7 +2,7 @@
  * What users do. An operation draws its arguments, records its effect in the model, and returns the commands. A command
  * that fails during a fault is run again after it, so `run` must be repeatable.
  */
-import { createHash } from 'node:crypto'
+import { createHash, randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import type { Plan, Show } from '#api/results.ts'
 import type { Random } from '../../sim/random.ts'
@@ -52,6 +52,7 @@ export interface Operation {
 /** Names that break careless scripts, and those that the product uses for its own temporary files. */
 const paths = ['a', 'a.new', 'a.part', 'ends with a space ', '-rf', 'größe', 'deep/er/b', '.hidden', '$(x)*']
 const sizes = [0, 1, 5_000, 300_000, 3_000_000]
+const maxWritesDuringMove = 30
 const machineCount = { least: 2, most: 5 }
 
 export const operations: Readonly<Record<string, Operation>> = {
@@ -284,9 +285,35 @@ function migrate({ random, model, world, show, machine }: Context): Action {
     hosts: [target, target],
     run: async () => {
       if (churns) await world.exec(machine.name, `setsid sh -c '${churn}' < /dev/null > /dev/null 2>&1 &`)
-      await run()
+      await (churns || machine.entry.keep === true ? run() : writeDuring(run, world, machine))
     }
   }
+}
+
+/** Creates files during a move. Throws if an acknowledged one is missing afterwards, and `show` has no warning. */
+async function writeDuring(move: () => Promise<unknown>, world: World, machine: Machine): Promise<void> {
+  const exec = (...argv: string[]) =>
+    world.lab.host(owner).runViolin(['exec', '-n', pathOf(machine), '--', ...argv])
+  const state = { isMoving: true }
+  const written: string[] = []
+  const writing = (async () => {
+    for (let count = 0; state.isMoving && count < maxWritesDuringMove; count++) {
+      const name = `during-${randomUUID()}`
+      if ((await exec('touch', `/tmp/${name}`)).status === 0) written.push(name)
+    }
+  })()
+  await move().finally(() => {
+    state.isMoving = false
+    return writing
+  })
+  const { status, stdout } = await exec('ls', '/tmp')
+  const missing = written.filter((name) => !stdout.includes(name))
+  if (status !== 0 || missing.length === 0) return
+  const shown = entityIn(JSON.parse(await world.violin('show', violin, '--json')) as Show, machine.name)
+  if (shown?.state === 'running' && shown.warnings?.length === 0)
+    throw new Error(
+      `${machine.name} lacks ${missing.length} of ${written.length} files that it got during its move`
+    )
 }
 
 /** Saves a checkpoint, changes the files of a machine, and returns to the checkpoint. */
