@@ -86,6 +86,11 @@ export function movedMemoryName(entity: string): string {
   return `.${entity}.memory`
 }
 
+/** Returns the second name that an entity's archive in {@link SliceStart.moved} has if it is a copy of `snapshot:`. */
+export function copyName(entity: string): string {
+  return `.${entity}.copy`
+}
+
 /** An entity to run, under a claim of this host; its ports are closed while another host has a higher claim. */
 export interface SliceEntity extends MachineSpec {
   readonly claim: number

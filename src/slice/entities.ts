@@ -20,6 +20,7 @@ import { lanMtu, type RestartPolicy } from '#core/spec/words.ts'
 import type { TapRequest } from './tap-requests.ts'
 import {
   heldNotice,
+  copyName,
   movedMemoryName,
   retryNotice,
   scriptNotice,
@@ -410,6 +411,7 @@ export class Entities {
     const machine = start({
       ...{ violin, images, acceleration, saved, entity: spec, macs: this.#macsOf(spec), names: this.#names },
       movedFiles,
+      isCopy: movedArchive(options.moved, copyName(entry.name)) !== null,
       movedMemory: movedArchive(options.moved, movedMemoryName(entry.name)),
       attach: (nic, source) => {
         const { lan, mac } = nicSettings(nic)

@@ -160,6 +160,25 @@ test('a move after a failed one has the files that were written in between', asy
   await remove(home, 'retry')
 })
 
+test('`migrate` says at once why files cannot move, and a command can mend that', async () => {
+  await apply(home, single('stuck', ''))
+  await inside(home, 'stuck/m', 'touch', '/TRAILER!!!')
+  const migrate = home.spawn(home.violinArgv('migrate', 'stuck/m', '--to', await otherHostOf('stuck')))
+  let output = ''
+  migrate.stderr?.on('data', (chunk) => (output += chunk))
+  const ended = outcomeOf(migrate, '')
+  await until(
+    'the reason',
+    () => setTimeout(100, output),
+    (text) => text.includes('cpio cannot pack')
+  )
+  // Its status is 125 if the next attempt begins before it ends.
+  await exec(home, 'stuck/m', 'sh', '-c', 'touch /root/work; rm /TRAILER*')
+  succeeded(await ended)
+  assert.equal(await inside(home, 'stuck/m', 'ls', '/root'), 'work')
+  await remove(home, 'stuck')
+})
+
 test('a command during a slow move fails, or its files arrive', async () => {
   await apply(home, single('slow', `run: '[ ! -e /root/first ] || sleep 4'`))
   await inside(home, 'slow/m', 'touch', '/root/first')
@@ -190,12 +209,26 @@ test('a command during a slow move fails, or its files arrive', async () => {
   await remove(home, 'slow')
 })
 
-test('a copy of a virtual machine starts it with another driver', async () => {
+test('a copy replaces no new file of the topology, and fits another driver', async () => {
   await apply(home, single('driver', `driver: ${vmDriver}, snapshot: 10s`))
-  await inside(home, 'driver/m', 'sh', '-c', 'echo from-the-vm >/root/file')
+  await inside(
+    home,
+    'driver/m',
+    'sh',
+    '-c',
+    `touch /etc/for-netns /etc/for-${vmDriver}; echo from-the-vm >/root/file`
+  )
   for (const host of lab.hosts) await untilCopied(host, 'from-the-vm')
-  await apply(home, single('driver', 'snapshot: 10s'))
-  assert.equal(await inside(home, 'driver/m', 'cat', '/root/file'), 'from-the-vm')
+  for (const driver of [vmDriver, 'netns']) {
+    await apply(
+      home,
+      single('driver', `driver: ${driver}, snapshot: 10s, files: { /etc/for-${driver}: "final\\n" }`)
+    )
+    assert.equal(
+      await inside(home, 'driver/m', 'cat', '/root/file', `/etc/for-${driver}`),
+      'from-the-vm\nfinal'
+    )
+  }
 })
 
 test('`show` warns as long as the copies of a machine fail', async () => {

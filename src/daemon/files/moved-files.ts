@@ -13,10 +13,10 @@ import type { ViolinView } from '#core/records/view.ts'
 import { hostLossTimeoutMs } from '#core/run/claims.ts'
 import { reservedDiskMiB } from '#core/run/kept-files.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
-import { fetchFailedReason, fetchingReason } from '#core/run/move-progress.ts'
+import { fetchFailedReason, fetchingReason } from '#core/run/move-reports.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { freeBytes } from '#process/folder-jail.ts'
-import { movedMemoryName } from '#slice/contract.ts'
+import { copyName, movedMemoryName } from '#slice/contract.ts'
 import type { EntityStatus } from '#slice/status.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
@@ -121,7 +121,9 @@ export class MovedFiles {
     if (folder === undefined) return
     for (const entity of entities) {
       const moved = this.#transfers.get(`${violin} ${entity.name}`)?.path ?? null
-      setLink(join(folder, entity.name), moved ?? this.#parts.snapshots.ownCopy(violin, entity))
+      const copy = moved === null ? this.#parts.snapshots.ownCopy(violin, entity) : null
+      setLink(join(folder, copyName(entity.name)), copy)
+      setLink(join(folder, entity.name), moved ?? copy)
       setLink(join(folder, movedMemoryName(entity.name)), moved === null ? null : memoryPath(moved))
     }
   }

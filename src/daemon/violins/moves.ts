@@ -6,6 +6,7 @@ import type { HostId } from '#core/base/ids.ts'
 import { findHost, hostUnsuitableReason, type PlacementHost } from '#core/layout/placement/placement.ts'
 import { expectedRunner } from '#core/run/claims.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
+import { fetchFailedReason } from '#core/run/move-reports.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
@@ -71,6 +72,7 @@ export class Moves {
     const possibleHosts = [...new Set([...moved.hosts, ...formerHosts])].filter((host) => host !== target.id)
     const hosts = [...new Set([target.id, ...possibleHosts, ...namedHosts(violin.spec as Spec)])]
     let latest: StatusMap = new Map()
+    let reported = ''
     for await (latest of statuses.follow(hosts, violin.id, deadline)) {
       this.#assertStillWanted(violin, entityName, target.id)
       const targetStatus = latest.get(target.id)?.entities.find((one) => one.name === entityName)
@@ -80,6 +82,11 @@ export class Moves {
           `${entityName} did not start on ${where}: ${targetStatus.reason}`,
           `it stays on its former host: violin show ${violin.name}`
         )
+      const reason = targetStatus?.reason ?? ''
+      if (reason.startsWith(fetchFailedReason) && reason !== reported) {
+        reported = reason
+        yield { kind: 'warning', text: `${entityName}: ${where} ${reason}; it is retried` }
+      }
       if (latest.size < hosts.length || runningHosts(entityName, latest).join() !== target.id) continue
       const unreachable = this.#namesOf(
         possibleHosts.filter((host) => latest.get(host) === null && !peers.isFormerMember(host))

@@ -33,6 +33,8 @@ export interface MachineSetup {
   readonly images: string
   /** Archive of the files that changed in the machine on its former host (`SliceStart.moved`); null: none. */
   readonly movedFiles: string | null
+  /** That archive is a copy of `snapshot:`. */
+  readonly isCopy?: boolean
   /** Archive of the programs that ran in the machine on its former host, with their memory; null: none. */
   readonly movedMemory: string | null
   /** The folder (`netns`) or disk (`uml`, `qemu`) for its changed files; absent: they are in memory. */

@@ -1,7 +1,25 @@
 /** The scripts that install the files from a former host or a copy. They read the archive as input, and need busybox. */
+import { quote } from '#core/base/shell.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 
-/** Unpacks the files with their modes and times. */
-export const unpackScript = 'set -o pipefail; umask 0; cd / && gunzip -c | cpio -idmu'
+/** Returns the script that unpacks the files with their modes and times. A copy can be older than the topology, whose files therefore stay. */
+export function unpackScript({
+  entity,
+  isCopy
+}: {
+  readonly entity: SpecEntity
+  readonly isCopy?: boolean
+}): string {
+  const unpack = 'gunzip -c | cpio -idmu'
+  const own = isCopy ? entity.files.filter(({ stored }) => stored === undefined) : []
+  const saved = '/run/violin/own-files'
+  const aroundOwn = [
+    `printf '%s\\0' ${own.map(({ path }) => quote(`.${path}`)).join(' ')} | cpio -0 -o -H newc >${saved} || exit`,
+    `${unpack}; status=$?`,
+    `cpio -idmu <${saved} && rm ${saved} && exit $status`
+  ]
+  return ['set -o pipefail; umask 0; cd / || exit', ...(own.length === 0 ? [unpack] : aroundOwn)].join('\n')
+}
 
 /**
  * Runs if unpacking has failed, before it is repeated. Removes each folder that the machine had replaced by a file or a

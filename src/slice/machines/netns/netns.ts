@@ -275,7 +275,8 @@ class NetnsMachine implements Machine {
     const options = { env: { PATH: jail.tools }, input: await readFile(movedFiles), timeoutMs: runTimeoutMs }
     const run = (script: string): Promise<string> =>
       runInside(jail, [`${jail.tools}/sh`, '-c', script], { ...options, name: 'unpacking its files' })
-    await run(unpackScript).catch(() => run(makeWayScript).then(() => run(unpackScript)))
+    const unpack = (): Promise<string> => run(unpackScript(this.#setup))
+    await unpack().catch(() => run(makeWayScript).then(unpack))
   }
 
   async #stopProgram(jail: Jail): Promise<void> {

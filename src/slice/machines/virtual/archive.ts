@@ -31,6 +31,7 @@ export interface ArchiveInput {
   readonly moved: Uint8Array | null
   /** As in `MachineSetup`. */
   readonly contents?: string
+  readonly isCopy?: boolean
   readonly folders?: readonly HostFolder[]
   /** The script that mounts these folders; absent: that for User-Mode Linux. */
   readonly mountScript?: string
@@ -61,11 +62,12 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   if (input.program !== null && input.program.argv.length > 0)
     scripts.push(programEntry(entity, input.program))
   if (input.moved !== null)
-    scripts.push(
-      { kind: 'file', path: 'violin/moved', mode: 0o600, data: input.moved },
-      text('violin/unpack', unpackScript),
-      text('violin/make-way', makeWayScript)
-    )
+    scripts.push(text('violin/unpack', unpackScript(input)), text('violin/make-way', makeWayScript), {
+      kind: 'file',
+      path: 'violin/moved',
+      mode: 0o600,
+      data: input.moved
+    })
   if (entity.run !== '') scripts.push(text('violin/run', entity.run))
   const texts = [
     text('etc/hostname', `${entity.name}\n`),

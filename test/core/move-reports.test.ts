@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fateOfPackedFiles, isHandedOver } from '#core/run/move-progress.ts'
+import { fateOfPackedFiles, isHandedOver } from '#core/run/move-reports.ts'
 
 const report = (claim: number, state: string, reason = '', again = false) => ({ claim, state, reason, again })
 const former = report(1, 'running')
