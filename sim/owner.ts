@@ -6,7 +6,7 @@ import { ownerProofBytes } from '#core/admission/link.ts'
 import { renewedViolinEnd } from '#core/records/renewal.ts'
 import { ascii } from '#core/base/derive.ts'
 import { withMove, withPower } from '#core/layout/edits.ts'
-import { expectedRunner } from '#core/run/claims.ts'
+import { expectedRunner, hostWithFiles } from '#core/run/claims.ts'
 import { withNewGenerations } from '#core/run/generations.ts'
 import type { HostId, ViolinId, WallTime } from '#core/base/ids.ts'
 import { tinyImage } from '#core/spec/image.ts'
@@ -92,8 +92,8 @@ export class VirtualViolinOwner implements ViolinOwner {
       const { daemon } = this.#host
       const isThere = daemon.view.members.get(to.id)?.body.draining === false && !daemon.hasRevoked(to)
       if (!isThere) return
-      const spec = this.#changeEntity(index, entity, (former, name, runner) =>
-        withMove(former, name, to.id, runner)
+      const spec = this.#changeEntity(index, entity, (former, one, runs) =>
+        withMove(former, one.name, to.id, hostWithFiles(runs, one))
       )
       const moved = spec?.entities[entity]
       if (moved === undefined) return
@@ -107,7 +107,9 @@ export class VirtualViolinOwner implements ViolinOwner {
 
   setPower(index: number, entity: number, on: boolean): void {
     if (this.isStopped(index, entity) !== on) return
-    this.#changeEntity(index, entity, (former, name, runner) => withPower(former, name, on, runner))
+    this.#changeEntity(index, entity, (former, one, runs) =>
+      withPower(former, one.name, on, expectedRunner(runs, one))
+    )
   }
 
   isStopped(index: number, entity: number): boolean {
@@ -118,13 +120,17 @@ export class VirtualViolinOwner implements ViolinOwner {
   #changeEntity(
     index: number,
     entity: number,
-    change: (former: Spec, name: string, runner: HostId | null) => Spec
+    change: (
+      former: Spec,
+      entity: Spec['entities'][number],
+      runs: Parameters<typeof expectedRunner>[0]
+    ) => Spec
   ): Spec | null {
     const former = this.#currentVersion(index)?.body.spec ?? null
     const one = former?.entities[entity]
     if (former === null || one === undefined || this.chain === null) return null
     const runs = this.#host.daemon.view.runs.get(this.violinId(index)) ?? new Map()
-    const spec = this.#withNewGenerations(index, change(former, one.name, expectedRunner(runs, one)))
+    const spec = this.#withNewGenerations(index, change(former, one, runs))
     this.#sign(
       index,
       spec,

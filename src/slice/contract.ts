@@ -86,7 +86,7 @@ export function movedMemoryName(entity: string): string {
   return `.${entity}.memory`
 }
 
-/** Returns the second name that an entity's archive in {@link SliceStart.moved} has if it is a copy of `snapshot:`. */
+/** Returns the second name that an entity's archive in {@link SliceStart.moved} has if it can be older than the topology. */
 export function copyName(entity: string): string {
   return `.${entity}.copy`
 }

@@ -554,7 +554,9 @@ export class Entities {
     const ranMs = run.runningSince === null ? null : performance.now() - run.runningSince
     if (ranMs !== null && ranMs > failureResetMs) entry.failures = 0
     entry.failures++
-    const neverCameUp = ranMs === null && entry.failures === 1 && restart === 'failover'
+    // After a move the former machine still runs, and a later start would have outdated files.
+    const hasOtherHost = restart === 'failover' || run.identity.origin !== null
+    const neverCameUp = ranMs === null && entry.failures === 1 && hasOtherHost
     if (entry.retryTimer === null) {
       if (neverCameUp || restart === 'never' || entry.failures > maxFailures)
         entry.failedVersion = this.#version

@@ -10,7 +10,7 @@ import type { HostId } from '../base/ids.ts'
 import type { Placement } from '../layout/resolve.ts'
 import type { RunState } from '../records/format/bodies.ts'
 import type { RunsRecord } from '../records/record.ts'
-import type { Spec } from '../spec/spec.ts'
+import { hostsPerEntity, type Spec } from '../spec/spec.ts'
 import type { RestartPolicy } from '../spec/words.ts'
 
 /**
@@ -195,6 +195,17 @@ export function expectedRunner(
   return publishedClaimHolder(runs, entity) ?? entity.hosts[0] ?? null
 }
 
+/** Returns the host that has the files of a machine. During a move that is not the host with the highest claim. */
+export function hostWithFiles(
+  runs: ReadonlyMap<HostId, RunsRecord>,
+  entity: Pick<ClaimInput, 'name' | 'hosts' | 'generation'>
+): HostId | null {
+  const claims = claimsOn(entity.name, runs)
+  const highestIn = (state: RunState): HostId | undefined =>
+    highestClaim(entity.hosts, entity.generation, claims, (host) => claims.get(host)?.state === state)?.host
+  return highestIn('running') ?? highestIn('booting') ?? expectedRunner(runs, entity)
+}
+
 /**
  * Removes the new spare hosts that would seem to run their entity. A host that a version drops signs no further `runs`
  * record, so its last claim would count again, and the running machine would stop.
@@ -212,6 +223,24 @@ export function withoutOutdatedSpares(
     const isOutdated = (host: HostId): boolean =>
       !staying.includes(host) && publishedClaimHolder(runs, { ...former, hosts: [...staying, host] }) === host
     entities.set(former.name, { ...place, hosts: place.hosts.filter((host) => !isOutdated(host)) })
+  }
+  return { ...placement, entities }
+}
+
+/** Keeps the hosts listed from which machines still move. A host that is not listed stops its machine at once. */
+export function withMoveSources(
+  placement: Placement,
+  previous: Spec | null,
+  runs: ReadonlyMap<HostId, RunsRecord>,
+  isGone: (host: HostId) => boolean
+): Placement {
+  const entities = new Map(placement.entities)
+  for (const former of previous?.entities ?? []) {
+    const place = entities.get(former.name)
+    const source = hostWithFiles(runs, former)
+    if (place === undefined || place.pinned || source === null || place.hosts.includes(source)) continue
+    if (source === expectedRunner(runs, former) || isGone(source)) continue
+    entities.set(former.name, { ...place, hosts: [...place.hosts.slice(0, hostsPerEntity - 1), source] })
   }
   return { ...placement, entities }
 }

@@ -7,7 +7,7 @@ export interface MachineReport {
   readonly reason: string
   readonly claim: number
   /** A failed machine starts again. */
-  readonly again: boolean
+  readonly again?: boolean
 }
 
 /** The starts of the reasons for which a machine waits on its new host. Other hosts read them. */
@@ -26,8 +26,9 @@ export function fateOfPackedFiles(
   claim: number,
   target: MachineReport | undefined
 ): 'used' | 'discarded' | 'undecided' {
-  if (target === undefined || target.claim <= claim) return 'discarded'
+  if (target === undefined || target.claim <= claim || target.state === 'refused') return 'discarded'
   if (target.state === 'running') return 'used'
-  const hasFailed = target.state === 'failed' ? !target.again : target.reason.startsWith(fetchFailedReason)
+  const hasFailed =
+    target.state === 'failed' ? target.again !== true : target.reason.startsWith(fetchFailedReason)
   return hasFailed ? 'discarded' : 'undecided'
 }

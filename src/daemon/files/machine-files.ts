@@ -15,6 +15,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { printable } from '#core/base/printable.ts'
+import type { RunsBody } from '#core/records/format/bodies.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { extendHistory } from '#core/run/file-history.ts'
 import { isMachine } from '#core/spec/drivers.ts'
@@ -97,14 +98,13 @@ export class MachineFiles {
     })
   }
 
-  /** Returns the other host that runs an entity according to the records; null: there is none, or it has an old release. */
-  otherHost({ id }: ViolinView, entity: SpecEntity, isWanted: (host: HostId) => boolean): HostId | null {
+  /** Returns the other hosts that run an entity or prepare to, the highest claim first, without those of an old release. */
+  otherHosts({ id }: ViolinView, entity: SpecEntity, isWanted: (host: HostId) => boolean): HostId[] {
     const { records, self } = this.#parts
-    if (!isMachine(entity)) return null
-    const running = this.#activeRuns(id, entity.name).filter(({ host }) => host !== self && isWanted(host))
-    const [latest] = running.toSorted((a, b) => b.claim - a.claim)
-    if (latest === undefined) return null
-    return records.hasCapability(latest.host, 'movedFiles') ? latest.host : null
+    return (isMachine(entity) ? this.#activeRuns(id, entity.name) : [])
+      .toSorted((a, b) => b.claim - a.claim)
+      .map(({ host }) => host)
+      .filter((host) => host !== self && isWanted(host) && records.hasCapability(host, 'movedFiles'))
   }
 
   /** Returns whether an entity moves: two connected hosts run it or prepare to. */
@@ -117,13 +117,16 @@ export class MachineFiles {
 
   /** Returns whether the record of a host says that an entity runs there. */
   ranOn(host: HostId, violin: ViolinId, entity: string): boolean {
-    const rows = this.#parts.records.view.runs.get(violin)?.get(host)?.body.entities ?? []
-    return findByName(rows, entity)?.state === 'running'
+    return this.recordedRun(host, violin, entity)?.state === 'running'
+  }
+
+  recordedRun(host: HostId, violin: ViolinId, entity: string): RunsBody['entities'][number] | undefined {
+    return findByName(this.#parts.records.view.runs.get(violin)?.get(host)?.body.entities ?? [], entity)
   }
 
   /** Returns the connected other host that runs an entity; null: there is none, or it has an old release. */
   connectedHost(violin: ViolinView, entity: SpecEntity): HostId | null {
-    return this.otherHost(violin, entity, (host) => this.#parts.mesh.isMember(host))
+    return this.otherHosts(violin, entity, (host) => this.#parts.mesh.isMember(host))[0] ?? null
   }
 
   /** Returns the last move of a machine from here; null: there is none, or this host has claimed the machine since. */
@@ -194,7 +197,7 @@ export class MachineFiles {
   }
 }
 
-function digestOfFiles({ files }: SpecEntity): string {
+export function digestOfFiles({ files }: SpecEntity): string {
   const hash = createHash('sha256')
   for (const { path, mode, data, stored } of files)
     hash.update(JSON.stringify([path, mode, stored?.hash, data.length])).update(data)

@@ -21,7 +21,7 @@ import type { EntityStatus } from '#slice/status.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { FileLosses } from './file-losses.ts'
-import { type MachineFiles, receiveArchive } from './machine-files.ts'
+import { digestOfFiles, type MachineFiles, receiveArchive } from './machine-files.ts'
 import type { MachineMemory } from './machine-memory.ts'
 import type { Snapshots } from './snapshots.ts'
 
@@ -60,6 +60,8 @@ interface Transfer {
   path: string | null
   /** The claim of the start for which it is. A later one follows a failed move, during which the machine kept running. */
   readonly claim: number
+  /** The digest of the topology's files for which it was packed. */
+  readonly files: string
   endedAt: number
 }
 
@@ -89,14 +91,15 @@ export class MovedFiles {
     const existing = this.#transfers.get(key)
     if (existing !== undefined && existing.reason !== '') return existing.reason
     // A host whose daemon restarts still runs the machine. The transfer fails then, and is retried.
-    const from = files.otherHost(violin, entity, (host) => !isLost(host))
+    const sources = files.otherHosts(violin, entity, (host) => !isLost(host))
+    const [from = null] = sources
     if (
       existing?.claim === entity.claim &&
       (from === null || performance.now() - existing.endedAt < maxAgeMs)
     )
       return null
     this.#forget(key)
-    const lost = from === null ? files.otherHost(violin, entity, isLost) : null
+    const [lost = null] = from === null ? files.otherHosts(violin, entity, isLost) : []
     if (lost !== null && this.#lostHosts.get(key) !== lost)
       losses.expect(violin.id, entity.name, `on ${nameOf(lost)}, which is lost`)
     if (lost === null) this.#lostHosts.delete(key)
@@ -106,9 +109,15 @@ export class MovedFiles {
       losses.expect(violin.id, entity.name, `on ${nameOf(former)}, which no longer runs it`)
     if (from === null && entity.snapshotSeconds === undefined) return null
     const reason = from === null ? 'looks for copies of its files' : `${fetchingReason} from ${nameOf(from)}`
-    const transfer = { reason, path: null, claim: entity.claim, endedAt: Infinity }
+    const transfer = {
+      reason,
+      path: null,
+      claim: entity.claim,
+      files: digestOfFiles(entity),
+      endedAt: Infinity
+    }
     this.#transfers.set(key, transfer)
-    void this.#fetch(from, violin.id, entity, transfer)
+    void this.#fetch(sources, violin, entity, transfer)
     return reason
   }
 
@@ -120,10 +129,11 @@ export class MovedFiles {
     const folder = this.#parts.slices.get(violin)?.movedFolder
     if (folder === undefined) return
     for (const entity of entities) {
-      const moved = this.#transfers.get(`${violin} ${entity.name}`)?.path ?? null
-      const copy = moved === null ? this.#parts.snapshots.ownCopy(violin, entity) : null
-      setLink(join(folder, copyName(entity.name)), copy)
-      setLink(join(folder, entity.name), moved ?? copy)
+      const { path: moved = null, files } = this.#transfers.get(`${violin} ${entity.name}`) ?? {}
+      const archive = moved ?? this.#parts.snapshots.ownCopy(violin, entity)
+      const isCurrent = moved !== null && files === digestOfFiles(entity)
+      setLink(join(folder, copyName(entity.name)), isCurrent ? null : archive)
+      setLink(join(folder, entity.name), archive)
       setLink(join(folder, movedMemoryName(entity.name)), moved === null ? null : memoryPath(moved))
     }
   }
@@ -134,13 +144,15 @@ export class MovedFiles {
     const key = `${violin.id} ${machine.name}`
     const transfer = this.#transfers.get(key)
     const hasCopy = transfer !== undefined && snapshots.ownCopy(violin.id, machine) !== null
+    // An earlier daemon may have fetched the files.
+    const hasMoved = transfer?.path != null || (run?.origin != null && machine.snapshotSeconds === undefined)
     // A slice of an older release does not report its runs.
     losses.started(
       violin,
       machine,
       run ?? { id: '', origin: hasCopy ? [] : null },
       claim,
-      transfer?.path != null || machine.keptSince !== undefined
+      hasMoved || machine.keptSince !== undefined
     )
     if (transfer?.reason !== '') return
     this.#forget(key)
@@ -168,11 +180,22 @@ export class MovedFiles {
     for (const one of path === null ? [] : [path, memoryPath(path)]) rmSync(one, { force: true })
   }
 
-  async #fetch(from: HostId | null, violin: ViolinId, entity: SpecEntity, transfer: Transfer): Promise<void> {
+  async #fetch(
+    sources: readonly HostId[],
+    view: ViolinView,
+    entity: SpecEntity,
+    transfer: Transfer
+  ): Promise<void> {
     const { nameOf, onChange, log } = this.#parts
-    const { name } = entity
+    const [violin, name] = [view.id, entity.name]
+    let from: HostId | null = null
     try {
-      if (from !== null) transfer.path = await this.#fetchFromMachine(from, violin, entity)
+      // The first hosts may still be the targets of earlier moves, and one of these can end while the last host is asked.
+      for (from of [...sources, ...sources.slice(0, -1).toReversed()]) {
+        transfer.path = await this.#fetchFromMachine(from, violin, entity)
+        if (transfer.path !== null) break
+      }
+      if (from !== null && transfer.path === null) this.#expectLoss(view, entity)
       if (transfer.path === null && entity.snapshotSeconds !== undefined)
         await this.#fetchCopy(violin, entity)
       transfer.reason = ''
@@ -193,7 +216,7 @@ export class MovedFiles {
 
   /** Returns the path of the files of a machine on another host; null: it does not run there. */
   async #fetchFromMachine(from: HostId, violin: ViolinId, entity: SpecEntity): Promise<string | null> {
-    const { files, memory, folder, losses, nameOf, hasDiskImage } = this.#parts
+    const { files, memory, folder, hasDiskImage } = this.#parts
     const path = join(folder, violin, entity.name)
     // From here on the programs do not change their files.
     await memory.fetch(from, violin, entity, memoryPath(path))
@@ -202,8 +225,14 @@ export class MovedFiles {
     const limit = roomMiB === undefined ? {} : { maxBytes: Math.ceil(roomMiB * 1.01 + 1) * 2 ** 20 }
     if (await receiveArchive(() => files.openForMove(from, violin, entity, roomMiB), path, limit)) return path
     rmSync(memoryPath(path), { force: true })
-    if (files.ranOn(from, violin, entity.name)) losses.expect(violin, entity.name, `on ${nameOf(from)}`)
     return null
+  }
+
+  /** Notes the loss of the files of a machine that no host could pack, unless it has never run. */
+  #expectLoss(violin: ViolinView, entity: SpecEntity): void {
+    const { files, losses, nameOf } = this.#parts
+    const [former] = files.otherHosts(violin, entity, (host) => files.ranOn(host, violin.id, entity.name))
+    if (former !== undefined) losses.expect(violin.id, entity.name, `on ${nameOf(former)}`)
   }
 
   /** Returns the largest overlay that can move here. Until its machine runs, this host also has its archive. */

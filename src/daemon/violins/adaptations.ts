@@ -10,7 +10,7 @@ import { hostUnsuitableReason, slowsDown } from '#core/layout/placement/placemen
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import { expectedRunner } from '#core/run/claims.ts'
+import { expectedRunner, hostWithFiles } from '#core/run/claims.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { EventLog } from '../events/event-log.ts'
@@ -119,7 +119,7 @@ export class Adaptations {
     const changed = await changes.change(violin.id, (spec, { runs }) =>
       move.kind === 'vswitch'
         ? withFirstCandidate(spec, move.lan, move.to)
-        : withMove(spec, move.entity, move.to, expectedRunner(runs, entityOf(spec, move.entity)))
+        : withMove(spec, move.entity, move.to, hostWithFiles(runs, entityOf(spec, move.entity)))
     )
     // Hosts that the version does not reach get it later, as after every change.
     for await (const _warning of changes.distribute(changed));

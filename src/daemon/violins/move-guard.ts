@@ -14,7 +14,7 @@ import type { Statuses } from '../status/statuses.ts'
 const askEveryMs = 500
 
 export interface MoveGuardParts {
-  readonly machineFiles: Pick<MachineFiles, 'lastMove'>
+  readonly machineFiles: Pick<MachineFiles, 'lastMove' | 'recordedRun'>
   readonly statuses: Pick<Statuses, 'of'>
   readonly isLost: (host: HostId) => boolean
 }
@@ -66,8 +66,11 @@ async function hasMoved(
     const move = parts.machineFiles.lastMove(slice, entity)
     if (move === null || parts.isLost(move.to)) break
     const status = await parts.statuses.of(move.to, slice.violin)
-    const fate =
-      status === null ? 'undecided' : fateOfPackedFiles(move.claim, findByName(status.entities, entity))
+    // A daemon that has just started answers before it has adopted its slices.
+    const report =
+      findByName(status?.entities ?? [], entity) ??
+      parts.machineFiles.recordedRun(move.to, slice.violin, entity)
+    const fate = status === null ? 'undecided' : fateOfPackedFiles(move.claim, report)
     if (fate !== 'undecided') return fate === 'used'
     await sleep(askEveryMs, undefined, { ref: false })
   }

@@ -4,7 +4,7 @@ import { trustedCandidates } from '#core/access/policy.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { findHost, hostUnsuitableReason, type PlacementHost } from '#core/layout/placement/placement.ts'
-import { expectedRunner } from '#core/run/claims.ts'
+import { hostWithFiles } from '#core/run/claims.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
 import { fetchFailedReason } from '#core/run/move-reports.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -56,7 +56,7 @@ export class Moves {
       const entity = entityOf(spec, entityName)
       await this.#assertMovable(entity, target)
       formerHosts = entity.hosts
-      return withMove(spec, entityName, target.id, expectedRunner(runs, entity))
+      return withMove(spec, entityName, target.id, hostWithFiles(runs, entity))
     })
     yield { kind: 'step', text: `version ${violin.version} is signed and stored` }
     yield* changes.distribute(violin)

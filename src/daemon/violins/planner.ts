@@ -1,6 +1,6 @@
 /** Turns a topology into the specification of a VIOLIN's next version, and into the steps that lead there. */
 import { accessWarnings, withBoundAccess } from '#core/access/bind.ts'
-import { expectedRunner, withoutOutdatedSpares } from '#core/run/claims.ts'
+import { expectedRunner, withMoveSources, withoutOutdatedSpares } from '#core/run/claims.ts'
 import { ascii, hex } from '#core/base/derive.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import { withGuests } from '#core/layout/doors.ts'
@@ -188,12 +188,14 @@ export class Planner {
     const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
     const stranded = this.#stranded(formerSpec, runs, hosts)
     const runnerOf = (entity: SpecEntity): HostId | null => expectedRunner(runs, entity)
+    const isGone = (host: HostId): boolean =>
+      this.#parts.isLost(host) || this.#parts.peers.isFormerMember(host)
     const place = (candidates: readonly PlacementHost[]): Placed => {
       const current = withInits(withInherited(completeTopology, inherited, formerSpec), programs, inherited)
       const wanted = withKeptDisks(current, formerSpec, needs)
       const placeOn = (some: readonly PlacementHost[]): Placement => {
         const placed = placeEntities(wanted, some, formerSpec, rank, needs, stranded, runnerOf)
-        return withoutOutdatedSpares(placed, formerSpec, runs)
+        return withMoveSources(withoutOutdatedSpares(placed, formerSpec, runs), formerSpec, runs, isGone)
       }
       const { among } = topology
       const placement = among ? placeWhole(among, candidates, formerSpec, placeOn) : placeOn(candidates)

@@ -33,7 +33,7 @@ export interface MachineSetup {
   readonly images: string
   /** Archive of the files that changed in the machine on its former host (`SliceStart.moved`); null: none. */
   readonly movedFiles: string | null
-  /** That archive is a copy of `snapshot:`. */
+  /** That archive can be older than the topology, as a copy of `snapshot:` is. */
   readonly isCopy?: boolean
   /** Archive of the programs that ran in the machine on its former host, with their memory; null: none. */
   readonly movedMemory: string | null

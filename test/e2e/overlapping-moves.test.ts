@@ -1,0 +1,111 @@
+/** Commands and failures while a machine boots on the target of its move. */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { after, test } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
+import type { ShowEntity } from '#api/results.ts'
+import { apply, exec, inside, meshOf, refused, show, succeeded, until } from './world.ts'
+
+const lab = await meshOf('p1', 'p2', 'p3', 'p4')
+after(() => lab[Symbol.asyncDispose]())
+const home = lab.host('p1')
+
+const topology = (text: string): string => `
+name: net
+driver: netns
+lans: { l: { subnet: 10.0.0.0/24 } }
+hosts:
+  m: { lan: l, run: '[ ! -e /root/work ] || sleep 6', files: { /etc/note: "${text}\\n" } }
+  once: { lan: l, restart: on-failure, run: '[ ! -e /root/broken ]' }
+`
+
+async function entity(name = 'm'): Promise<ShowEntity> {
+  return (await show(home, 'net')).entities.find((one) => one.name === name) as ShowEntity
+}
+
+/** Returns the hosts that do not run a machine. The owner's host is never the first. */
+async function otherHosts(name = 'm'): Promise<[string, string, string]> {
+  const { host } = await entity(name)
+  return ['p4', 'p3', 'p2', 'p1'].filter((one) => one !== host) as [string, string, string]
+}
+
+/** Starts a move of `m`, and resolves when it boots on its target. */
+async function beginMove(to: string) {
+  const boots = (): number => readFileSync(lab.host(to).log, 'utf8').split(' m is booting').length
+  const before = boots()
+  const ended = home.runViolin(['migrate', 'net/m', '--to', to])
+  await until(
+    'the boot',
+    () => setTimeout(50, boots()),
+    (count) => count > before
+  )
+  return { ended }
+}
+
+test('a machine keeps its files when it gets new targets during a move', async () => {
+  await apply(home, topology('first'))
+  await inside(home, 'net/m', 'touch', '/root/work')
+  const [first, second, last] = await otherHosts()
+  const replaced = [await beginMove(first), await beginMove(second)]
+  await home.violin('migrate', 'net/m', '--to', last)
+  await Promise.all(replaced.map(({ ended }) => ended))
+  assert.equal(await inside(home, 'net/m', 'ls', '/root'), 'work')
+  assert.deepEqual((await entity()).warnings, [])
+})
+
+test('no acknowledged file is lost if the daemon of the target restarts', async () => {
+  const target = lab.host((await otherHosts())[0])
+  const { ended } = await beginMove(target.name)
+  await target.killDaemon()
+  const writing = exec(home, 'net/m', 'touch', '/root/late')
+  // The machine ends its boot without a daemon.
+  await setTimeout(6_000)
+  await target.startDaemon()
+  const { status } = await writing
+  succeeded(await ended)
+  assert.match(await inside(home, 'net/m', 'ls', '/root'), status === 0 ? /^late\nwork$/ : /work$/)
+  assert.deepEqual((await entity()).warnings, [])
+})
+
+test('a file that `apply` changes during a move arrives', async () => {
+  await inside(home, 'net/m', 'touch', '/etc/note')
+  const { ended } = await beginMove((await otherHosts())[0])
+  await apply(home, topology('second'))
+  succeeded(await ended)
+  assert.equal(await inside(home, 'net/m', 'cat', '/etc/note'), 'second')
+})
+
+test('a target does not repeat a failed start with the files of its first attempt', async () => {
+  await inside(home, 'net/once', 'touch', '/root/broken')
+  const [to] = await otherHosts('once')
+  refused(await home.runViolin(['migrate', 'net/once', '--to', to]), /it stays on its former host/)
+  await inside(home, 'net/once', 'rm', '/root/broken')
+})
+
+test('a machine whose files cannot move stays through a drain, an `apply` and further targets', async () => {
+  await apply(home, topology('second'))
+  await inside(home, 'net/once', 'touch', '/TRAILER!!!', '/root/work')
+  const former = lab.host((await entity('once')).host as string)
+  const targets = await otherHosts('once')
+  const untilStuck = (name: string) =>
+    until(
+      'a failed transfer',
+      () => setTimeout(50, readFileSync(lab.host(name).log, 'utf8')),
+      (logs) => logs.includes('cpio cannot pack')
+    )
+  for (const to of targets) {
+    await home.runViolin(['migrate', 'net/once', '--to', to, '--timeout', '1s'])
+    await untilStuck(to)
+  }
+  await former.runViolin(['drain', '--timeout', '1s'])
+  succeeded(await home.runViolin(['apply', '-', '--no-wait'], { input: topology('second') }))
+  assert.ok((await entity('once')).hosts.includes(former.name))
+  const mend = () => exec(home, 'net/once', 'rm', '-f', '/TRAILER!!!')
+  await until('the removal', mend, ({ status }) => status === 0)
+  await until(
+    'the move',
+    () => entity('once'),
+    ({ host, state }) => host === targets[2] && state === 'running'
+  )
+  assert.equal(await inside(home, 'net/once', 'ls', '/root'), 'work')
+})
