@@ -93,7 +93,7 @@ export function connectParts(
     confirmation: new Confirmation({ ...open, ...plane, ...networks, mesh }),
     reachability: new Reachability({ mesh, peers }),
     departure: new Departure({ ...open, ...plane, mesh, slices, ...callbacks }),
-    sessions: new Sessions(host, records, slices, mesh, () => settings.limits, plane)
+    sessions: new Sessions(host, records, slices, mesh, () => settings.limits, { ...plane, records })
   }
 }
 

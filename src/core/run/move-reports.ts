@@ -5,7 +5,6 @@
 export interface MachineReport {
   readonly state: string
   readonly reason: string
-  readonly claim: number
   /** A failed machine starts again. */
   readonly again?: boolean
 }
@@ -14,21 +13,26 @@ export interface MachineReport {
 export const fetchingReason = 'fetches its files'
 export const fetchFailedReason = 'cannot fetch'
 
-/** Returns whether a host takes the files of a running machine, or starts with them. */
+/**
+ * Returns whether a host takes the files of a running machine, or starts with them. Claims do not matter, because either
+ * host can still raise its own.
+ */
 export function isHandedOver(reports: readonly MachineReport[]): boolean {
-  const running = reports.flatMap(({ state, claim }) => (state === 'running' ? [claim] : []))
-  const successors = running.length === 0 ? [] : reports.filter(({ claim }) => claim > Math.max(...running))
-  return successors.some(({ state, reason }) => state === 'booting' || reason.startsWith(fetchingReason))
+  return (
+    reports.some(({ state }) => state === 'running') &&
+    reports.some(({ state, reason }) => state === 'booting' || reason.startsWith(fetchingReason))
+  )
 }
 
-/** Returns what has become of the files that a machine packed under `claim`. `target`: the report of their receiver. */
-export function fateOfPackedFiles(
-  claim: number,
-  target: MachineReport | undefined
-): 'used' | 'discarded' | 'undecided' {
-  if (target === undefined || target.claim <= claim || target.state === 'refused') return 'discarded'
-  if (target.state === 'running') return 'used'
-  const hasFailed =
-    target.state === 'failed' ? target.again !== true : target.reason.startsWith(fetchFailedReason)
-  return hasFailed ? 'discarded' : 'undecided'
+export type Fate = 'used' | 'discarded' | 'undecided'
+
+/**
+ * Returns what has become of the files that a machine has packed. `target`: the report of their receiver. While both
+ * machines run, it is open which of them stops.
+ */
+export function fateOfPackedFiles(target: MachineReport | undefined, formerRuns: boolean): Fate {
+  if (target === undefined || target.reason.startsWith(fetchFailedReason)) return 'discarded'
+  if (target.state === 'running') return formerRuns ? 'undecided' : 'used'
+  const starts = target.state === 'pending' || target.state === 'booting' || target.again === true
+  return starts ? 'undecided' : 'discarded'
 }

@@ -19,6 +19,7 @@ import { KeptStore } from './kept-store.ts'
 import { MachineFiles, type MachineFilesParts } from './machine-files.ts'
 import { MachineMemory } from './machine-memory.ts'
 import { MovedFiles, type MovedFilesParts } from './moved-files.ts'
+import { PackedMoves } from './packed-moves.ts'
 import { SentFiles } from './sent-files.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
 
@@ -48,7 +49,7 @@ interface Runtime {
 }
 
 export interface Files {
-  readonly machineFiles: MachineFiles
+  readonly packedMoves: PackedMoves
   readonly movedFiles: MovedFiles
   readonly sentFiles: SentFiles
   readonly keptFiles: KeptFiles
@@ -69,7 +70,8 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     isLost: (one: HostId): boolean => (peers.isFormerMember(one) ? !mesh.isMember(one) : runtime.isLost(one)),
     isConnected: (one: HostId): boolean => mesh.isMember(one)
   }
-  const files = new MachineFiles({ ...common, claimOf, entitiesOf, specOf: needs.specOf })
+  const packedMoves = new PackedMoves()
+  const files = new MachineFiles({ ...common, packedMoves, entitiesOf, specOf: needs.specOf })
   const snapshots = cleanup.adopt(
     new Snapshots({
       ...common,
@@ -105,5 +107,5 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     connect: (one) => peers.connect(one)
   })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
-  return { machineFiles: files, movedFiles, sentFiles, keptFiles, checkpoints, checkpointSteps }
+  return { packedMoves, movedFiles, sentFiles, keptFiles, checkpoints, checkpointSteps }
 }

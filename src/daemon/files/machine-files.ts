@@ -15,7 +15,6 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { printable } from '#core/base/printable.ts'
-import type { RunsBody } from '#core/records/format/bodies.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { extendHistory } from '#core/run/file-history.ts'
 import { isMachine } from '#core/spec/drivers.ts'
@@ -31,9 +30,9 @@ import { failSession } from '#process/fail-session.ts'
 import { firstLine } from '../local/first-line.ts'
 import { parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
-import type { Slice } from '../slices/slice.ts'
 import type { Slices } from '../slices/slices.ts'
 import { noMarkStatus, packScript, skippedPaths } from './pack-script.ts'
+import type { PackedMoves } from './packed-moves.ts'
 import type { SentFiles } from './sent-files.ts'
 
 /** Maximum size of the compressed files of a machine that moves, unless it has a disk image. */
@@ -66,24 +65,15 @@ export interface MachineFilesParts {
   readonly slices: Slices
   readonly mesh: Mesh
   readonly sentFiles: SentFiles
+  readonly packedMoves: PackedMoves
   /** Returns the specification with the files of its entities. */
   readonly specOf: (violin: ViolinView) => Spec | null
   /** Returns the entities with which the slice is configured. */
   readonly entitiesOf: (violin: ViolinId) => readonly SpecEntity[]
-  /** Returns the claim under which this host runs an entity; 0: none. */
-  readonly claimOf: (violin: ViolinId, entity: string) => number
-}
-
-/** A move for which a machine of this host has packed its files. */
-export interface PackedMove {
-  readonly to: HostId
-  /** The claim of this host at that time. */
-  readonly claim: number
 }
 
 export class MachineFiles {
   readonly #parts: MachineFilesParts
-  readonly #moves = new WeakMap<Slice, Map<string, PackedMove>>()
 
   constructor(parts: MachineFilesParts) {
     this.#parts = parts
@@ -117,22 +107,13 @@ export class MachineFiles {
 
   /** Returns whether the record of a host says that an entity runs there. */
   ranOn(host: HostId, violin: ViolinId, entity: string): boolean {
-    return this.recordedRun(host, violin, entity)?.state === 'running'
-  }
-
-  recordedRun(host: HostId, violin: ViolinId, entity: string): RunsBody['entities'][number] | undefined {
-    return findByName(this.#parts.records.view.runs.get(violin)?.get(host)?.body.entities ?? [], entity)
+    const rows = this.#parts.records.view.runs.get(violin)?.get(host)?.body.entities ?? []
+    return findByName(rows, entity)?.state === 'running'
   }
 
   /** Returns the connected other host that runs an entity; null: there is none, or it has an old release. */
   connectedHost(violin: ViolinView, entity: SpecEntity): HostId | null {
     return this.otherHosts(violin, entity, (host) => this.#parts.mesh.isMember(host))[0] ?? null
-  }
-
-  /** Returns the last move of a machine from here; null: there is none, or this host has claimed the machine since. */
-  lastMove(slice: Slice, entity: string): PackedMove | null {
-    const move = this.#moves.get(slice)?.get(entity)
-    return move === undefined || this.#parts.claimOf(slice.violin, entity) > move.claim ? null : move
   }
 
   /** Opens a session with the changed files of a machine that moves here. Throws ViolinError. */
@@ -167,7 +148,7 @@ export class MachineFiles {
     { startsWith, ...request }: MachineRequest,
     to: HostId
   ): Promise<{ readonly history: Uint8Array; readonly session: Duplex }> {
-    const { records, slices, specOf, entitiesOf, claimOf } = this.#parts
+    const { records, slices, specOf, entitiesOf, packedMoves } = this.#parts
     const { violin, entity: name } = request
     const view = records.view.violins.get(violin as ViolinId)
     const entity = findByName((view && specOf(view))?.entities ?? [], name)
@@ -178,10 +159,7 @@ export class MachineFiles {
     const running = findByName(entitiesOf(slice.violin), name)
     const skipped = skippedPaths(entity, running !== undefined && digestOfFiles(running) === startsWith)
     const argv = [`${tools}/sh`, '-c', `PATH=${tools}\n${packScript}`, 'sh', ...skipped]
-    if (startsWith !== undefined) {
-      const moves = this.#moves.get(slice) ?? new Map<string, PackedMove>()
-      this.#moves.set(slice, moves.set(name, { to, claim: claimOf(slice.violin, name) }))
-    }
+    if (startsWith !== undefined) packedMoves.add(slice, name, to)
     const until = Date.now()
     const runOf = async (): Promise<EntityRun | undefined> =>
       findByName((await slice.call('status', {})).entities, name)?.run

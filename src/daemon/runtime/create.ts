@@ -17,7 +17,7 @@ import { Reconciler } from './reconciler.ts'
 import type { CheckpointSteps } from '../files/checkpoint-steps.ts'
 import type { SentFiles } from '../files/sent-files.ts'
 import { createFiles } from '../files/create.ts'
-import type { MachineFiles } from '../files/machine-files.ts'
+import type { PackedMoves } from '../files/packed-moves.ts'
 
 interface Needs {
   readonly dir: string
@@ -38,7 +38,7 @@ export interface Runtime {
   readonly sentFiles: SentFiles
   readonly handoffs: Handoffs
   readonly checkpointSteps: CheckpointSteps
-  readonly machineFiles: MachineFiles
+  readonly packedMoves: PackedMoves
   readonly isLost: (host: HostId) => boolean
 }
 
@@ -82,7 +82,7 @@ export function createRuntime(needs: Needs, cleanup: AsyncDisposableStack): Runt
   return {
     reconciler,
     isLost: (one) => claims.isLost(one),
-    machineFiles: files.machineFiles,
+    packedMoves: files.packedMoves,
     sentFiles: files.sentFiles,
     checkpointSteps: files.checkpointSteps,
     handoffs: new Handoffs({ host, records, slices, peers, mesh })

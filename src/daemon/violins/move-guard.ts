@@ -3,18 +3,22 @@ import { Duplex, Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
-import type { HostId } from '#core/base/ids.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
-import { fateOfPackedFiles } from '#core/run/move-reports.ts'
+import { fateOfPackedFiles, type MachineReport } from '#core/run/move-reports.ts'
 import { failureFrame } from '#process/fail-session.ts'
-import type { MachineFiles } from '../files/machine-files.ts'
+import type { PackedMove, PackedMoves } from '../files/packed-moves.ts'
+import type { Records } from '../records/records.ts'
+import type { Reconciler } from '../runtime/reconciler.ts'
 import type { Slice } from '../slices/slice.ts'
 import type { Statuses } from '../status/statuses.ts'
 
 const askEveryMs = 500
 
 export interface MoveGuardParts {
-  readonly machineFiles: Pick<MachineFiles, 'lastMove' | 'recordedRun'>
+  readonly packedMoves: PackedMoves
+  readonly records: Records
+  readonly reconciler: Pick<Reconciler, 'entitiesToRun'>
   readonly statuses: Pick<Statuses, 'of'>
   readonly isLost: (host: HostId) => boolean
 }
@@ -62,19 +66,32 @@ async function hasMoved(
   entity: string,
   session: Duplex
 ): Promise<boolean> {
+  const runsHere = (): boolean => parts.reconciler.entitiesToRun(slice.violin).includes(entity)
   while (!session.destroyed) {
-    const move = parts.machineFiles.lastMove(slice, entity)
-    if (move === null || parts.isLost(move.to)) break
-    const status = await parts.statuses.of(move.to, slice.violin)
-    // A daemon that has just started answers before it has adopted its slices.
-    const report =
-      findByName(status?.entities ?? [], entity) ??
-      parts.machineFiles.recordedRun(move.to, slice.violin, entity)
-    const fate = status === null ? 'undecided' : fateOfPackedFiles(move.claim, report)
-    if (fate !== 'undecided') return fate === 'used'
-    await sleep(askEveryMs, undefined, { ref: false })
+    const moves = parts.packedMoves.of(slice, entity)
+    if (moves.length === 0) break
+    for (const move of moves) {
+      const fate = fateOfPackedFiles(await reportOf(parts, slice.violin, move), runsHere())
+      if (fate === 'used') return true
+      if (fate === 'discarded') parts.packedMoves.forget(slice, move)
+      else await sleep(askEveryMs, undefined, { ref: false })
+    }
   }
   return false
+}
+
+/** Returns the state of a machine on the target of its move; undefined: it will not run there. */
+async function reportOf(
+  { records, statuses, isLost }: MoveGuardParts,
+  violin: ViolinId,
+  { entity, to }: PackedMove
+): Promise<MachineReport | undefined> {
+  const { hosts = [] } = findByName(records.view.violins.get(violin)?.spec?.entities ?? [], entity) ?? {}
+  if (!hosts.includes(to) || isLost(to)) return undefined
+  const live = (await statuses.of(to, violin))?.entities ?? []
+  // A machine boots without its daemon, and a new daemon answers before it has adopted its slices.
+  const recorded = records.view.runs.get(violin)?.get(to)?.body.entities ?? []
+  return findByName(live, entity) ?? findByName(recorded, entity)
 }
 
 function movedError(entity: string): ViolinError {

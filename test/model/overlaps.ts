@@ -1,0 +1,103 @@
+/**
+ * Types commands without waiting for the moves that they start, while files are written in all machines. No acknowledged
+ * file may be lost. Needs root and the bundle:
+ *
+ *     bin/run test/model/overlaps.ts [SEED] [ROUNDS]
+ */
+import assert from 'node:assert/strict'
+import { randomInt } from 'node:crypto'
+import { cpSync } from 'node:fs'
+import { setTimeout as pause } from 'node:timers/promises'
+import type { LabHost } from '#lab/host.ts'
+import { Random } from '../../sim/random.ts'
+import { apply, exec, meshOf, until } from '../e2e/world.ts'
+
+const [seed = randomInt(2 ** 31), rounds = 5] = process.argv.slice(2).map(Number)
+const commandsPerRound = 8
+const logsFolder = '.scratch/overlaps'
+const topology = `
+name: net
+driver: netns
+defaults: { run: sleep 2 }
+lans: { l: { subnet: 10.0.0.0/24 } }
+hosts:
+  plain: { lan: l }
+  kept: { lan: l, keep: true }
+  copied: { lan: l, snapshot: 10s }
+`
+const written = new Map(['plain', 'kept', 'copied'].map((name) => [name, [] as string[]]))
+const random = new Random(seed, 'overlaps')
+
+await using lab = await meshOf('h1', 'h2', 'h3', 'h4')
+const [owner, ...others] = lab.hosts as [LabHost, ...LabHost[]]
+
+function log(line: string): void {
+  console.log(`${new Date().toISOString().slice(11, 23)} ${line}`)
+}
+
+async function type(host: LabHost, ...args: string[]): Promise<void> {
+  log(`${host.name}: ${args.join(' ')}`)
+  await host.runViolin(args)
+}
+
+/** Most commands of a round concern one machine, so that they meet its moves. */
+async function disturb(machine: string): Promise<void> {
+  const host = random.pick(others)
+  const kind = random.below(8)
+  if (kind < 5)
+    return type(owner, 'migrate', `net/${machine}`, '--to', random.pick(lab.hosts).name, '--timeout', '200ms')
+  if (kind === 5) {
+    await type(host, 'drain', '--timeout', '200ms')
+    return type(host, 'drain', '--off')
+  }
+  if (kind === 6) {
+    log('apply')
+    return void (await owner.runViolin(['apply', '-', '--no-wait'], { input: topology }))
+  }
+  log(`${host.name}: restart of the daemon`)
+  await host.killDaemon()
+  await host.startDaemon()
+}
+
+async function write(machine: string, round: number, signal: AbortSignal): Promise<void> {
+  for (let count = 0; !signal.aborted; count++) {
+    const name = `${round}-${count}`
+    if ((await exec(owner, `net/${machine}`, 'touch', `/root/${name}`)).status !== 0) continue
+    written.get(machine)?.push(name)
+    log(`  ${machine} has ${name}`)
+    await pause(500)
+  }
+}
+
+async function check(): Promise<void> {
+  for (const [machine, names] of written) {
+    const list = () => exec(owner, `net/${machine}`, 'ls', '/root')
+    const found = (await until(machine, list, ({ status }) => status === 0, 180_000)).stdout.split('\n')
+    assert.deepEqual(
+      names.filter((name) => !found.includes(name)),
+      [],
+      `${machine} has lost files`
+    )
+  }
+}
+
+log(`seed ${seed}; the logs of a failure go to ${logsFolder}`)
+try {
+  await apply(owner, topology)
+  for (let round = 0; round < rounds; round++) {
+    const machine = random.pick([...written.keys()])
+    const ended = new AbortController()
+    const writing = write(machine, round, ended.signal)
+    for (let count = 0; count < commandsPerRound; count++) {
+      await pause(random.below(3_000))
+      await disturb(machine)
+    }
+    ended.abort()
+    await writing
+    await check()
+  }
+  log(`✔ all ${[...written.values()].flat().length} acknowledged files exist`)
+} catch (error: unknown) {
+  for (const host of lab.hosts) cpSync(host.log, `${logsFolder}/${host.name}.log`)
+  throw error
+}
