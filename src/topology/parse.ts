@@ -44,8 +44,10 @@ export interface ParseOptions extends FileAccess {
 export function parseTopology(text: string, options: ParseOptions): Topology {
   const source = openSource(text, options.file, options.readFile)
   replaceVariables(source, options.file, options.variables ?? new Map())
+  checkExpandedSize(source, source.value())
   const file = withDefaults(expandPorts(source, expandLinks(source, checkShape(source))), options)
   checkName(source, ['name'], file.name, 'a VIOLIN')
+  // `ports:` has added jetways.
   checkExpandedSize(source, file)
   const usedNames = new Map<string, Path>()
   const lans = readLans(source, file, usedNames)

@@ -322,7 +322,7 @@ const otherValues: ReadonlySet<string> = new Set([
 /** Counts with the lexer alone, which takes a quarter of the parser's time. Other values have the same limit. */
 function hasTooManyScalars(text: string): boolean {
   // Each scalar needs a separator.
-  if (text.length < 2 * maxScalars) return false
+  if (text.length < 2 * maxScalars || text.replaceAll(/[\w ]+/g, '').length < maxScalars) return false
   let [scalars, others] = [0, 0]
   for (const token of new Lexer().lex(text)) {
     const type = CST.tokenType(token) ?? ''
