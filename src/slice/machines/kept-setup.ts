@@ -14,7 +14,10 @@ import { contentsMount } from './stored-files.ts'
 /** Folder in memory from which the script takes the files. */
 const staging = '/run/violin/files'
 
-/** Each file of the topology has a stamp, which is named by its digest and contains its path. */
+/**
+ * Each file of the topology has a stamp, which is named by its digest and contains its path. A missing file with a stamp was
+ * deleted by the user, unless its place is in memory, as /run is.
+ */
 const functions = String.raw`stamps=/var/lib/violin/stamps
 mkdir -p $stamps
 put_aside() {
@@ -37,8 +40,12 @@ write() {
   mv -f "$2.$1" "$2"
   printf %s "$2" >$stamps/$1
 }
+is_kept() {
+  [ -d "$1" ] || { is_kept "$(dirname "$1")"; return; }
+  [ $(stat -L -c %d "$1") = $(stat -c %d $stamps) ]
+}
 offer() {
-  [ -e $stamps/$1 ] && [ -e "$2" ] || { put_aside "$2"; write "$@"; }
+  [ -e $stamps/$1 ] && { [ -e "$2" ] || is_kept "$2"; } || { put_aside "$2"; write "$@"; }
 }`
 
 /** Returns the files to write into the machine, and the script (`sh -e`, with busybox) that then installs them. `contents`: the folder with its stored files. */
