@@ -28,7 +28,7 @@ export const sliceFiles = {
   log: 'slice.log',
   /** Runtime folders of entities: consoles, mconsole, sockets of vNICs. */
   entities: 'entities',
-  /** The folders of `shared:`. */
+  /** The folders of `shared:`, if the slice has no folder for kept files. */
   shared: 'shared'
 } as const
 

@@ -18,7 +18,15 @@ function started(folder: string, entities: object[]): FileLosses {
     runs: new Map([[violin, new Map([['old', { body: { entities } }]])]])
   }
   const records = { view, onChange() {}, runsOfHolders: () => view.runs.get(violin) }
-  return new FileLosses({ self: 'new', records, folder, eventLog: { add() {} }, log: silentLog } as never)
+  const sharedFiles = { started: () => '', continued() {} }
+  return new FileLosses({
+    self: 'new',
+    sharedFiles,
+    records,
+    folder,
+    eventLog: { add() {} },
+    log: silentLog
+  } as never)
 }
 
 test('a host remembers where a machine ran, also after a restart of its daemon', async () => {

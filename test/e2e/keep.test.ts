@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { globSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { after, test } from 'node:test'
-import type { ShowEntity } from '#api/results.ts'
+import type { Plan, ShowEntity } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { vmDriver } from './drivers.ts'
@@ -20,7 +20,7 @@ function topology(
 ): string {
   return `
 name: net
-defaults: { keep: true, files: { ${files} } }
+defaults: { keep: true, files: { ${files}, /opt/deleted/file: "1\\n", /run/own/file: "1\\n" } }
 lans:
   lan1: { subnet: 10.0.0.0/24 }
 hosts:
@@ -50,7 +50,7 @@ function keptOn({ folder }: LabHost): string[] {
 }
 
 const describeFiles =
-  'cd /data; md5sum big "a b"; stat -c "%a %h" big; readlink link; cat /etc/edited; [ ! -e /etc/shells ]'
+  'cd /data; md5sum big "a b"; stat -c "%a %h" big; readlink link; cat /etc/edited /run/own/file; [ ! -e /opt/deleted ]; [ ! -e /etc/shells ]'
 let files: string[] = []
 
 async function assertKept(): Promise<void> {
@@ -65,7 +65,7 @@ test('files survive a restart, a killed slice and a reboot', async () => {
   await apply(home, topology('on: p1'))
   // The large file does not fit into the memory that files of these machines have otherwise.
   await inBoth(`mkdir /data; cd /data; yes $(hostname) | head -c 70000000 >big; chmod 4710 big; ln big hard
-    echo text >"a b"; ln -s /etc/passwd link; echo mine >/etc/edited; rm -f /etc/shells; : >/run/pid`)
+    echo text >"a b"; ln -s /etc/passwd link; echo mine >/etc/edited; rm -rf /etc/shells /opt/deleted; : >/run/pid`)
   files = await inBoth(describeFiles)
   for (const name of names) succeeded(await home.runViolin(['restart', `net/${name}`]))
   await inBoth('[ ! -e /run/pid ] && echo 1 >/root/last')
@@ -199,6 +199,94 @@ test('a removed entity and a deleted VIOLIN leave no files', async () => {
   await remove(home, 'net')
   assert.deepEqual(
     lab.hosts.flatMap(({ folder }) => globSync(join(folder, 'kept', '*'))),
+    []
+  )
+})
+
+function sharing(shared = '/shared: ""'): string {
+  return `
+name: net
+defaults: { keep: true, driver: netns }
+lans:
+  lan1: { subnet: 10.0.0.0/24 }
+hosts:
+  n: { lan: lan1, shared: { ${shared} } }
+  u: { lan: lan1, driver: ${vmDriver}, on: p1, shared: { ${shared} } }
+  guest: { lan: lan1, on: p1, keep: false, shared: { ${shared}, /scratch: "", /unused: "" } }
+`
+}
+
+async function sharedWarnings(): Promise<string[]> {
+  return (await entities()).flatMap(({ name, warnings = [] }) =>
+    warnings.flatMap((text) => text.match(/written to .*/)?.map((loss) => `${name}: ${loss}`) ?? [])
+  )
+}
+
+function sharedOn(host: LabHost): string[] {
+  return keptOn(host).filter((name) => name.startsWith('_shared'))
+}
+
+test('a shared folder survives a killed slice, `stop` and a reboot if a machine with `keep:` names it', async () => {
+  await apply(home, sharing().replace('n: { lan', 'n: { on: p1, lan'))
+  await inBoth('hostname >/shared/$(hostname)')
+  await inside(home, 'net/guest', 'ln', '-s', '/', '/scratch/link')
+  const exits = async (): Promise<number> => (await home.violin('events')).split('its process exited').length
+  const before = await exits()
+  killSlices(home)
+  await until('the end of the slice', exits, (count) => count > before)
+  await home.violin('wait', 'net', '--for', 'running')
+  const losses = ['guest: written to /scratch before that folder began again']
+  assert.deepEqual(await sharedWarnings(), losses)
+  await inside(home, 'net/guest', 'touch', '/scratch/file')
+  await home.violin('stop', 'net', '--yes')
+  await home.killAll()
+  await home.startDaemon()
+  await home.violin('start', 'net')
+  assert.deepEqual(await inBoth('cat /shared/n /shared/u'), ['n\nu', 'n\nu'])
+  assert.equal(await inside(home, 'net/guest', 'ls', '/scratch'), '')
+  assert.deepEqual(await sharedWarnings(), losses)
+  await home.violin('restart', 'net/guest')
+  assert.deepEqual(await sharedWarnings(), [])
+})
+
+test('a shared folder above the limit stops its machines, and keeps its files', async () => {
+  await exec(home, 'net/n', 'fallocate', '-l', '300M', '/shared/big')
+  await until(
+    'the end of the machines',
+    entities,
+    (all) => all.every(({ reason }) => reason.includes('/shared exceeds 200 MiB')),
+    120_000
+  )
+  await home.violin('restart', 'net', '--yes')
+  assert.equal(await inside(home, 'net/u', 'sh', '-ec', 'rm /shared/big; cat /shared/n'), 'n')
+})
+
+test('a move without the shared folder is announced and reported', async () => {
+  await apply(home, sharing())
+  const input = sharing().replace('n: { lan', 'n: { on: p2, lan')
+  const { steps } = JSON.parse((await home.runViolin(['plan', '-', '--json'], { input })).stdout) as Plan
+  assert.match(steps.find(({ name }) => name === 'n')?.why ?? '', /except those in \/shared$/)
+  const moved = succeeded(await home.runViolin(['migrate', 'net/n', '--to', 'p2']))
+  assert.match(moved.stdout + moved.stderr, /n moves without the files written to \/shared on p1/)
+  assert.deepEqual(await sharedWarnings(), ['n: written to /shared on p1'])
+  assert.match(await other.violin('events'), /n starts without the files written to \/shared on p1/)
+  await inside(home, 'net/n', 'touch', '/shared/far')
+  refused(await other.runViolin(['leave']), /only this host has the files written to \/shared of net/)
+  const drained = succeeded(await other.runViolin(['drain']))
+  assert.match(drained.stdout + drained.stderr, /net\/n moves without the files written to \/shared on p2/)
+  await untilRunning()
+  assert.deepEqual(await sharedWarnings(), ['n: written to /shared on p2'])
+  assert.deepEqual(await inBoth('cat /shared/n'), ['n', 'n'])
+})
+
+test('a shared folder ends when no machine names it, and with its VIOLIN', async () => {
+  await apply(home, sharing('/other: ""'))
+  const counts = (): Promise<string> => Promise.resolve(lab.hosts.map((host) => sharedOn(host).length).join())
+  await until('the removal of /shared', counts, (text) => text === '3,0')
+  assert.deepEqual(await sharedWarnings(), [])
+  await remove(home, 'net')
+  assert.deepEqual(
+    lab.hosts.flatMap(({ folder }) => globSync(join(folder, '{kept,shared-notes}', '*'))),
     []
   )
 })

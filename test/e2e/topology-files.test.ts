@@ -40,7 +40,7 @@ const machines = `
   vm: { lan: lan1, on: p2, driver: ${vmDriver}, files: { /data/large: large, /var/www: site }, shared: { /mnt/c: common } }
   kept: { lan: lan1, on: p2, keep: true, files: { /data/large: large }, shared: { /shared: common } }
   far: { lan: lan1, on: p1, shared: { /shared: common } }
-  roaming: { lan: lan1, files: { /data/large: large, /etc/dnsmasq.conf: note }, services: none }
+  roaming: { lan: lan1, files: { /data/large: large, /etc/dnsmasq.conf: note }, shared: { /out: "" }, services: none }
 `
 
 async function hashIn(host: LabHost, entity: string): Promise<string> {
@@ -130,6 +130,17 @@ test('a changed file restarts only its machines, and replaces only the small fil
   assert.equal(now.filter((set) => before.includes(set)).length, 1)
 })
 
+test('a changed source folder is a loss only for the machines whose copy was written', async () => {
+  write('common/added', '')
+  assert.match((await restarts()).join('\n'), /^vm .*loses the files written to \/mnt\/c$/m)
+  await owner.violin('apply', file)
+  const warned = (await show(owner, 'net')).entities.filter(({ warnings = [] }) =>
+    warnings.some((text) => text.includes('before that folder began again'))
+  )
+  assert.deepEqual(warned.map(({ name }) => name).toSorted(), ['kept', 'ns', 'vm'])
+  assert.match(await other.violin('events'), /vm starts without the files written to \/mnt\/c/)
+})
+
 async function restartWith(host: LabHost, settings: object): Promise<void> {
   await host.stopDaemon()
   writeFileSync(join(host.folder, 'settings.json'), JSON.stringify(settings))
@@ -169,11 +180,12 @@ test('a standby host starts a machine with its files while the owner is off, and
   await owner.violin('migrate', 'net/roaming', '--to', 'p1')
   assert.equal(await hashIn(owner, 'roaming'), largeHash)
   await owner.killAll()
-  await until(
+  const takenOver = await until(
     'the failover',
     async () => (await show(other, 'net')).entities.find(({ name }) => name === 'roaming'),
     (entity) => entity?.state === 'running' && entity.host === 'p2'
   )
+  assert.match(takenOver?.warnings?.join() ?? '', /without the files written to \/out on p1/)
   await owner.startDaemon()
   assert.equal(await hashIn(owner, 'roaming'), largeHash)
   // The owner also has the files of plans that were never applied.

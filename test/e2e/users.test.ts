@@ -148,12 +148,14 @@ test('private files of users count towards the limit, and are deleted', async ()
   const big = (): string => execFileSync('find', [home.folder, '-size', '+16M', '-name', 'a']).toString()
   await fill('/shared/bob')
   await failure()
+  refused(await home.runViolin(['restart', 'net/kept']), /remove the folder from the topology/)
+  assert.notEqual(big(), '')
+  await apply(home, machines('p1').replace(', shared: { /shared: "" }', ''))
   await until(
     'the removal',
     () => Promise.resolve(big()),
     (paths) => paths === ''
   )
-  await home.violin('restart', 'net/kept')
   await fill('/home/bob/more')
   await failure()
   await home.violin('reset', 'net/kept', '--yes')

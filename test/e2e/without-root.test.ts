@@ -215,5 +215,5 @@ test('a user who has lost its ids can still leave', async () => {
   const left = globSync(join(guest.folder, '{kept,slices}*')).map((path) =>
     basename(path).replace(/-\w+$/, '')
   )
-  assert.deepEqual(left.toSorted(), ['kept.undeleted', 'slices.undeleted'])
+  assert.deepEqual(left.toSorted(), ['kept.undeleted'])
 })

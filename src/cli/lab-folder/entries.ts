@@ -43,9 +43,6 @@ export function baseOf(files: readonly EntityFile[]): Base {
   ])
 }
 
-/** Start of the path of the empty file that tells from which folder a copy was made. */
-export const markPrefix: string = `/${ownPrefix}lab-`
-
 export function isOwnFile(path: string): boolean {
   return path.includes(`/${ownPrefix}`)
 }

@@ -5,6 +5,7 @@ import { PassThrough, Readable, Writable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import type { Service } from '#api/contract.ts'
 import { readTar } from '#archive/tar.ts'
+import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
 import { maxLabEntries, ownPrefix } from '#topology/import/startup/lab-paths.ts'
 import { runSession } from '../streams/session.ts'
@@ -16,7 +17,6 @@ import {
   isCopied,
   isOwnFile,
   KnownVersions,
-  markPrefix,
   oversized,
   versionOf
 } from './entries.ts'
@@ -99,7 +99,7 @@ export class GuestFolder {
   /** `first`: the versions with which the copy began. */
   async read(first: Base): Promise<GuestState> {
     const listed = await this.#list()
-    const marks = [...listed.keys()].filter((path) => path.startsWith(markPrefix))
+    const marks = [...listed.keys()].filter((path) => path.startsWith(labMarkPrefix))
     // After a lab has replaced another one, a machine of that one runs for a moment.
     if (marks.length > 0 && !marks.some((path) => first.has(path)))
       throw new Error(`${this.#mount.entity} has the files of another lab`)

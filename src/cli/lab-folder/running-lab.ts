@@ -10,6 +10,7 @@ import type { Service } from '#api/contract.ts'
 import type { Progress, ShowEntity } from '#api/results.ts'
 import { reasonOf } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
+import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import type { SharedFolder, Topology, TopologyEntity } from '#core/spec/spec.ts'
 import { syncFileSystem } from '#process/durable.ts'
 import { spawn } from '#process/spawn.ts'
@@ -17,7 +18,6 @@ import { reportLine } from '#terminal/print.ts'
 import { appliedSourceOf, labSourceOf, shutdownPath } from '#topology/import/startup/lab-paths.ts'
 import { programCommand } from '../base/program.ts'
 import { runSession } from '../streams/session.ts'
-import { markPrefix } from './entries.ts'
 import { FolderSync } from './folder-sync.ts'
 
 /** Time for the shutdown scripts of one machine. */
@@ -57,7 +57,7 @@ function withMark(topology: Topology, mark: string): Topology {
 
 function markOf(lab: string): string {
   const { ino, birthtimeMs } = statSync(lab)
-  return markPrefix + createHash('sha256').update(`${ino} ${birthtimeMs}`).digest('hex').slice(0, 8)
+  return labMarkPrefix + createHash('sha256').update(`${ino} ${birthtimeMs}`).digest('hex').slice(0, 8)
 }
 
 /** Replaces the shared folders that come from the lab's folder. */

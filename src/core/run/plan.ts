@@ -9,6 +9,7 @@ import type { WordTable } from '../spec/word-types.ts'
 import { entityWords, lanWords, violinWords } from '../spec/words.ts'
 import { isLiveChange, type MachineSpec, restartCauses, restartsInOlderSlice } from './machine-change.ts'
 import { machineSpecOf } from './reconcile.ts'
+import { lostSharedPaths } from './shared-folders.ts'
 import { entityValueChanges, lanValueChanges, type ValueChange, violinValueChanges } from './value-changes.ts'
 
 export interface Change {
@@ -56,7 +57,8 @@ export function planChanges(
         runnerOf(former),
         inOlderSlices.has(entity.name)
       )
-      changes.push(withKeptFiles({ ...base, ...change, ...values }, former, entity, hasLostFiles))
+      const withFiles = withKeptFiles({ ...base, ...change, ...values }, former, entity, hasLostFiles)
+      changes.push(withSharedLosses(withFiles, former, entity, runnerOf(former)))
     }
   }
   for (const lan of before?.lans ?? [])
@@ -97,15 +99,25 @@ function withKeptFiles(
     return { ...change, why: `${change.why}; its kept files are deleted`, keptFiles: 'deleted' }
   if (hasLostFiles?.(before) === true)
     return { ...change, why: `${change.why}; its kept files are lost with their host` }
-  const reset = (before.shared ?? []).filter(
-    (folder) => !after.shared?.some((one) => isDeepEqual(one, folder))
-  )
-  return reset.length === 0
-    ? { ...change, why: `${change.why}; keeps its files`, keptFiles: 'kept' }
-    : {
-        ...change,
-        why: `${change.why}; keeps its files, except those in ${reset.map(({ path }) => path).join(', ')}`
-      }
+  return { ...change, why: `${change.why}; keeps its files`, keptFiles: 'kept' }
+}
+
+/** Adds the shared folders whose files a machine loses. */
+function withSharedLosses(
+  change: Change,
+  before: SpecEntity,
+  after: SpecEntity,
+  runner: HostId | null
+): Change {
+  if (change.kind !== 'restart') return change
+  const host = runner ?? before.keptOn ?? (before.hosts[0] as HostId)
+  const moves = before.generation === after.generation ? !after.hosts.includes(host) : after.hosts[0] !== host
+  const paths = lostSharedPaths(before, after, moves).join(', ')
+  if (paths === '') return change
+  const { keptFiles, ...rest } = change
+  return keptFiles === 'kept'
+    ? { ...rest, why: `${change.why}, except those in ${paths}` }
+    : { ...change, why: `${change.why}; loses the files written to ${paths}` }
 }
 
 /** Returns a warning for each machine that an edit without a plan restarts, such as `violin nic add`. */

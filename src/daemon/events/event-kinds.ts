@@ -14,7 +14,8 @@ export const eventKinds = {
   'entity-warning': 'An entity runs, but part of it does not work; see the text.',
   'entity-superseded':
     'Another host runs the same entity with a higher claim; the ports of the copy here are closed.',
-  'files-lost': 'An entity started here without files that it had, because it, its slice or its host ended.',
+  'files-lost':
+    'An entity started here without files that it had, because it, its slice or its host ended, or because its shared folder is another one.',
   'snapshot-used': 'An entity started here with the newest copy of its files; later changes are lost.',
   'snapshot-set-aside':
     'An entity did not start from the copy of its files on this host; the text has the path of that copy.',

@@ -19,6 +19,8 @@ import { KeptStore } from './kept-store.ts'
 import { MachineFiles, type MachineFilesParts } from './machine-files.ts'
 import { MachineMemory } from './machine-memory.ts'
 import { MovedFiles, type MovedFilesParts } from './moved-files.ts'
+import { SharedFiles } from './shared-files.ts'
+import { SharedNotes } from './shared-notes.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
 
 interface Needs {
@@ -49,6 +51,7 @@ interface Runtime {
 export interface Files {
   readonly movedFiles: MovedFiles
   readonly keptFiles: KeptFiles
+  readonly sharedFiles: SharedFiles
   readonly checkpoints: CheckpointStore
   readonly checkpointSteps: CheckpointSteps
 }
@@ -76,16 +79,21 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     }),
     (one) => one.close()
   )
-  const losses = cleanup.adopt(new FileLosses({ ...common, folder: join(dir, 'runs') }), (one) => one.close())
+  const keptFolder = join(dir, 'kept')
+  const store = new KeptStore(keptFolder, slices)
+  const notes = cleanup.adopt(new SharedNotes(join(dir, 'shared-notes'), log), (one) => one.close())
+  const sharedFiles = new SharedFiles({ ...common, store, notes, keptFolder, specOf: needs.specOf })
+  const losses = cleanup.adopt(new FileLosses({ ...common, sharedFiles, folder: join(dir, 'runs') }), (one) =>
+    one.close()
+  )
   const folder = join(dir, 'moved')
   const isAllowed = (): boolean => settings.moveMemory
   const memory = new MachineMemory({ ...common, isSupported: host.savesMemory, isAllowed, folder })
   const movedFiles: MovedFiles = new MovedFiles({ ...common, files, memory, snapshots, losses, folder })
-  const keptFolder = join(dir, 'kept')
   const keeping = {
     ...common,
     isUnused,
-    store: new KeptStore(keptFolder, slices),
+    store,
     hasLeft: (one: HostId): boolean => peers.isFormerMember(one) && !mesh.isMember(one)
   }
   const checkpoints = new CheckpointStore({
@@ -101,5 +109,5 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     connect: (one) => peers.connect(one)
   })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
-  return { movedFiles, keptFiles, checkpoints, checkpointSteps }
+  return { movedFiles, keptFiles, sharedFiles, checkpoints, checkpointSteps }
 }

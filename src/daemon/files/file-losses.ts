@@ -66,6 +66,11 @@ export interface FileLossesParts {
   readonly self: HostId
   readonly records: Records
   readonly eventLog: EventLog
+  /** See shared-files.ts. */
+  readonly sharedFiles: {
+    started(violin: ViolinId, machine: SpecEntity, claim: number): string
+    continued(violin: ViolinId, entity: string, claim: number): void
+  }
   /** Folder with one file for each VIOLIN. */
   readonly folder: string
   readonly log: Log
@@ -158,13 +163,23 @@ export class FileLosses {
     const text = hasCopy ? `with the files that it had ${copy}` : loss
     if (text !== '')
       this.#parts.eventLog.add(hasCopy ? 'snapshot-used' : 'files-lost', violin, `${name} starts ${text}`)
-    const own = { id: run.id, settings, nics, warning: text === '' ? '' : `it started ${text}` }
+    const all = [text, this.#reportSharedLoss(violin, machine, claim)]
+      .filter((one) => one !== '')
+      .join(', and ')
+    const own = { id: run.id, settings, nics, warning: all === '' ? '' : `it started ${all}` }
     this.#store(violin.id, name, { own, host, claim })
+  }
+
+  #reportSharedLoss(violin: ViolinView, machine: MachineSpec, claim: number): string {
+    const text = this.#parts.sharedFiles.started(violin.id, machine, claim)
+    if (text !== '') this.#parts.eventLog.add('files-lost', violin, `${machine.name} starts ${text}`)
+    return text
   }
 
   /** Stores the new claim or vNICs of a machine that keeps running. */
   #continued(violin: ViolinId, name: string, last: OwnRun, nics: readonly NicMtu[], claim: number): void {
     const runs = this.#runs.get(violin)?.get(name) as LastRuns
+    this.#parts.sharedFiles.continued(violin, name, claim)
     // A new MTU belongs to the next run.
     const own = isDeepEqual(last.nics, nics) || hasNewMtu(last.nics, nics) ? last : { ...last, nics }
     if (claim > runs.claim) this.#store(violin, name, { own, host: this.#parts.self, claim })

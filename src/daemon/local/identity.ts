@@ -441,6 +441,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     'checkpoints',
     'moved',
     'runs',
+    'shared-notes',
     'snapshots',
     'programs',
     'images',

@@ -14,7 +14,17 @@ import { joinMesh, nameOf } from './founding.ts'
  * What belongs to the former host. A slice ends when its folder is removed. The next daemon ends the leases in `doors`,
  * and removes the names from the hosts file.
  */
-const formerState = ['store', 'slices', 'kept', 'checkpoints', 'moved', 'runs', 'snapshots', eventsFolderName]
+const formerState = [
+  'store',
+  'slices',
+  'kept',
+  'checkpoints',
+  'moved',
+  'runs',
+  'shared-notes',
+  'snapshots',
+  eventsFolderName
+]
 
 /** Joins with new keys, and changes the folder only if that succeeds. No daemon may run. Throws ViolinError. */
 export async function replaceIdentity(dir: string, token: string, options: JoinOptions): Promise<Rejoined> {

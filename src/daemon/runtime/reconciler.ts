@@ -25,6 +25,7 @@ import type { CheckpointStore } from '../files/checkpoint-store.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import type { KeptId } from '../files/kept-store.ts'
 import type { MovedFiles } from '../files/moved-files.ts'
+import type { SharedFiles } from '../files/shared-files.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Images } from '../images/images.ts'
 import type { Doors } from '../doors/doors.ts'
@@ -52,6 +53,7 @@ interface ReconcilerParts {
   readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles'>
   readonly movedFiles: MovedFiles
   readonly keptFiles: KeptFiles
+  readonly sharedFiles: SharedFiles
   readonly checkpoints: CheckpointStore
   readonly relays: () => boolean
 }
@@ -102,6 +104,7 @@ export class Reconciler {
     // With a wrong clock, valid records can look expired and expired ones valid.
     if (this.#parts.records.clockIsWrong && !this.#leaving) return
     void this.#parts.keptFiles.prune()
+    this.#parts.sharedFiles.pruneChanged()
     const desired = [...this.#desired(), ...this.#awaitingRecord()]
     // Doors close at once, even while the slice is busy.
     for (const { violin, part } of desired) this.#closeUnusedDoors(violin, part)
@@ -151,6 +154,11 @@ export class Reconciler {
   /** Returns the machines whose kept files are on this host, as NAME/ENTITY. */
   keptHere(): string[] {
     return this.#parts.keptFiles.storedHere()
+  }
+
+  /** Returns the shared folders of machines with `keep:` that have written files on this host. */
+  sharedHere(): Promise<string[]> {
+    return this.#parts.sharedFiles.keptHere()
   }
 
   /** Returns whether no machine uses these kept files, and none will unless they are provided again. */
@@ -407,6 +415,7 @@ export class Reconciler {
       await this.#parts.doors.waitIdle(violin)
       await this.#parts.movedFiles.prune()
       await this.#parts.checkpoints.prune()
+      await this.#parts.sharedFiles.prune(violin)
       await this.#parts.keptFiles.prune(violin)
       this.violins.delete(violin)
       this.#parts.eventLog.add('stopped', this.violins.subject(violin), step.why)
@@ -428,6 +437,7 @@ export class Reconciler {
       return
     }
     await this.#replaceUnfilteredSlice(violin, part)
+    await this.#parts.sharedFiles.prune(violin)
     const slice = await this.#parts.slices.ensure(violin, part.threads, part.name)
     this.#publisher.signClaims(violin, part.entities)
     this.#parts.movedFiles.provide(violin, part.entities)

@@ -6,6 +6,7 @@
  *       ENTITY.SINCE.json       whether this host has the files (runtime/kept-store.ts)
  *       ids                     the subordinate ids of these files, if the daemon is not root
  *       files/ENTITY.SINCE      for the slice: a folder (`netns`) or a disk (`uml`, `qemu`)
+ *       files/_shared-DIGEST    for the slice: a folder of `shared:` (files/shared-files.ts)
  */
 import {
   chownSync,

@@ -7,6 +7,7 @@ import { ViolinError, errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
+import { sharedMoveWarnings } from '#core/run/shared-folders.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
@@ -66,6 +67,7 @@ export class Departure {
    * Moves this host's entities and vSwitches to other hosts; ends when all that can move have moved. Throws `timeout`.
    */
   async *drain(timeoutMs: number): AsyncGenerator<Progress, void, void> {
+    yield* this.#warnOfSharedFolders()
     this.draining = true
     await this.#publishState()
     yield { kind: 'step', text: `${this.#parts.host.identity.name} accepts no new entities` }
@@ -147,6 +149,17 @@ export class Departure {
     return (await Promise.all(lines)).flat()
   }
 
+  /** Must run before other hosts learn of the drain, because they take machines over at once. */
+  *#warnOfSharedFolders(): Generator<Progress, void, void> {
+    const { reconciler, host } = this.#parts
+    for (const { violin, entity, name } of this.#runningHere()) {
+      const machine = reconciler.violins.configured(violin, entity)
+      if (machine === undefined || this.#objectionToMove(violin, entity) !== null) continue
+      for (const text of sharedMoveWarnings(machine, name, host.identity.name))
+        yield { kind: 'warning', text }
+    }
+  }
+
   #entityOf(violin: ViolinId, name: string): SpecEntity | undefined {
     return findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], name)
   }
@@ -191,6 +204,8 @@ export class Departure {
       yield { kind: 'warning', text: `deleting ${name}, because its owner leaves` }
       yield* this.#parts.changes.delete(name, stopTimeoutMs, true)
     }
+    yield* this.#giveUpSharedFolders(stop)
+    yield* this.#warnOfSharedFolders()
     const { draining } = this
     this.draining = true
     let isOver = false
@@ -252,6 +267,19 @@ export class Departure {
         'ask the owner to delete that first, or use `violin leave --yes`'
       )
     yield { kind: 'warning', text: `deleting this host's part of ${which}` }
+  }
+
+  /** Shared folders do not move either. */
+  async *#giveUpSharedFolders(stop: boolean): AsyncGenerator<Progress, void, void> {
+    const folders = listFirst(await this.#parts.reconciler.sharedHere(), maxNamed)
+    if (folders === '') return
+    if (!stop)
+      throw new ViolinError(
+        'entities-running',
+        `only this host has the files written to ${folders}`,
+        'fetch them with `violin cp`, and then delete them with `violin leave --yes`'
+      )
+    yield { kind: 'warning', text: `deleting the files written to ${folders}` }
   }
 
   async *#moveAway(stop: boolean): AsyncGenerator<Progress, void, void> {

@@ -5,7 +5,9 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { findHost, hostUnsuitableReason, type PlacementHost } from '#core/layout/placement/placement.ts'
 import { expectedRunner } from '#core/run/claims.ts'
+import { expectedKeeper } from '#core/run/kept-files.ts'
 import { lanMembers, namedHosts, switchCandidates } from '#core/run/reconcile.ts'
+import { sharedMoveWarnings } from '#core/run/shared-folders.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { Progress } from '#api/results.ts'
@@ -27,7 +29,7 @@ export interface MovesParts {
   readonly changes: ViolinEditor
   readonly statuses: Statuses
   readonly loads: Loads
-  readonly images: Pick<Images, 'needsOf'>
+  readonly images: Pick<Images, 'needsOf' | 'topologyFiles'>
   readonly handoffs: Handoffs
 }
 
@@ -48,7 +50,8 @@ export class Moves {
     const { peers, violins, changes, statuses } = this.#parts
     const startedAt = performance.now()
     const deadline = AbortSignal.timeout(timeoutMs)
-    entityOf(violins.findOwned(name).spec as Spec, entityName)
+    const before = violins.findOwned(name)
+    entityOf(before.spec as Spec, entityName)
     const target = await this.#findTarget(to)
     let formerHosts: readonly HostId[] = []
     const violin = await changes.change(name, async (spec, { runs }) => {
@@ -57,6 +60,7 @@ export class Moves {
       formerHosts = entity.hosts
       return withMove(spec, entityName, target.id, expectedRunner(runs, entity))
     })
+    yield* this.#warnOfSharedFolders(before, entityName, target.id)
     yield { kind: 'step', text: `version ${violin.version} is signed and stored` }
     yield* changes.distribute(violin)
     const where = peers.nameOf(target.id)
@@ -99,6 +103,14 @@ export class Moves {
       this.#describeDelay(entityName, target.id, hosts, latest, timeoutMs),
       `the move continues in the background; see \`violin show ${violin.name}\``
     )
+  }
+
+  *#warnOfSharedFolders(violin: ViolinView, name: string, target: HostId): Generator<Progress, void, void> {
+    const { images, peers } = this.#parts
+    const entity = entityOf(images.topologyFiles.specOf(violin) as Spec, name)
+    const from = expectedKeeper(entity, violin.runs) ?? expectedRunner(violin.runs, entity)
+    if (from === null || from === target) return
+    for (const text of sharedMoveWarnings(entity, name, peers.nameOf(from))) yield { kind: 'warning', text }
   }
 
   #describeDelay(

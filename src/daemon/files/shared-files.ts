@@ -1,0 +1,209 @@
+/**
+ * Deletes this host's copies of shared folders, and finds the machines that start without their files. A copy stays while a
+ * machine that may run here names it. It outlives its slice only if one of these machines has `keep:`.
+ */
+import { randomBytes } from 'node:crypto'
+import { existsSync, readdirSync, renameSync } from 'node:fs'
+import { join } from 'node:path'
+import { errorData } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { Log } from '#core/base/log.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import { generationOf } from '#core/run/claims.ts'
+import { unsyncedFolders } from '#core/run/shared-folders.ts'
+import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import { runInFolder } from '#process/folder-jail.ts'
+import { sharedName, sharedNamePattern, unwrittenFraction } from '#slice/shared-name.ts'
+import type { Records } from '../records/records.ts'
+import { keptFilesFolder } from '../slices/kept-folder.ts'
+import type { Slices } from '../slices/slices.ts'
+import { storedViolins } from './file-losses.ts'
+import type { KeptStore } from './kept-store.ts'
+import type { SharedNotes } from './shared-notes.ts'
+
+/** Prints nothing for a copy that no machine has written to: all of its entries still have the time that the slice gave them. */
+const findWrite = `/busybox find "$1" -exec /busybox stat -c %y {} + 2>&1 |
+  /busybox awk '!index($0, "${unwrittenFraction.toFixed(9).slice(1)}") { print; exit }'`
+/** A machine can still run. By the mode, the removal of these files does not reach the folder of its lab (cli/lab-folder). */
+const removeCopy = '/busybox chmod 0 "$1"; exec /busybox rm -rf "$1"'
+
+export interface SharedFilesParts {
+  readonly self: HostId
+  readonly records: Records
+  readonly slices: Slices
+  readonly store: KeptStore
+  readonly notes: SharedNotes
+  readonly keptFolder: string
+  /** Returns the specification with the files of its entities. */
+  readonly specOf: (violin: ViolinView) => Spec | null
+  readonly nameOf: (host: HostId) => string
+  readonly log: Log
+}
+
+/** The state for which the copies of a VIOLIN were last pruned. */
+interface Pruned {
+  /** Undefined: the record is missing. */
+  readonly spec: Spec | null | undefined
+  readonly hasSlice: boolean
+}
+
+export class SharedFiles {
+  readonly #parts: SharedFilesParts
+  readonly #pruned = new Map<ViolinId, Pruned | null>()
+  readonly #removals = new Map<ViolinId, Promise<void>>()
+
+  constructor(parts: SharedFilesParts) {
+    this.#parts = parts
+    for (const violin of storedViolins(parts.keptFolder)) this.#pruned.set(violin, null)
+    parts.records.onChange((changed) => {
+      for (const record of changed) if (record.kind === 'runs') this.#noteOtherRuns(record.body.violin)
+    })
+  }
+
+  /** Prunes the VIOLINs whose record or slice has changed. All running slices must be adopted. */
+  pruneChanged(): void {
+    const { slices, notes, log } = this.#parts
+    for (const violin of new Set([...this.#pruned.keys(), ...notes.violins()])) {
+      const last = this.#pruned.get(violin)
+      if (last?.hasSlice === (slices.get(violin) !== null) && last.spec === this.#specOf(violin)) continue
+      this.prune(violin).catch((error: unknown) =>
+        log.warn('shared folders not pruned', { violin, reason: errorData(error).message })
+      )
+    }
+  }
+
+  /** Deletes the copies that are no longer needed. They lose their names at once, so no machine starts with a part of one. */
+  async prune(violin: ViolinId): Promise<void> {
+    const { slices, notes, keptFolder } = this.#parts
+    const state = { spec: this.#specOf(violin), hasSlice: slices.get(violin) !== null }
+    const [folder, entries] = [keptFilesFolder(keptFolder, violin), this.#entriesOf(violin)]
+    if (state.spec == null && entries.length === 0) this.#pruned.delete(violin)
+    else this.#pruned.set(violin, state)
+    const isNeeded = this.#neededCopies(violin, state)
+    for (const [entry, name = '', suffix] of entries)
+      if (suffix === undefined ? !isNeeded(name) : suffix === '.new' && !state.hasSlice)
+        renameSync(join(folder, entry), join(folder, `${name}.old-${randomBytes(4).toString('hex')}`))
+    if (state.spec !== undefined || entries.length === 0)
+      for (const entity of notes.of(violin).keys())
+        if (!mayShare(findByName(state.spec?.entities ?? [], entity))) notes.set(violin, entity, null)
+    const remove = (): Promise<void> => this.#removeOld(violin)
+    const removal = (this.#removals.get(violin) ?? Promise.resolve()).then(remove, remove)
+    this.#removals.set(violin, removal)
+    await removal.finally(() => this.#removals.get(violin) === removal && this.#removals.delete(violin))
+  }
+
+  /** Returns the copies of machines with `keep:` to which machines have written, as "PATH of NAME". */
+  async keptHere(): Promise<string[]> {
+    const found: string[] = []
+    for (const { id, name: violin } of this.#parts.records.view.violins.values()) {
+      const folders = (this.#specOf(id)?.entities ?? []).filter(keeps).flatMap(unsyncedFolders)
+      for (const [entry] of this.#entriesOf(id)) {
+        const folder = folders.find((one) => sharedName(one) === entry)
+        if (folder !== undefined && (await this.#isWritten(id, entry)))
+          found.push(`${folder.path} of ${violin}`)
+      }
+    }
+    return found
+  }
+
+  /** Handles a new run of a machine. Returns the files that it lacks, as the end of "it started"; empty: none. */
+  started(violin: ViolinId, machine: SpecEntity, claim: number): string {
+    const { self, notes, nameOf } = this.#parts
+    const copies = unsyncedFolders(machine).map((one) => ({
+      name: sharedName(one),
+      path: one.path,
+      isLost: false
+    }))
+    if (copies.length === 0) return ''
+    const last = notes.of(violin).get(machine.name)
+    notes.set(violin, machine.name, { host: self, claim: Math.max(claim, last?.claim ?? 0), copies })
+    // This host may have missed the runs of a former generation.
+    const isOutdated = generationOf(last?.claim ?? 0) < machine.generation
+    const host = (isOutdated ? machine.keptOn : undefined) ?? last?.host ?? self
+    const paths = copies
+      .map(({ path }) => path)
+      .filter((path) => host !== self || last?.copies.some((one) => one.isLost && one.path === path))
+    const where = host === self ? 'before that folder began again' : `on ${nameOf(host)}`
+    return paths.length === 0 ? '' : `without the files written to ${paths.join(', ')} ${where}`
+  }
+
+  /** Handles a new claim of a machine that keeps running here. */
+  continued(violin: ViolinId, entity: string, claim: number): void {
+    this.#noteRun(violin, entity, this.#parts.self, claim)
+  }
+
+  #noteOtherRuns(violin: ViolinId): void {
+    const { records, self } = this.#parts
+    if (this.#specOf(violin)?.entities.some(mayShare) !== true) return
+    for (const [host, { body }] of records.runsOfHolders(violin))
+      for (const { name, claim, state } of host === self ? [] : body.entities)
+        if (state === 'running') this.#noteRun(violin, name, host, claim)
+  }
+
+  #noteRun(violin: ViolinId, entity: string, host: HostId, claim: number): void {
+    const last = this.#parts.notes.of(violin).get(entity)
+    if (claim > (last?.claim ?? -1) && mayShare(findByName(this.#specOf(violin)?.entities ?? [], entity)))
+      this.#parts.notes.set(violin, entity, { host, claim, copies: last?.copies ?? [] })
+  }
+
+  #neededCopies(violin: ViolinId, { spec, hasSlice }: Pruned): (name: string) => boolean {
+    const { self, records, store } = this.#parts
+    // A record that is missing or outdated here may return.
+    const version = records.view.violins.get(violin)?.version ?? -1
+    if (spec !== null && store.all().some((id) => id.violin === violin && id.since > version))
+      return () => true
+    if (spec === undefined) return () => hasSlice
+    const users = (spec?.entities ?? []).filter(
+      (one) => (one.hosts.includes(self) || one.keptOn === self) && (hasSlice || keeps(one))
+    )
+    // Only the file sets, which this host lacks, say which folders these machines name.
+    if (users.some(({ fileSets }) => fileSets !== undefined)) return () => true
+    return (name) => users.some(({ shared = [] }) => shared.some((one) => sharedName(one) === name))
+  }
+
+  async #removeOld(violin: ViolinId): Promise<void> {
+    const { slices, notes, keptFolder, log } = this.#parts
+    for (const [entry, name, suffix = ''] of this.#entriesOf(violin)) {
+      if (!suffix.startsWith('.old')) continue
+      if (await this.#isWritten(violin, entry))
+        for (const [entity, note] of notes.of(violin)) {
+          const copies = note.copies.map((one) => (one.name === name ? { ...one, isLost: true } : one))
+          notes.set(violin, entity, { ...note, copies })
+        }
+      await notes.saved()
+      await runInFolder(keptFilesFolder(keptFolder, violin), ['sh', '-c', removeCopy, 'sh', entry]).catch(
+        (error: unknown) =>
+          log.warn('shared folder not removed', { violin, reason: errorData(error).message })
+      )
+      await slices.closeKeptFolder(violin)
+    }
+  }
+
+  #isWritten(violin: ViolinId, entry: string): Promise<boolean> {
+    const folder = keptFilesFolder(this.#parts.keptFolder, violin)
+    return runInFolder(folder, ['sh', '-c', findWrite, 'sh', entry]).then(
+      (output) => output !== '',
+      () => true
+    )
+  }
+
+  #entriesOf(violin: ViolinId): RegExpExecArray[] {
+    const folder = keptFilesFolder(this.#parts.keptFolder, violin)
+    const names = existsSync(folder) ? readdirSync(folder) : []
+    return names.map((name) => sharedNamePattern.exec(name)).filter((match) => match !== null)
+  }
+
+  #specOf(violin: ViolinId): Pruned['spec'] {
+    const view = this.#parts.records.view.violins.get(violin)
+    return view && this.#parts.specOf(view)
+  }
+}
+
+function keeps({ keptSince }: SpecEntity): boolean {
+  return keptSince !== undefined
+}
+
+function mayShare(entity: SpecEntity | undefined): boolean {
+  return (entity?.shared ?? entity?.fileSets) !== undefined
+}
