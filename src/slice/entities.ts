@@ -322,7 +322,12 @@ export class Entities {
       this.#setState(entry, 'pending', isHeld ? heldNotice : 'waits for other machines to boot')
       return false
     }
-    await this.#startMachine(entry, desired)
+    await this.#startMachine(entry, desired).catch((error: unknown) => {
+      // The daemon removes the files of a machine that it has withdrawn or changed meanwhile.
+      if (entry.desired !== null && needsSameMachine(desired, entry.desired)) throw error
+      this.#setState(entry, 'stopped', '')
+      this.#reconcilePending(entry)
+    })
     return true
   }
 

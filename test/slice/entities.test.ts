@@ -70,3 +70,14 @@ test('a machine with `wait:` starts after that time, which a new version does no
   shutdown.resolve()
   await entities.stop()
 })
+
+test('a machine that is changed during its start does not fail for its former files', async () => {
+  const { entities, starts } = slice()
+  const machine = { ...specEntity('vm', { driver: 'uml', nics: [] }), claim: 1 }
+  const file = { path: '/gone', mode: 0o644, data: new Uint8Array(), stored: { hash: 'gone', bytes: 1 } }
+  const shared = [{ path: '/shared', source: 'common', files: [file] }]
+  entities.configure({ entities: [{ ...machine, shared }], names: [], version: 1 })
+  entities.configure({ entities: [machine], names: [], version: 2 })
+  await once(starts, 'start')
+  assert.equal(entities.statuses()[0]?.state, 'booting')
+})

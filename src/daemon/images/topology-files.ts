@@ -225,11 +225,6 @@ export class TopologyFiles {
     const wanted = new Map(
       entities.map((one) => [one.name, new Set(storedContentsOf(one).map(({ hash }) => hash))])
     )
-    // These keep their former contents.
-    const lacking = new Set(entities.flatMap(({ name, fileSets }) => (fileSets === undefined ? [] : [name])))
-    for (const name of existsSync(folder) ? readdirSync(folder) : [])
-      if ((wanted.get(name)?.size ?? 0) === 0 && !lacking.has(name))
-        rmSync(join(folder, name), { recursive: true })
     for (const [name, hashes] of wanted) {
       if (hashes.size === 0) continue
       const own = join(folder, name)
@@ -242,6 +237,15 @@ export class TopologyFiles {
         linkOrCopy(source, join(own, hash))
       }
     }
+  }
+
+  /** Removes the contents of other entities. The slice must know `entities` already, because it may be starting another one. */
+  withdraw(folder: string, entities: readonly SpecEntity[]): void {
+    // An entity whose new files are missing keeps its former contents.
+    const users = entities.filter((one) => one.fileSets !== undefined || storedContentsOf(one).length > 0)
+    const names = new Set(users.map(({ name }) => name))
+    for (const name of existsSync(folder) ? readdirSync(folder) : [])
+      if (!names.has(name)) rmSync(join(folder, name), { recursive: true })
   }
 
   /** Removes the file sets that their VIOLIN no longer names, and others after {@link unusedFilesMs}. Never rejects. */

@@ -444,6 +444,7 @@ export class Reconciler {
     const record = this.#parts.records.view.violins.get(violin)?.spec ?? null
     this.#parts.images.topologyFiles.provide(slice.contentsFolder, part.entities, record)
     await slice.configure({ ...part, keptMiB: this.#parts.keptFiles.limitMiB })
+    this.#parts.images.topologyFiles.withdraw(slice.contentsFolder, part.entities)
     // Wait until doors are closed before reporting the version as applied, because peers rely on that.
     await this.#parts.doors.waitIdle(violin)
     running.part = part

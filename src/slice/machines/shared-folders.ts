@@ -37,7 +37,9 @@ export class SharedFolders {
     const name = sharedName(shared)
     const known = this.#copies.get(name)
     if (known !== undefined) {
-      if (existsSync((await known).path)) return known
+      // The attempt of another machine fails if the daemon withdraws that machine's contents.
+      const opened = await known.catch(() => null)
+      if (opened !== null && existsSync(opened.path)) return opened
       if (this.#copies.get(name) === known) this.#copies.delete(name)
       return this.open(shared, contents, limitMiB)
     }
