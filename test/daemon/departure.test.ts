@@ -149,7 +149,12 @@ test('`leave --yes` waits while entities keep moving, and stops only one that do
     host: { identity: { id: 'self' } },
     // A revoked host publishes nothing.
     records: { view, set: { isRevoked: () => true }, onChange: watch },
-    reconciler: { entitiesToRun: () => here, keptHere: () => [], violins: { watch } },
+    reconciler: {
+      entitiesToRun: () => here,
+      keptHere: () => [],
+      sharedHere: () => [],
+      violins: { watch, configured() {} }
+    },
     statuses: { ofAll: () => new Map([['other', { entities: [arrival] }]]) },
     violins: { listWithOneOwnerKey: () => [] },
     mesh: { members: () => ['other'], addresses: () => [] }
