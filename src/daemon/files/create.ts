@@ -21,6 +21,7 @@ import { MachineMemory } from './machine-memory.ts'
 import { MovedFiles, type MovedFilesParts } from './moved-files.ts'
 import { SharedFiles } from './shared-files.ts'
 import { SharedNotes } from './shared-notes.ts'
+import { SentFiles } from './sent-files.ts'
 import { Snapshots, type SnapshotsParts } from './snapshots.ts'
 
 interface Needs {
@@ -50,6 +51,7 @@ interface Runtime {
 
 export interface Files {
   readonly movedFiles: MovedFiles
+  readonly sentFiles: SentFiles
   readonly keptFiles: KeptFiles
   readonly sharedFiles: SharedFiles
   readonly checkpoints: CheckpointStore
@@ -60,8 +62,9 @@ export interface Files {
 export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files {
   const { dir, host, records, mesh, peers, slices, settings, eventLog, log, runtime } = needs
   const { claimOf, runsHere, isUnused, onChange } = runtime
+  const sentFiles = new SentFiles()
   const common = {
-    ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange },
+    ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange, sentFiles },
     hasDiskImage: needs.hasDiskImage,
     limitMiB: (): number => settings.keptMiB,
     nameOf: (one: HostId): string => peers.nameOf(one),
@@ -109,5 +112,5 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     connect: (one) => peers.connect(one)
   })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
-  return { movedFiles, keptFiles, sharedFiles, checkpoints, checkpointSteps }
+  return { movedFiles, sentFiles, keptFiles, sharedFiles, checkpoints, checkpointSteps }
 }
