@@ -58,6 +58,7 @@ import type { StateWaiter } from './status/state-waiter.ts'
 import type { Slices } from './slices/slices.ts'
 import type { Statuses } from './status/statuses.ts'
 import type { Violins } from './status/violins.ts'
+import { findRunningHost } from './status/running-host.ts'
 import { watchViolin } from './status/watch.ts'
 import { captureHosts } from './status/capture-hosts.ts'
 import { Checker } from './grading/checker.ts'
@@ -385,10 +386,8 @@ export async function hosts({
 /** State of this host if it has no record. */
 const unknownState: HostState = { addresses: [], draining: false, left: false }
 
-async function session(
-  { violins, sessions, peers, host }: ServiceParts,
-  request: SessionRequest
-): Promise<Duplex> {
+async function session(parts: ServiceParts, request: SessionRequest): Promise<Duplex> {
+  const { violins, sessions, peers, host } = parts
   const violin = violins.find(request.violin)
   const entity = violin.spec?.entities.find(({ name }) => name === request.entity)
   if (entity === undefined) {
@@ -405,7 +404,7 @@ async function session(
       `${entity.name} is stopped`,
       `start it: violin start ${violin.name}/${entity.name}`
     )
-  const runningHost = await violins.findRunningHost(violin, entity)
+  const runningHost = await findRunningHost(parts, violin, entity.name)
   if (runningHost !== host.identity.id)
     violins.assertRole(
       violin,

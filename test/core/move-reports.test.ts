@@ -8,7 +8,7 @@ const former = report('running')
 for (const [target, waits, fate] of [
   [report('pending', 'fetches its files from a: 3 MiB'), true, 'undecided'],
   [report('booting'), true, 'undecided'],
-  [report('running'), false, 'used'],
+  [report('running'), true, 'used'],
   [report('pending', 'cannot fetch its files from a: they have more than 64 MiB'), false, 'discarded'],
   [report('failed', 'for good'), false, 'discarded'],
   [report('failed', 'and starts again', true), false, 'undecided'],

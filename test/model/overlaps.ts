@@ -1,8 +1,8 @@
 /**
  * Types commands without waiting for the moves that they start, while files are written in all machines. No acknowledged
- * file may be lost. Needs root and the bundle:
+ * file may be lost. Needs root:
  *
- *     bin/run test/model/overlaps.ts [SEED] [ROUNDS]
+ *     npm run test:overlaps -- [SEED] [ROUNDS]
  */
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'

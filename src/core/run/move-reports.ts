@@ -14,14 +14,15 @@ export const fetchingReason = 'fetches its files'
 export const fetchFailedReason = 'cannot fetch'
 
 /**
- * Returns whether a host takes the files of a running machine, or starts with them. Claims do not matter, because either
+ * Returns whether a host takes the files of a running machine, or runs it as well. Claims do not matter, because either
  * host can still raise its own.
  */
 export function isHandedOver(reports: readonly MachineReport[]): boolean {
-  return (
-    reports.some(({ state }) => state === 'running') &&
-    reports.some(({ state, reason }) => state === 'booting' || reason.startsWith(fetchingReason))
+  const running = reports.filter(({ state }) => state === 'running').length
+  const isStarting = reports.some(
+    ({ state, reason }) => state === 'booting' || reason.startsWith(fetchingReason)
   )
+  return running > 1 || (running === 1 && isStarting)
 }
 
 export type Fate = 'used' | 'discarded' | 'undecided'

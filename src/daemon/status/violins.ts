@@ -3,7 +3,6 @@ import { setTimeout } from 'node:timers/promises'
 import { expectedEntities, isGuestHost } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { findByName } from '#core/base/find-by-name.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
@@ -13,7 +12,6 @@ import { includesRole } from '#core/records/sharing/grants.ts'
 import { missingRoleError } from '#core/records/sharing/missing-role.ts'
 import { describeMissingPaths, missingPaths } from '#core/run/paths.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
-import { isHandedOver } from '#core/run/move-reports.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import type { EntityConfig, ListRow, RoleRow, Show, ShowPath, Stats } from '#api/results.ts'
@@ -40,9 +38,6 @@ import type { Statuses } from './statuses.ts'
 
 /** Time for two hosts to find a path, before a missing path is reported. */
 const pathGraceMs = 2_000
-
-/** Time for which a session waits for a machine that moves. */
-const moveWaitMs = 60_000
 
 export interface ViolinsParts {
   readonly host: Host
@@ -293,44 +288,6 @@ export class Violins {
       return parts.length === 0 ? [] : [describeLostParts(this.#parts.peers.nameOf(host), parts)]
     })
     return lines.length === 0 ? null : lines.join('; ')
-  }
-
-  /**
-   * Returns the host that runs or will run an entity. Waits while its files move. Throws `not-running-here` if the entity
-   * has no host yet, or its move takes too long.
-   */
-  async findRunningHost(violin: ViolinView, entity: SpecEntity): Promise<HostId> {
-    const [first, ...others] = entity.hosts
-    // With a single host, no request is necessary.
-    if (first !== undefined && others.length === 0) return first
-    const connected = entity.hosts.filter((host) => this.#parts.peers.isConnected(host))
-    const latest = await this.#statusesAfterMove(violin, entity.name, connected)
-    const { host } = entityState(
-      violin,
-      entity,
-      new Map(entity.hosts.map((one) => [one, latest.get(one) ?? null]))
-    )
-    if (host !== null) return host
-    throw new ViolinError(
-      'not-running-here',
-      `${entity.name} has no host yet`,
-      `see \`violin show ${violin.name}\``
-    )
-  }
-
-  async #statusesAfterMove(violin: ViolinView, name: string, hosts: readonly HostId[]): Promise<StatusMap> {
-    const { statuses } = this.#parts
-    const isMoving = (all: StatusMap): boolean =>
-      isHandedOver([...all.values()].flatMap((status) => findByName(status?.entities ?? [], name) ?? []))
-    const first = await statuses.ofAll(hosts, violin.id)
-    if (!isMoving(first)) return first
-    for await (const latest of statuses.follow(hosts, violin.id, AbortSignal.timeout(moveWaitMs), first))
-      if (!isMoving(latest)) return latest
-    throw new ViolinError(
-      'not-running-here',
-      `${name} is still moving to another host`,
-      `repeat the command when \`violin show ${violin.name}\` lists it there`
-    )
   }
 
   /** Returns the trunks of a VIOLIN, as its hosts report them. */

@@ -67,6 +67,7 @@ async function hasMoved(
   session: Duplex
 ): Promise<boolean> {
   const runsHere = (): boolean => parts.reconciler.entitiesToRun(slice.violin).includes(entity)
+  let hasWaited = false
   while (!session.destroyed) {
     const moves = parts.packedMoves.of(slice, entity)
     if (moves.length === 0) break
@@ -74,10 +75,14 @@ async function hasMoved(
       const fate = fateOfPackedFiles(await reportOf(parts, slice.violin, move), runsHere())
       if (fate === 'used') return true
       if (fate === 'discarded') parts.packedMoves.forget(slice, move)
-      else await sleep(askEveryMs, undefined, { ref: false })
+      else {
+        hasWaited = true
+        await sleep(askEveryMs, undefined, { ref: false })
+      }
     }
   }
-  return false
+  // A target may have passed the machine on between two questions.
+  return hasWaited && !runsHere()
 }
 
 /** Returns the state of a machine on the target of its move; undefined: it will not run there. */
@@ -91,7 +96,10 @@ async function reportOf(
   const live = (await statuses.of(to, violin))?.entities ?? []
   // A machine boots without its daemon, and a new daemon answers before it has adopted its slices.
   const recorded = records.view.runs.get(violin)?.get(to)?.body.entities ?? []
-  return findByName(live, entity) ?? findByName(recorded, entity)
+  // The end of an earlier machine there can hide the one that waits for its files.
+  return (
+    live.find(({ name, state }) => name === entity && state !== 'stopped') ?? findByName(recorded, entity)
+  )
 }
 
 function movedError(entity: string): ViolinError {

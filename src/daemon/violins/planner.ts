@@ -188,14 +188,12 @@ export class Planner {
     const runs = (existing && this.#parts.records.view.runs.get(existing.id)) ?? new Map()
     const stranded = this.#stranded(formerSpec, runs, hosts)
     const runnerOf = (entity: SpecEntity): HostId | null => expectedRunner(runs, entity)
-    const isGone = (host: HostId): boolean =>
-      this.#parts.isLost(host) || this.#parts.peers.isFormerMember(host)
     const place = (candidates: readonly PlacementHost[]): Placed => {
       const current = withInits(withInherited(completeTopology, inherited, formerSpec), programs, inherited)
       const wanted = withKeptDisks(current, formerSpec, needs)
       const placeOn = (some: readonly PlacementHost[]): Placement => {
         const placed = placeEntities(wanted, some, formerSpec, rank, needs, stranded, runnerOf)
-        return withMoveSources(withoutOutdatedSpares(placed, formerSpec, runs), formerSpec, runs, isGone)
+        return this.#withSafeSpares(placed, formerSpec, runs)
       }
       const { among } = topology
       const placement = among ? placeWhole(among, candidates, formerSpec, placeOn) : placeOn(candidates)
@@ -230,16 +228,26 @@ export class Planner {
     return { existing, spec, loaded, changes, quality, skipped: readers.skipped, notes, warnings, away }
   }
 
+  /** Corrects the lists of hosts, so that no running machine stops because of them. */
+  #withSafeSpares(placement: Placement, former: Spec | null, runs: ViolinView['runs']): Placement {
+    const current = withoutOutdatedSpares(placement, former, runs)
+    return withMoveSources(current, former, runs, (host) => this.#isGone(host))
+  }
+
+  #isGone(host: HostId): boolean {
+    return this.#parts.peers.isFormerMember(host) || this.#parts.isLost(host)
+  }
+
   #stranded(
     spec: Spec | null,
     runs: ViolinView['runs'],
     hosts: readonly PlacementHost[]
   ): Map<string, HostId> {
-    const { peers, isLost } = this.#parts
+    const { peers } = this.#parts
     const silent = new Set(hosts.flatMap(({ id, unavailableWhy }) => (unavailableWhy === noAnswer ? id : [])))
     return strandedMachines(spec, runs, {
       answers: (host) => peers.isConnected(host) && !silent.has(host),
-      isLost: (host) => peers.isFormerMember(host) || isLost(host)
+      isLost: (host) => this.#isGone(host)
     })
   }
 
