@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { publishHostRecord } from '#daemon/peers/host.ts'
+import { findRunningHost } from '#daemon/status/running-host.ts'
 import { collect, unpinned, meshOf, type TestHost, until } from './hosts.ts'
 
 /** Returns the names of the hosts whose slices run vhost1. */
@@ -97,7 +98,8 @@ test('an entity on an unreachable host is shown there at any place of its list',
     })
   )
   await runner.close()
-  for (const { violins, waiting } of others) {
+  for (const other of others) {
+    const { violins, waiting } = other
     const { entities } = await violins.show('net')
     const [shown] = entities
     assert.notEqual(shown?.hosts[0], next)
@@ -106,7 +108,7 @@ test('an entity on an unreachable host is shown there at any place of its list',
       [next, 'unreachable', 'its host does not answer']
     )
     const view = violins.find('net')
-    assert.equal(await violins.findRunningHost(view, view.spec?.entities[0] as never), id)
+    assert.equal(await findRunningHost(other, view, 'vhost1'), id)
     await assert.rejects(
       waiting.wait('net', 'running', 500),
       /net is not running after \d s: vhost1 is unreachable \(its host does not answer\)/
