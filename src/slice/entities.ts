@@ -13,6 +13,7 @@ import type { Log } from '#core/base/log.ts'
 import { defaultKeptMiB } from '#core/layout/limits.ts'
 import { keptName } from '#core/run/kept-files.ts'
 import { isLiveChange, nicChanges, needsSameMachine } from '#core/run/machine-change.ts'
+import { bootQueueReason } from '#core/run/move-reports.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
@@ -320,7 +321,7 @@ export class Entities {
     if (this.#waits(entry, desired)) return false
     const isHeld = this.hold.delaysStart(entry, desired)
     if (isHeld || this.#countBooting() >= maxBoots) {
-      this.#setState(entry, 'pending', isHeld ? heldNotice : 'waits for other machines to boot')
+      this.#setState(entry, 'pending', isHeld ? heldNotice : bootQueueReason)
       return false
     }
     await this.#startMachine(entry, desired).catch((error: unknown) => {
@@ -335,6 +336,9 @@ export class Entities {
   /** Returns whether the `wait:` of an entity still delays its start. The first call begins that time. */
   #waits(entry: EntityEntry, { waitSeconds }: SliceEntity): boolean {
     if (waitSeconds === undefined || entry.wait === 'over') return false
+    // During a move, the former machine would keep writing files that stay behind.
+    const has = (name: string): boolean => movedArchive(this.#options.moved, name) !== null
+    if (has(entry.name) && !has(copyName(entry.name))) return false
     this.#setState(entry, 'pending', `waits ${waitSeconds} s before its start`)
     if (entry.wait === 'running') return true
     entry.wait = 'running'

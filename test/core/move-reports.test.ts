@@ -7,6 +7,7 @@ const former = report('running')
 
 for (const [target, waits, fate] of [
   [report('pending', 'fetches its files from a: 3 MiB'), true, 'undecided'],
+  [report('pending', 'waits for other machines to boot'), true, 'undecided'],
   [report('booting'), true, 'undecided'],
   [report('running'), true, 'used'],
   [report('pending', 'cannot fetch its files from a: they have more than 64 MiB'), false, 'discarded'],

@@ -210,19 +210,22 @@ test('a command during a slow move fails, or its files arrive', async () => {
 })
 
 test('a copy replaces no new file of the topology, and fits another driver', async () => {
-  await apply(home, single('driver', `driver: ${vmDriver}, snapshot: 10s`))
+  await apply(home, single('driver', `driver: ${vmDriver}, snapshot: 10s, files: { /app/conf: "1\\n" }`))
   await inside(
     home,
     'driver/m',
     'sh',
     '-c',
-    `touch /etc/for-netns /etc/for-${vmDriver}; echo from-the-vm >/root/file`
+    `touch /etc/for-netns /etc/for-${vmDriver}; mv /app /app.d; ln -s app.d /app; echo from-the-vm >/root/file`
   )
   for (const host of lab.hosts) await untilCopied(host, 'from-the-vm')
   for (const driver of [vmDriver, 'netns']) {
     await apply(
       home,
-      single('driver', `driver: ${driver}, snapshot: 10s, files: { /etc/for-${driver}: "final\\n" }`)
+      single(
+        'driver',
+        `driver: ${driver}, snapshot: 10s, files: { /app/conf: "1\\n", /etc/for-${driver}: "final\\n" }`
+      )
     )
     assert.equal(
       await inside(home, 'driver/m', 'cat', '/root/file', `/etc/for-${driver}`),
@@ -250,13 +253,14 @@ for (const driver of ['netns', vmDriver])
     const shell = (script: string): Promise<string> => inside(home, 'kinds/m', 'sh', '-ec', script)
     const files =
       '/etc/own /etc/motd /etc/resolv.conf /usr/bin/tool /lib/tool.so /etc/flat/x /www/html/y "/root/a\nb"'
-    await shell(`rm -r /etc/flat /www/html; ln -s /root /www/html; mkdir -p /lib /etc/flat
+    await shell(`rm -r /etc/flat /www/html; ln -s /root /www/html; rm /sbin; mkdir -p /lib /etc/flat /sbin "/it's"
       for file in ${files}; do echo '# mine' >>"$file"; touch -d '2001-02-03 04:05' "$file"; done`)
-    const describe = `cat ${files}; stat -c '%n %Y' ${files}; readlink /www/html`
+    const describe = `cat ${files}; stat -c '%n %Y' ${files}; readlink /www/html; stat -c %F /sbin /it*`
     const before = await shell(describe)
     for (const _ of ['there', 'back']) {
       await home.violin('migrate', 'kinds/m', '--to', await otherHostOf('kinds'))
       assert.equal(await shell(describe), before)
+      assert.equal(await shell('cat /var/lib/violin/replaced/www/html/index'), '1')
     }
     await apply(home, single('kinds', `${words('second')}, on: ${await otherHostOf('kinds')}`))
     assert.equal(await shell('cat /etc/own'), 'second')

@@ -1,7 +1,7 @@
 /** Tests the states that a slice reports, with machines that the test controls. */
 import assert from 'node:assert/strict'
 import { EventEmitter, once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
@@ -15,13 +15,13 @@ import { specEntity } from '../core/topologies.ts'
 const folder = mkdtempSync(join(tmpdir(), 'violin-entities-'))
 after(() => rmSync(folder, { recursive: true, force: true }))
 
-function slice() {
+function slice(moved: string | null = null) {
   const starts = new EventEmitter<{ start: [MachineSetup] }>()
   const shutdown = Promise.withResolvers<void>()
   const ignore = (): Promise<void> => Promise.resolve()
   const unused = (): never => assert.fail()
   const entities = new Entities({
-    ...{ violin: 'a1'.repeat(32) as ViolinId, folder, images: '', moved: null, kept: null, contents: '' },
+    ...{ violin: 'a1'.repeat(32) as ViolinId, folder, images: '', moved, kept: null, contents: '' },
     shared: new SharedFolders(folder, silentLog),
     machines: {
       uml: (setup) => {
@@ -69,6 +69,24 @@ test('a machine with `wait:` starts after that time, which a new version does no
   await once(starts, 'start')
   shutdown.resolve()
   await entities.stop()
+})
+
+test('`wait:` delays the start from a copy, but not a move', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const moved = mkdtempSync(join(folder, 'moved-'))
+  for (const name of ['moving', 'copied', '.copied.copy']) writeFileSync(join(moved, name), '')
+  const { entities, starts } = slice(moved)
+  const machines = ['moving', 'copied'].map((name) => ({
+    ...specEntity(name, { driver: 'uml', nics: [] }),
+    waitSeconds: 10,
+    claim: 1
+  }))
+  entities.configure({ entities: machines, names: [], version: 1 })
+  await once(starts, 'start')
+  assert.deepEqual(
+    entities.statuses().map(({ state }) => state),
+    ['booting', 'pending']
+  )
 })
 
 test('a machine that is changed during its start does not fail for its former files', async () => {

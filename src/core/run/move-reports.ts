@@ -11,6 +11,7 @@ export interface MachineReport {
 
 /** The starts of the reasons for which a machine waits on its new host. Other hosts read them. */
 export const fetchingReason = 'fetches its files'
+export const bootQueueReason = 'waits for other machines to boot'
 export const fetchFailedReason = 'cannot fetch'
 
 /**
@@ -20,7 +21,8 @@ export const fetchFailedReason = 'cannot fetch'
 export function isHandedOver(reports: readonly MachineReport[]): boolean {
   const running = reports.filter(({ state }) => state === 'running').length
   const isStarting = reports.some(
-    ({ state, reason }) => state === 'booting' || reason.startsWith(fetchingReason)
+    ({ state, reason }) =>
+      state === 'booting' || reason === bootQueueReason || reason.startsWith(fetchingReason)
   )
   return running > 1 || (running === 1 && isStarting)
 }

@@ -159,11 +159,15 @@ export class MachineFiles {
     const running = findByName(entitiesOf(slice.violin), name)
     const skipped = skippedPaths(entity, running !== undefined && digestOfFiles(running) === startsWith)
     const argv = [`${tools}/sh`, '-c', `PATH=${tools}\n${packScript}`, 'sh', ...skipped]
-    if (startsWith !== undefined) packedMoves.add(slice, name, to)
+    // Release 0.2.0 does not say whether it asks for a move or a copy.
+    if (startsWith !== undefined || entity.snapshotSeconds === undefined) packedMoves.add(slice, name, to)
     const until = Date.now()
     const runOf = async (): Promise<EntityRun | undefined> =>
       findByName((await slice.call('status', {})).entities, name)?.run
     const run = await runOf()
+    // Without its configuration, the edits would stay behind.
+    if (startsWith !== undefined && run !== undefined && running === undefined)
+      throw new ViolinError('refused', `its daemon has not configured ${name} yet`, 'it is retried')
     const session = await slice.session({ ...request, argv, changedFiles: true })
     if ((await runOf().catch(() => null))?.id !== run?.id) {
       session.destroy()

@@ -20,10 +20,14 @@ const motdPath = '/etc/motd'
  * Returns the arguments of the script. Without `withEdits` the topology's files are left out, because the machine may
  * start with newer ones. Stored files can be too many for arguments.
  */
-export function skippedPaths({ driver, image, files }: SpecEntity, withEdits: boolean): string[] {
+export function skippedPaths(
+  { driver, image, files, shared = [] }: SpecEntity,
+  withEdits: boolean
+): string[] {
   const inRecord = files.flatMap(({ path, stored }) => (stored === undefined ? [path] : []))
   const paths = [
     ...ownPaths,
+    ...shared.map(({ path }) => path),
     ...(image.hash === null ? tinyPrograms[driver === 'netns' ? driver : 'virtual'] : []),
     ...(withEdits ? [] : [motdPath, ...servicePaths, ...livePaths, ...inRecord])
   ]

@@ -97,9 +97,14 @@ export class SharedFiles {
   async keptHere(): Promise<string[]> {
     const found: string[] = []
     for (const { id, name: violin } of this.#parts.records.view.violins.values()) {
-      const folders = (this.#specOf(id)?.entities ?? []).filter(keeps).flatMap(unsyncedFolders)
+      const keeping = (this.#specOf(id)?.entities ?? []).filter(keeps)
+      const folders = keeping.flatMap(unsyncedFolders)
+      // Without their file sets, this host does not know the paths.
+      const unknown = keeping.some(({ fileSets }) => fileSets !== undefined)
+        ? { path: 'a shared folder' }
+        : undefined
       for (const [entry] of this.#entriesOf(id)) {
-        const folder = folders.find((one) => sharedName(one) === entry)
+        const folder = folders.find((one) => sharedName(one) === entry) ?? unknown
         if (folder !== undefined && (await this.#isWritten(id, entry)))
           found.push(`${folder.path} of ${violin}`)
       }

@@ -1,36 +1,49 @@
-/** The scripts that install the files from a former host or a copy. They read the archive as input, and need busybox. */
+/** The scripts that install the files from a former host or a copy. Each reads the archive as input, and needs busybox. */
 import { quote } from '#core/base/shell.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 
-/** Returns the script that unpacks the files with their modes and times. A copy can be older than the topology, whose files therefore stay. */
-export function unpackScript({
-  entity,
-  isCopy
-}: {
-  readonly entity: SpecEntity
-  readonly isCopy?: boolean
-}): string {
-  const unpack = 'gunzip -c | cpio -idmu'
-  const own = isCopy ? entity.files.filter(({ stored }) => stored === undefined) : []
-  const saved = '/run/violin/own-files'
-  const aroundOwn = [
-    `printf '%s\\0' ${own.map(({ path }) => quote(`.${path}`)).join(' ')} | cpio -0 -o -H newc >${saved} || exit`,
-    `${unpack}; status=$?`,
-    `cpio -idmu <${saved} && rm ${saved} && exit $status`
-  ]
-  return ['set -o pipefail; umask 0; cd / || exit', ...(own.length === 0 ? [unpack] : aroundOwn)].join('\n')
-}
+const begin = 'set -o pipefail; cd / || exit'
+const ownFiles = '/run/violin/own-files'
 
 /**
- * Runs if unpacking has failed, before it is repeated. Removes each folder that the machine had replaced by a file or a
- * link, and the reverse, because cpio cannot. A folder with a mount stays: that can be a shared folder.
+ * cpio cannot change the type of a file, and would write through a link that the machine had replaced by a folder. A replaced
+ * folder is set aside, because it may have been renamed. One with a mount stays: that can be a shared folder.
  */
-export const makeWayScript: string = String.raw`set -o pipefail; cd / || exit
-gunzip -c | cpio -tv | while read -r mode _ _ _ _ path; do
-  case $mode in
-    d?????????) [ -d "$path" ] || rm -f "./$path" || exit; continue ;;
-    l?????????) path=${'$'}{path%% -> *} ;;
-  esac
-  [ -d "$path" ] && [ ! -L "$path" ] || continue
-  [ "$(find "./$path" -xdev -type d -exec stat -c %d {} + | sort -u)" != "$(stat -c %d .)" ] || rm -rf "./$path" || exit
-done`
+const makeWay = String.raw`folder() { [ -d "$1" ] && [ ! -L "$1" ] || rm -f "$1"; }
+other() {
+  [ -d "$1" ] && [ ! -L "$1" ] || return 0
+  devices=$(find "$1" -xdev -type d -exec stat -c %d {} + | sort -u)
+  [ "$devices" = "$(stat -c %d .)" ] || return 0
+  mkdir -p "var/lib/violin/replaced/$(dirname "$1")"
+  mv "$1" "var/lib/violin/replaced/$1"
+}`
+
+/** Converts the lines of `cpio -tv` to calls of these functions. A shell would read them byte by byte. */
+const toCalls = String.raw`BEGIN { print ENVIRON["functions"]; q = "\047" }
+match($0, /^[-a-z][-a-zA-Z]+ [^ ]+ +[0-9]+ [-0-9]+ [:0-9]+ /) {
+  path = substr($0, RLENGTH + 1)
+  if (/^l/) sub(/ -> .*/, "", path)
+  gsub(q, q "\"" q "\"" q, path)
+  print (/^d/ ? "folder " : "other ") q "./" path q
+}`
+
+/** Returns the scripts in their order. A copy can be older than the topology, whose files therefore stay. */
+export function unpackScripts(setup: {
+  readonly entity: Pick<SpecEntity, 'files'>
+  readonly isCopy?: boolean
+}): readonly [prepare: string, unpack: string] {
+  const own = setup.isCopy ? setup.entity.files.filter(({ stored }) => stored === undefined) : []
+  const paths = own.map(({ path }) => quote(`.${path}`)).join(' ')
+  const ifOwn = (line: string): string => (own.length === 0 ? '' : line)
+  const prepare = [
+    begin,
+    ifOwn(`printf '%s\\0' ${paths} | cpio -0 -o -H newc >${ownFiles} || exit`),
+    `gunzip -c | cpio -tv | functions=${quote(makeWay)} awk ${quote(toCalls)} | sh -e`
+  ]
+  const unpack = [
+    begin,
+    'umask 0; gunzip -c | cpio -idmu || exit',
+    ifOwn(`umask 022; cpio -idmu <${ownFiles} && rm ${ownFiles}`)
+  ]
+  return [prepare.join('\n'), unpack.join('\n')]
+}

@@ -38,7 +38,7 @@ import { watchMemoryKills } from '../memory-kills.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { hostFolders, storedFilesScript } from '../stored-files.ts'
 import { programScript, programStopMs } from '../program-script.ts'
-import { makeWayScript, unpackScript } from '../unpack-scripts.ts'
+import { unpackScripts } from '../unpack-scripts.ts'
 
 /** Time for one step of the configuration. */
 const stepTimeoutMs = 20_000
@@ -273,10 +273,8 @@ class NetnsMachine implements Machine {
     const { movedFiles } = this.#setup
     if (movedFiles === null) return
     const options = { env: { PATH: jail.tools }, input: await readFile(movedFiles), timeoutMs: runTimeoutMs }
-    const run = (script: string): Promise<string> =>
-      runInside(jail, [`${jail.tools}/sh`, '-c', script], { ...options, name: 'unpacking its files' })
-    const unpack = (): Promise<string> => run(unpackScript(this.#setup))
-    await unpack().catch(() => run(makeWayScript).then(unpack))
+    for (const script of unpackScripts(this.#setup))
+      await runInside(jail, [`${jail.tools}/sh`, '-c', script], { ...options, name: 'unpacking its files' })
   }
 
   async #stopProgram(jail: Jail): Promise<void> {

@@ -17,7 +17,7 @@ import { environmentOf, hostsFile, networkScript } from '../guest-setup.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { type HostFolder, storedFilesScript } from '../stored-files.ts'
 import { programScript, programStopMs } from '../program-script.ts'
-import { makeWayScript, unpackScript } from '../unpack-scripts.ts'
+import { unpackScripts } from '../unpack-scripts.ts'
 import { bootScript, initStopMs } from './boot-script.ts'
 
 /** The inputs of the archive. */
@@ -61,13 +61,11 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   if (entity.start !== undefined) scripts.push(text('violin/start', entity.start))
   if (input.program !== null && input.program.argv.length > 0)
     scripts.push(programEntry(entity, input.program))
-  if (input.moved !== null)
-    scripts.push(text('violin/unpack', unpackScript(input)), text('violin/make-way', makeWayScript), {
-      kind: 'file',
-      path: 'violin/moved',
-      mode: 0o600,
-      data: input.moved
-    })
+  if (input.moved !== null) {
+    const [prepare, unpack] = unpackScripts(input)
+    scripts.push(text('violin/prepare', prepare), text('violin/unpack', unpack))
+    scripts.push({ kind: 'file', path: 'violin/moved', mode: 0o600, data: input.moved })
+  }
   if (entity.run !== '') scripts.push(text('violin/run', entity.run))
   const texts = [
     text('etc/hostname', `${entity.name}\n`),
