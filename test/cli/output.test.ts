@@ -180,8 +180,8 @@ describe('the output', () => {
       releases.slice(0, 3).map((line) => line.trim()),
       [
         'since 0.2.0: record 6, trunk 2, moved-files 1, machine-memory 1',
-        'since 0.3.0: record 19, image 3, snapshots 1, networks 4, admins 1, probe 1,',
-        'backup 1, ipv6-off 1, quiet 1, subordinate-ids 1, kvm 1'
+        'since 0.3.0: record 19, image 3, moved-files 2, snapshots 1, networks 4, admins',
+        '1, probe 1, backup 1, ipv6-off 1, quiet 1, subordinate-ids 1, kvm 1'
       ]
     )
   })

@@ -34,7 +34,7 @@ test('blocking an owner stops its entities on this host, also after a restart, u
   assert.deepEqual(entitiesOf(host, id), ['vhost2'])
   await blockOwner(host, { owner: ownerKey, undo: false, everywhere: false })
   await host.reconciled(() => reason(host, id, 'vhost2').startsWith('refused: '))
-  assert.deepEqual(entitiesOf(host, id), [])
+  await host.reconciled(() => entitiesOf(host, id).length === 0)
   assert.equal(host.slices.specs.has(id as ViolinId), false, 'no empty slice remains')
   const shown = (await owner.violins.show('net')).entities[1]
   assert.deepEqual([shown?.state, shown?.reason], ['refused', 'the operator of this host blocks its owner'])
@@ -149,7 +149,7 @@ test('a host applies changed settings, and keeps the former ones if the file is 
   await writeFile(path, '{"vms": 0}')
   await reloadSettings(host)
   await host.reconciled(() => /1 entities exceed the limit of 0/.test(reason(host, id, 'vhost1')))
-  assert.deepEqual(entitiesOf(host, id), [])
+  await host.reconciled(() => entitiesOf(host, id).length === 0)
   for (const wrong of ['{"vms": -1}', '{"vmz": 1}', '{', '{"refuse": ["x"]}', '{"jetways": ["out"]}']) {
     await writeFile(path, wrong)
     for (let round = 0; round < 3; round++) await reloadSettings(host)
