@@ -28,7 +28,7 @@ match($0, /^[-a-z][-a-zA-Z]+ [^ ]+ +[0-9]+ [-0-9]+ [:0-9]+ /) {
 }`
 
 /** Returns the scripts in their order. A copy can be older than the topology, whose files therefore stay. */
-export function unpackScripts(setup: {
+export function installScripts(setup: {
   readonly entity: Pick<SpecEntity, 'files'>
   readonly isCopy?: boolean
 }): readonly [prepare: string, unpack: string] {

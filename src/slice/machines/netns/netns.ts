@@ -38,7 +38,7 @@ import { watchMemoryKills } from '../memory-kills.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { hostFolders, storedFilesScript } from '../stored-files.ts'
 import { programScript, programStopMs } from '../program-script.ts'
-import { unpackScripts } from '../unpack-scripts.ts'
+import { installScripts } from '../unpack-scripts.ts'
 
 /** Time for one step of the configuration. */
 const stepTimeoutMs = 20_000
@@ -273,7 +273,7 @@ class NetnsMachine implements Machine {
     const { movedFiles } = this.#setup
     if (movedFiles === null) return
     const options = { env: { PATH: jail.tools }, input: await readFile(movedFiles), timeoutMs: runTimeoutMs }
-    for (const script of unpackScripts(this.#setup))
+    for (const script of installScripts(this.#setup))
       await runInside(jail, [`${jail.tools}/sh`, '-c', script], { ...options, name: 'unpacking its files' })
   }
 

@@ -17,7 +17,7 @@ import { environmentOf, hostsFile, networkScript } from '../guest-setup.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { type HostFolder, storedFilesScript } from '../stored-files.ts'
 import { programScript, programStopMs } from '../program-script.ts'
-import { unpackScripts } from '../unpack-scripts.ts'
+import { installScripts } from '../unpack-scripts.ts'
 import { bootScript, initStopMs } from './boot-script.ts'
 
 /** The inputs of the archive. */
@@ -62,7 +62,7 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   if (input.program !== null && input.program.argv.length > 0)
     scripts.push(programEntry(entity, input.program))
   if (input.moved !== null) {
-    const [prepare, unpack] = unpackScripts(input)
+    const [prepare, unpack] = installScripts(input)
     scripts.push(text('violin/prepare', prepare), text('violin/unpack', unpack))
     scripts.push({ kind: 'file', path: 'violin/moved', mode: 0o600, data: input.moved })
   }
