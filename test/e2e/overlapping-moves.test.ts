@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import type { ShowEntity } from '#api/results.ts'
-import { apply, exec, inside, meshOf, refused, show, succeeded, until } from './world.ts'
+import { apply, exec, inside, killSlices, meshOf, refused, show, succeeded, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2', 'p3', 'p4')
 after(() => lab[Symbol.asyncDispose]())
@@ -42,6 +42,21 @@ async function beginMove(to: string) {
   return { ended }
 }
 
+/** Starts a program in `m` that creates a file named after each second. */
+async function startWriter(): Promise<void> {
+  const loop = 'while sleep 0.2; do echo data >/tmp/$(date +%s); done'
+  await inside(home, 'net/m', 'sh', '-c', `setsid sh -c '${loop}' >/dev/null 2>&1 & sleep 0.5`)
+}
+
+const nextSecond = (): number => Math.ceil(Date.now() / 1_000)
+
+/** Asserts that the file of a second is in the folder that a warning names. */
+async function assertSetAside(second: number, warning: string): Promise<void> {
+  const [, folder] =
+    /during its move: \/tmp\/\d+ and \d+ more are in (\S+)/.exec(warning) ?? assert.fail(warning)
+  assert.equal(await inside(home, 'net/m', 'cat', `${folder}/tmp/${second}`), 'data')
+}
+
 test('a machine keeps its files when it gets new targets during a move', async () => {
   await apply(home, topology('first'))
   await inside(home, 'net/m', 'touch', '/root/work')
@@ -53,9 +68,20 @@ test('a machine keeps its files when it gets new targets during a move', async (
   assert.deepEqual((await entity()).warnings, [])
 })
 
+test('files that a program writes during a move are set aside, and `migrate` says where', async () => {
+  await startWriter()
+  const [to] = await otherHosts()
+  const { ended } = await beginMove(to)
+  const second = nextSecond()
+  await assertSetAside(second, succeeded(await ended).stderr)
+  assert.match(readFileSync(lab.host(to).log, 'utf8'), /m starts without the files that it had changed/)
+})
+
 test('no acknowledged file is lost if the daemon of the target restarts', async () => {
   const target = lab.host((await otherHosts())[0])
+  await startWriter()
   const { ended } = await beginMove(target.name)
+  const second = nextSecond()
   await target.killDaemon()
   const writing = exec(home, 'net/m', 'touch', '/root/late')
   // The machine ends its boot without a daemon.
@@ -64,7 +90,15 @@ test('no acknowledged file is lost if the daemon of the target restarts', async 
   const { status } = await writing
   succeeded(await ended)
   assert.match(await inside(home, 'net/m', 'ls', '/root'), status === 0 ? /^late\nwork$/ : /work$/)
-  assert.deepEqual((await entity()).warnings, [])
+  await assertSetAside(second, String((await entity()).warnings))
+})
+
+test('a move warns if the former machine ends before it has sent its last changes', async () => {
+  const former = lab.host((await entity()).host as string)
+  const { ended } = await beginMove((await otherHosts())[0])
+  killSlices(former)
+  assert.match(succeeded(await ended).stderr, /during its move, if any: /)
+  assert.match(await inside(home, 'net/m', 'ls', '/root'), /work$/)
 })
 
 test('a file that `apply` changes during a move arrives', async () => {

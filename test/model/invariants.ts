@@ -163,7 +163,8 @@ function objectionToLoss(
   now: Observation,
   { before, events }: Step
 ): string | null {
-  const own = events.filter(({ text }) => text.startsWith(`${name} `))
+  // The model writes no file during a move.
+  const own = events.filter(({ text }) => text.startsWith(`${name} `) && !text.includes('during its move'))
   const report = own.findLast(({ kind }) => kind === 'files-lost' || kind === 'snapshot-used')
   if (report === undefined) return 'no event says so'
   const copiedAt = Date.parse(/\d{4}-\S+Z/.exec(report.text)?.[0] ?? '')

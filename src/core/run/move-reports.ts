@@ -1,6 +1,6 @@
 /**
  * Tells how far the move of a machine is, from the reports of its hosts. The former machine runs until the new one does,
- * but what it writes after its files were packed stays behind.
+ * but what it writes after its files were packed is only set aside in the new one.
  */
 export interface MachineReport {
   readonly state: string

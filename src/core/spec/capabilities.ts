@@ -49,7 +49,7 @@ export const hostCapabilities = {
   diskImages: { release: '0.3.0', name: 'image', version: 3 },
   /** It sends the files of a machine that moves. */
   movedFiles: { release: '0.2.0', name: 'moved-files', version: 1 },
-  /** It also sends the edited files of the topology. Older hosts refuse a request for them. */
+  /** It also sends the edited files of the topology, and changes during a move. Older hosts refuse a request for them. */
   movedEdits: { release: '0.3.0', name: 'moved-files', version: 2 },
   /** It sends the programs of a machine that moves. Only hosts with criu announce this. */
   movedMemory: { release: '0.2.0', name: 'machine-memory', version: 1 },

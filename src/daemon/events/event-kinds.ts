@@ -15,7 +15,7 @@ export const eventKinds = {
   'entity-superseded':
     'Another host runs the same entity with a higher claim; the ports of the copy here are closed.',
   'files-lost':
-    'An entity started here without files that it had: it, its slice or its host ended, or it has another shared folder.',
+    'An entity started here without files that it had, as after a crash or during a move; the text says which.',
   'snapshot-used': 'An entity started here with the newest copy of its files; later changes are lost.',
   'snapshot-set-aside':
     'An entity did not start from the copy of its files on this host; the text has the path of that copy.',

@@ -67,6 +67,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const sentFiles = new SentFiles()
   const common = {
     ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange, sentFiles },
+    specOf: needs.specOf,
     hasDiskImage: needs.hasDiskImage,
     limitMiB: (): number => settings.keptMiB,
     nameOf: (one: HostId): string => peers.nameOf(one),
@@ -74,7 +75,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     isConnected: (one: HostId): boolean => mesh.isMember(one)
   }
   const packedMoves = new PackedMoves()
-  const files = new MachineFiles({ ...common, packedMoves, entitiesOf, specOf: needs.specOf })
+  const files = new MachineFiles({ ...common, packedMoves, entitiesOf })
   const snapshots = cleanup.adopt(
     new Snapshots({
       ...common,
@@ -88,7 +89,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   const keptFolder = join(dir, 'kept')
   const store = new KeptStore(keptFolder, slices)
   const notes = cleanup.adopt(new SharedNotes(join(dir, 'shared-notes'), log), (one) => one.close())
-  const sharedFiles = new SharedFiles({ ...common, store, notes, keptFolder, specOf: needs.specOf })
+  const sharedFiles = new SharedFiles({ ...common, store, notes, keptFolder })
   const losses = cleanup.adopt(new FileLosses({ ...common, sharedFiles, folder: join(dir, 'runs') }), (one) =>
     one.close()
   )

@@ -109,6 +109,11 @@ export class FileLosses {
     return this.#ownRun(violin, entity) !== undefined
   }
 
+  /** Returns whether {@link started} has handled a run. */
+  knowsRun(violin: ViolinId, entity: string, { id }: EntityRun): boolean {
+    return this.#ownRun(violin, entity)?.id === id
+  }
+
   /** Returns whether the record lets a machine run on this host. */
   mayStartHere(violin: ViolinId, name: string): boolean {
     const { records, self } = this.#parts

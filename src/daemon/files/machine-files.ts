@@ -19,7 +19,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import { extendHistory } from '#core/run/file-history.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
-import { toolsOf } from '../slices/guest-tools.ts'
+import { scriptCommand } from '../slices/guest-tools.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Protocol } from '#mesh/protocols.ts'
 import { splice } from '#api/splice.ts'
@@ -31,7 +31,7 @@ import { firstLine } from '../local/first-line.ts'
 import { parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
-import { noMarkStatus, packScript, skippedPaths } from './pack-script.ts'
+import { lateScript, moveScript, noMarkStatus, packScript, skippedPaths } from './pack-script.ts'
 import type { PackedMoves } from './packed-moves.ts'
 import type { SentFiles } from './sent-files.ts'
 
@@ -50,13 +50,16 @@ export interface MachineRequest {
   readonly diskRoomMiB?: number
   /** Only for a move: the digest of the topology's files on the new host. If they are the same, their edits move, too. */
   readonly startsWith?: string
+  /** Asks only for the changes after the archive whose history ends with this time. */
+  readonly packedAt?: number
 }
 
 export const machineRequest: z.ZodType<MachineRequest> = z.strictObject({
   violin: z.string().regex(hex256),
   entity: z.string().max(128),
   diskRoomMiB: z.int().min(0).exactOptional(),
-  startsWith: z.string().regex(hex256).exactOptional()
+  startsWith: z.string().regex(hex256).exactOptional(),
+  packedAt: z.int().min(0).exactOptional()
 })
 
 export interface MachineFilesParts {
@@ -111,16 +114,26 @@ export class MachineFiles {
     return findByName(rows, entity)?.state === 'running'
   }
 
+  /** Returns whether a host can send the changes after the archive of a move. */
+  sendsLateFiles(host: HostId): boolean {
+    return this.#parts.records.hasCapability(host, 'movedEdits')
+  }
+
   /** Returns the connected other host that runs an entity; null: there is none, or it has an old release. */
   connectedHost(violin: ViolinView, entity: SpecEntity): HostId | null {
     return this.otherHosts(violin, entity, (host) => this.#parts.mesh.isMember(host))[0] ?? null
   }
 
   /** Opens a session with the changed files of a machine that moves here. Throws ViolinError. */
-  openForMove(from: HostId, violin: ViolinId, entity: SpecEntity, diskRoomMiB?: number): Promise<Duplex> {
+  openForMove(
+    from: HostId,
+    violin: ViolinId,
+    entity: SpecEntity,
+    options: { readonly diskRoomMiB: number | undefined } | { readonly packedAt: number }
+  ): Promise<Duplex> {
     const { mesh, records } = this.#parts
     const startsWith = records.hasCapability(from, 'movedEdits') ? digestOfFiles(entity) : undefined
-    return openMachineStream(mesh, from, protocol, { violin, entity: entity.name, diskRoomMiB, startsWith })
+    return openMachineStream(mesh, from, protocol, { violin, entity: entity.name, ...options, startsWith })
   }
 
   /** Opens a session with a copy of the changed files of an entity on a host, which may be this one. Throws ViolinError. */
@@ -145,7 +158,7 @@ export class MachineFiles {
 
   /** Starts to pack the changed files of an entity for a host that may run it. `history` precedes the session's frames. */
   async #pack(
-    { startsWith, ...request }: MachineRequest,
+    { startsWith, packedAt, ...request }: MachineRequest,
     to: HostId
   ): Promise<{ readonly history: Uint8Array; readonly session: Duplex }> {
     const { records, slices, specOf, entitiesOf, packedMoves } = this.#parts
@@ -155,10 +168,10 @@ export class MachineFiles {
     const slice = slices.get(violin as ViolinId)
     if (entity === undefined || !entity.hosts.includes(to) || slice === null)
       throw new ViolinError('refused', `${name} does not move from here to this host`, 'see violin show')
-    const tools = toolsOf(entity.image)
     const running = findByName(entitiesOf(slice.violin), name)
     const skipped = skippedPaths(entity, running !== undefined && digestOfFiles(running) === startsWith)
-    const argv = [`${tools}/sh`, '-c', `PATH=${tools}\n${packScript}`, 'sh', ...skipped]
+    const start = (script: string): Promise<Duplex> =>
+      slice.session({ ...request, argv: scriptCommand(entity.image, script, skipped), changedFiles: true })
     // Release 0.2.0 does not say whether it asks for a move or a copy.
     if (startsWith !== undefined || entity.snapshotSeconds === undefined) packedMoves.add(slice, name, to)
     const until = Date.now()
@@ -168,7 +181,9 @@ export class MachineFiles {
     // Without its configuration, the edits would stay behind.
     if (startsWith !== undefined && run !== undefined && running === undefined)
       throw new ViolinError('refused', `its daemon has not configured ${name} yet`, 'it is retried')
-    const session = await slice.session({ ...request, argv, changedFiles: true })
+    if (packedAt !== undefined)
+      return { history: new Uint8Array(0), session: await start(lateScript(to, packedAt)) }
+    const session = await start(startsWith === undefined ? packScript : moveScript(to, until))
     if ((await runOf().catch(() => null))?.id !== run?.id) {
       session.destroy()
       throw new ViolinError('refused', `${name} has just restarted`, 'it is retried')
@@ -270,7 +285,11 @@ export async function receive(
  * Returns the standard output of a session. Throws ViolinError if the program fails or sends too much, with the code
  * `not-running-here` if the machine is not running yet or cannot tell what changed.
  */
-export async function* sessionOutput(stream: Duplex, maxBytes: number): AsyncGenerator<Uint8Array> {
+export async function* sessionOutput(
+  stream: Duplex,
+  maxBytes: number,
+  job: 'packed' | 'unpacked' = 'packed'
+): AsyncGenerator<Uint8Array> {
   const decoder = new SessionDecoder()
   let bytes = 0
   let problem = ''
@@ -283,7 +302,7 @@ export async function* sessionOutput(stream: Duplex, maxBytes: number): AsyncGen
         if (status === 0) return
         const why = printable(problem.split('\n')[0] || `status ${status}`, maxProblemLength)
         const code = status === noMarkStatus ? 'not-running-here' : 'refused'
-        throw new ViolinError(code, `they could not be packed (${why})`, 'it is retried')
+        throw new ViolinError(code, `they could not be ${job} (${why})`, 'it is retried')
       }
       if (type === sessionFrameType.stderr)
         problem = (problem + Buffer.from(payload).toString()).slice(0, maxProblemLength)

@@ -7,6 +7,7 @@ import { existsSync, linkSync, renameSync, rmSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorData } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -21,7 +22,8 @@ import type { EntityStatus } from '#slice/status.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { FileLosses } from './file-losses.ts'
-import { digestOfFiles, type MachineFiles, receiveArchive } from './machine-files.ts'
+import { fetchLateFiles, type Move } from './late-files.ts'
+import { digestOfFiles, type MachineFiles, type MachineFilesParts, receiveArchive } from './machine-files.ts'
 import type { MachineMemory } from './machine-memory.ts'
 import type { Snapshots } from './snapshots.ts'
 
@@ -41,6 +43,7 @@ export interface MovedFilesParts {
   readonly slices: Slices
   /** Folder for the files until the machine runs. */
   readonly folder: string
+  readonly specOf: MachineFilesParts['specOf']
   readonly hasDiskImage: (entity: SpecEntity) => Promise<boolean>
   /** Returns the most space for the overlay of a disk image, MiB. */
   readonly limitMiB: () => number
@@ -58,6 +61,8 @@ interface Transfer {
   reason: string
   /** The archive from the machine that ran on another host; null: there is none. */
   path: string | null
+  /** The host that has sent that archive. */
+  from?: HostId
   /** The claim of the start for which it is. A later one follows a failed move, during which the machine kept running. */
   readonly claim: number
   /** The digest of the topology's files for which it was packed. */
@@ -65,9 +70,19 @@ interface Transfer {
   endedAt: number
 }
 
+/** The transfer of the files that the former machine changed while a run of the new one started. */
+interface LateTransfer {
+  readonly run: string
+  /** Why the move still waits; empty when the transfer has ended. */
+  reason: string
+  /** See {@link fetchLateFiles}. */
+  missing?: string | null
+}
+
 export class MovedFiles {
   readonly #parts: MovedFilesParts
   readonly #transfers = new Map<string, Transfer>()
+  readonly #lateTransfers = new Map<string, LateTransfer>()
   /** The lost host from which each entity was taken over. Its record still lists the entity at later starts. */
   readonly #lostHosts = new Map<string, HostId>()
 
@@ -138,11 +153,59 @@ export class MovedFiles {
     }
   }
 
+  /**
+   * Returns the status that this host reports for a status of its slice. A machine that has moved here counts as booting
+   * until the last changes of the former one have arrived, because the former one stops when this one runs.
+   */
+  reportedStatus(violin: ViolinId, status: EntityStatus): EntityStatus {
+    const { name, state, run } = status
+    const packedAt = run?.origin?.at(-1)?.until
+    if (state !== 'running' || run === undefined || packedAt === undefined) return status
+    if (this.#parts.losses.knowsRun(violin, name, run)) return status
+    let late = this.#lateTransfers.get(`${violin} ${name}`)
+    if (late?.run !== run.id) {
+      const move = this.#moveOf(violin, name, packedAt)
+      if (move === null) return status
+      late = { run: run.id, reason: `fetches its last changes from ${this.#parts.nameOf(move.from)}` }
+      this.#lateTransfers.set(`${violin} ${name}`, late)
+      void this.#fetchLate(move, late)
+    }
+    return late.reason === '' ? status : { ...status, state: 'booting', reason: late.reason }
+  }
+
+  /** Returns the move with whose files a machine has started; null: it has a copy, or the former host an older release. */
+  #moveOf(violin: ViolinId, name: string, packedAt: number): Move | null {
+    const { records, files, slices, specOf, isLost } = this.#parts
+    const view = records.view.violins.get(violin)
+    const entity = findByName((view && specOf(view))?.entities ?? [], name)
+    const slice = slices.get(violin)
+    if (view === undefined || entity === undefined || slice === null) return null
+    const transfer = this.#transfers.get(`${violin} ${name}`)
+    // Without a transfer, an earlier daemon has fetched the files.
+    const [from] =
+      transfer === undefined
+        ? files.otherHosts(view, entity, (host) => !isLost(host) && files.ranOn(host, violin, name))
+        : [transfer.from]
+    return from !== undefined && files.sendsLateFiles(from) ? { from, slice, entity, packedAt } : null
+  }
+
+  async #fetchLate(move: Move, late: LateTransfer): Promise<void> {
+    const { slice, entity } = move
+    const missing = await fetchLateFiles(this.#parts, move)
+    if (this.#lateTransfers.get(`${slice.violin} ${entity.name}`) !== late) return
+    Object.assign(late, { reason: '', missing })
+    // The answer arrives as an event. The end of the slice is reported elsewhere.
+    await slice.call('status', {}).catch(() => undefined)
+  }
+
   /** Handles that a machine runs here: reports the files that it lacks, and deletes those that were fetched. */
   started(violin: ViolinView, machine: MachineSpec, { run, claim }: EntityStatus): void {
     const { losses, snapshots } = this.#parts
     const key = `${violin.id} ${machine.name}`
     const transfer = this.#transfers.get(key)
+    const late = this.#lateTransfers.get(key)
+    this.#lateTransfers.delete(key)
+    if (late?.missing != null && late.run === run?.id) losses.expect(violin.id, machine.name, late.missing)
     const hasCopy = transfer !== undefined && snapshots.ownCopy(violin.id, machine) !== null
     // An earlier daemon may have fetched the files.
     const hasMoved = transfer?.path != null || (run?.origin != null && machine.snapshotSeconds === undefined)
@@ -177,6 +240,7 @@ export class MovedFiles {
   #forget(key: string): void {
     const path = this.#transfers.get(key)?.path ?? null
     this.#transfers.delete(key)
+    this.#lateTransfers.delete(key)
     for (const one of path === null ? [] : [path, memoryPath(path)]) rmSync(one, { force: true })
   }
 
@@ -193,7 +257,9 @@ export class MovedFiles {
       // The first hosts may still be the targets of earlier moves, and one of these can end while the last host is asked.
       for (from of [...sources, ...sources.slice(0, -1).toReversed()]) {
         transfer.path = await this.#fetchFromMachine(from, violin, entity)
-        if (transfer.path !== null) break
+        if (transfer.path === null) continue
+        transfer.from = from
+        break
       }
       if (from !== null && transfer.path === null) this.#expectLoss(view, entity)
       if (transfer.path === null && entity.snapshotSeconds !== undefined)
@@ -223,7 +289,14 @@ export class MovedFiles {
     const roomMiB = (await hasDiskImage(entity)) ? await this.#diskRoomMiB() : undefined
     // Compression makes random data slightly longer.
     const limit = roomMiB === undefined ? {} : { maxBytes: Math.ceil(roomMiB * 1.01 + 1) * 2 ** 20 }
-    if (await receiveArchive(() => files.openForMove(from, violin, entity, roomMiB), path, limit)) return path
+    if (
+      await receiveArchive(
+        () => files.openForMove(from, violin, entity, { diskRoomMiB: roomMiB }),
+        path,
+        limit
+      )
+    )
+      return path
     rmSync(memoryPath(path), { force: true })
     return null
   }

@@ -1,9 +1,10 @@
 /** The script that packs the changed files of a machine. It runs inside the machine, with busybox. */
-import { livePaths, servicePaths } from '#core/routing/config-paths.ts'
+import { quote } from '#core/base/shell.ts'
+import { livePaths, servicePaths, startedPath } from '#core/routing/config-paths.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { usualBusyboxPath } from '#process/guest-system.ts'
 
-/** Exit status if the machine was started by an older release, which did not mark the time. */
+/** Exit status if the time from which changes count is not marked: the machine has restarted, or an older release started it. */
 export const noMarkStatus = 3
 
 /** Paths that every start creates anew. */
@@ -47,17 +48,17 @@ function escaped(text, separator, escape,  parts, count, i) {
 function oneLine(path) { return escaped(escaped(path, "\\", "\\\\"), "\n", "\\n") }`
 
 /**
- * Reads entries `CTIME LINKS PATH//`, and prints those of changed files. `find` compares times in minutes only. A path gets
+ * Reads entries `CTIME LINKS DATE TIME PATH//`, and prints those of changed files. `find` compares times in minutes only. A path gets
  * `H` before it if it may be a hard link, else `P`. Other lines are errors, unless a file has only vanished.
  */
 const selectChanged = String.raw`${oneLine}
 function fail(reason) { print reason >"/dev/stderr"; failed = 1 }
-/^[0-9]+ [0-9]+ \.\// {
+/^[0-9]+ [0-9]+ [-+:. 0-9]+ \.\// {
   path = substr($0, index($0, "./") + 2)
   while (path !~ /\/\/$/ && (getline more) > 0) path = path "\n" more
   sub(/\/\/$/, "", path)
   if (path == "TRAILER!!!") fail("cpio cannot pack a file named /" path)
-  if ($1 >= started) print ($2 > 1 ? "H" : "P") oneLine(path)
+  if ($1 > since || $1 == since && substr($4, 9) + 0 >= fraction + 0) print ($2 > 1 ? "H" : "P") oneLine(path)
   next
 }
 !/\.\/.*: No such file or directory$/ { fail($0) }
@@ -74,26 +75,25 @@ found || /^H/
 END { exit !found }`
 
 /**
- * Writes the files that changed since the start to standard output, as a compressed cpio archive. Its arguments are paths
- * to leave out. If its status is 0, the archive has every such file that still existed.
+ * Writes the files that changed after the second `$since` and its `$fraction` to standard output, as a compressed cpio
+ * archive. Its arguments are paths to leave out, and `$only` has further tests of `find`.
+ * If its status is 0, the archive has every such file that still existed.
  *
  * Programs continue to run meanwhile. cpio ends at a file that has vanished, before it writes anything of it. So another
  * cpio continues the same archive. The `find` of busybox never runs an `-exec … +` that is in parentheses.
  */
-export const packScript: string = String.raw`cd / && mark=run/violin/started && [ -e $mark ] || exit ${noMarkStatus}
-set -o pipefail
-started=$(stat -c %Y $mark)
-[ $(date +%s) -ge $started ] || { echo 'its clock was set back, which hides changes; set it forward' >&2; exit 1; }
-minutes=$((($(date +%s) - started) / 60 + 2))
+const packChanges = String.raw`set -o pipefail
+[ $(date +%s) -ge $since ] || { echo 'its clock was set back, which hides changes; set it forward' >&2; exit 1; }
+minutes=$((($(date +%s) - since) / 60 + 2))
 for path; do
   shift
   set -- "$@" -path ".$path" -o
 done
 list=$({
   find . -xdev -mindepth 1 \( "$@" -type s -o ${tinyLinks} \) -prune -o \
-    -cmin -$minutes -exec stat -c '%Z %h %n//' {} + 2>&1
+    $only -cmin -$minutes -exec stat -c '%Z %h %z %n//' {} + 2>&1
   [ $? -le 123 ] || echo 'the list of files is incomplete'
-} | awk -v started=$started '${selectChanged}') || exit
+} | awk -v since=$since -v fraction=$fraction '${selectChanged}') || exit
 paths() {
   escaped=$(printf %s "$list" | sed 's/^.//; s/$/\\0000/' | tr -d '\n') && printf %b "$escaped"
 }
@@ -104,3 +104,23 @@ pack() {
   done
 }
 pack 3>&1 | gzip -1`
+
+/** Packs the files that changed since the start. */
+export const packScript: string = `cd / && [ -e ${startedPath} ] || exit ${noMarkStatus}
+since=$(stat -c %Y ${startedPath}) fraction=0 only=
+${packChanges}`
+
+const marksOf = (to: string): string => quote(`/run/violin/packed/${to}`)
+
+/** Returns {@link packScript} for a move to a host. It marks its time under the name `packedAt`. */
+export function moveScript(to: string, packedAt: number): string {
+  return `rm -rf ${marksOf(to)}; mkdir -p ${marksOf(to)}/${packedAt}\n${packScript}`
+}
+
+/** Returns the script that packs the files that changed after {@link moveScript} began, except logs and folders. */
+export function lateScript(to: string, packedAt: number): string {
+  return `cd / && mark=${marksOf(to)}/${packedAt} && [ -e $mark ] || exit ${noMarkStatus}
+since=$(stat -c %Z $mark) fraction=$(stat -c %z $mark | cut -c 20-29) only='! -type d'
+set -- "$@" /var/log
+${packChanges}`
+}

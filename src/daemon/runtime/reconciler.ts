@@ -227,13 +227,14 @@ export class Reconciler {
   /** Adopts a slice that kept running without a daemon. */
   adopt(violin: ViolinId, status: SliceStatus): void {
     const running = this.violins.getOrAdd(violin)
+    const entities = status.entities.map((entity) => this.#parts.movedFiles.reportedStatus(violin, entity))
     // `part` stays null, so that the slice is configured again even for the same version: blocked owners or revocations
     // may have changed which entities it may run.
-    for (const entity of status.entities) running.entities.set(entity.name, entity)
+    for (const entity of entities) running.entities.set(entity.name, entity)
     for (const one of status.switches) running.switches.set(one.lan, one)
     for (const { peer, up } of status.trunks) this.#parts.claims.trunkChanged(violin, peer, up)
-    this.#parts.claims.adopt(violin, status.entities)
-    const count = status.entities.length
+    this.#parts.claims.adopt(violin, entities)
+    const count = entities.length
     // A slice can have vSwitches but no entities.
     const adopted = count === 0 ? 'its slice' : count === 1 ? '1 entity' : `${count} entities`
     this.#parts.eventLog.add(
@@ -273,7 +274,8 @@ export class Reconciler {
     for (const status of switches) this.violins.updateSwitch(violin, status)
   }
 
-  #handleEntity(violin: ViolinId, entity: EntityStatus): void {
+  #handleEntity(violin: ViolinId, status: EntityStatus): void {
+    const entity = this.#parts.movedFiles.reportedStatus(violin, status)
     // A machine whose files are sent stays pending, so that it keeps its claim and starts again if the transfer fails.
     const wanted = findByName(this.#parts.records.view.violins.get(violin)?.spec?.entities ?? [], entity.name)
     if (

@@ -5,3 +5,13 @@ import { toolsFolder } from '#images/layout.ts'
 export function toolsOf({ hash }: { readonly hash: string | null }): string {
   return hash === null ? '/bin' : `/${toolsFolder}`
 }
+
+/** Returns the command that runs a script with only these commands. */
+export function scriptCommand(
+  image: { readonly hash: string | null },
+  script: string,
+  args: readonly string[]
+): string[] {
+  const tools = toolsOf(image)
+  return [`${tools}/sh`, '-c', `PATH=${tools}\n${script}`, 'sh', ...args]
+}

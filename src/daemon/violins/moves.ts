@@ -92,13 +92,9 @@ export class Moves {
         yield { kind: 'warning', text: `${entityName}: ${where} ${reason}; it is retried` }
       }
       if (latest.size < hosts.length || runningHosts(entityName, latest).join() !== target.id) continue
-      const unreachable = this.#namesOf(
-        possibleHosts.filter((host) => latest.get(host) === null && !peers.isFormerMember(host))
-      )
-      const otherHosts =
-        unreachable === ''
-          ? 'and on no other host'
-          : `and on no other host that answers (no answer from ${unreachable}, which may run it)`
+      for (const warning of targetStatus?.warnings ?? [])
+        yield { kind: 'warning', text: `${entityName}: ${warning}` }
+      const otherHosts = this.#describeOthers(possibleHosts, latest)
       yield {
         kind: 'done',
         text: `${entityName} runs on ${where} (${elapsedSeconds(startedAt)}), ${otherHosts}`
@@ -118,6 +114,15 @@ export class Moves {
     const from = expectedKeeper(entity, violin.runs) ?? expectedRunner(violin.runs, entity)
     if (from === null || from === target) return
     for (const text of sharedMoveWarnings(entity, name, peers.nameOf(from))) yield { kind: 'warning', text }
+  }
+
+  #describeOthers(possibleHosts: readonly HostId[], latest: StatusMap): string {
+    const unreachable = this.#namesOf(
+      possibleHosts.filter((host) => latest.get(host) === null && !this.#parts.peers.isFormerMember(host))
+    )
+    return unreachable === ''
+      ? 'and on no other host'
+      : `and on no other host that answers (no answer from ${unreachable}, which may run it)`
   }
 
   #describeDelay(
