@@ -22,6 +22,7 @@ function started(folder: string, entities: object[]): FileLosses {
   return new FileLosses({
     self: 'new',
     sharedFiles,
+    nameOf: String,
     records,
     folder,
     eventLog: { add() {} },
@@ -60,6 +61,27 @@ test('a machine that never ran has lost nothing', async () => {
   assert.equal(await abandonedAfter(['refused', 1]), null)
   assert.equal(await abandonedAfter(['booting', 1], ['failed', 1]), null)
   assert.equal(await abandonedAfter(['booting', 1], ['running', 1], ['failed', 1]), 'old')
+})
+
+/** Returns the warning of one run, after these claims of its own and these records of the other host. */
+async function warningAfterClaims(...steps: (number | readonly [state: string, claim: number])[]) {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-losses-'))
+  for (const step of steps) {
+    const isOwn = typeof step === 'number'
+    const losses = started(folder.path, isOwn ? [] : [{ name: 'm', state: step[0], claim: step[1] }])
+    const machine = { ...entity, files: [], nics: [] }
+    if (isOwn) losses.started({ id: violin } as never, machine, { id: 'run', origin: null }, step, false)
+    await losses.close()
+  }
+  return started(folder.path, []).warningOf(violin, 'm')
+}
+
+test('a machine that replaces its successor reports the files of that one', async () => {
+  assert.match(await warningAfterClaims(1, ['running', 2], 3), /^it continues without .* on old/)
+  assert.match(await warningAfterClaims(1, 3, ['running', 2]), /^it continues without .* on old/)
+  assert.equal(await warningAfterClaims(1, ['running', 2]), '')
+  assert.equal(await warningAfterClaims(1, ['booting', 2], ['failed', 2], 3), '')
+  assert.equal(await warningAfterClaims(2, ['running', 1], 3), '')
 })
 
 test('after a vNIC with an MTU was added, a crash is a loss, and a restart for a new MTU is none', async () => {

@@ -1,26 +1,31 @@
 /**
- * Types commands without waiting for the moves that they start, while files are written in all machines. No acknowledged
- * file may be lost. Needs root:
+ * Types commands without waiting for the moves that they start, while commands and a client on the vLAN write files
+ * in the machines. No file of a command may be lost, and none of the client without an event. Needs root:
  *
- *     npm run test:overlaps -- [SEED] [ROUNDS]
+ *     npm run test:overlaps -- [SEED] [ROUNDS] [DRIVER]
  */
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
-import { cpSync } from 'node:fs'
+import { cpSync, readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { LabHost } from '#lab/host.ts'
 import { Random } from '../../sim/random.ts'
 import { apply, exec, meshOf, until } from '../e2e/world.ts'
 
-const [seed = randomInt(2 ** 31), rounds = 5] = process.argv.slice(2).map(Number)
+const [seed = randomInt(2 ** 31), rounds = 5] = process.argv.slice(2, 4).map(Number)
+const driver = process.argv[4] ?? 'netns'
 const commandsPerRound = 8
 const logsFolder = '.scratch/overlaps'
 const topology = `
 name: net
-driver: netns
-defaults: { run: sleep 2 }
+driver: ${driver}
+defaults:
+  run: |
+    sleep 2
+    nc -ll -p 7 -e sh -c 'read name && echo data >/root/$name && echo $name' &
 lans: { l: { subnet: 10.0.0.0/24 } }
 hosts:
+  client: { lan: l, on: h1, driver: netns }
   plain: { lan: l }
   kept: { lan: l, keep: true }
   copied: { lan: l, snapshot: 10s }
@@ -69,14 +74,41 @@ async function write(machine: string, round: number, signal: AbortSignal): Promi
   }
 }
 
-async function check(): Promise<void> {
+/** Unlike a command, a client does not wait for a move. */
+async function upload(machine: string, round: number, signal: AbortSignal): Promise<void> {
+  for (let count = 0; !signal.aborted; count++) {
+    const send = `echo upload-${round}-${count}-$i | timeout 1 nc ${machine} 7`
+    const { stdout } = await exec(
+      owner,
+      'net/client',
+      'sh',
+      '-c',
+      `for i in $(seq 10); do ${send}; sleep 0.2; done`
+    )
+    const names = stdout.split('\n').filter(Boolean)
+    written.get(machine)?.push(...names)
+    log(`  ${machine} has ${names.join(' ')}`)
+  }
+}
+
+function reportsLoss(machine: string, since: string): boolean {
+  return lab.hosts
+    .flatMap((host) => readFileSync(host.log, 'utf8').split('\n'))
+    .some((line) => line > since && line.includes(`[files-lost] net: ${machine} `) && line.includes('if any'))
+}
+
+async function check(since: string): Promise<void> {
   for (const [machine, names] of written) {
-    const list = () => exec(owner, `net/${machine}`, 'ls', '/root')
+    const list = () =>
+      exec(owner, `net/${machine}`, 'sh', '-c', "ls /root; find /var -name 'upload-*' | sed 's,.*/,,'")
     const found = (await until(machine, list, ({ status }) => status === 0, 180_000)).stdout.split('\n')
-    assert.deepEqual(
-      names.filter((name) => !found.includes(name)),
-      [],
-      `${machine} has lost files`
+    const lost = names.filter((name) => !found.includes(name))
+    const reported = reportsLoss(machine, since) ? lost.filter((name) => name.startsWith('upload')) : []
+    assert.deepEqual(lost, reported, `${machine} has lost files`)
+    if (lost.length > 0) log(`an event reports the loss of ${lost.length} uploads`)
+    written.set(
+      machine,
+      names.filter((name) => found.includes(name))
     )
   }
 }
@@ -86,17 +118,18 @@ try {
   await apply(owner, topology)
   for (let round = 0; round < rounds; round++) {
     const machine = random.pick([...written.keys()])
+    const since = new Date().toISOString()
     const ended = new AbortController()
-    const writing = write(machine, round, ended.signal)
+    const writing = Promise.all([write, upload].map((writer) => writer(machine, round, ended.signal)))
     for (let count = 0; count < commandsPerRound; count++) {
       await pause(random.below(3_000))
       await disturb(machine)
     }
     ended.abort()
     await writing
-    await check()
+    await check(since)
   }
-  log(`✔ all ${[...written.values()].flat().length} acknowledged files exist`)
+  log(`✔ ${[...written.values()].flat().length} acknowledged files exist`)
 } catch (error: unknown) {
   for (const host of lab.hosts) cpSync(host.log, `${logsFolder}/${host.name}.log`)
   throw error

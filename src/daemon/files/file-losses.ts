@@ -45,6 +45,10 @@ interface OwnRun {
   readonly nics: readonly NicMtu[]
   /** Empty: it lost no files. */
   readonly warning: string
+  /** The highest claim whose files it has, or whose loss is reported. */
+  readonly knownClaim?: number
+  /** Another host has run the machine under a higher claim than that. */
+  readonly rival?: { readonly host: string; readonly claim: number }
 }
 
 const nicMtu = z.object({ name: z.string(), lan: z.string(), mtu: z.number().exactOptional() })
@@ -52,7 +56,9 @@ const ownRun = z.object({
   id: z.string(),
   settings: z.string(),
   nics: z.array(nicMtu).default([]),
-  warning: z.string()
+  warning: z.string(),
+  knownClaim: z.number().exactOptional(),
+  rival: z.object({ host: z.string(), claim: z.number() }).exactOptional()
 })
 const lastRuns = z.object({
   own: ownRun.exactOptional(),
@@ -66,6 +72,7 @@ export interface FileLossesParts {
   readonly self: HostId
   readonly records: Records
   readonly eventLog: EventLog
+  readonly nameOf: (host: HostId) => string
   /** See shared-files.ts. */
   readonly sharedFiles: {
     started(violin: ViolinId, machine: SpecEntity, claim: number): string
@@ -171,7 +178,13 @@ export class FileLosses {
     const all = [text, this.#reportSharedLoss(violin, machine, claim)]
       .filter((one) => one !== '')
       .join(', and ')
-    const own = { id: run.id, settings, nics, warning: all === '' ? '' : `it started ${all}` }
+    const own = {
+      id: run.id,
+      settings,
+      nics,
+      knownClaim: claim,
+      warning: all === '' ? '' : `it started ${all}`
+    }
     this.#store(violin.id, name, { own, host, claim })
   }
 
@@ -189,6 +202,27 @@ export class FileLosses {
     const own = isDeepEqual(last.nics, nics) || hasNewMtu(last.nics, nics) ? last : { ...last, nics }
     if (claim > runs.claim) this.#store(violin, name, { own, host: this.#parts.self, claim })
     else if (own !== last) this.#store(violin, name, { ...runs, own })
+    this.#reportRival(violin, name)
+  }
+
+  #noteRival(violin: ViolinId, name: string, rival: NonNullable<OwnRun['rival']>): void {
+    const runs = this.#runs.get(violin)?.get(name)
+    if (runs?.own === undefined || rival.claim <= (runs.own.rival?.claim ?? runs.own.knownClaim ?? Infinity))
+      return
+    this.#store(violin, name, { ...runs, own: { ...runs.own, rival } })
+    this.#reportRival(violin, name)
+  }
+
+  /** Reports a machine that has replaced its successor, as after a partition or a move back. */
+  #reportRival(violin: ViolinId, name: string): void {
+    const { self, records, eventLog, nameOf } = this.#parts
+    const runs = this.#runs.get(violin)?.get(name)
+    if (runs?.own === undefined || runs.host !== self) return
+    const { rival, ...own } = runs.own
+    if (rival === undefined || rival.claim > runs.claim) return
+    const text = `continues without the files that it had changed on ${nameOf(rival.host as HostId)}, if any: it ran there meanwhile`
+    eventLog.add('files-lost', records.view.violins.get(violin) ?? null, `${name} ${text}`)
+    this.#store(violin, name, { ...runs, own: { ...own, knownClaim: rival.claim, warning: `it ${text}` } })
   }
 
   /** Forgets the machines that their owner has stopped or removed. Resolves when that is stored. */
@@ -217,6 +251,7 @@ export class FileLosses {
     const { records, self } = this.#parts
     for (const [host, { body }] of records.runsOfHolders(violin))
       for (const { name, claim, state } of host === self ? [] : body.entities) {
+        if (state === 'running') this.#noteRival(violin, name, { host, claim })
         const last = this.#runs.get(violin)?.get(name)
         const next = afterReport(last, host, claim, state)
         if (next === last || !this.mayStartHere(violin, name)) continue

@@ -4,7 +4,7 @@
  */
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { addAbortSignal } from 'node:stream'
+import { addAbortSignal, type Duplex } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorData } from '#core/base/errors.ts'
@@ -18,8 +18,16 @@ import { type MachineFiles, receiveArchive, sessionOutput } from './machine-file
 
 /** Longest time for which these files delay the end of a move. */
 const lateFilesTimeoutMs = 20_000
+const lateFolder = '/var/lib/violin/late'
 const retryMs = 500
 const maxPathLength = 80
+
+const removeEqual = `for path; do
+  if [ -L "$path" ]; then [ "$(readlink "$path")" = "$(readlink "/$path")" ] || continue
+  elif [ -f "$path" ]; then [ -f "/$path" ] && cmp -s "$path" "/$path" || continue
+  fi
+  rm "$path"
+done`
 
 /**
  * Unpacks an archive of `$2` bytes into the folder `$1`, and removes the files that the machine has anyway. Prints the number
@@ -29,7 +37,7 @@ const setAsideScript = String.raw`set -o pipefail
 [ $(($(stat -f -c '%a * %S' /) / 2)) -ge $2 ] || { cat >/dev/null; echo 'it has no room for them' >&2; exit 1; }
 mkdir -p -m 700 "$1" && cd "$1" || exit
 problem=$(gunzip -c | cpio -idmu 2>&1) || { rm -r "$1"; echo "$problem" >&2; exit 1; }
-find . -type f -exec sh -c 'for path; do [ -f "/$path" ] && cmp -s "$path" "/$path" && rm "$path"; done; :' sh {} + || exit
+find . ! -type d -exec sh -c '${removeEqual}' sh {} + || exit
 find . ! -type d | awk 'NR == 1 { first = substr($0, 2) } END { print NR, first }' || exit
 cd / && find "$1" -depth -type d -exec rmdir --ignore-fail-on-non-empty {} +`
 
@@ -46,62 +54,84 @@ export interface LateFilesParts {
 }
 
 export interface Move {
+  /** The host that has packed the files with which the machine has started, and their time in its history. */
   readonly from: HostId
+  readonly packedAt: number
+  /** The other hosts of overlapping moves. Their machines may have served clients, too. */
+  readonly others: readonly HostId[]
   readonly slice: Slice
   readonly entity: SpecEntity
-  /** The time in the history of the files with which the machine has started. */
-  readonly packedAt: number
 }
 
-/** Returns the words that complete "without the files that it had"; null: the machine lacks none. */
-export async function fetchLateFiles(parts: LateFilesParts, move: Move): Promise<string | null> {
-  const changed = `changed on ${parts.nameOf(move.from)} during its move`
-  const archive = join(parts.folder, move.slice.violin, `.late-${move.entity.name}-${move.packedAt}`)
+/** Returns the words that complete "without the files that it had"; empty: the machine lacks none. */
+export async function fetchLateFiles(parts: LateFilesParts, move: Move): Promise<string> {
+  const time = new Date(move.packedAt).toISOString().replaceAll(/[-:]|\.\d+/g, '')
   const signal = AbortSignal.timeout(lateFilesTimeoutMs)
+  const missing: string[] = []
+  for (const [index, host] of [move.from, ...move.others].entries()) {
+    const outcome = await fetchFrom(parts, move, host, index === 0 ? time : `${time}-${index}`, signal)
+    if (outcome !== null) missing.push(`changed on ${parts.nameOf(host)} during its move${outcome}`)
+  }
+  return missing.join(', and those ')
+}
+
+/** Returns what has become of the changes on one host; null: there were none. */
+async function fetchFrom(
+  parts: LateFilesParts,
+  move: Move,
+  host: HostId,
+  name: string,
+  signal: AbortSignal
+): Promise<string | null> {
+  const archive = join(parts.folder, move.slice.violin, `.late-${move.entity.name}-${name}`)
   try {
     // Such a machine is paused during its move.
     if (await parts.hasDiskImage(move.entity)) return null
-    if (!(await download(parts, move, archive, signal))) return `${changed}, if any: it no longer runs there`
-    const place = await setAside(move, archive, signal)
-    return place === null ? null : `${changed}: ${place}`
+    if (!(await download(parts, move, host, archive, signal)))
+      return host === move.from ? ', if any: it has ended there' : null
+    const place = await setAside(move, archive, join(lateFolder, name), signal)
+    return place === null ? null : `: ${place}`
   } catch (error: unknown) {
-    return `${changed}, if any: ${signal.aborted ? 'they did not arrive in time' : errorData(error).message}`
+    return `, if any: ${signal.aborted ? 'they did not arrive in time' : errorData(error).message}`
   } finally {
-    await rm(archive, { force: true })
+    // The next daemon removes what is left.
+    await rm(archive, { force: true }).catch(() => undefined)
   }
 }
 
-/** Returns false if the former machine has ended. Retries, because the daemon of either host may just have restarted. */
+/** Returns false if the machine does not run on that host. Retries, because either daemon may just have restarted. */
 async function download(
   { files, isLost }: LateFilesParts,
   { from, slice, entity, packedAt }: Move,
+  host: HostId,
   archive: string,
   signal: AbortSignal
 ): Promise<boolean> {
-  for (;;) {
+  const since = { packedAt: host === from ? packedAt : null }
+  const open = async (): Promise<Duplex> =>
+    addAbortSignal(signal, await files.openForMove(host, slice.violin, entity, since))
+  do {
     try {
-      return await receiveArchive(
-        async () => addAbortSignal(signal, await files.openForMove(from, slice.violin, entity, { packedAt })),
-        archive
-      )
+      return await receiveArchive(open, archive)
     } catch (error: unknown) {
-      if (isLost(from) || errorData(error).code === 'too-large') throw error
+      if (isLost(host) || errorData(error).code === 'too-large') throw error
       await sleep(retryMs, undefined, { signal, ref: false })
     }
-  }
+  } while (files.hasMachine(host, slice.violin, entity.name))
+  return false
 }
 
 /** Returns where the files are in the machine; null: it had all of them. */
 async function setAside(
-  { slice, entity, packedAt }: Move,
+  { slice, entity }: Move,
   archive: string,
+  folder: string,
   signal: AbortSignal
 ): Promise<string | null> {
   const data = await readFile(archive)
   // gzip ends with the size of its input.
   const bytes = data.readUInt32LE(data.length - 4)
   if (bytes <= emptyArchiveBytes) return null
-  const folder = `/var/lib/violin/late/${new Date(packedAt).toISOString().replaceAll(/[-:]|\.\d+/g, '')}`
   const argv = scriptCommand(entity.image, setAsideScript, [folder, String(bytes)])
   const session = addAbortSignal(
     signal,

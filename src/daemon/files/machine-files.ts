@@ -15,6 +15,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { printable } from '#core/base/printable.ts'
+import type { RunState } from '#core/records/format/bodies.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { extendHistory } from '#core/run/file-history.ts'
 import { isMachine } from '#core/spec/drivers.ts'
@@ -50,8 +51,8 @@ export interface MachineRequest {
   readonly diskRoomMiB?: number
   /** Only for a move: the digest of the topology's files on the new host. If they are the same, their edits move, too. */
   readonly startsWith?: string
-  /** Asks only for the changes after the archive whose history ends with this time. */
-  readonly packedAt?: number
+  /** Asks for the changes after the archive whose history ends with this time; null: this host has sent no archive. */
+  readonly packedAt?: number | null
 }
 
 export const machineRequest: z.ZodType<MachineRequest> = z.strictObject({
@@ -59,7 +60,7 @@ export const machineRequest: z.ZodType<MachineRequest> = z.strictObject({
   entity: z.string().max(128),
   diskRoomMiB: z.int().min(0).exactOptional(),
   startsWith: z.string().regex(hex256).exactOptional(),
-  packedAt: z.int().min(0).exactOptional()
+  packedAt: z.int().min(0).nullable().exactOptional()
 })
 
 export interface MachineFilesParts {
@@ -110,13 +111,17 @@ export class MachineFiles {
 
   /** Returns whether the record of a host says that an entity runs there. */
   ranOn(host: HostId, violin: ViolinId, entity: string): boolean {
-    const rows = this.#parts.records.view.runs.get(violin)?.get(host)?.body.entities ?? []
-    return findByName(rows, entity)?.state === 'running'
+    return this.#stateOn(host, violin, entity) === 'running'
   }
 
-  /** Returns whether a host can send the changes after the archive of a move. */
-  sendsLateFiles(host: HostId): boolean {
-    return this.#parts.records.hasCapability(host, 'movedEdits')
+  /** Returns whether the record of a host says that an entity runs or boots there. */
+  hasMachine(host: HostId, violin: ViolinId, entity: string): boolean {
+    return this.ranOn(host, violin, entity) || this.#stateOn(host, violin, entity) === 'booting'
+  }
+
+  #stateOn(host: HostId, violin: ViolinId, entity: string): RunState | undefined {
+    return findByName(this.#parts.records.view.runs.get(violin)?.get(host)?.body.entities ?? [], entity)
+      ?.state
   }
 
   /** Returns the connected other host that runs an entity; null: there is none, or it has an old release. */
@@ -129,7 +134,7 @@ export class MachineFiles {
     from: HostId,
     violin: ViolinId,
     entity: SpecEntity,
-    options: { readonly diskRoomMiB: number | undefined } | { readonly packedAt: number }
+    options: { readonly diskRoomMiB: number | undefined } | { readonly packedAt: number | null }
   ): Promise<Duplex> {
     const { mesh, records } = this.#parts
     const startsWith = records.hasCapability(from, 'movedEdits') ? digestOfFiles(entity) : undefined

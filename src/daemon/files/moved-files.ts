@@ -76,7 +76,7 @@ interface LateTransfer {
   /** Why the move still waits; empty when the transfer has ended. */
   reason: string
   /** See {@link fetchLateFiles}. */
-  missing?: string | null
+  missing?: string
 }
 
 export class MovedFiles {
@@ -181,12 +181,17 @@ export class MovedFiles {
     const slice = slices.get(violin)
     if (view === undefined || entity === undefined || slice === null) return null
     const transfer = this.#transfers.get(`${violin} ${name}`)
+    const hosts = files.otherHosts(
+      view,
+      entity,
+      (host) => !isLost(host) && files.hasMachine(host, violin, name)
+    )
     // Without a transfer, an earlier daemon has fetched the files.
-    const [from] =
-      transfer === undefined
-        ? files.otherHosts(view, entity, (host) => !isLost(host) && files.ranOn(host, violin, name))
-        : [transfer.from]
-    return from !== undefined && files.sendsLateFiles(from) ? { from, slice, entity, packedAt } : null
+    const from =
+      transfer === undefined ? hosts.find((host) => files.ranOn(host, violin, name)) : transfer.from
+    const canSend = (host: HostId): boolean => records.hasCapability(host, 'movedEdits')
+    const others = hosts.filter((host) => host !== from && canSend(host))
+    return from !== undefined && canSend(from) ? { from, packedAt, others, slice, entity } : null
   }
 
   async #fetchLate(move: Move, late: LateTransfer): Promise<void> {
@@ -205,7 +210,7 @@ export class MovedFiles {
     const transfer = this.#transfers.get(key)
     const late = this.#lateTransfers.get(key)
     this.#lateTransfers.delete(key)
-    if (late?.missing != null && late.run === run?.id) losses.expect(violin.id, machine.name, late.missing)
+    if (late?.missing && late.run === run?.id) losses.expect(violin.id, machine.name, late.missing)
     const hasCopy = transfer !== undefined && snapshots.ownCopy(violin.id, machine) !== null
     // An earlier daemon may have fetched the files.
     const hasMoved = transfer?.path != null || (run?.origin != null && machine.snapshotSeconds === undefined)

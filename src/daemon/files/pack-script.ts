@@ -117,9 +117,10 @@ export function moveScript(to: string, packedAt: number): string {
   return `rm -rf ${marksOf(to)}; mkdir -p ${marksOf(to)}/${packedAt}\n${packScript}`
 }
 
-/** Returns the script that packs the files that changed after {@link moveScript} began, except logs and folders. */
-export function lateScript(to: string, packedAt: number): string {
-  return `cd / && mark=${marksOf(to)}/${packedAt} && [ -e $mark ] || exit ${noMarkStatus}
+/** Returns the script that packs the files that changed after {@link moveScript} or the start, except logs and folders. */
+export function lateScript(to: string, packedAt: number | null): string {
+  const mark = packedAt === null ? startedPath : `${marksOf(to)}/${packedAt}`
+  return `cd / && mark=${mark} && [ -e $mark ] || exit ${noMarkStatus}
 since=$(stat -c %Z $mark) fraction=$(stat -c %z $mark | cut -c 20-29) only='! -type d'
 set -- "$@" /var/log
 ${packChanges}`
