@@ -1413,8 +1413,6 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
-                dryRun:
-                  type: boolean
                 timeoutMs:
                   type: integer
                   minimum: 0
@@ -1471,8 +1469,6 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
-                dryRun:
-                  type: boolean
                 timeoutMs:
                   type: integer
                   minimum: 0

@@ -333,8 +333,6 @@ export interface Service extends DeviceService {
     readonly lan: string
     /** Address without prefix length (default: the next free one). */
     readonly ip?: string
-    /** Changes nothing, and only returns a warning for each machine that would restart. */
-    readonly dryRun?: boolean
     readonly timeoutMs: number
   }): AsyncIterable<Progress>
   /** Removes a vNIC from a running entity. */
@@ -342,8 +340,6 @@ export interface Service extends DeviceService {
     readonly violin: string
     readonly entity: string
     readonly nic: string
-    /** Changes nothing, and only returns a warning for each machine that would restart. */
-    readonly dryRun?: boolean
     readonly timeoutMs: number
   }): AsyncIterable<Progress>
   /** Lists the images on this host. */

@@ -239,16 +239,11 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     entity: name,
     lan: name,
     ip: name.exactOptional(),
-    dryRun: z.boolean().exactOptional(),
     timeoutMs
   } satisfies Shape<Request<'addNic'>>),
-  removeNic: z.strictObject({
-    violin: name,
-    entity: name,
-    nic: name,
-    dryRun: z.boolean().exactOptional(),
-    timeoutMs
-  } satisfies Shape<Request<'removeNic'>>),
+  removeNic: z.strictObject({ violin: name, entity: name, nic: name, timeoutMs } satisfies Shape<
+    Request<'removeNic'>
+  >),
   images: noFields,
   pullImage: z.strictObject({ image: name, from: name.exactOptional() } satisfies Shape<
     Request<'pullImage'>

@@ -104,7 +104,7 @@ export function refused(ended: Ended, status: number, line: RegExp | string): vo
  * `then`. Standard output and error are one there.
  */
 export async function onTerminal(
-  bench: Pick<Bench, 'dir'>,
+  bench: Bench,
   args: readonly string[],
   keys: string,
   shown?: number,

@@ -1,10 +1,9 @@
 /** Tests the `mtu:` of a vLAN with both drivers and between hosts. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { onTerminal } from '../cli/violin.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { vmDriver } from './drivers.ts'
-import { apply, inside, meshOf, show, succeeded, until } from './world.ts'
+import { apply, inside, meshOf, succeeded, until } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
 after(() => lab[Symbol.asyncDispose]())
@@ -60,15 +59,10 @@ test('a vNIC with an MTU comes and goes while its machine keeps its files', asyn
   assert.doesNotMatch(await home.violin('events', 'net'), /without the files/)
 })
 
-test('`nic` asks only before a restart, and only at a terminal', async () => {
+test('`nic` warns of a restart', async () => {
   const router = 'routers: { r: { nics: [a, b], nat: b, driver: netns, on: p1 } }'
   await giveRouterImage(home.folder)
   await apply(home, `name: nat\nlans: { a: { subnet: 10.0.1.0/24 }, b: { subnet: 10.0.2.0/24 } }\n${router}`)
-  const add = (...args: string[]) =>
-    onTerminal({ dir: home.folder }, ['nic', 'add', 'nat/r', '--lan', ...args], 'n\n')
-  assert.match((await add('b')).stdout, /r restarts and loses its files: its services changed\. Continue\?/)
-  assert.equal((await show(home, 'nat')).version, 1)
-  assert.equal((await add('a')).status, 0)
-  assert.equal((await add('b', '--yes')).status, 0)
-  assert.match(succeeded(await home.runViolin(['nic', 'remove', 'nat/r', 'eth3'])).stderr, /r restarts/)
+  const { stderr } = succeeded(await home.runViolin(['nic', 'add', 'nat/r', '--lan', 'b']))
+  assert.match(stderr, /r restarts and loses its files: its services changed/)
 })

@@ -1,14 +1,11 @@
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
-import type { Progress } from '#api/results.ts'
-import { errorData } from '#core/base/errors.ts'
-import { confirm, type Context } from '../base/context.ts'
+import type { Context } from '../base/context.ts'
 import { showProgress } from '../base/progress.ts'
 import { resolvePart } from '../input/names.ts'
-import { durationFlag, entityArgument, type JsonFlag, jsonFlag, yesFlag } from './common.ts'
+import { durationFlag, entityArgument, type JsonFlag, jsonFlag } from './common.ts'
 
 interface Flags extends JsonFlag {
   readonly timeout: number
-  readonly yes?: boolean
 }
 
 interface AddFlags extends Flags {
@@ -35,26 +32,26 @@ const add: Command<Context> = buildCommand<AddFlags, [target: string], Context>(
         brief: 'Its address (default: the next free one)'
       },
       timeout,
-      ...yesFlag,
       ...jsonFlag
     },
     positional: { kind: 'tuple', parameters: [entityArgument] }
   },
-  async func({ lan, ip, timeout: timeoutMs, ...flags }, target) {
+  async func({ lan, ip, timeout: timeoutMs, json }, target) {
     const address = ip === undefined ? {} : { ip }
-    const request = { ...(await resolvePart(this.service, target)), lan, ...address, timeoutMs }
-    await changeNics(
-      (options) => this.service.addNic({ ...request, ...options }),
-      flags,
-      `adding a vNIC to ${target}`
-    )
+    const adding = this.service.addNic({
+      ...(await resolvePart(this.service, target)),
+      lan,
+      ...address,
+      timeoutMs
+    })
+    await showProgress(adding, json === true, `adding a vNIC to ${target}`)
   }
 })
 
 const remove: Command<Context> = buildCommand<Flags, [target: string, nic: string], Context>({
   docs: { brief: 'Remove a vNIC from a running entity' },
   parameters: {
-    flags: { timeout, ...yesFlag, ...jsonFlag },
+    flags: { timeout, ...jsonFlag },
     positional: {
       kind: 'tuple',
       parameters: [
@@ -63,13 +60,9 @@ const remove: Command<Context> = buildCommand<Flags, [target: string, nic: strin
       ]
     }
   },
-  async func({ timeout: timeoutMs, ...flags }, target, nic) {
-    const request = { ...(await resolvePart(this.service, target)), nic, timeoutMs }
-    await changeNics(
-      (options) => this.service.removeNic({ ...request, ...options }),
-      flags,
-      `removing ${nic} from ${target}`
-    )
+  async func({ timeout: timeoutMs, json }, target, nic) {
+    const removing = this.service.removeNic({ ...(await resolvePart(this.service, target)), nic, timeoutMs })
+    await showProgress(removing, json === true, `removing ${nic} from ${target}`)
   }
 })
 
@@ -77,28 +70,6 @@ export const nic: RouteMap<Context> = buildRouteMap({
   routes: { add, remove },
   docs: { brief: 'Add and remove vNICs of running entities' }
 })
-
-/** Runs a change. At a terminal it first asks if machines would restart. */
-async function changeNics(
-  change: (options: { readonly dryRun?: true }) => AsyncIterable<Progress>,
-  { yes = false, json = false }: Omit<Flags, 'timeout'>,
-  text: string
-): Promise<void> {
-  const restarts = yes || json || !process.stdin.isTTY ? [] : await warningsOf(change({ dryRun: true }))
-  if (restarts.length > 0) await confirm(`${restarts.join('; ')}. Continue?`, false)
-  await showProgress(change({}), json, text)
-}
-
-async function warningsOf(dryRun: AsyncIterable<Progress>): Promise<string[]> {
-  const warnings: string[] = []
-  try {
-    for await (const row of dryRun) if (row.kind === 'warning') warnings.push(row.text)
-  } catch (error: unknown) {
-    // A daemon of an older release rejects a dry run.
-    if (errorData(error).code !== 'usage') throw error
-  }
-  return warnings
-}
 
 /** Removes the prefix length, which the vLAN determines. */
 function bareAddress(text: string): string {

@@ -87,10 +87,10 @@ export class EntityChanges {
 
   /**
    * Adds a vNIC to an entity (`change` is a spec), or removes one (`change` is its name). Reports the progress until
-   * the machine has applied the change. With `dryRun`, only reports the warnings.
+   * the machine has applied the change.
    */
   async *changeNics(
-    { violin: name, entity, timeoutMs, dryRun }: Omit<Parameters<Service['removeNic']>[0], 'nic'>,
+    { violin: name, entity, timeoutMs }: Omit<Parameters<Service['removeNic']>[0], 'nic'>,
     change: NicSpec | string
   ): AsyncGenerator<Progress, void, void> {
     const { changes, statuses, violins } = this.#parts
@@ -98,9 +98,8 @@ export class EntityChanges {
     const removed = typeof change === 'string' ? change : null
     let added = null as SpecNic | null
     let warnings: readonly Progress[] = []
-    const before = violins.findOwned(name)
-    const inOlderSlices = await machinesInOlderSlices(this.#parts, before)
-    const edit = (spec: Spec): Spec => {
+    const inOlderSlices = await machinesInOlderSlices(this.#parts, violins.findOwned(name))
+    const violin = await changes.change(name, (spec) => {
       const { spec: changed, nic } =
         typeof change === 'string'
           ? { spec: removeNic(spec, entity, change), nic: null }
@@ -108,12 +107,7 @@ export class EntityChanges {
       added = nic
       warnings = restartWarnings(spec, changed, inOlderSlices).map((text) => ({ kind: 'warning', text }))
       return changed
-    }
-    if (dryRun === true) {
-      edit(before.spec as Spec)
-      return yield* warnings
-    }
-    const violin = await changes.change(name, edit)
+    })
     yield* warnings
     yield { kind: 'step', text: `version ${violin.version} is signed and stored` }
     yield* changes.distribute(violin)
