@@ -109,6 +109,19 @@ type OwnFiles = Pick<TopologyEntity, 'files' | 'shared' | 'run' | 'written'>
 const serviceWords = { [frrPath]: 'frr', [firewallPath]: 'firewall', [clickPath]: 'click' } as const
 const lessRemedy = 'put programs and data that rarely change into an image'
 
+/** Throws the result of `errorOf` if the files of a topology or a lab are too large together. */
+export function checkTotalSize(
+  bytes: number,
+  maxBytes: number,
+  errorOf: (what: string, remedy: string) => Error
+): void {
+  if (bytes > maxBytes)
+    throw errorOf(
+      `the files have at least ${mib(bytes)} MiB in total; the limit is ${mib(maxBytes)} MiB`,
+      lessRemedy
+    )
+}
+
 /** Reads each file of a topology once and enforces the limits of all files. */
 export class LocalFiles {
   /** Reads links, which can name the files of traces. */
@@ -151,9 +164,7 @@ export class LocalFiles {
   }
 
   #checkTotal(bytes: number, at: Path): void {
-    if (bytes <= maxFilesBytes) return
-    const what = `the files have at least ${mib(bytes)} MiB in total; the limit is ${mib(maxFilesBytes)} MiB`
-    throw this.#source.errorAt(at, what, lessRemedy)
+    checkTotalSize(bytes, maxFilesBytes, (what, remedy) => this.#source.errorAt(at, what, remedy))
   }
 
   /** Returns the files of the equal entities `names`, including the defaults. Throws ViolinError `topology-invalid`. */

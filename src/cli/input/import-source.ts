@@ -4,7 +4,7 @@ import { basename, dirname, join, relative, resolve, sep } from 'node:path'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
-import type { LocalFile } from '#topology/files.ts'
+import { checkTotalSize, type LocalFile } from '#topology/files.ts'
 import {
   looksLikeContainerlab,
   readContainerlab
@@ -164,7 +164,7 @@ function decodeXml(data: Uint8Array, path: string): string {
 }
 
 /** Lists the files below a folder; `skipped` lists special files and links to the outside. */
-function readFolder(root: string): Folder {
+function readFolder(root: string): Required<Folder> {
   const real = realpathSync(root)
   const files: string[] = []
   const folders: string[] = []
@@ -202,7 +202,16 @@ function readFolder(root: string): Folder {
     contents.set(path, file)
     return file
   }
-  return { files, folders, skipped, read }
+  const checkSizes = (paths: readonly string[]): void =>
+    checkTotalSize(
+      paths.reduce(
+        (sum, path) => sum + (statSync(join(root, path), { throwIfNoEntry: false })?.size ?? 0),
+        0
+      ),
+      maxFilesBytes,
+      (what, remedy) => new ViolinError('topology-invalid', `${root}: ${what}`, remedy)
+    )
+  return { files, folders, skipped, checkSizes, read }
 }
 
 /** Lists the files below `root` by their paths relative to `folder`, which is inside it. */
@@ -214,12 +223,14 @@ function readAround(folder: string, root: string): Folder {
       'choose a folder above it for --lab-root'
     )
   const [from, top] = [realpathSync(folder), realpathSync(root)]
-  const { files, folders = [], skipped, read } = readFolder(top)
+  const { files, folders, skipped, checkSizes, read } = readFolder(top)
+  const fromTop = (path: string): string => relative(top, join(from, path))
   return {
     files: files.map((path) => relative(from, join(top, path))).toSorted(),
     folders: folders.map((path) => relative(from, join(top, path))),
-    skipped,
-    read: (path) => read(relative(top, join(from, path)))
+    skipped: skipped.map(({ path, why }) => ({ path: relative(from, join(top, path)), why })),
+    checkSizes: (paths) => checkSizes(paths.map(fromTop)),
+    read: (path) => read(fromTop(path))
   }
 }
 

@@ -1,6 +1,8 @@
 /** Presents a ZIP archive as the folder of a lab. Nothing is unpacked to the disk. */
 import { closeSync, constants, openSync, readSync, statSync } from 'node:fs'
 import { listZip } from '#archive/zip.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { checkTotalSize } from '#topology/files.ts'
 import type { Folder } from '#topology/import/foreign.ts'
 
 /** Maximum size of all files that are read, because a small archive can unpack to any size. */
@@ -37,5 +39,11 @@ export function readZipFolder(archive: string, maxBytesOf: (path: string) => num
       throw new Error(`the archive unpacks to over ${maxUnpackedBytes} bytes`)
     return { data: entry.read(), mode: (entry.mode & 0o111) === 0 ? 0o644 : 0o755 }
   }
-  return { files: files.toSorted(), skipped, read }
+  const checkSizes = (paths: readonly string[]): void =>
+    checkTotalSize(
+      paths.reduce((sum, path) => sum + (entries.get(path)?.bytes ?? 0), unpackedBytes),
+      maxUnpackedBytes,
+      (what) => new ViolinError('topology-invalid', `${archive}: ${what}`, 'unpack it, and choose its folder')
+    )
+  return { files: files.toSorted(), skipped, checkSizes, read }
 }

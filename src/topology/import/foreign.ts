@@ -191,6 +191,8 @@ export interface Folder {
   readonly folders?: readonly string[]
   /** Paths missing in {@link files}, with the reason. */
   readonly skipped: readonly { readonly path: string; readonly why: string }[]
+  /** Rejects files that are too large together, without reading them. Throws ViolinError. Absent: they are in memory. */
+  readonly checkSizes?: (paths: readonly string[]) => void
   /** Throws Error if a file cannot be read. */
   readonly read: (path: string) => { readonly data: Uint8Array; readonly mode: number }
 }

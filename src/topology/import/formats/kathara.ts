@@ -313,6 +313,9 @@ function filesOf(
   for (const { path, why } of folder.skipped)
     if (isUsed(path.split('/')[0]?.replace(/\.(?:startup|shutdown)$/, '')) || path === depName)
       notes.add(at(path, 0), 'files', `is not imported: ${why}`)
+  folder.checkSizes?.(
+    folder.files.filter((path) => isUsed(/^([^/]+)(?:\/|\.(?:startup|shutdown)$)/.exec(path)?.[1]))
+  )
   for (const path of folder.files) {
     const [top, ...rest] = path.split('/')
     const place = at(path, 0)

@@ -7,6 +7,7 @@ import { type ContainerSettings, isContainerUser, maxWaitSeconds } from '#core/s
 import { resolvPath } from '#core/routing/config-paths.ts'
 import { isRouting, memoryMiBOf } from '../../container.ts'
 import { ContainerlabFile, type Found, nodeKeys } from './file.ts'
+import { type Bind, checkBindSizes, localPath, parseBinds, readBinds } from './binds.ts'
 import { certificatesOf } from './certificates.ts'
 import { aliasCommands, healthCommands, resolverFiles } from './docker.ts'
 import { isBridge, isExternal, type LinkedNode, readLinks } from './links.ts'
@@ -25,7 +26,6 @@ import {
   type Place
 } from '../../foreign.ts'
 import { type ForeignPort, portNetwork } from '../../network/real-network.ts'
-import { placeholderFile } from '../../startup/lab-paths.ts'
 import { withSharedBinds } from '../shared-folders.ts'
 
 /** Kinds of nodes that run FRR, whose configuration is their `startup-config`. */
@@ -39,8 +39,6 @@ interface Context {
   readonly lab: ContainerlabFile
   readonly name: string
   readonly folder: Folder
-  /** Whether the lab is read as release 0.2.0 did. */
-  readonly isFormer: boolean
   /** The commands that add all `aliases` to /etc/hosts. */
   readonly aliases: readonly ForeignCommand[]
   /** Whether the lab sets addresses of the management network. */
@@ -78,7 +76,7 @@ function readExpanded(
   notes: Notes,
   isFormer: boolean
 ): ForeignLab {
-  const lab = new ContainerlabFile(expanded, file, notes)
+  const lab = new ContainerlabFile(expanded, file, notes, isFormer)
   const { topology } = lab.content
   lab.noteUnsupported([], lab.content, new Set(['name', 'topology', 'prefix', 'mgmt', 'settings']))
   lab.noteUnsupported(['topology'], topology, new Set(['defaults', 'kinds', 'groups', 'nodes', 'links']))
@@ -90,14 +88,19 @@ function readExpanded(
       'start-up commands',
       `the commands of ${node} are for this host, and are not run`
     )
-  const { nodes: links, outside } = readLinks(lab, isFormer)
+  const { nodes: links, outside } = readLinks(lab)
   const machines = names.filter((node) => !isBridge(lab, node) && !isExternal(lab, node))
   const hasManagementAddresses = machines.some((node) => statesManagementAddress(lab, node))
   const managed = machines.filter((node) => isManaged(lab, node, links.get(node)))
   const management = isFormer ? formerManagementOf(lab, managed, machines) : managementOf(lab, managed)
   const aliases = isFormer ? [] : aliasCommands(lab, managed)
   const name = lab.content.name.replaceAll(/__git(?:Branch|Hash)__/g, 'none')
-  const context: Context = { lab, name, folder, isFormer, aliases, hasManagementAddresses, management }
+  const context: Context = { lab, name, folder, aliases, hasManagementAddresses, management }
+  if (!isFormer)
+    checkBindSizes(
+      folder,
+      machines.flatMap((node) => bindsOf(context, node))
+    )
   const outsideNetworks = new Set(outside.map(({ network }) => network))
   const nodes = machines.map((node) =>
     readNode(context, node, links.get(node) ?? { nics: [], commands: [] }, outsideNetworks)
@@ -142,7 +145,7 @@ function readNode(
   const image = linuxKinds.has(kind) ? imageOf(context, name) : null
   noteNetworkMode(lab, name)
   const commands = commandsOf(context, name)
-  const files = filesOf(context, name, kind)
+  const files = readBinds(lab, context.folder, bindsOf(context, name))
   const networks = new Set(links.nics.map(({ network }) => network))
   for (const network of [...outsideNetworks, portNetwork]) networks.delete(network)
   const isRouter = kind !== 'linux' || isRouting(image?.reference ?? '')
@@ -163,7 +166,7 @@ function readNode(
     memoryMiB: memoryOf(lab, name),
     files: [
       ...files,
-      ...(context.isFormer || disk !== null || files.some(({ path: one }) => one === resolvPath)
+      ...(lab.isFormer || disk !== null || files.some(({ path: one }) => one === resolvPath)
         ? []
         : resolverFiles(lab, name)),
       ...(frrKinds.has(kind) && files.length === 0 ? [frrDaemonsFile(lab.at(path))] : [])
@@ -172,8 +175,8 @@ function readNode(
 }
 
 /** Returns the `startup-delay` and the `cpu` of a node. */
-function limitsOf({ lab, isFormer }: Context, name: string): Pick<ForeignNode, 'waitSeconds' | 'cpuLimit'> {
-  if (isFormer) return {}
+function limitsOf({ lab }: Context, name: string): Pick<ForeignNode, 'waitSeconds' | 'cpuLimit'> {
+  if (lab.isFormer) return {}
   const [seconds, cpu] = [delayOf(lab, name), lab.first(name, 'cpu')]
   if (seconds > maxWaitSeconds)
     lab.notes.add(
@@ -260,7 +263,7 @@ function containerNames({ lab, name }: Context): ForeignCommand[] {
 }
 
 /** Returns the commands that containerlab runs in a node: kernel settings, those of its stages, `exec`, and its health check. */
-function commandsOf({ lab, name: labName, isFormer }: Context, name: string): ForeignCommand[] {
+function commandsOf({ lab, name: labName }: Context, name: string): ForeignCommand[] {
   const path = ['topology', 'nodes', name]
   const settings = Object.entries(lab.merged(name, 'sysctls')).map(([key, value]): ForeignCommand => ({
     text: /^[\w./-]+$/.test(key) && /^[\w ./-]*$/.test(value) ? `sysctl -w ${key}='${value}'` : ':',
@@ -284,7 +287,7 @@ function commandsOf({ lab, name: labName, isFormer }: Context, name: string): Fo
     words: splitCommand(expandMagic(value, labName, name))
   })
   const exec = lab.all(name, 'exec')
-  if (!isFormer) {
+  if (!lab.isFormer) {
     const healthy = staged.filter((one) => one.path.at(-2) === 'healthy')
     const first = [...staged.filter((one) => !healthy.includes(one)), ...exec]
     return [...settings, ...first.map(toCommand), ...healthCommands(lab, name), ...healthy.map(toCommand)]
@@ -306,7 +309,7 @@ function predecessorsOf({ lab }: Context, name: string): string[] {
 
 function envFilesOf({ lab, name: labName, folder }: Context, name: string): Record<string, string> {
   const parts = lab.all(name, 'env-files').map(({ value, path }) => {
-    const local = localPath(expandMagic(value, labName, name))
+    const local = localPath(lab, expandMagic(value, labName, name))
     try {
       if (!folder.files.includes(local)) throw new Error('it is not in the folder of the lab')
       return parseEnvFile(decodeText(folder.read(local).data))
@@ -332,9 +335,9 @@ function memoryOf(lab: ContainerlabFile, name: string): number | null {
   return memory
 }
 
-/** Returns the bound files of a node. Of several with the same path inside, the last one counts. */
-function filesOf(context: Context, name: string, kind: string): ForeignFile[] {
-  const { lab } = context
+/** Returns the binds of a node, with one for the `startup-config` of FRR. */
+function bindsOf({ lab, name: labName }: Context, name: string): Bind[] {
+  const kind = lab.kindOf(name)
   const config = lab.first(name, 'startup-config')
   if (config !== null && !frrKinds.has(kind))
     lab.notes.add(
@@ -348,55 +351,7 @@ function filesOf(context: Context, name: string, kind: string): ForeignFile[] {
       : []),
     ...lab.all(name, 'binds')
   ]
-  const files = binds.flatMap((bind) => readBind(context, name, bind))
-  return [...new Map(files.map((file) => [file.path, file])).values()]
-}
-
-/** Returns a bound file, or all files of a bound folder. */
-function readBind({ lab, name: labName, folder }: Context, name: string, bind: Found<string>): ForeignFile[] {
-  const { value, path } = bind
-  const [from = '', to = '', flags = ''] = expandMagic(value, labName, name).split(':')
-  const place = lab.at(path)
-  const skip = (what: string, why: string): ForeignFile[] => {
-    lab.notes.add(place, 'files', `${what.slice(0, 200)} is not imported: ${why}`)
-    return []
-  }
-  const local = localPath(from)
-  const inside = to.replace(/\/+$/, '')
-  const children = folder.files.filter((one) => one.startsWith(`${local}/`))
-  const isFile = folder.files.includes(local)
-  const isEmpty = children.length === 0 && folder.folders?.includes(local) === true
-  if (inside === '' || (!isFile && !isEmpty && children.length === 0)) {
-    if (/^[/~]/.test(from)) return skip(value, 'it is outside the folder of the lab')
-    const parent = /^(?:\.\.\/)+/.exec(local)?.[0]
-    const isAllowed = parent === undefined || folder.files.some((one) => one.startsWith(parent))
-    const remedy = 'allow a folder that contains both with --lab-root FOLDER'
-    return skip(
-      value,
-      isAllowed ? 'the file does not exist' : `it is outside the folder of the lab; ${remedy}`
-    )
-  }
-  const isWritable = !isFile && !flags.split(',').includes('ro')
-  const bound = isWritable
-    ? { bind: { path: inside, source: local, count: Math.max(1, children.length) } }
-    : {}
-  if (isEmpty)
-    return [{ path: `${inside}/${placeholderFile}`, place, ...bound, data: new Uint8Array(), mode: 0o644 }]
-  const read = (source: string, target: string): ForeignFile[] => {
-    try {
-      return [{ path: target, place, ...bound, ...folder.read(source) }]
-    } catch (error: unknown) {
-      return skip(source, reasonOf(error))
-    }
-  }
-  return isFile
-    ? read(local, inside)
-    : children.flatMap((one) => read(one, `${inside}${one.slice(local.length)}`))
-}
-
-/** Returns a path relative to the folder of the lab. */
-function localPath(path: string): string {
-  return path.replace(/^(\.\/+)+/, '').replace(/\/+$/, '')
+  return parseBinds(lab, labName, name, binds)
 }
 
 /** Returns whether a YAML text looks like a containerlab file. */

@@ -208,14 +208,17 @@ export class ContainerlabFile {
   readonly source: Source
   readonly content: Content
   readonly notes: Notes
+  /** Whether the lab is read as release 0.2.0 did. */
+  readonly isFormer: boolean
   readonly #file: string
 
   /** Throws `topology-invalid`. */
-  constructor(yaml: string, file: string, notes: Notes) {
+  constructor(yaml: string, file: string, notes: Notes, isFormer: boolean) {
     const limit = { paths: ['topology.nodes'], max: maxEntities, remedy: 'split it into several labs' }
     this.source = new Source(yaml, file, limit)
     this.#file = file
     this.notes = notes
+    this.isFormer = isFormer
     const parsed = schema.safeParse(withCurrentKeys(this.source.value()))
     if (parsed.success) this.content = parsed.data
     else {

@@ -44,17 +44,14 @@ export function isExternal(lab: ContainerlabFile, node: string): boolean {
 }
 
 /** Returns the links of each node, and those that lead out of the lab. Throws `topology-invalid`. */
-export function readLinks(
-  lab: ContainerlabFile,
-  isFormer: boolean
-): {
+export function readLinks(lab: ContainerlabFile): {
   readonly nodes: ReadonlyMap<string, LinkedNode>
   readonly outside: readonly OutsideLink[]
 } {
   const nodes = new Map<string, LinkedNode>()
   const outside: OutsideLink[] = []
   const networks = new Set<string>()
-  const inner = isFormer ? new Map<string, InnerBridge>() : innerBridges(lab)
+  const inner = lab.isFormer ? new Map<string, InnerBridge>() : innerBridges(lab)
   const vlanOf = mergeBridges(lab, inner)
   const linked = (name: string): LinkedNode =>
     nodes.get(name) ?? (nodes.set(name, { nics: [], commands: [] }).get(name) as LinkedNode)

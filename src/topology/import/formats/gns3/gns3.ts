@@ -28,6 +28,9 @@ export function readGns3(
   const project = parseGns3(text, file)
   const context: ProjectContext = { project, folder, label, notes }
   const all = new Map(project.topology.nodes.map((node) => [node.node_id, node]))
+  folder.checkSizes?.(
+    folder.files.filter((path) => all.has(/^project-files\/(?:docker|vpcs)\/([^/]+)\//.exec(path)?.[1] ?? ''))
+  )
   const nics = nicsOfLinks(
     project.topology.links.flatMap((link) => readLink(link, all, context)),
     notes
