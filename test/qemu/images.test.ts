@@ -60,6 +60,11 @@ test('stored files arrive, and a shared folder is the same in a netns machine', 
   assert.equal(await sh('q/x', 'stat -c %a /common/note; cat /common/note'), '600\nhello')
 })
 
+test('a write to a shared folder reaches the host at once, so that a full disk can fail it', async () => {
+  await sh('q/r', '{ echo early; setsid sleep 600 & } >/common/open 2>&1 </dev/null; sleep 1')
+  assert.equal(await sh('q/x', 'cat /common/open'), 'early')
+})
+
 test('each end of a cable loses its carrier while the other is down', async () => {
   for (const [near, far] of [
     ['q/x', 'q/r'],

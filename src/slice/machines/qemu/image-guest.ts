@@ -128,7 +128,8 @@ function mountScript(folders: readonly HostFolder[]): string {
   const lines = [
     'modprobe -a 9pnet_virtio 9p',
     `mkdir -p ${all}`,
-    `mount -t 9p -o trans=virtio,msize=512000,cache=mmap,noxattr,access=any folders ${all}`,
+    // Without `directio`, a write to a full disk succeeds, and the kernel drops its data when the file is closed.
+    `mount -t 9p -o trans=virtio,msize=512000,cache=mmap,directio,noxattr,access=any folders ${all}`,
     ...folders.map(({ target }) => `mkdir -p ${target}\nmount -o bind ${all}${target} ${target}`),
     `umount ${all}`
   ]
