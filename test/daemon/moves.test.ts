@@ -197,3 +197,12 @@ test('an apply adds no spare host whose outdated claim would stop the running ma
   const [vhost] = owner.violins.find('net').spec?.entities ?? []
   assert.deepEqual(vhost?.hosts, [owner.host.identity.id, other.host.identity.id])
 })
+
+test('a waiting move ends when its target is revoked', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [owner, , washington] = await meshWithVhost(stack)
+  makeUnresponsive(washington)
+  const { ended } = await untilSigned(owner.moves.moveEntity('net', 'vhost1', 'washington', timeoutMs))
+  await owner.revocations.revoke('washington')
+  await assert.rejects(ended, refusal('refused', /^washington is no longer a member/))
+})

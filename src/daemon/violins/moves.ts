@@ -67,6 +67,7 @@ export class Moves {
     const where = peers.nameOf(target.id)
     const moved = entityOf(violin.spec as Spec, entityName)
     if (moved.stopped === true) {
+      yield* this.#warnOfKeptFiles(moved, target.id)
       yield {
         kind: 'done',
         text: `${entityName} is stopped; it will start on ${where} (violin start ${violin.name}/${entityName})`
@@ -108,6 +109,14 @@ export class Moves {
     )
   }
 
+  *#warnOfKeptFiles({ name, keptOn }: SpecEntity, target: HostId): Generator<Progress, void, void> {
+    if (keptOn === undefined || keptOn === target) return
+    yield {
+      kind: 'warning',
+      text: `the files of ${name} stay on ${this.#parts.peers.nameOf(keptOn)} until it starts`
+    }
+  }
+
   *#warnOfSharedFolders(violin: ViolinView, name: string, target: HostId): Generator<Progress, void, void> {
     const { images, peers } = this.#parts
     const entity = entityOf(images.topologyFiles.specOf(violin) as Spec, name)
@@ -145,9 +154,16 @@ export class Moves {
         : `${where} does not answer ${after}; whether ${entityName} runs there is unknown`
   }
 
-  /** Throws ViolinError `refused` if a later version moves the entity elsewhere, stops it or removes it. */
+  /** Throws ViolinError `refused` if the target is no member any more, or a later version moves, stops or removes the entity. */
   #assertStillWanted(violin: ViolinView, entityName: string, target: HostId): void {
-    this.#parts.changes.assertCurrent(violin)
+    const { changes, peers } = this.#parts
+    changes.assertCurrent(violin)
+    if (peers.isFormerMember(target))
+      throw new ViolinError(
+        'refused',
+        `${peers.nameOf(target)} is no longer a member of the mesh`,
+        `see where ${entityName} runs: violin show ${violin.name}`
+      )
     const now = this.#parts.records.view.violins.get(violin.id)
     const entity = now?.spec?.entities.find((one) => one.name === entityName)
     if (now !== undefined && (entity?.hosts[0] !== target || entity.stopped === true))
