@@ -19,6 +19,8 @@ import type { SliceSpec } from '#slice/contract.ts'
 
 /** File with the last change of FRR's configuration. */
 const changePath = '/run/frr/change.conf'
+/** Folder for a generated configuration that the user has edited, and that a change replaces. */
+const replacedFrrFolder = '/var/lib/violin/replaced/etc/frr'
 
 export const hostsPath = '/etc/hosts'
 
@@ -134,9 +136,15 @@ function frrCommands(before: SpecEntity, after: SpecEntity): string[] {
   const { remove, add } = frrChange(old, current)
   const write = (text: string, path: string): string => `printf %s ${quote(text)} > ${path}`
   return [
-    write(current, frrPath),
     ...(remove === '' ? [] : [write(remove, changePath), `vtysh -f ${changePath} || true`]),
-    ...(add === '' ? [] : [write(add, changePath), `vtysh -f ${changePath}`])
+    ...(add === '' ? [] : [write(add, changePath), `vtysh -f ${changePath}`]),
+    // Only `write` adds this line. Writing again keeps the user's statements.
+    `if grep -qs '^frr version ' ${frrPath}; then vtysh -c write; else`,
+    `if [ -f ${frrPath} ] && [ "$(cat ${frrPath})" != ${quote(old.trimEnd())} ]; then`,
+    `mkdir -p ${replacedFrrFolder}; cp ${frrPath} ${replacedFrrFolder}`,
+    'fi',
+    write(current, frrPath),
+    'fi'
   ]
 }
 
