@@ -2994,6 +2994,11 @@ paths:
                     properties:
                       version:
                         type: number
+                      warnings:
+                        description: "Problems of the started machines, such as lost files; absent: none."
+                        type: array
+                        items:
+                          type: string
         4XX:
           $ref: "#/components/responses/Failed"
   /link:

@@ -306,7 +306,11 @@ export interface Service extends DeviceService {
     /** Also deletes the files that the entity keeps. */
     readonly reset?: boolean
     readonly timeoutMs: number
-  }): Promise<{ readonly version: number }>
+  }): Promise<{
+    readonly version: number
+    /** Problems of the started machines, such as lost files; absent: none. */
+    readonly warnings?: readonly string[]
+  }>
   /**
    * Changes the link of a vNIC and waits until the change applies: `reset` first removes all settings, `set` changes
    * some, `down` cuts or restores the link, `carrier: false` cuts it and removes the machine's carrier.

@@ -156,6 +156,11 @@ export type HoldStep = 'pause' | 'save' | 'check' | 'hold' | 'renew' | 'release'
 /** The reason of a machine that boots when a hold has ended. */
 export const heldNotice = 'waits for the other hosts of a rollback'
 
+/** Returns the beginning of the warning of a machine that restarted because a live change failed. */
+export function failedChangeNotice(version: number): string {
+  return `it restarted, because the live change to version ${version} failed`
+}
+
 /** Requests: each method with its parameters and its result. */
 export interface SliceMethods {
   /** The first request of a connection. A slice refuses generations below the highest that connected. */

@@ -10,16 +10,18 @@ import { join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
+import { printable } from '#core/base/printable.ts'
 import { defaultKeptMiB } from '#core/layout/limits.ts'
 import { keptName } from '#core/run/kept-files.ts'
 import { isLiveChange, nicChanges, needsSameMachine } from '#core/run/machine-change.ts'
 import { bootQueueReason } from '#core/run/move-reports.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
-import type { DriverName } from '#core/spec/drivers.ts'
+import { type DriverName, isMachine } from '#core/spec/drivers.ts'
 import { lanMtu, type RestartPolicy } from '#core/spec/words.ts'
 import type { TapRequest } from './tap-requests.ts'
 import {
+  failedChangeNotice,
   heldNotice,
   copyName,
   movedMemoryName,
@@ -49,6 +51,8 @@ const maxFailures = 8
 const failureResetMs = 600_000
 /** Time after which a `run` script is named as the reason of a long boot. */
 const slowScriptMs = 5_000
+/** Longest output of a guest in a warning. */
+const maxReasonLength = 300
 
 export interface EntitiesOptions {
   readonly violin: ViolinId
@@ -307,6 +311,7 @@ export class Entities {
     const { run } = entry
     const desired = this.#isUnguarded(entry) ? null : entry.desired
     const isRunning = run !== null && !entry.hasFailed && run.runningSince !== null
+    if (isRunning) this.#setChanging(entry, desired !== null && !needsSameMachine(run.spec, desired))
     if (isRunning && desired !== null && isLiveChange(run.spec, desired)) {
       if (this.hold.isPaused(run)) return false
       await this.#changeLive(entry, run, desired)
@@ -474,16 +479,25 @@ export class Entities {
       const port = run.ports.get(name)
       if (port !== undefined) run.removedPorts.add(port)
     }
+    const notice = failedChangeNotice(this.#version)
     run.spec = desired
     try {
       await run.machine.change(desired, this.#macsOf(desired))
       // The machine may have been replaced meanwhile.
       if (entry.run === run && run.isNetworkUp) this.#openPorts(entry, run)
-      this.#options.onChange(this.#status(entry))
     } catch (error: unknown) {
-      this.#options.log.debug('change', { entity: entry.name, error: errorData(error).message })
-      if (entry.run === run) await this.#stopMachine(entry, run)
+      if (entry.run !== run) return
+      await this.#stopMachine(entry, run)
+      // A door restarts for every change.
+      if (isMachine(desired))
+        entry.failedChange = `${notice}: ${printable(errorData(error).message, maxReasonLength)}`
     }
+  }
+
+  #setChanging(entry: EntityEntry, isChanging: boolean): void {
+    if (entry.isChanging === isChanging) return
+    entry.isChanging = isChanging
+    this.#options.onChange(this.#status(entry))
   }
 
   #macsOf({ name, nics }: SliceEntity): Map<string, Mac> {
@@ -507,6 +521,7 @@ export class Entities {
       this.#portUp.delete(port)
     }
     entry.run = null
+    if (run.runningSince !== null) entry.failedChange = null
     await rm(join(this.#options.folder, entry.name), { recursive: true, force: true })
     if (entry.state === 'stopped') this.#setState(entry, 'stopped', '')
     this.#reconcilePending(entry)
@@ -621,6 +636,7 @@ export class Entities {
     entry.state = state
     entry.reason = reason
     if (state === 'booting') entry.bootMs = null
+    if (state === 'running' || state === 'failed') entry.isChanging = false
     this.#options.onChange(this.#status(entry))
   }
 

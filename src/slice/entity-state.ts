@@ -35,6 +35,10 @@ export interface EntityEntry {
   /** Whether the machine in `run` has failed. */
   hasFailed: boolean
   isReconciling: boolean
+  /** Whether a running machine got a new spec, and neither runs with it yet nor has failed. */
+  isChanging: boolean
+  /** Warning about the failed live change that ended the former machine; null: none did. */
+  failedChange: string | null
   /** A higher claim of another host. */
   superseded: EntityStatus['superseded']
   state: EntityState
@@ -55,6 +59,8 @@ export function createEntry(name: string): EntityEntry {
     run: null,
     hasFailed: false,
     isReconciling: false,
+    isChanging: false,
+    failedChange: null,
     superseded: null,
     state: 'pending',
     reason: '',
@@ -89,13 +95,16 @@ export function statusOf(
     return { name: nic.name, lan: nic.lan, mac: macOf(name, nic.name), up: port !== undefined && isUp(port) }
   })
   const claim = desired?.claim ?? run?.spec.claim ?? 0
-  const warnings = run === null ? [] : [...killWarnings(run), ...run.warnings].slice(0, maxWarnings)
+  const restart = entry.failedChange === null ? [] : [entry.failedChange]
+  const warnings =
+    run === null ? [] : [...restart, ...killWarnings(run), ...run.warnings].slice(0, maxWarnings)
   const firstProcess = run?.machine.firstProcess ?? null
   return {
     ...{ name, state, reason, claim, superseded, again: entry.retryTimer !== null, bootMs, nics },
     ...(firstProcess === null ? {} : { firstProcess }),
     ...(run === null ? {} : { run: run.identity }),
     ...(run?.isRestored === true ? { isRestored: true } : {}),
+    ...(entry.isChanging && desired !== null ? { isChanging: true } : {}),
     ...(warnings.length === 0 ? {} : { warnings })
   }
 }

@@ -76,6 +76,8 @@ export const entityStatus = z.object({
   run: entityRun.exactOptional(),
   /** It has continued with the memory of a checkpoint; absent: it has booted. */
   isRestored: z.literal(true).exactOptional(),
+  /** Its machine has not finished a change, live or by a restart; absent: it has, or the slice is of an older release. */
+  isChanging: z.literal(true).exactOptional(),
   bootMs: z.number().nullable(),
   /** Problems of an entity that runs, one line each; absent: none. */
   warnings: z

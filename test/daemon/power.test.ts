@@ -45,3 +45,32 @@ test('a machine in place of a VIOLIN is answered with the name of its VIOLIN', a
   await collect(host.changes.apply(oneLan('net', ['one']), false, 20_000))
   assert.throws(() => host.violins.find('vhost1'), { code: 'unknown-violin', remedy: /^write net; / })
 })
+
+test('a start outlasts a change of another machine, and ends when a stop undoes it', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [host] = (await meshOf(['one'], stack)) as [TestHost]
+  await collect(host.changes.apply(oneLan('net', ['one', 'one']), true, 20_000))
+  const changes = new EntityChanges(host)
+  const power = (entity: string, on: boolean) =>
+    changes.power({ violin: 'net', entity, on, timeoutMs: 20_000 })
+  await power('vhost1', false)
+  host.slices.booting.add('vhost1').add('vhost2')
+  const starting = power('vhost1', true)
+  await power('vhost2', false)
+  host.slices.boot('vhost1')
+  assert.deepEqual(await starting, { version: 3 })
+  await Promise.all([assert.rejects(power('vhost2', true), /changed again/), power('vhost2', false)])
+})
+
+test('a host with a stopped copy of a machine does not confirm a change of its link', async () => {
+  const spec = { entities: [{ name: 'a', hosts: ['former', 'runner'], nics: [{ name: 'eth0' }] }] }
+  const stopped = { holds: 2, runs: 2, entities: [{ name: 'a', state: 'stopped' }] }
+  const ignore = (): void => undefined
+  const changes = new EntityChanges({
+    changes: { change: () => ({ version: 2, spec }), distributeInBackground: ignore, assertCurrent: ignore },
+    statuses: { follow: () => [new Map([['former', stopped]])] }
+  } as never)
+  await assert.rejects(changes.link({ violin: 'net', entity: 'a', nic: 'eth0', timeoutMs: 0 }), {
+    code: 'timeout'
+  })
+})

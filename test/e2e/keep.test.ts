@@ -101,7 +101,9 @@ test('files follow a machine to another host, also a stopped one and one whose h
   await untilRunning()
   await apply(home, topology(''))
   succeeded(await home.runViolin(['stop', 'net/n']))
-  for (const name of names) succeeded(await home.runViolin(['migrate', `net/${name}`, '--to', 'p2']))
+  const moved = succeeded(await home.runViolin(['migrate', 'net/n', '--to', 'p2']))
+  assert.match(moved.stderr, /the files of n stay on p1 until it starts/)
+  await home.violin('migrate', 'net/u', '--to', 'p2')
   succeeded(await home.runViolin(['start', 'net/n']))
   succeeded(await home.runViolin(['stop', 'net/u']))
   refused(await other.runViolin(['leave']), /only this host has the files of net\/u;/)
@@ -241,7 +243,10 @@ test('a shared folder survives a killed slice, `stop` and a reboot if a machine 
   await home.violin('stop', 'net', '--yes')
   await home.killAll()
   await home.startDaemon()
-  await home.violin('start', 'net')
+  assert.match(
+    succeeded(await home.runViolin(['start', 'net'])).stderr,
+    /guest: it started without the files/
+  )
   assert.deepEqual(await inBoth('cat /shared/n /shared/u'), ['n\nu', 'n\nu'])
   assert.equal(await inside(home, 'net/guest', 'ls', '/scratch'), '')
   assert.deepEqual(await sharedWarnings(), losses)

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { giveRouterImage } from '../images/router-image.ts'
 import { vmDriver } from './drivers.ts'
-import { apply, inside, meshOf, succeeded, until } from './world.ts'
+import { apply, inside, meshOf, succeeded } from './world.ts'
 
 const lab = await meshOf('p1', 'p2')
 after(() => lab[Symbol.asyncDispose]())
@@ -50,11 +50,7 @@ test('a vNIC with an MTU comes and goes while its machine keeps its files', asyn
   await home.violin('nic', 'remove', 'net/a', 'eth1')
   // This also removes lan2 from the host of c.
   await apply(home, topology(576))
-  await until(
-    'the removal',
-    () => inside(home, 'net/c', 'ip', 'link'),
-    (links) => !links.includes('eth1')
-  )
+  assert.doesNotMatch(await inside(home, 'net/c', 'ip', 'link'), /eth1/)
   for (const machine of machines) await inside(home, machine, 'ls', '/root/note')
   assert.doesNotMatch(await home.violin('events', 'net'), /without the files/)
 })

@@ -1,6 +1,7 @@
 /** Adds and removes vNICs of running machines, without interrupting any connection. */
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
+import { frrPath } from '#core/routing/config-paths.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { vmDriver } from './drivers.ts'
 import { exec, inside, meshOf, refused, remove, show, succeeded, until } from './world.ts'
@@ -110,6 +111,20 @@ test('a vNIC is added to a running namespace and removed', async () => {
   succeeded(await exec(here, 'net/b', 'ping', '-c', '1', '-W', '5', 'c'))
 })
 
+test('`nic` names a machine on another host that restarts because it cannot take its new routes', async () => {
+  await inside(here, 'net/c', 'ip', 'address', 'flush', 'dev', 'eth0')
+  const { stderr } = succeeded(await here.runViolin(['nic', 'add', 'net/r', '--lan', 'lan3']))
+  assert.match(stderr, /c: it restarted, because the live change to version \d+ failed: .*unreachable/)
+  assert.match(stderr, /c: it started without the files/)
+})
+
+test('a stopped machine starts with the vNIC that it got meanwhile', async () => {
+  await here.violin('stop', 'net/c')
+  await here.violin('nic', 'add', 'net/c', '--lan', 'lan2')
+  await here.violin('start', 'net/c')
+  await inside(here, 'net/c', 'ip', 'link', 'show', 'eth1')
+})
+
 const spoken = `
 name: spoken
 defaults: { driver: netns, image: router }
@@ -165,6 +180,28 @@ test('OSPF routers announce an added vLAN, and peer with a new router', async ()
   )
   await flow.goesOn()
   assert.equal(await pids(), before)
+})
+
+test('a change of vNICs keeps a configuration of FRR that the user has saved or edited', async () => {
+  const statement = 'ip prefix-list mine seq 5 permit any'
+  await inside(here, 'spoken/r', 'vtysh', '-c', 'configure', '-c', statement, '-c', 'do write')
+  await inside(here, 'spoken/t', 'sh', '-c', `echo ${statement} >>${frrPath}`)
+  await here.violin('nic', 'add', 'spoken/r', '--lan', 'far')
+  const saved = await inside(here, 'spoken/r', 'cat', frrPath)
+  assert.ok(saved.includes(statement) && saved.includes('interface eth2'), saved)
+  await here.violin('nic', 'remove', 'spoken/r', 'eth2')
+  await inside(here, 'spoken/t', 'grep', statement, `/var/lib/violin/replaced${frrPath}`)
+})
+
+test('`apply` and `wait` do not succeed before a live change has ended', async () => {
+  const signal = (name: string) =>
+    inside(here, 'spoken/s', 'sh', '-c', `kill -${name} $(cat /var/run/frr/ospfd.pid)`)
+  // vtysh waits for this daemon.
+  await signal('STOP')
+  refused(await here.runViolin(['apply', '-', '--timeout', '2s'], { input: spoken }), /is not running after/)
+  refused(await here.runViolin(['wait', 'spoken', '--timeout', '500ms']), /s is changing/)
+  await signal('CONT')
+  await here.violin('wait', 'spoken')
   await remove(here, 'spoken')
 })
 

@@ -10,6 +10,7 @@ import { silentLog } from '#core/base/log.ts'
 import { Entities } from '#slice/entities.ts'
 import type { MachineSetup } from '#slice/machines/contract.ts'
 import { SharedFolders } from '#slice/machines/shared-folders.ts'
+import type { EntityStatus } from '#slice/status.ts'
 import { specEntity } from '../core/topologies.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'violin-entities-'))
@@ -18,6 +19,8 @@ after(() => rmSync(folder, { recursive: true, force: true }))
 function slice(moved: string | null = null) {
   const starts = new EventEmitter<{ start: [MachineSetup] }>()
   const shutdown = Promise.withResolvers<void>()
+  const change = Promise.withResolvers<void>()
+  const reports: EntityStatus[] = []
   const ignore = (): Promise<void> => Promise.resolve()
   const unused = (): never => assert.fail()
   const entities = new Entities({
@@ -26,16 +29,21 @@ function slice(moved: string | null = null) {
     machines: {
       uml: (setup) => {
         setImmediate(() => starts.emit('start', setup))
-        return { session: unused, updateNames: ignore, change: ignore, stop: () => shutdown.promise }
+        return {
+          session: unused,
+          updateNames: ignore,
+          change: () => change.promise,
+          stop: () => shutdown.promise
+        }
       }
     },
     macOf: () => '02:00:00:00:00:01' as Mac,
     ...{ addPort: unused, setLink: unused, setInterfaceState: unused, claimPort: unused, removePort: unused },
     ...{ tap: unused, sysfs: unused, cancelTaps: () => undefined, hasLease: () => false },
-    onChange: () => undefined,
+    onChange: (status) => reports.push(status),
     log: silentLog
   })
-  return { entities, starts, shutdown }
+  return { entities, starts, shutdown, change, reports }
 }
 
 test('a failed machine that is started again during its shutdown no longer counts as failed', async () => {
@@ -98,4 +106,36 @@ test('a machine that is changed during its start does not fail for its former fi
   entities.configure({ entities: [machine], names: [], version: 2 })
   await once(starts, 'start')
   assert.equal(entities.statuses()[0]?.state, 'booting')
+})
+
+async function sliceInLiveChange() {
+  const parts = slice()
+  const machine = { ...specEntity('vm', { driver: 'uml', nics: [] }), claim: 1 }
+  parts.entities.configure({ entities: [machine], names: [], version: 1 })
+  const [{ events }] = (await once(parts.starts, 'start')) as [MachineSetup]
+  events.state('running', '')
+  const routes = [{ to: '10.1.0.0/24', via: '10.0.0.1' }]
+  parts.entities.configure({ entities: [{ ...machine, routes }], names: [], version: 2 })
+  return parts
+}
+
+test('a live change is reported from the new version until its end', async () => {
+  const { change, reports } = await sliceInLiveChange()
+  assert.partialDeepStrictEqual(reports.at(-1), { state: 'running', isChanging: true })
+  change.resolve()
+  await new Promise(setImmediate)
+  assert.equal(reports.at(-1)?.isChanging, undefined)
+})
+
+test('a failed live change lasts until the next machine runs, which warns of it', async () => {
+  const { change, reports, shutdown, starts } = await sliceInLiveChange()
+  change.reject(new Error('no gateway'))
+  shutdown.resolve()
+  const [{ events }] = (await once(starts, 'start')) as [MachineSetup]
+  assert.equal(reports.at(-1)?.isChanging, true)
+  events.state('running', '')
+  assert.equal(reports.at(-1)?.isChanging, undefined)
+  assert.deepEqual(reports.at(-1)?.warnings, [
+    'it restarted, because the live change to version 2 failed: no gateway'
+  ])
 })

@@ -2,7 +2,7 @@ import { buildCommand, type Command } from '@stricli/core'
 import type { Show, ShowEntity } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
-import { printJson, printLine } from '#terminal/print.ts'
+import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { resolvePart, resolveViolinOrEntity, type Target } from '../input/names.ts'
 import { RunningLab } from '../lab-folder/running-lab.ts'
@@ -123,7 +123,9 @@ async function switchPower(
       const remedy = `it stops once its hosts are reachable, and stays stopped until: violin start ${what}`
       throw new ViolinError('timeout', error.message, remedy)
     })
-    version = (await withProgressLine(`${step.on ? 'starting' : 'stopping'} ${what}`, switching)).version
+    const done = await withProgressLine(`${step.on ? 'starting' : 'stopping'} ${what}`, switching)
+    for (const warning of done.warnings ?? []) reportLine(warning)
+    version = done.version
   }
   return { state: steps.at(-1)?.on === true ? 'running' : 'stopped', version }
 }

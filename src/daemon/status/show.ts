@@ -133,13 +133,13 @@ export function stateOf(violin: ViolinView, statuses: StatusMap): ViolinState {
     return [...statuses.values()].some((status) => status?.runs !== null && status !== null)
       ? 'stopping'
       : 'gone'
-  const states = expectedEntities(violin.spec).map((entity) => entityState(violin, entity, statuses).state)
+  const states = expectedEntities(violin.spec).map((entity) => entityState(violin, entity, statuses))
   const switched = violin.spec.lans.every(
     (lan) => lan.hosts.length === 0 || switchOf(lan.name, statuses).active !== null
   )
-  if (states.every((state) => state === 'running') && switched) return 'running'
+  if (states.every(isReady) && switched) return 'running'
   return states.some(
-    (state) => state === 'failed' || state === 'refused' || state === 'unreachable' || state === 'stopped'
+    ({ state }) => state === 'failed' || state === 'refused' || state === 'unreachable' || state === 'stopped'
   )
     ? 'degraded'
     : 'starting'
@@ -165,13 +165,19 @@ export interface EntityState extends Pick<ShowEntity, 'state' | 'reason' | 'boot
   readonly nics: ReadonlyMap<string, EntityStatus['nics'][number]>
   /** Whether the entity failed and its host will start it again. */
   readonly again: boolean
+  readonly isChanging: boolean
   readonly warnings: readonly string[]
+}
+
+/** Returns whether an entity runs, and has finished all changes. */
+export function isReady({ state, isChanging }: EntityState): boolean {
+  return state === 'running' && !isChanging
 }
 
 /** Returns the state of one entity. If several hosts report it, prefers a running entity, then the highest claim. */
 export function entityState(violin: ViolinView, entity: SpecEntity, statuses: StatusMap): EntityState {
   const { hosts } = entity
-  const none = { bootMs: null, nics: new Map<string, never>(), again: false, warnings: [] }
+  const none = { bootMs: null, nics: new Map<string, never>(), again: false, isChanging: false, warnings: [] }
   const reports = hosts.flatMap((host) => {
     const status = statuses.get(host) ?? null
     const report = status === null ? undefined : findByName(status.entities, entity.name)
@@ -198,11 +204,7 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
   const isSettled = preferred !== undefined && preferred.report.state !== 'stopped'
   const claimant = isSettled ? null : publishedClaimHolder(violin.runs, entity)
   const isSilent = claimant !== null && statuses.get(claimant) == null
-  if (preferred !== undefined && !isSilent) {
-    const { state, reason, bootMs, again, warnings = [] } = preferred.report
-    const nics = new Map(preferred.report.nics.map((nic) => [nic.name, nic]))
-    return { host: preferred.host, state, reason, bootMs, nics, again: state === 'failed' && again, warnings }
-  }
+  if (preferred !== undefined && !isSilent) return reportedState(preferred.host, preferred.report)
   const unansweredState = (host: HostId): EntityState =>
     statuses.has(host)
       ? { host, state: 'unreachable', reason: 'its host does not answer', ...none }
@@ -235,6 +237,12 @@ export function entityState(violin: ViolinView, entity: SpecEntity, statuses: St
         ? 'its host does not answer; the next host will start it'
         : 'its host will start it'
   return { host: first, state: 'pending', reason: trouble === '' ? reason : trouble, ...none }
+}
+
+function reportedState(host: HostId, report: EntityStatus): EntityState {
+  const { state, reason, bootMs, again, isChanging = false, warnings = [] } = report
+  const nics = new Map(report.nics.map((nic) => [nic.name, nic]))
+  return { host, state, reason, bootMs, nics, again: state === 'failed' && again, isChanging, warnings }
 }
 
 /** Returns the entities that do not run yet, of those for which an entity waits. */

@@ -12,7 +12,15 @@ import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { scriptNotice, scriptRemedy } from '#slice/contract.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
-import { entityState, jetwayRemedy, lansWithoutUplink, stateOf, switchOf, type StatusMap } from './show.ts'
+import {
+  entityState,
+  isReady,
+  jetwayRemedy,
+  lansWithoutUplink,
+  stateOf,
+  switchOf,
+  type StatusMap
+} from './show.ts'
 import type { Statuses } from './statuses.ts'
 import { hostsOf, type Violins } from './violins.ts'
 
@@ -62,12 +70,13 @@ export class StateWaiter {
       let isStarting = false
       for (const { name, waitsFor = [] } of expected) {
         const entity = findByName(violin.spec?.entities ?? [], name) as SpecEntity
-        const { state, reason, bootMs, host, again, warnings } = entityState(violin, entity, statuses)
-        if (state === 'running') running++
+        const current = entityState(violin, entity, statuses)
+        const { state, reason, bootMs, host, again, warnings } = current
+        if (isReady(current)) running++
         isStarting ||= state === 'booting'
         // Hosts answer in any order, which need not be the order of the starts.
         const isNext = waitsFor.every((one) => reported.has(one) || findByName(expected, one) === undefined)
-        if (state === 'running' && isNext && !reported.has(entity.name)) {
+        if (isReady(current) && isNext && !reported.has(entity.name)) {
           reported.add(entity.name)
           const where = this.#parts.peers.nameOf(host as HostId)
           yield {
@@ -309,9 +318,10 @@ function describeMissing(
 function startBlockers(violin: ViolinView, statuses: StatusMap): string[] {
   const notRunning: string[] = []
   for (const entity of violin.spec === null ? [] : expectedEntities(violin.spec)) {
-    const { state, reason } = entityState(violin, entity, statuses)
+    const { state, reason, isChanging } = entityState(violin, entity, statuses)
     if (state !== 'running')
       notRunning.push(`${entity.name} is ${state}${reason === '' ? '' : ` (${reason})`}`)
+    else if (isChanging) notRunning.push(`${entity.name} is changing`)
     if (notRunning.length === maxNamed) return notRunning
   }
   const unswitched = (violin.spec?.lans ?? []).flatMap((lan) =>

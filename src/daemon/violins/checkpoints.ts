@@ -261,7 +261,8 @@ async function* afterCommit(what: string, { name }: ViolinView, steps: Steps): S
 
 /** Returns whether a machine is stopped, or runs where the records say. Throws ViolinError `refused` if waiting is useless. */
 function isSettled(violin: Running, entity: SpecEntity, statuses: StatusMap): boolean {
-  const { state, host, again } = entityState(violin, entity, statuses)
+  const { state, host, again, isChanging } = entityState(violin, entity, statuses)
+  if (isChanging) return false
   if (
     entity.stopped === true
       ? state === 'stopped'

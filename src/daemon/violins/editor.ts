@@ -245,6 +245,15 @@ export class ViolinEditor {
     })
   }
 
+  /**
+   * Returns the current version of a VIOLIN, for a command that waits for its own: hosts report only their latest version.
+   * Throws as {@link assertCurrent}.
+   */
+  latest(signed: ViolinView): ViolinView {
+    this.assertCurrent(signed)
+    return this.#parts.records.view.violins.get(signed.id) ?? signed
+  }
+
   /** Throws ViolinError `refused` if another host replaced the change of this version, or deleted the VIOLIN. */
   assertCurrent({ id, record, hash, sharing }: ViolinView): void {
     const now = this.#parts.records.view.violins.get(id)

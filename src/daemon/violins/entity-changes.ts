@@ -4,6 +4,7 @@
 import { expectedRunner, publishedClaimHolder } from '#core/run/claims.ts'
 import { entityOf, nicOf, withLink, withPower, withReset } from '#core/layout/edits.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { findByName } from '#core/base/find-by-name.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { formatLinkSettings } from '#core/spec/link.ts'
@@ -11,13 +12,12 @@ import { addNic, type NicSpec, removeNic } from '#core/layout/nics.ts'
 import { restartWarnings } from '#core/run/plan.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Spec, SpecEntity, SpecNic } from '#core/spec/spec.ts'
-import type { EntityStatus } from '#slice/status.ts'
 import type { Service } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 import type { ViolinEditor } from './editor.ts'
-import { formatSeconds } from '../status/state-waiter.ts'
+import { failedChanges, hasConfigured, hostsBehind } from '../status/applied-version.ts'
+import { conflictError, formatSeconds } from '../status/state-waiter.ts'
 import { entityState, type StatusMap } from '../status/show.ts'
-import type { HostStatus } from '../status/statuses.ts'
 import type { Violins } from '../status/violins.ts'
 import { machinesInOlderSlices, type OlderSlicesParts } from './outdated-hosts.ts'
 
@@ -70,12 +70,21 @@ export class EntityChanges {
       return spec
     })
     let awaited = names.map((name) => entityOf(violin.spec as Spec, name))
+    const warnings: string[] = []
     const hosts = [...new Set(awaited.flatMap((entity) => entity.hosts))]
     void changes.distributeInBackground(violin)
     for await (const latest of statuses.follow(hosts, violin.id, deadline)) {
-      changes.assertCurrent(violin)
-      awaited = awaited.filter((entity) => !(on ? hasStarted : isStopped)(violin, entity, latest))
-      if (awaited.length === 0) return { version: violin.version }
+      const now = changes.latest(violin)
+      const done = new Set(
+        awaited.filter((one) => (on ? hasStarted(now, one, latest) : isStopped(violin, one, latest)))
+      )
+      for (const one of done)
+        warnings.push(...entityState(now, one, latest).warnings.map((text) => `${one.name}: ${text}`))
+      awaited = awaited.filter((one) => !done.has(one))
+      if (awaited.length === 0)
+        return { version: violin.version, ...(warnings.length === 0 ? {} : { warnings }) }
+      if (awaited.some(({ name, stopped }) => entityOf(now.spec as Spec, name).stopped !== stopped))
+        throw conflictError(now)
     }
     const late = awaited.map(({ name }) => name)
     throw new ViolinError(
@@ -87,13 +96,13 @@ export class EntityChanges {
 
   /**
    * Adds a vNIC to an entity (`change` is a spec), or removes one (`change` is its name). Reports the progress until
-   * the machine has applied the change.
+   * all machines have applied the change.
    */
   async *changeNics(
     { violin: name, entity, timeoutMs }: Omit<Parameters<Service['removeNic']>[0], 'nic'>,
     change: NicSpec | string
   ): AsyncGenerator<Progress, void, void> {
-    const { changes, statuses, violins } = this.#parts
+    const { changes, statuses, violins, peers } = this.#parts
     const deadline = AbortSignal.timeout(timeoutMs)
     const removed = typeof change === 'string' ? change : null
     let added = null as SpecNic | null
@@ -111,10 +120,21 @@ export class EntityChanges {
     yield* warnings
     yield { kind: 'step', text: `version ${violin.version} is signed and stored` }
     yield* changes.distribute(violin)
-    for await (const latest of statuses.follow(namedHosts(violin.spec as Spec), violin.id, deadline)) {
-      changes.assertCurrent(violin)
-      const entityStatuses = [...latest.values()].flatMap((status) => status?.entities ?? [])
-      if (!entityStatuses.some((one) => one.name === entity && hasNicChange(one, removed, added))) continue
+    const hosts = namedHosts(violin.spec as Spec)
+    const nic = added?.name ?? (removed as string)
+    let missing = `${entity} has not changed its vNICs`
+    for await (const latest of statuses.follow(hosts, violin.id, deadline)) {
+      const now = changes.latest(violin)
+      const machine = entityOf(now.spec as Spec, entity)
+      if (findByName(machine.nics, nic)?.lan !== added?.lan) throw conflictError(now)
+      if (!hasNicChange(now, machine, nic, latest)) continue
+      // The other machines get new routes.
+      const behind = hostsBehind(violin.version, hosts, latest).map((host) => peers.nameOf(host))
+      missing = `the machines on ${listFirst(behind, maxNamed)} have not applied version ${violin.version}`
+      if (behind.length > 0) continue
+      yield* failedChanges(violin.version, latest)
+      if (machine.stopped === true)
+        yield { kind: 'warning', text: `${entity} is stopped, and gets the change when it starts` }
       const text =
         added === null
           ? `removed ${removed} from ${entity}`
@@ -124,7 +144,7 @@ export class EntityChanges {
     }
     throw new ViolinError(
       'timeout',
-      `${entity} has not changed its vNICs after ${formatSeconds(timeoutMs)}`,
+      `${missing} after ${formatSeconds(timeoutMs)}`,
       `see \`violin show ${violin.name}\``
     )
   }
@@ -134,11 +154,15 @@ export class EntityChanges {
  * Returns whether the host that runs the entity has applied this version or a later one. If no host runs the entity,
  * all of its hosts must have applied the version.
  */
-function isApplied(version: number, { name, hosts }: SpecEntity, statuses: StatusMap): boolean {
-  const hasApplied = (status: HostStatus | null | undefined): boolean =>
-    status != null && status.holds >= version && (status.runs ?? version) >= version
-  const running = [...statuses.values()].filter((status) => status?.entities.some((one) => one.name === name))
-  return running.length > 0 ? running.some(hasApplied) : hosts.every((host) => hasApplied(statuses.get(host)))
+function isApplied(version: number, entity: SpecEntity, statuses: StatusMap): boolean {
+  // A host that ran the entity earlier can still report it.
+  const running = entity.hosts.filter((host) => {
+    const state = findByName(statuses.get(host)?.entities ?? [], entity.name)?.state
+    return state !== undefined && state !== 'stopped' && state !== 'failed'
+  })
+  return (running.length > 0 ? running : entity.hosts).every((host) =>
+    hasConfigured(version, statuses.get(host))
+  )
 }
 
 /** Returns whether the entity runs. Throws ViolinError `boot-failed` if it will not. */
@@ -172,10 +196,10 @@ function isStopped({ version, runs }: ViolinView, entity: SpecEntity, statuses: 
   })
 }
 
-/** Returns whether the machine runs with the added vNIC, or without the removed one. */
-function hasNicChange(status: EntityStatus, removed: string | null, added: SpecNic | null): boolean {
-  if (status.state !== 'running') return false
-  return added === null
-    ? !status.nics.some(({ name }) => name === removed)
-    : status.nics.some(({ name, lan, up }) => name === added.name && lan === added.lan && up)
+/** Returns whether a machine is stopped, or runs with a vNIC as its spec says: up or absent. Throws as {@link hasStarted}. */
+function hasNicChange(violin: ViolinView, machine: SpecEntity, nic: string, statuses: StatusMap): boolean {
+  if (machine.stopped === true) return true
+  if (!hasStarted(violin, machine, statuses)) return false
+  const reported = entityState(violin, machine, statuses).nics.get(nic)
+  return findByName(machine.nics, nic) === undefined ? reported === undefined : reported?.up === true
 }

@@ -9,6 +9,7 @@ import type { Progress } from '#api/results.ts'
 import { retryNotice } from '#slice/contract.ts'
 import type { ViolinEditor } from './editor.ts'
 import type { Peers } from '../peers/peers.ts'
+import { failedChanges, hostsBehind } from '../status/applied-version.ts'
 import { entityState, jetwayRemedy } from '../status/show.ts'
 import type { HostStatus, Statuses } from '../status/statuses.ts'
 
@@ -41,7 +42,7 @@ export class Jetways {
     yield { kind: 'step', text: `version ${violin.version} is signed and stored` }
     yield* changes.distribute(violin)
     try {
-      yield await this.#waitUntil(violin, jetway, open, deadline)
+      yield* await this.#waitUntil(violin, jetway, open, deadline)
     } catch (error: unknown) {
       if (!open || !(error instanceof ViolinError) || error.code === 'timeout') throw error
       const closed = await changes.change(name, (spec) => withJetway(spec, name, jetway, false))
@@ -55,7 +56,7 @@ export class Jetways {
     jetway: string,
     open: boolean,
     deadline: AbortSignal
-  ): Promise<Progress> {
+  ): Promise<Progress[]> {
     const { statuses, peers } = this.#parts
     const entity = jetwayOf(violin.spec as Spec, violin.name, jetway)
     const host = entity.hosts[0] as HostId
@@ -66,18 +67,18 @@ export class Jetways {
     for await (const latest of statuses.follow(hosts, violin.id, deadline)) {
       const status = latest.get(host) ?? null
       answers = status !== null
-      outdatedHosts = [...latest.keys()].filter(
-        (candidate) => !isUpToDate(violin.version, latest.get(candidate) ?? null)
-      )
+      outdatedHosts = hostsBehind(violin.version, hosts, latest)
       if (status === null || status.holds < violin.version) continue
       // Wait for all hosts, because each must change its routes to the jetway.
-      const isAppliedEverywhere = outdatedHosts.length === 0 && latest.size === hosts.length
-      if (!open && isAppliedEverywhere && isShut(status, jetway, violin.version))
-        return { kind: 'done', text: `${violin.name}/${jetway} is closed on ${where}` }
+      const isAppliedEverywhere = outdatedHosts.length === 0
+      const done = (state: string): Progress[] => [
+        ...failedChanges(violin.version, latest),
+        { kind: 'done', text: `${violin.name}/${jetway} is ${state} on ${where}` }
+      ]
+      if (!open && isAppliedEverywhere && isShut(status, jetway, violin.version)) return done('closed')
       const { state, reason } = entityState(violin, entity, latest)
       if (!open) continue
-      if (state === 'running' && isAppliedEverywhere)
-        return { kind: 'done', text: `${violin.name}/${jetway} is open on ${where}` }
+      if (state === 'running' && isAppliedEverywhere) return done('open')
       if (state === 'refused')
         throw new ViolinError(
           'refused',
@@ -99,11 +100,6 @@ export class Jetways {
       `the change continues in the background: violin show ${violin.name}`
     )
   }
-}
-
-/** Returns whether a host applies this version or a later one; a host that does not answer counts as up to date. */
-function isUpToDate(version: number, status: HostStatus | null): boolean {
-  return status === null || (status.holds >= version && (status.runs ?? version) >= version)
 }
 
 /** Returns whether the jetway's host has applied the version that closes the jetway. */
