@@ -8,7 +8,7 @@ import type { ImageStore } from '#images/store.ts'
 import { createMesh } from '#mesh/mesh.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
-import { isAcknowledged } from '#syscalls/sockets/tcp.ts'
+import { isAcknowledged, limitUnsentOf } from '#syscalls/sockets/tcp.ts'
 import { bypassTo } from './local/bypass.ts'
 import { proxyTo } from './local/mesh-proxy.ts'
 import type { Doors } from './doors/doors.ts'
@@ -99,6 +99,7 @@ export function createHostMesh(
     proxyTo,
     directTo: bypassTo,
     isAcknowledged,
+    limitUnsent: limitUnsentOf,
     hostSeed: identity.hostSeed,
     networkKey: identity.networkKey,
     onNetworkMismatch: (mismatch) =>

@@ -129,6 +129,10 @@ export const maxMuxedStreams = 256
  * same number of bytes.
  */
 export const maxStreamWindowBytes: number = 2 * 1024 * 1024
+/** Time for which one stream sends on a full connection while others wait. Shorter turns need more frames. */
+export const turnMs = 20
+/** Minimum size of such a turn: 33 ms at 2 Mb/s. */
+export const minTurnBytes: number = 8 * 1024
 
 /**
  * Maximum connections that this host relays at once: for one requesting member, and in total. A member needs some 16

@@ -60,6 +60,8 @@ export interface MeshOptions {
   readonly directTo?: MeshOptions['proxyTo']
   /** Returns whether the peer's kernel acknowledges the data of a socket. Default: unknown, which counts as no. */
   readonly isAcknowledged?: (socket: Socket) => boolean
+  /** Limits the unsent bytes of a socket in the kernel. Default: its whole send buffer can fill. */
+  readonly limitUnsent?: (socket: Socket, bytes: number) => void
   /** Returns whether this host relays connections between other members. Default: always. */
   readonly relays?: () => boolean
   /** Overrides of the default limits, for networks that are slower or faster than most. */

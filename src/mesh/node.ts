@@ -25,6 +25,7 @@ import { localIps } from './interfaces.ts'
 import { asError, hostIdOfPeer, privateKeyOfSeed } from './peer.ts'
 import { lanDiscovery } from './connections/lan-discovery.ts'
 import { writeWhole } from './connections/whole-writes.ts'
+import { withRoundRobin } from './streams/round-robin.ts'
 import { withFewWindowUpdates } from './streams/window-updates.ts'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
 import type {
@@ -105,8 +106,8 @@ export async function createNode(
     connectionGater: {
       // Private addresses, and several hosts on one machine, are allowed.
       denyDialMultiaddr: () => false,
-      denyInboundUpgradedConnection: (_peer, transport) => adoptTransport(lastReceived, transport),
-      denyOutboundUpgradedConnection: (_peer, transport) => adoptTransport(lastReceived, transport)
+      denyInboundUpgradedConnection: (_peer, transport) => adoptTransport(options, lastReceived, transport),
+      denyOutboundUpgradedConnection: (_peer, transport) => adoptTransport(options, lastReceived, transport)
     },
     // Disabled, because ping-monitor.ts pings connections instead: more often, and only those of members.
     connectionMonitor: { enabled: false },
@@ -141,7 +142,7 @@ function createMuxer(): StreamMuxerFactory {
       maxReadBufferLength: 2 * maxStreamWindowBytes
     }
   })
-  return withFewWindowUpdates(createFactory())
+  return withRoundRobin(withFewWindowUpdates(createFactory()))
 }
 
 /**
@@ -170,9 +171,13 @@ function transportsOf({ transportManager }: { transportManager: TransportManager
 }
 
 /** Sets up the transport of a new connection, which libp2p exposes only in this hook. Denies nothing. */
-function adoptTransport(lastReceived: LastReceived, transport: MultiaddrConnection): boolean {
+function adoptTransport(
+  options: MeshOptions,
+  lastReceived: LastReceived,
+  transport: MultiaddrConnection
+): boolean {
   lastReceived.track(transport)
-  writeWhole(transport)
+  writeWhole(transport, options.limitUnsent)
   return false
 }
 

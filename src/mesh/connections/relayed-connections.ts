@@ -16,6 +16,7 @@ import {
   relaySetupMs
 } from '../bounds.ts'
 import { asError, hostIdOfPeer } from '../peer.ts'
+import { onFlushed, sendOrBuffer } from '../streams/backpressure.ts'
 import { shuffled } from './redial.ts'
 import { relayResponse, setupLimits } from './relay.ts'
 import type { AbortOptions, Connection, Stream, Upgrader } from '@libp2p/interface'
@@ -190,12 +191,14 @@ class RelayedTransport extends AbstractMultiaddrConnection {
       this.onRemoteCloseWrite()
       this.close().catch((error: unknown) => this.abort(asError(error)))
     })
-    stream.addEventListener('drain', () => this.safeDispatchEvent('drain'))
+    onFlushed(stream, () => {
+      if (this.writableNeedsDrain) this.safeDispatchEvent('drain')
+    })
     stream.addEventListener('message', ({ data }) => this.onData(data))
   }
 
   sendData(data: Uint8ArrayList): { sentBytes: number; canSendMore: boolean } {
-    return { sentBytes: data.byteLength, canSendMore: this.#stream.send(data) }
+    return { sentBytes: data.byteLength, canSendMore: sendOrBuffer(this.#stream, data) }
   }
 
   async sendClose(options?: AbortOptions): Promise<void> {

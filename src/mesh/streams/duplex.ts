@@ -4,6 +4,7 @@
  */
 import { Duplex } from 'node:stream'
 import { asError } from '../peer.ts'
+import { onFlushed, sendOrBuffer } from './backpressure.ts'
 import type { Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface'
 
 /** Wraps a stream without a reader. The end of either side is a half-close; `destroy` resets the stream. */
@@ -24,7 +25,7 @@ class StreamDuplex extends Duplex {
     this.#stream = stream
     stream.addEventListener('message', this.#onMessage)
     stream.addEventListener('end', this.#onEnd)
-    stream.addEventListener('drain', this.#onDrain)
+    onFlushed(stream, this.#onFlushed)
     stream.addEventListener('close', this.#onClose)
     // A stream that ended before it was wrapped emits no more events.
     if (stream.status === 'reset' || stream.status === 'aborted')
@@ -52,7 +53,7 @@ class StreamDuplex extends Duplex {
 
   override _write(chunk: Buffer, _encoding: string, callback: (error?: Error | null) => void): void {
     try {
-      if (this.#stream.send(chunk)) callback()
+      if (sendOrBuffer(this.#stream, chunk)) callback()
       else this.#resumeWrite = callback
     } catch (error: unknown) {
       callback(asError(error))
@@ -75,7 +76,6 @@ class StreamDuplex extends Duplex {
     const stream = this.#stream
     stream.removeEventListener('message', this.#onMessage)
     stream.removeEventListener('end', this.#onEnd)
-    stream.removeEventListener('drain', this.#onDrain)
     stream.removeEventListener('close', this.#onClose)
     const reason = error ?? new Error('the stream was closed by this host')
     stream.abort(reason)
@@ -97,7 +97,7 @@ class StreamDuplex extends Duplex {
     this.push(null)
   }
 
-  readonly #onDrain = (): void => {
+  readonly #onFlushed = (): void => {
     const resume = this.#resumeWrite
     this.#resumeWrite = null
     resume?.()

@@ -3,6 +3,7 @@
  * requests. The protocol lets a receiver choose when it sends them.
  */
 import type { StreamMuxerFactory } from '@libp2p/interface'
+import { onEachStream } from './yamux-streams.ts'
 
 /** Received bytes below which no update is sent. The smallest window has 256 KiB, so no sender waits for it. */
 export const minUpdateBytes: number = 16 * 1024
@@ -17,29 +18,20 @@ interface YamuxStream {
   sendWindowUpdate(): void
 }
 
-interface YamuxMuxer {
-  _newStream(...args: unknown[]): YamuxStream
-}
-
 export function withFewWindowUpdates(factory: StreamMuxerFactory): StreamMuxerFactory {
   const createMuxer = factory.createStreamMuxer.bind(factory)
   factory.createStreamMuxer = (connection) => {
     const muxer = createMuxer(connection)
-    const internals = muxer as unknown as YamuxMuxer
-    // oxlint-disable no-underscore-dangle -- the library's name
-    const createStream = internals._newStream.bind(muxer)
-    internals._newStream = (...args) => collectUpdates(createStream(...args))
-    // oxlint-enable no-underscore-dangle
+    onEachStream(muxer, collectUpdates)
     return muxer
   }
   return factory
 }
 
-function collectUpdates(stream: YamuxStream): YamuxStream {
+function collectUpdates(stream: YamuxStream): void {
   const send = stream.sendWindowUpdate.bind(stream)
   stream.sendWindowUpdate = () => {
     const receivedBytes = stream.recvWindow - stream.recvWindowCapacity
     if (stream.state !== established || receivedBytes >= minUpdateBytes) send()
   }
-  return stream
 }

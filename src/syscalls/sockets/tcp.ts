@@ -45,6 +45,12 @@ export function limitUnsent(fd: number, timeoutMs: number, unsentBytes: number):
   }
 }
 
+/** Sets how many unsent bytes the kernel accepts for a socket of Node. Does nothing if the socket is closed. */
+export function limitUnsentOf(socket: Socket, unsentBytes: number): void {
+  scratch.view.setInt32(0, unsentBytes, true)
+  optionCall(descriptorOf(socket), IPPROTO_TCP, TCP_NOTSENT_LOWAT, scratch.address, 4)
+}
+
 /** Returns whether the peer's kernel acknowledges the sent data: no retransmission or window probe is unanswered. */
 export function isAcknowledged(socket: Socket): boolean {
   // struct tcp_info begins with: state, congestion state, retransmissions, probes.
