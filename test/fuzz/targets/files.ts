@@ -18,6 +18,8 @@ import { isTraceData } from '#core/spec/link/trace.ts'
 import { formatTraceFile, parseTraceFile } from '#core/spec/link/trace-file.ts'
 import { MalformedDataError } from '#core/base/cbor.ts'
 import { decodeText } from '#core/base/text-file.ts'
+import { parseBinds } from '#topology/import/formats/containerlab/binds.ts'
+import { ContainerlabFile } from '#topology/import/formats/containerlab/file.ts'
 import { expandVariables, parseEnvFile } from '#topology/import/formats/containerlab/variables.ts'
 import { Notes } from '#topology/import/foreign.ts'
 import { readCoreImn } from '#topology/import/formats/core/imn.ts'
@@ -301,6 +303,25 @@ const texts: Target = {
   }
 }
 
+const emptyLab = new ContainerlabFile('name: l\ntopology: { nodes: {} }', 'l.clab.yml', new Notes(), false)
+
+const binds: Target = {
+  name: 'binds of containerlab',
+  enters: ['topology/import/formats/containerlab/binds.ts parseBinds'],
+  form: 'text',
+  samples: ['./a/../b:/x/:ro', '__clabNodeDir__/c:/x\nd:/x'].map(bytesOf),
+  maxBytes: 4_096,
+  weight: 1,
+  decode(bytes) {
+    const written = text(bytes)
+      .split('\n')
+      .map((value) => ({ value, path: [] }))
+    const targets = parseBinds(emptyLab, 'l', 'n', written).map(({ inside }) => inside)
+    assert.equal(new Set(targets).size, targets.length)
+    return !targets.includes('')
+  }
+}
+
 const variables: Target = {
   name: 'variables of containerlab',
   enters: [
@@ -332,5 +353,6 @@ export const files: readonly Target[] = [
   words,
   publishedPorts,
   texts,
+  binds,
   variables
 ]

@@ -2,9 +2,10 @@
  * Reads a Kathará (or Netkit) lab: `lab.conf` connects devices to collision domains, `NAME.startup` runs in the
  * device NAME, and the files of the folder NAME are copied to its root.
  */
+import { contentAt } from '#core/spec/line-ends.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
-import { splitWords } from '#core/base/shell.ts'
+import { quote, splitWords } from '#core/base/shell.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { isRouting, memoryMiBOf } from '../container.ts'
 import type {
@@ -108,6 +109,7 @@ export function readKathara(
     memoryMiB: device.memoryMiB,
     files: files.get(device.name) ?? []
   }))
+  for (const node of nodes) noteLineEnds(node, notes)
   const shared = sharedFolderOf(folder, nodes)
   const withShared = nodes.map((node) =>
     shared === null ? node : { ...node, shared: [{ ...shared, place: at('shared', 0) }] }
@@ -116,7 +118,7 @@ export function readKathara(
     name,
     title: `the Kathará lab ${name}`,
     tool: 'kathara',
-    nodes: withBridge(withShared, devices).map(withHostlab)
+    nodes: withBridge(withShared, devices).map((node) => withHostlab(withFolders(node, folder)))
   }
   return { ...lab, readFormer: () => ({ ...lab, nodes: withShared.map(withOwnProgram) }) }
 }
@@ -141,6 +143,36 @@ function withBridge(
     const commands = [...bridgeCommands(nic.name, index, device.isBridged, node.place), ...node.commands]
     return { ...node, isBridged: device.isBridged, nics: [...own, nic], commands }
   })
+}
+
+/** Kathará converts the line ends of all text files, and VIOLIN only those of scripts and in /etc. */
+function noteLineEnds({ commands, files }: ForeignNode, notes: Notes): void {
+  const words = new Set(commands.flatMap(({ text }) => text.replace(/#.*/, '').split(/[^\w./-]+/)))
+  for (const { path, data, place } of files) {
+    if (![path, `.${path}`, path.slice(1)].some((word) => words.has(word))) continue
+    const head = Buffer.from(contentAt(path, data).subarray(0, 4_096))
+    if (head.includes('\r\n') && !head.includes(0))
+      notes.add(
+        place,
+        'files',
+        'keeps the line ends of Windows, which Kathará converts; save it with those of Unix'
+      )
+  }
+}
+
+/** Creates the empty folders of a device, and opens its /var/www to all users as Kathará does. */
+function withFolders(node: ForeignNode, { folders = [] }: Folder): ForeignNode {
+  const own = folders
+    .filter((path) => path.startsWith(`${node.name}/`))
+    .map((path) => path.slice(node.name.length))
+  const paths = [...own, ...node.files.map(({ path }) => path)]
+  const parents = new Set(paths.map((path) => path.slice(0, path.lastIndexOf('/'))))
+  const lines = [
+    ...own.filter((path) => !parents.has(path)).map((path) => `mkdir -p ${quote(path)}`),
+    ...(paths.some((path) => /^\/var\/www\/[^.]/.test(path)) ? ['chmod -R 777 /var/www/*'] : [])
+  ]
+  const added = lines.map((text): ForeignCommand => ({ text, place: node.place, role: 'setting' }))
+  return { ...node, commands: [...added, ...node.commands] }
 }
 
 /** Adds the copy of a device's files that Kathará keeps in /hostlab, if a command mentions it. */

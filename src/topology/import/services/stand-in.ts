@@ -39,6 +39,10 @@ const missingProgram = new RegExp(
   String.raw`(?:^|[;&|(]|\b(?:then|do|else|exec|nohup)\s)\s*(?:/[\w/]+/)?(${programs.join('|')})(?=[\s;&|)]|$)`
 )
 
+/** Matches no command, or one that only keeps a container running. */
+const idleCommand =
+  /^(?:(?:\S*\/)?(?:a|ba|da|z)?sh(?:$| -c ))?(?:(?:\S*\/)?(?:sleep \w+|tail -f \/dev\/null))?$/
+
 /** Adds a note for the first use of each program, if an image of VIOLIN replaces that of the node. */
 export function noteMissingPrograms(
   { name, image, commands, files, foreign }: Node,
@@ -46,8 +50,11 @@ export function noteMissingPrograms(
   notes: Notes
 ): void {
   if (image !== null) return
-  const start = foreign.image?.settings.command?.join(' ') ?? 'sh'
-  if (tool === 'gns3' && !/^\S*sh$/.test(start))
+  const { entrypoint = [], command = [] } = foreign.image?.settings ?? {}
+  const start = [...entrypoint, ...command].join(' ').replaceAll(/\s+/g, ' ').slice(0, 200)
+  // In GNS3, the start command is also the console.
+  const harmless = tool === 'gns3' ? /^(?:\S*sh)?$/ : idleCommand
+  if (tool !== null && !harmless.test(start))
     notes.add(
       foreign.place,
       'programs',

@@ -2,7 +2,7 @@
 import { reasonOf } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { fromFields } from '#core/base/fields.ts'
-import { splitWords } from '#core/base/shell.ts'
+import { quote, splitWords } from '#core/base/shell.ts'
 import { type ContainerSettings, isContainerUser, maxWaitSeconds } from '#core/spec/words.ts'
 import { resolvPath } from '#core/routing/config-paths.ts'
 import { isRouting, memoryMiBOf } from '../../container.ts'
@@ -10,6 +10,7 @@ import { ContainerlabFile, type Found, nodeKeys } from './file.ts'
 import { type Bind, checkBindSizes, localPath, parseBinds, readBinds } from './binds.ts'
 import { certificatesOf } from './certificates.ts'
 import { aliasCommands, healthCommands, resolverFiles } from './docker.ts'
+import { withToolVariables } from './environment.ts'
 import { isBridge, isExternal, type LinkedNode, readLinks } from './links.ts'
 import { isManaged, managementOf, statedManagementOf, statesManagementAddress } from './management.ts'
 import { genericVmDisk } from './vm.ts'
@@ -32,6 +33,13 @@ import { withSharedBinds } from '../shared-folders.ts'
 const frrKinds: ReadonlySet<string> = new Set(['frr', 'frrouting'])
 /** Kinds of nodes that run on Linux. Other kinds, such as `vr-sros`, have a system that containerlab starts in its own way. */
 const linuxKinds: ReadonlySet<string> = new Set(['', 'linux', ...frrKinds])
+/** The stages of a node's start, in their order. */
+const startStages: readonly string[] = ['create', 'create-links', 'configure', 'healthy']
+/** Keys of `mgmt` that are imported, or that concern only Docker. */
+const managementKeys: ReadonlySet<string> = new Set([
+  ...['ipv4-subnet', 'ipv6-subnet', 'ipv4-gw', 'ipv6-gw'],
+  ...['network', 'bridge', 'external-access', 'skip-when-unused', 'driver-opts']
+])
 /** Longest `startup-delay` in release 0.2.0, which slept in the start-up script. */
 const formerDelaySeconds = 240
 
@@ -58,6 +66,13 @@ export function readContainerlab(
   notes: Notes,
   env: Readonly<Record<string, string | undefined>> = {}
 ): ForeignLab {
+  const line = text.split('\n').findIndex((one) => /^[^#]*\{\{/.test(one)) + 1
+  if (line > 0)
+    notes.add(
+      { file, line },
+      'variables',
+      'a Go template stays as written; replace each `{{ … }}` by its result'
+    )
   const readFormer = (): ForeignLab =>
     readExpanded(
       expandVariables(text, env, () => ''),
@@ -80,6 +95,8 @@ function readExpanded(
   const { topology } = lab.content
   lab.noteUnsupported([], lab.content, new Set(['name', 'topology', 'prefix', 'mgmt', 'settings']))
   lab.noteUnsupported(['topology'], topology, new Set(['defaults', 'kinds', 'groups', 'nodes', 'links']))
+  const { mtu, ...mgmt } = lab.content.mgmt ?? {}
+  lab.noteUnsupported(['mgmt'], mtu == null || mtu === '1500' ? mgmt : { ...mgmt, mtu }, managementKeys)
   const names = Object.keys(topology.nodes)
   if (names.length === 0) throw lab.source.errorAt(['topology', 'nodes'], 'has no node', 'add a node')
   for (const node of names.filter((node) => isExternal(lab, node) && lab.all(node, 'exec').length > 0))
@@ -109,7 +126,10 @@ function readExpanded(
     name,
     title: `the containerlab file of ${name}`,
     tool: 'containerlab',
-    nodes: withSharedBinds(nodes, notes),
+    nodes: withSharedBinds(
+      nodes.map((node) => withToolVariables(lab, name, node, links.get(node.name)?.nics.length ?? 0)),
+      notes
+    ),
     outside,
     ...certificatesOf(lab, name, machines, folder)
   }
@@ -144,6 +164,7 @@ function readNode(
     )
   const image = linuxKinds.has(kind) ? imageOf(context, name) : null
   noteNetworkMode(lab, name)
+  noteStartupConfig(lab, name)
   const commands = commandsOf(context, name)
   const files = readBinds(lab, context.folder, bindsOf(context, name))
   const networks = new Set(links.nics.map(({ network }) => network))
@@ -266,20 +287,16 @@ function containerNames({ lab, name }: Context): ForeignCommand[] {
 function commandsOf({ lab, name: labName }: Context, name: string): ForeignCommand[] {
   const path = ['topology', 'nodes', name]
   const settings = Object.entries(lab.merged(name, 'sysctls')).map(([key, value]): ForeignCommand => ({
-    text: /^[\w./-]+$/.test(key) && /^[\w ./-]*$/.test(value) ? `sysctl -w ${key}='${value}'` : ':',
+    text:
+      /^[\w./-]+$/.test(key) && /^[\w ./-]*$/.test(value)
+        ? `sysctl -w ${key}='${value}'`
+        : lab.isFormer
+          ? ':'
+          : `sysctl -w ${quote(`${key}=${value}`)}`,
     place: lab.at([...path, 'sysctls']),
     role: 'setting'
   }))
-  const staged = lab.settingsOf(name).flatMap(({ value, path: at }) =>
-    Object.entries(value.stages ?? {}).flatMap(([stage, steps]) =>
-      (steps?.exec ?? []).flatMap(({ command, target }): Found<string>[] => {
-        const place = [...at, 'stages', stage, 'exec']
-        if (target !== 'host') return [{ value: command, path: place }]
-        lab.notes.add(lab.at(place), 'start-up commands', `a command of ${name} for the host is not imported`)
-        return []
-      })
-    )
-  )
+  const staged = stagedCommandsOf(lab, name)
   const toCommand = ({ value, path: at }: Found<string>): ForeignCommand => ({
     text: expandMagic(value, labName, name).replaceAll(/[\r\n]+/g, ' '),
     place: lab.at(at),
@@ -296,6 +313,24 @@ function commandsOf({ lab, name: labName }: Context, name: string): ForeignComma
   const sleep: ForeignCommand[] =
     seconds > 0 ? [{ text: `sleep ${seconds}`, place: lab.at(path), role: 'setting' }] : []
   return [...settings, ...sleep, ...[...staged, ...exec].map(toCommand)]
+}
+
+/** Returns the commands of a node's stages by stage and phase, inherited ones first. Release 0.2.0 kept the order of the file. */
+function stagedCommandsOf(lab: ContainerlabFile, name: string): Found<string>[] {
+  const parts = lab.isFormer ? lab.settingsOf(name) : lab.settingsOf(name).toReversed()
+  const commands = parts.flatMap(({ value, path: at }) =>
+    Object.entries(value.stages ?? {}).flatMap(([stage, steps]) =>
+      (steps?.exec ?? []).flatMap(({ command, target, phase }) => {
+        const path = [...at, 'stages', stage, 'exec']
+        const rank = lab.isFormer ? 0 : 2 * startStages.indexOf(stage) + Number(phase === 'on-exit')
+        if (target !== 'host' && rank >= 0) return [{ value: command, path, rank }]
+        const what = target === 'host' ? 'the host' : `the stage \`${stage.slice(0, 60)}\``
+        lab.notes.add(lab.at(path), 'start-up commands', `a command of ${name} for ${what} is not imported`)
+        return []
+      })
+    )
+  )
+  return commands.toSorted((one, other) => one.rank - other.rank)
 }
 
 /** Returns the nodes for which a node waits. */
@@ -335,16 +370,20 @@ function memoryOf(lab: ContainerlabFile, name: string): number | null {
   return memory
 }
 
-/** Returns the binds of a node, with one for the `startup-config` of FRR. */
-function bindsOf({ lab, name: labName }: Context, name: string): Bind[] {
-  const kind = lab.kindOf(name)
+function noteStartupConfig(lab: ContainerlabFile, name: string): void {
   const config = lab.first(name, 'startup-config')
-  if (config !== null && !frrKinds.has(kind))
+  if (config !== null && !frrKinds.has(lab.kindOf(name)))
     lab.notes.add(
       lab.at(config.path),
       'nodes',
       `the \`startup-config\` of ${name} is not imported: VIOLIN does not run its system`
     )
+}
+
+/** Returns the binds of a node, with one for the `startup-config` of FRR. */
+function bindsOf({ lab, name: labName }: Context, name: string): Bind[] {
+  const kind = lab.kindOf(name)
+  const config = lab.first(name, 'startup-config')
   const binds = [
     ...(config !== null && frrKinds.has(kind)
       ? [{ value: `${config.value}:/etc/frr/frr.conf`, path: config.path }]

@@ -8,7 +8,11 @@ const text = z.union([z.string(), z.number()]).transform(String)
 const texts = z.array(text).nullish()
 const stage = z.looseObject({
   'wait-for': z.array(z.looseObject({ node: z.string(), stage: z.string().optional() })).nullish(),
-  exec: z.array(z.looseObject({ command: z.string(), target: z.string().optional() })).nullish()
+  exec: z
+    .array(
+      z.looseObject({ command: z.string(), target: z.string().optional(), phase: z.unknown().optional() })
+    )
+    .nullish()
 })
 const certificate = z.looseObject({
   issue: text.nullish(),
@@ -95,7 +99,9 @@ type Optional<T> = T | null | undefined
 
 interface Stage {
   readonly 'wait-for'?: Optional<readonly { readonly node: string }[]>
-  readonly exec?: Optional<readonly { readonly command: string; readonly target?: string | undefined }[]>
+  readonly exec?: Optional<
+    readonly { readonly command: string; readonly target?: string | undefined; readonly phase?: unknown }[]
+  >
 }
 
 /** Those of a node, or of the authority. */
@@ -162,6 +168,7 @@ interface Content {
   readonly prefix?: Optional<string>
   readonly settings?: Optional<{ readonly 'certificate-authority'?: Optional<CertificateSettings> }>
   readonly mgmt?: Optional<{
+    readonly mtu?: unknown
     readonly 'ipv4-gw'?: Optional<string>
     readonly 'ipv6-gw'?: Optional<string>
     readonly 'ipv4-subnet'?: Optional<string>
@@ -223,9 +230,13 @@ export class ContainerlabFile {
     if (parsed.success) this.content = parsed.data
     else {
       const [issue] = parsed.error.issues
+      const key = (issue?.path ?? [])
+        .join('.')
+        .replaceAll(/[^ -~]/g, '?')
+        .slice(0, 100)
       throw this.source.errorAt(
         (issue?.path ?? []) as Path,
-        `is not a containerlab file: ${issue?.message}`,
+        `is not a containerlab file: ${key === '' ? '' : `\`${key}\`: `}${issue?.message}`,
         'see containerlab.dev/manual/topo-def-file'
       )
     }
@@ -252,25 +263,27 @@ export class ContainerlabFile {
   settingsOf(name: string): Found<Settings>[] {
     const { defaults, kinds, groups, nodes } = this.content.topology
     const own = pick(nodes, name)
-    const group = own.group ?? defaults?.group ?? undefined
-    const grouped = pick(groups, group)
-    const kind = own.kind ?? grouped.kind ?? defaults?.kind
+    const stated = own.group ?? defaults?.group ?? undefined
+    const kind = own.kind ?? pick(groups, stated).kind ?? defaults?.kind
+    const group = this.isFormer ? stated : (own.group ?? pick(kinds, kind).group ?? stated)
     return [
       { value: own, path: ['topology', 'nodes', name] },
-      { value: grouped, path: ['topology', 'groups', group ?? ''] },
+      { value: pick(groups, group), path: ['topology', 'groups', group ?? ''] },
       { value: pick(kinds, kind), path: ['topology', 'kinds', kind ?? ''] },
       { value: defaults ?? {}, path: ['topology', 'defaults'] }
     ]
   }
 
   kindOf(name: string): string {
-    return this.first(name, 'kind')?.value ?? ''
+    const kind = this.first(name, 'kind')?.value ?? ''
+    return this.isFormer ? kind : kind.toLowerCase()
   }
 
   first(name: string, word: TextKey): Found<string> | null {
     for (const { value, path } of this.settingsOf(name)) {
       const found = value[word]
-      if (typeof found === 'string') return { value: found, path: [...path, word] }
+      if (typeof found === 'string' && (found !== '' || this.isFormer))
+        return { value: found, path: [...path, word] }
     }
     return null
   }
@@ -284,13 +297,16 @@ export class ContainerlabFile {
     return null
   }
 
-  /** Returns the list items of all parts, lowest priority first. */
+  /** Returns the list items of all parts, lowest priority first, and equal ones once. `ports` replace inherited ones. */
   all(name: string, word: 'exec' | 'binds' | 'env-files' | 'ports' | 'aliases'): Found<string>[] {
-    return this.settingsOf(name)
+    const lists = this.settingsOf(name)
       .toReversed()
-      .flatMap(({ value, path }) =>
+      .map(({ value, path }) =>
         (value[word] ?? []).map((item, index) => ({ value: item, path: [...path, word, index] }))
       )
+    if (this.isFormer) return lists.flat()
+    if (word === 'ports') return lists.findLast((list) => list.length > 0) ?? []
+    return [...Map.groupBy(lists.flat(), ({ value }) => value).values()].flatMap((equal) => equal.slice(0, 1))
   }
 
   /** Returns the entries of a map in all parts; those with the highest priority replace the others. */

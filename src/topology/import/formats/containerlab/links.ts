@@ -101,11 +101,30 @@ export function readLinks(lab: ContainerlabFile): {
         ...(isInside && bridge === undefined ? { wiring: 'cable' } : {}),
         place
       })
-      for (const address of end.addresses)
-        node.commands.push({ text: `ip address add ${address} dev ${end.nic}`, place, role: 'setting' })
+      node.commands.push(...addressCommands(lab, end, place))
     }
   }
   return { nodes, outside }
+}
+
+function addressCommands(lab: ContainerlabFile, { nic, addresses }: End, place: Place): ForeignCommand[] {
+  for (const text of addresses.filter((address) => !isAddress(address)))
+    lab.notes.add(
+      place,
+      'links',
+      `${text.slice(0, 60)} is not imported: it is not an address with a prefix length`
+    )
+  return addresses
+    .filter(isAddress)
+    .map((address) => ({ text: `ip address add ${address} dev ${nic}`, place, role: 'setting' }))
+}
+
+function isAddress(text: string): boolean {
+  return /^[\da-fA-F.:]+\/\d+$/.test(text)
+}
+
+function isStated(text: string | null | undefined): text is string {
+  return text != null && text !== ''
 }
 
 /** A bridge in the namespace of a node. */
@@ -137,9 +156,11 @@ function isOutside(lab: ContainerlabFile, node: string): boolean {
 
 function outsideLink(lab: ContainerlabFile, end: End, network: string, place: Place): OutsideLink {
   const isHost = end.node === 'host' || lab.kindOf(end.node) === 'host'
-  const ip = end.addresses.find((address) => !address.includes(':'))?.replace(/\/.*/, '')
+  const ip = end.addresses
+    .find((address) => isAddress(address) && !address.includes(':'))
+    ?.replace(/\/.*/, '')
   const to = isHost ? 'host' : end.node === 'macvlan' ? end.nic : end.node
-  const named = isHost && end.addresses.length === 0 ? { hostInterface: end.nic } : {}
+  const named = isHost && !end.addresses.some(isAddress) ? { hostInterface: end.nic } : {}
   return { network, place, to, ...named, ...(ip === undefined ? {} : { ip }) }
 }
 
@@ -207,16 +228,14 @@ function endsOf({ type = '', endpoints, endpoint, ipv4, ipv6, ...link }: Link): 
 }
 
 function endOf(end: Endpoint, addresses: readonly (string | null | undefined)[]): End {
-  const isAddress = (text: string | null | undefined): text is string =>
-    /^[\da-fA-F.:]+\/\d+$/.test(text ?? '')
   if (typeof end !== 'string')
     return {
       node: end.node,
       nic: end.interface,
       mac: end.mac ?? null,
-      addresses: [end.ipv4, end.ipv6, ...addresses].filter(isAddress)
+      addresses: [end.ipv4, end.ipv6, ...addresses].filter(isStated)
     }
   const at = end.indexOf(':')
   const [node, nic] = at < 0 ? [end, ''] : [end.slice(0, at), end.slice(at + 1)]
-  return { node, nic, mac: null, addresses: addresses.filter(isAddress) }
+  return { node, nic, mac: null, addresses: addresses.filter(isStated) }
 }
