@@ -55,7 +55,13 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
   const moved = movedFiles === null ? null : await readFile(movedFiles)
   const archives = [
     newcArchive(await moduleEntries(modules, version, bootModules)),
-    entityArchive({ ...setup, program, moved, folders, mountScript: mountScript(folders) })
+    entityArchive({
+      ...setup,
+      program,
+      moved,
+      folders,
+      mountScript: mountScript(folders, setup.entity.shared !== undefined)
+    })
   ]
   await writeInitrd(images, Buffer.concat(archives), join(folder, 'initrd.img'))
   const readOnly = (source: string, target: string): HostFolder => ({ source, target, isWritable: false })
@@ -123,13 +129,14 @@ function hardware({ entity, kept }: MachineSetup, hasFolders: boolean): string[]
 }
 
 /** Returns a script that mounts folders of the jail at their paths. An export can be mounted only once. */
-function mountScript(folders: readonly HostFolder[]): string {
+function mountScript(folders: readonly HostFolder[], hasShared: boolean): string {
   const all = '/run/violin/folders'
+  // Without `directio`, a write to a full disk succeeds, and the kernel drops its data when the file is closed.
+  const cache = hasShared ? 'cache=mmap,directio' : 'cache=mmap'
   const lines = [
     'modprobe -a 9pnet_virtio 9p',
     `mkdir -p ${all}`,
-    // Without `directio`, a write to a full disk succeeds, and the kernel drops its data when the file is closed.
-    `mount -t 9p -o trans=virtio,msize=512000,cache=mmap,directio,noxattr,access=any folders ${all}`,
+    `mount -t 9p -o trans=virtio,msize=512000,${cache},noxattr,access=any folders ${all}`,
     ...folders.map(({ target }) => `mkdir -p ${target}\nmount -o bind ${all}${target} ${target}`),
     `umount ${all}`
   ]
