@@ -53,6 +53,8 @@ async function jailArguments({ program, argv, mounts, options = [] }: JailConten
   const modules = new Set(files.map((file) => `${dirname(file).replace(/^(\/usr)?/, '/usr')}/qemu`))
   return [
     ['--unshare-all', '--cap-drop', 'ALL', '--die-with-parent', '--new-session', '--hostname', 'qemu'],
+    // A guest sees this id as the owner of shared files, and `chown` accepts no other.
+    ['--unshare-user', '--uid', '0', '--gid', '0'],
     [path, ...files].flatMap((file) => ['--ro-bind', file, file]),
     [...modules, ...firmwareFolders].flatMap((folder) => ['--ro-bind-try', folder, folder]),
     ['--size', String(tmpfsMiB * 2 ** 20), '--tmpfs', '/tmp'],
