@@ -157,6 +157,9 @@ test('a plain member forwards the renewal request of an expired host to an admin
   const pass = shiftClock(t)
   await using stack = new AsyncDisposableStack()
   const [founder, member, lapsed] = (await meshOf(['princeton', 'purdue', 'chicago'], stack)) as Three
+  await until([lapsed], () =>
+    [...lapsed.records.view.members.values()].every(({ body }) => body.addresses.length > 0)
+  )
   await lapsed.close()
   await setMembershipEnd(365, lapsed, founder)
   pass(400)
