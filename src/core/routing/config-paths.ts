@@ -11,6 +11,16 @@ export const rulesPath = '/etc/violin/rules'
 /** Script that starts the forwarding of IPv6 multicast. */
 export const multicast6Path = '/etc/violin/multicast6'
 export const clickPath = '/etc/click.conf'
+export const hostsPath = '/etc/hosts'
+
+/** Returns whether the topology gives a machine its /etc/hosts. No host then writes names to that file. */
+export function hasOwnHostsFile({
+  files
+}: {
+  readonly files: readonly { readonly path: string }[]
+}): boolean {
+  return files.some(({ path }) => path === hostsPath)
+}
 
 /** Files for which a service is started. */
 export const servicePaths: readonly string[] = [

@@ -1,6 +1,12 @@
 /** The script that packs the changed files of a machine. It runs inside the machine, with busybox. */
 import { quote } from '#core/base/shell.ts'
-import { livePaths, servicePaths, startedPath } from '#core/routing/config-paths.ts'
+import {
+  hasOwnHostsFile,
+  hostsPath,
+  livePaths,
+  servicePaths,
+  startedPath
+} from '#core/routing/config-paths.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { usualBusyboxPath } from '#process/guest-system.ts'
 
@@ -8,7 +14,7 @@ import { usualBusyboxPath } from '#process/guest-system.ts'
 export const noMarkStatus = 3
 
 /** Paths that every start creates anew. */
-const ownPaths = ['/proc', '/sys', '/dev', '/run', '/violin', '/.names', '/etc/hosts', '/etc/hostname']
+const ownPaths = ['/proc', '/sys', '/dev', '/run', '/violin', '/.names', '/etc/hostname']
 /** The programs of the image `tiny`. In `netns` they are files of the host, whose ctime changes when a slice starts. */
 const tinyPrograms = {
   netns: ['/bin', usualBusyboxPath],
@@ -28,6 +34,7 @@ export function skippedPaths(
   const inRecord = files.flatMap(({ path, stored }) => (stored === undefined ? [path] : []))
   const paths = [
     ...ownPaths,
+    ...(withEdits && hasOwnHostsFile({ files }) ? [] : [hostsPath]),
     ...shared.map(({ path }) => path),
     ...(image.hash === null ? tinyPrograms[driver === 'netns' ? driver : 'virtual'] : []),
     ...(withEdits ? [] : [motdPath, ...servicePaths, ...livePaths, ...inRecord])

@@ -94,7 +94,7 @@ export interface Machine {
    * Absent: its ports do that.
    */
   setCarrier?(nic: string, up: boolean): void
-  /** Replaces /etc/hosts. */
+  /** Updates the generated rows of /etc/hosts. */
   updateNames(names: SliceSpec['names']): Promise<void>
   /**
    * Applies a live change (core/run/machine-change.ts) to the running machine. Throws if that fails; then the machine must restart.

@@ -1,7 +1,6 @@
 /**
  * Generates the scripts and files that configure a machine from inside, for all drivers. Pure.
  */
-import { findByName } from '#core/base/find-by-name.ts'
 import { quote } from '#core/base/shell.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import { frrChange } from '#core/routing/frr-change.ts'
@@ -15,17 +14,11 @@ import {
 } from '#core/routing/config-paths.ts'
 import type { SpecEntity, SpecNic, SpecRoute } from '#core/spec/spec.ts'
 import type { ImageProgram } from '#images/container/program.ts'
-import type { SliceSpec } from '#slice/contract.ts'
 
 /** File with the last change of FRR's configuration. */
 const changePath = '/run/frr/change.conf'
 /** Folder for a generated configuration that the user has edited, and that a change replaces. */
 const replacedFrrFolder = '/var/lib/violin/replaced/etc/frr'
-
-export const hostsPath = '/etc/hosts'
-
-/** All machines of a slice get the same rows. */
-const hostsRows = new WeakMap<SliceSpec['names'], string>()
 
 /** PATH inside a machine. */
 export const guestPath = '/bin:/sbin:/usr/bin:/usr/sbin'
@@ -200,15 +193,4 @@ function forwardingSteps({ kind, nics, click }: SpecEntity): NetworkStep[] {
 
 function script(lines: readonly string[]): string {
   return `${lines.join('\n')}\n`
-}
-
-/**
- * Returns /etc/hosts. The DNS server of an entity publishes this file, so the machine's own name gets its real address
- * if there is one. `self` is null for a file that machines share.
- */
-export function hostsFile(self: string | null, names: SliceSpec['names']): string {
-  const rows = hostsRows.get(names) ?? names.map(({ name, ip }) => `${ip}\t${name}\n`).join('')
-  hostsRows.set(names, rows)
-  const ownLine = self === null || findByName(names, self) !== undefined ? [] : [`127.0.1.1\t${self}`]
-  return ['127.0.0.1\tlocalhost', ...ownLine, '::1\tlocalhost', rows].join('\n')
 }

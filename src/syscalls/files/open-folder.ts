@@ -1,5 +1,5 @@
 /**
- * Opens folders of another root file system (openat2(2)). Links inside that file system cannot lead outside. Other
+ * Opens folders and files of another root file system (openat2(2)). Links inside that file system cannot lead outside. Other
  * file systems mounted there are refused, because a file system in user space (FUSE) could block the caller forever.
  */
 import { constants } from 'node:fs'
@@ -25,11 +25,20 @@ const memory = allocate(24 + maxPathBytes)
  * `/proc/self/fd/N/name`. The caller closes it. Throws SyscallError: ENOENT, EXDEV for another file system.
  */
 export function openFolderIn(root: number, path: string): number {
+  return openIn(root, path, O_PATH | constants.O_DIRECTORY)
+}
+
+/** Opens a file for reading, as {@link openFolderIn} opens a folder. It refuses a link, and does not wait for a pipe. */
+export function openFileIn(root: number, path: string): number {
+  return openIn(root, path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+}
+
+function openIn(root: number, path: string, flags: number): number {
   const bytes = Buffer.from(`${path}\0`)
   if (bytes.length > maxPathBytes || bytes.indexOf(0) !== bytes.length - 1)
     throw new RangeError(`"${path}" is not a path`)
   memory.bytes.set(bytes, 24)
-  memory.view.setBigUint64(0, BigInt(O_PATH | O_CLOEXEC | constants.O_DIRECTORY), true)
+  memory.view.setBigUint64(0, BigInt(flags | O_CLOEXEC), true)
   memory.view.setBigUint64(16, BigInt(RESOLVE_NO_XDEV | RESOLVE_IN_ROOT), true)
   return check(Number(openat2Call(openat2Number, root, memory.address + 24, memory.address, 24)), 'openat2')
 }

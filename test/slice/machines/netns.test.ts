@@ -25,7 +25,8 @@ import type { EntityState } from '#slice/status.ts'
 import type { Machine } from '#slice/machines/contract.ts'
 import { startNetns } from '#slice/machines/netns/netns.ts'
 import { quote } from '#core/base/shell.ts'
-import { hostsFile, networkScript } from '#slice/machines/guest-setup.ts'
+import { networkScript } from '#slice/machines/guest-setup.ts'
+import { hostsFile } from '#slice/machines/hosts-file.ts'
 import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
@@ -325,7 +326,7 @@ test('a link inside an entity does not lead its files to the host', needs, async
   context.after(() => rm(outside, { recursive: true }))
   const { machine, settled } = await start(context)
   await settled
-  const script = `mkdir -p ${outside} && mv /etc /former && ln -s ${outside} /etc`
+  const script = `mkdir -p ${outside} && cp /etc/hosts ${outside} && mv /etc /former && ln -s ${outside} /etc`
   assert.equal(await (await Caller.open(machine, { argv: ['sh', '-c', script] })).end(), 0)
   await machine.updateNames([{ name: 'renamed', ip: '192.168.9.8' }])
   const caller = await Caller.open(machine, { argv: ['cat', `${outside}/hosts`] })
@@ -333,6 +334,26 @@ test('a link inside an entity does not lead its files to the host', needs, async
   assert.match(caller.stdout.toString(), /renamed/)
   assert.deepEqual(await readdir(outside), [])
 })
+
+test(
+  'an edited /etc/hosts stays whole on a full disk, and gets the missed names later',
+  needs,
+  async (context) => {
+    const { machine, settled } = await start(context, { memoryMiB: 16 }, 'm1', null, [])
+    await settled
+    const output = async (script: string): Promise<string> => {
+      const caller = await Caller.open(machine, { argv: ['sh', '-c', script] })
+      await caller.end()
+      return caller.stdout.toString()
+    }
+    const names = ['a', 'b'].map((name, at) => ({ name, ip: `10.0.0.${at}` }))
+    await output('echo 10.9.9.9 mine >>/etc/hosts; cat /dev/zero >/full')
+    await assert.rejects(machine.updateNames(names.slice(0, 1)), /No space left/)
+    assert.equal(await output('rm /full; ls /etc/.violin*; grep ^10 /etc/hosts'), '10.9.9.9 mine\n')
+    await machine.updateNames(names)
+    assert.equal(await output('grep ^10 /etc/hosts'), '10.9.9.9 mine\n10.0.0.0\ta\n10.0.0.1\tb\n')
+  }
+)
 
 test('a file of an entity does not remove one whose name only adds an ending', needs, async (context) => {
   const files = ['/srv/k.new', '/srv/k'].map((path) => ({

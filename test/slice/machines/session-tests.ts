@@ -83,9 +83,19 @@ export function testSessions(machine: () => Machine, patience: { readonly timeou
       name: `name-${i}`,
       ip: `10.1.${i >> 8}.${i & 255}`
     }))
-    await Promise.all([machine().updateNames(names.slice(1)), machine().updateNames(names)])
+    await Promise.all([machine().updateNames(names.slice(0, -1)), machine().updateNames(names)])
     const { stdout } = await run(machine(), ['sh', '-c', 'cat /etc/hosts; hostname'])
     assert.match(stdout.toString(), /^10\.1\.0\.0\tname-0$[^]*^10\.1\.1\.43\tname-299$[^]*^h1$/m)
+  })
+
+  test('a change of the names keeps the edits of /etc/hosts', patience, async () => {
+    const rows = (...all: string[]) => all.map((row) => ({ name: row.slice(0, 1), ip: `10.2.0.${row[1]}` }))
+    await machine().updateNames(rows('a1', 'b2', 'c3', 'd4'))
+    const edit = `sed -i 's/b$/b www/; /d$/d' /etc/hosts; printf '10.9.9.9  mine # $(x)' >>/etc/hosts`
+    await run(machine(), ['sh', '-c', edit])
+    await machine().updateNames(rows('a1', 'b5', 'd4', 'e6'))
+    const { stdout } = await run(machine(), ['sh', '-c', 'grep ^10 /etc/hosts; stat -c %a /etc/hosts'])
+    assert.equal(stdout.toString(), '10.2.0.1\ta\n10.2.0.5\tb www\n10.9.9.9  mine # $(x)\n10.2.0.6\te\n644\n')
   })
 
   test('a terminal has its window size, can be resized, and has job control', patience, async () => {

@@ -117,14 +117,14 @@ test('arbitrary bytes from the guest neither throw nor give an invalid exit stat
   )
 })
 
-test('sends nothing while the guest has not confirmed a new name table', async () => {
+test('sends nothing while the guest has not confirmed a change', async () => {
   const { agent, guest, sent } = agentOn()
-  const done = agent.hosts('1.2.3.4 a\n')
+  const done = agent.change('sync\n')
   agent.signal('s1', 'HUP')
   await turn()
-  assert.equal(sent(), 'hosts 10\n1.2.3.4 a\n')
+  assert.equal(sent(), 'change 5\nsync\n')
   guest.write('taken 0\n')
   await done
   await turn()
-  assert.equal(sent(), 'hosts 10\n1.2.3.4 a\nsignal s1 HUP\n')
+  assert.equal(sent(), 'change 5\nsync\nsignal s1 HUP\n')
 })

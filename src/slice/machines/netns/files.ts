@@ -1,20 +1,54 @@
-/** Writes files inside a jail without running a program there. */
+/** Writes and compares files inside a jail, if possible without running a program there. */
 import { randomBytes } from 'node:crypto'
 import {
   chmodSync,
   closeSync,
   constants,
+  fstatSync,
   mkdirSync,
   openSync,
+  readSync,
   renameSync,
   symlinkSync,
   writeFileSync
 } from 'node:fs'
-import { basename, dirname } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import type { EntityFile } from '#core/spec/spec.ts'
 import { SyscallError } from '#syscalls/libc.ts'
-import { openFolderIn } from '#syscalls/files/open-folder.ts'
+import { openFileIn, openFolderIn } from '#syscalls/files/open-folder.ts'
+import { runInside, stepTimeoutMs } from './inside.ts'
 import type { Jail } from './jail.ts'
+
+/** Replaces a file on any file system of the jail. Throws ViolinError `boot-failed`. */
+export async function writeFile(jail: Jail, file: EntityFile): Promise<void> {
+  try {
+    return writeInside(jail, file)
+  } catch {
+    // The path may be on another file system of the jail, or read-only. Try again with a program inside the jail: it
+    // can write the file or reports the reason.
+  }
+  const script = 'mkdir -p "$(dirname "$1")" && cat > "$3" && chmod "$2" "$3" && mv "$3" "$1"'
+  const words = [file.path, (file.mode & 0o7777).toString(8), join(dirname(file.path), temporaryName())]
+  const options = { env: { PATH: jail.tools }, timeoutMs: stepTimeoutMs, input: file.data }
+  await runInside(jail, ['/bin/sh', '-c', script, 'sh', ...words], options)
+}
+
+/** Returns whether a path is a plain file on the jail's own root file system, with exactly this content. */
+export function hasContent(jail: Jail, path: string, content: Buffer): boolean {
+  using open = new DisposableStack()
+  try {
+    const file = open.adopt(openFileIn(open.adopt(openRoot(jail), closeSync), path), closeSync)
+    if (!fstatSync(file).isFile()) return false
+    const found = Buffer.alloc(content.length + 1)
+    return found.subarray(0, readSync(file, found)).equals(content)
+  } catch {
+    return false
+  }
+}
+
+function openRoot({ pid }: Jail): number {
+  return openSync(`/proc/${pid}/root`, constants.O_RDONLY | constants.O_DIRECTORY)
+}
 
 /**
  * Replaces a file atomically, because running programs may read it. Creates its folder if necessary. Throws the
@@ -34,7 +68,7 @@ export function linkInside(jail: Jail, path: string, target: string): void {
 }
 
 function replaceInside(jail: Jail, path: string, create: (temporary: string) => void): void {
-  const root = openSync(`/proc/${jail.pid}/root`, constants.O_RDONLY | constants.O_DIRECTORY)
+  const root = openRoot(jail)
   try {
     const folder = openOrCreate(root, dirname(path))
     try {
@@ -50,7 +84,7 @@ function replaceInside(jail: Jail, path: string, create: (temporary: string) => 
 }
 
 /** Returns a name that no file of the user has. */
-export function temporaryName(): string {
+function temporaryName(): string {
   return `.violin-${randomBytes(8).toString('hex')}`
 }
 

@@ -11,6 +11,8 @@ import { openPipe, pipeBytes } from '#syscalls/files/pipe.ts'
 import type { Jail } from './jail.ts'
 import { launchInside } from './launcher.ts'
 
+/** Time for one step of a machine's configuration. */
+export const stepTimeoutMs = 20_000
 /** Maximum number of characters kept of a program's output. */
 export const keptOutputLength: number = 64 * 1024
 /** Maximum number of characters of output in an error. */

@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { firewallPath, runLogPath, startedPath } from '#core/routing/config-paths.ts'
 import type { SessionRequest } from '#core/base/session.ts'
-import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
 import { limitsPrograms } from '#core/spec/memory.ts'
 import type { ImageProgram } from '#images/container/program.ts'
 import type { SliceSpec } from '#slice/contract.ts'
@@ -22,17 +22,17 @@ import {
   type StartMachine,
   warningsFrom
 } from '../contract.ts'
-import { linkInside, temporaryName, writeInside } from './files.ts'
-import { keptOutputLength, type ProgramContext, runInside } from './inside.ts'
+import { writeFile, writeInside } from './files.ts'
+import { keptOutputLength, type ProgramContext, runInside, stepTimeoutMs } from './inside.ts'
 import { type Jail, makeTools, startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { PausedProcesses } from '../paused-processes.ts'
 import { configureNetwork } from './network.ts'
 import { canEnter } from '#syscalls/jails/enter.ts'
 import { serveSession } from './session.ts'
-import { sharedHostsPath, usesSharedHosts, writeSharedHosts } from './shared-hosts.ts'
+import { MachineNames } from './names.ts'
 import { failSession } from '#process/fail-session.ts'
-import { changeScript, environmentOf, hostsFile, hostsPath, networkScript } from '../guest-setup.ts'
+import { changeScript, environmentOf, networkScript } from '../guest-setup.ts'
 import { limitMemory } from '../control-groups.ts'
 import { watchMemoryKills } from '../memory-kills.ts'
 import { keptSetup } from '../kept-setup.ts'
@@ -40,8 +40,6 @@ import { hostFolders, storedFilesScript } from '../stored-files.ts'
 import { programScript, programStopMs } from '../program-script.ts'
 import { installScripts } from '../unpack-scripts.ts'
 
-/** Time for one step of the configuration. */
-const stepTimeoutMs = 20_000
 /** Time for the start script, and for the entity's own `run` script. */
 const runTimeoutMs = 300_000
 
@@ -61,9 +59,7 @@ class NetnsMachine implements Machine {
   #running = false
   #stopping = false
   #failed = false
-  /** The names in /etc/hosts; null: it was not written yet. */
-  #names: SliceSpec['names'] | null = null
-  #hasSharedHosts = false
+  #names: MachineNames | null = null
 
   constructor(setup: MachineSetup) {
     this.#setup = setup
@@ -92,7 +88,7 @@ class NetnsMachine implements Machine {
   async updateNames(names: SliceSpec['names']): Promise<void> {
     // Until the machine runs, `#start` writes the names.
     await this.#started
-    if (this.#jail !== null && this.#running) await this.#writeNames(this.#jail, names)
+    if (this.#jail !== null && this.#running) await this.#names?.update(this.#jail, names)
   }
 
   async change(entity: SpecEntity): Promise<void> {
@@ -135,8 +131,7 @@ class NetnsMachine implements Machine {
   async #start(): Promise<void> {
     const { entity, folder, events, names } = this.#setup
     events.state('booting', '')
-    this.#hasSharedHosts = usesSharedHosts(entity, names)
-    const sharedHosts = this.#hasSharedHosts ? writeSharedHosts(dirname(folder), names) : undefined
+    this.#names = new MachineNames(entity, dirname(folder), names)
     this.#program = imageProgram(this.#setup)
     this.#env = environmentOf(entity, this.#program)
     const tools = await sharedTools(dirname(folder))
@@ -155,7 +150,7 @@ class NetnsMachine implements Machine {
       fileFolders: entity.files.map(({ path }) => dirname(path)),
       memory,
       kept: this.#setup.kept,
-      sharedHosts,
+      sharedHosts: this.#names.sharedFolder,
       folders: hostFolders(this.#setup),
       users: entity.users
     })
@@ -197,7 +192,7 @@ class NetnsMachine implements Machine {
 
   /** Configures the entity and returns its warnings. */
   async #configure(jail: Jail, memory: SavedMemory | null): Promise<string[]> {
-    const { entity, names } = this.#setup
+    const { entity } = this.#setup
     const step = { env: this.#env, timeoutMs: stepTimeoutMs }
     await this.#setUpNetwork(jail)
     const up = (): void => {
@@ -207,7 +202,7 @@ class NetnsMachine implements Machine {
     // do not run yet.
     const isFiltered = entity.files.some(({ path }) => path === firewallPath)
     if (!isFiltered && memory === null) up()
-    await this.#writeNames(jail, names)
+    await this.#names?.install(jail)
     await this.#writeFiles(jail)
     let problem = ''
     if (memory !== null) {
@@ -255,8 +250,7 @@ class NetnsMachine implements Machine {
   async #writeFiles(jail: Jail): Promise<void> {
     const { entity, kept, contents } = this.#setup
     const own = kept === undefined ? { files: entity.files, script: '' } : keptSetup(entity, contents)
-    for (const file of own.files)
-      if (file.stored === undefined) await writeFile(jail, file, { env: this.#env, timeoutMs: stepTimeoutMs })
+    for (const file of own.files) if (file.stored === undefined) await writeFile(jail, file)
     const input = Buffer.from(own.script + storedFilesScript(entity))
     if (input.length > 0)
       await runInside(jail, [`${jail.tools}/sh`, '-e'], {
@@ -288,29 +282,11 @@ class NetnsMachine implements Machine {
   async #runScript(jail: Jail, name: 'start' | 'program' | 'run', text: string): Promise<string> {
     if (text === '') return ''
     const script = { path: `/run/violin/${name}`, mode: 0o755, data: Buffer.from(text) }
-    await writeFile(jail, script, { env: this.#env, timeoutMs: stepTimeoutMs })
+    await writeFile(jail, script)
     const command = name === 'run' ? ['-c', withRunLog(script.path, jail.tools)] : [script.path]
     const argv = [`${jail.tools}/setsid`, '/bin/sh', ...command]
     const context = name === 'run' ? this.#context : { env: this.#env }
     return runInside(jail, argv, { ...context, name, timeoutMs: runTimeoutMs })
-  }
-
-  async #writeNames(jail: Jail, names: SliceSpec['names']): Promise<void> {
-    if (names === this.#names) return
-    this.#names = names
-    const { entity, folder } = this.#setup
-    const step = { env: this.#env, timeoutMs: stepTimeoutMs }
-    if (this.#hasSharedHosts && usesSharedHosts(entity, names)) {
-      // During the boot the names may be outdated. They must not replace newer ones for all machines.
-      if (this.#running) writeSharedHosts(dirname(folder), names)
-      linkInside(jail, hostsPath, sharedHostsPath)
-    } else {
-      const data = Buffer.from(hostsFile(entity.name, names))
-      await writeFile(jail, { path: hostsPath, mode: 0o644, data }, step)
-    }
-    // A DNS server in the entity reloads /etc/hosts on SIGHUP.
-    if (this.#running && this.#setup.entity.start !== undefined)
-      await runInside(jail, ['/bin/sh', '-c', 'killall -q -HUP dnsmasq; true'], step)
   }
 
   #fail(reason: string): void {
@@ -346,30 +322,6 @@ function ownersWarning({ unowned }: Jail): string {
 
 function limitOf(entity: SpecEntity): number | null {
   return limitsPrograms(entity) ? entity.memoryMiB : null
-}
-
-async function writeFile(
-  jail: Jail,
-  file: EntityFile,
-  step: { readonly env: Record<string, string>; readonly timeoutMs: number }
-): Promise<void> {
-  try {
-    return writeInside(jail, file)
-  } catch {
-    // The path may be on another file system of the jail, or read-only. Try again with a program inside the jail: it
-    // can write the file or reports the reason.
-  }
-  const script = 'mkdir -p "$(dirname "$1")" && cat > "$3" && chmod "$2" "$3" && mv "$3" "$1"'
-  const argv = [
-    '/bin/sh',
-    '-c',
-    script,
-    'sh',
-    file.path,
-    (file.mode & 0o7777).toString(8),
-    join(dirname(file.path), temporaryName())
-  ]
-  await runInside(jail, argv, { ...step, input: file.data })
 }
 
 /** Folders with links to busybox, by their parent folder. All entities of a slice share one. */

@@ -5,10 +5,8 @@
 import { chmodSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import type { SliceSpec } from '#slice/contract.ts'
-import { hostsFile, hostsPath } from '../guest-setup.ts'
-
-type Names = SliceSpec['names']
+import { hasOwnHostsFile, hostsPath } from '#core/routing/config-paths.ts'
+import { hostsFile, type Names } from '../hosts-file.ts'
 
 /** Up to this number of names, each machine has a file of its own. */
 export const maxCopiedNames = 1_000
@@ -25,7 +23,7 @@ const written = new Map<string, Names>()
 export function usesSharedHosts(entity: Pick<SpecEntity, 'name' | 'run' | 'files'>, names: Names): boolean {
   const distinct = distinctNames.get(names) ?? new Set(names.map(({ name }) => name))
   distinctNames.set(names, distinct)
-  const mayChange = entity.run.includes(hostsPath) || entity.files.some(({ path }) => path === hostsPath)
+  const mayChange = entity.run.includes(hostsPath) || hasOwnHostsFile(entity)
   return distinct.size > maxCopiedNames && distinct.has(entity.name) && !mayChange
 }
 

@@ -10,7 +10,7 @@ import { toolsFolder } from '#images/layout.ts'
 import { failSession } from '#process/fail-session.ts'
 import { stallTimer } from '#process/stall.ts'
 import { type MachineSetup, maxWarnings } from '../contract.ts'
-import { guestPath, hostsFile, hostsPath } from '../guest-setup.ts'
+import { guestPath } from '../guest-setup.ts'
 import { Agent } from '../virtual/agent.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
 import { Sessions } from '../virtual/sessions.ts'
@@ -103,11 +103,6 @@ export class DiskGuest implements Guest {
 
   run(script: string): Promise<void> {
     return this.#agent.run(['sh', '-c', script])
-  }
-
-  hosts(state: LiveState): Promise<void> {
-    const text = hostsFile(state.entity.name, state.names)
-    return this.change(`printf %s ${quote(text)} >${hostsPath}\nkillall -q -HUP dnsmasq || :\n`, state)
   }
 
   async change(script: string, state: LiveState): Promise<void> {

@@ -69,8 +69,6 @@ export interface Guest {
   run(script: string): Promise<void>
   /** Serves a session. Never throws. */
   session(request: SessionRequest, stream: Duplex): void
-  /** Replaces /etc/hosts. */
-  hosts(state: LiveState): Promise<void>
   /** Runs a script (`sh -e`) of a live change. Throws if the machine must restart. */
   change(script: string, state: LiveState): Promise<void>
   /** Handles that a vNIC could not be added or removed. Throws if the machine must restart. */

@@ -13,7 +13,6 @@ import { systemRemedy } from '#images/system.ts'
 import { moduleEntries } from '#images/tiny-archive.ts'
 import { pcFiles } from '#process/guest-system.ts'
 import { imageFolder, imageProgram, type MachineSetup } from '../contract.ts'
-import { hostsFile } from '../guest-setup.ts'
 import { type HostFolder, hostFolders } from '../stored-files.ts'
 import { Agent } from '../virtual/agent.ts'
 import { entityArchive, stopMsOf } from '../virtual/archive.ts'
@@ -22,14 +21,7 @@ import type { Lifecycle } from '../virtual/lifecycle.ts'
 import { Sessions } from '../virtual/sessions.ts'
 import { controlPort, imageFd, slots } from './command-line.ts'
 import { type FolderDisk, folderDisk } from './erofs.ts'
-import {
-  type Connections,
-  type Guest,
-  type GuestState,
-  type LiveState,
-  type PreparedGuest,
-  refuse
-} from './guest.ts'
+import { type Connections, type Guest, type GuestState, type PreparedGuest, refuse } from './guest.ts'
 
 /** Minimum memory for Debian's kernel for PCs, which unpacks itself. */
 const minImageMemoryMiB = 160
@@ -195,10 +187,6 @@ class ImageGuest implements Guest {
 
   run(script: string): Promise<void> {
     return this.#agent.change(script)
-  }
-
-  hosts({ entity, names }: LiveState): Promise<void> {
-    return this.#agent.hosts(hostsFile(entity.name, names))
   }
 
   change(script: string): Promise<void> {

@@ -11,13 +11,13 @@ import { printable } from '#core/base/printable.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { nicChanges } from '#core/run/machine-change.ts'
 import type { Acceleration } from '#core/spec/drivers.ts'
-import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { failSession } from '#process/fail-session.ts'
 import { kvmDevice, qemuProgram } from '#process/qemu.ts'
 import type { SliceSpec } from '#slice/contract.ts'
 import { imageDisk, type Machine, type MachineSetup, type StartMachine } from '../contract.ts'
 import { changeScript } from '../guest-setup.ts'
+import { hostsChange } from '../hosts-file.ts'
 import { cableScript, namingScript, negotiationScript } from '../virtual/archive.ts'
 import { Lifecycle } from '../virtual/lifecycle.ts'
 import { untilEnded, watchConsole } from '../virtual/process.ts'
@@ -117,9 +117,10 @@ class QemuMachine implements Machine {
 
   updateNames(names: SliceSpec['names']): Promise<void> {
     return this.#enqueue(async () => {
-      if (!this.#lifecycle.isRunning || isDeepEqual(names, this.#state.names)) return
+      if (!this.#lifecycle.isRunning || names === this.#state.names) return
       const state = { ...this.#state, names }
-      await this.#running?.guest.hosts(state)
+      const script = hostsChange(state.entity, this.#state.names, names)
+      if (script !== null) await this.#running?.guest.change(script, state)
       this.#state = state
     })
   }

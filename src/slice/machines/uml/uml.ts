@@ -8,7 +8,6 @@ import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Mac } from '#core/base/ids.ts'
 import { machineKernel } from '#images/find-kernel.ts'
-import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import type { SpecEntity, SpecNic } from '#core/spec/spec.ts'
 import { lanMtu } from '#core/spec/words.ts'
@@ -16,7 +15,8 @@ import type { SliceSpec } from '#slice/contract.ts'
 import type { ConsoleDevice } from '../../vhost/consoles.ts'
 import { nicChanges } from '#core/run/machine-change.ts'
 import { imageFolder, imageProgram, type Machine, type MachineSetup, type StartMachine } from '../contract.ts'
-import { changeScript, hostsFile } from '../guest-setup.ts'
+import { changeScript } from '../guest-setup.ts'
+import { hostsChange } from '../hosts-file.ts'
 import { Agent } from '../virtual/agent.ts'
 import { cableScript, entityArchive, namingScript, stopMsOf } from '../virtual/archive.ts'
 import { hostFolders } from '../stored-files.ts'
@@ -91,7 +91,7 @@ class UmlMachine implements Machine {
   }
 
   updateNames(names: SliceSpec['names']): Promise<void> {
-    return this.#enqueue(() => this.#replaceHosts(names))
+    return this.#enqueue(() => this.#changeHosts(names))
   }
 
   change(entity: SpecEntity, macs: ReadonlyMap<string, Mac>): Promise<void> {
@@ -217,9 +217,10 @@ class UmlMachine implements Machine {
     return jail
   }
 
-  async #replaceHosts(names: SliceSpec['names']): Promise<void> {
-    if (this.#agent === null || !this.#lifecycle.isRunning || isDeepEqual(names, this.#names)) return
-    await this.#agent.hosts(hostsFile(this.#setup.entity.name, names))
+  async #changeHosts(names: SliceSpec['names']): Promise<void> {
+    if (this.#agent === null || !this.#lifecycle.isRunning || names === this.#names) return
+    const script = hostsChange(this.#entity, this.#names, names)
+    if (script !== null) await this.#agent.change(script)
     this.#names = names
   }
 

@@ -2,8 +2,8 @@
  * The slice's end of a machine's control port, with the agent in the guest (src/guest/agent) at the other end. Each
  * message is a line of words. Input from a guest is untrusted: it is bounded and affects only this machine.
  *
- *     to the guest    exec ID IN OUT ERR │ terminal ID PORT │ signal ID HUP │ hosts BYTES │ change BYTES │ halt
- *                     (after `hosts` and `change` follow the bytes of /etc/hosts or of a script)
+ *     to the guest    exec ID IN OUT ERR │ terminal ID PORT │ signal ID HUP │ change BYTES │ halt
+ *                     (after `change` follow the bytes of a script)
  *     from the guest  up │ ready WARNINGS │ failed REASON │ started ID │ exit ID STATUS │ taken STATUS REASON │
  *                     down NICS
  */
@@ -32,8 +32,6 @@ const maxLineBytes = 4_096
 const maxReasonLength = 1_000
 /** Maximum number of lines that wait during an upload: more than two for each possible session. */
 const maxQueuedLines = 64
-/** Time for a guest to replace /etc/hosts. */
-const hostsTimeoutMs = 20_000
 /** Time for a change script. It usually takes a second, but much longer on a busy host. */
 const changeTimeoutMs = 60_000
 
@@ -71,27 +69,13 @@ export class Agent {
     this.#send('halt\n')
   }
 
-  /** Replaces /etc/hosts. Only one upload may run at a time. Throws ViolinError `timeout` or `refused`. */
-  hosts(contents: string): Promise<void> {
-    return this.#upload('hosts', contents, 'its new /etc/hosts', hostsTimeoutMs)
-  }
-
   /** Runs a script (`sh -e`). Only one upload may run at a time. Throws ViolinError `timeout` or `refused`. */
-  change(script: string): Promise<void> {
-    return this.#upload('change', script, 'the change', changeTimeoutMs)
-  }
-
-  async #upload(
-    verb: 'hosts' | 'change',
-    contents: string,
-    description: string,
-    timeoutMs: number
-  ): Promise<void> {
+  async change(script: string): Promise<void> {
     if (this.#resolveReply !== null) throw new Error('another upload is running')
     const { promise, resolve } = Promise.withResolvers<{ status: number; reason: string } | null>()
-    const timer = setTimeout(() => resolve(null), timeoutMs)
-    this.#send(`${verb} ${Buffer.byteLength(contents)}\n`)
-    this.#send(contents)
+    const timer = setTimeout(() => resolve(null), changeTimeoutMs)
+    this.#send(`change ${Buffer.byteLength(script)}\n`)
+    this.#send(script)
     this.#queued = []
     this.#resolveReply = resolve
     const answer = await promise
@@ -103,7 +87,7 @@ export class Agent {
     if (answer === null)
       throw new ViolinError(
         'timeout',
-        `the guest did not apply ${description} in ${timeoutMs} ms`,
+        `the guest did not apply the change in ${changeTimeoutMs} ms`,
         'restart it'
       )
     const { status, reason } = answer
@@ -111,7 +95,7 @@ export class Agent {
     const details = reason === '' ? '' : `: ${reason}`
     throw new ViolinError(
       'refused',
-      `the guest did not apply ${description} (status ${status})${details}`,
+      `the guest did not apply the change (status ${status})${details}`,
       'restart it'
     )
   }

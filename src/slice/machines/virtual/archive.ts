@@ -13,7 +13,9 @@ import { tinyFolders, tinyLinks } from '#images/layout.ts'
 import { parentFolders } from '#core/spec/stored-files.ts'
 import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
-import { environmentOf, hostsFile, networkScript } from '../guest-setup.ts'
+import { hasOwnHostsFile } from '#core/routing/config-paths.ts'
+import { environmentOf, networkScript } from '../guest-setup.ts'
+import { hostsFile } from '../hosts-file.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { type HostFolder, storedFilesScript } from '../stored-files.ts'
 import { programScript, programStopMs } from '../program-script.ts'
@@ -69,7 +71,7 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   if (entity.run !== '') scripts.push(text('violin/run', entity.run))
   const texts = [
     text('etc/hostname', `${entity.name}\n`),
-    text('etc/hosts', hostsFile(entity.name, input.names)),
+    ...(hasOwnHostsFile(entity) ? [] : [text('etc/hosts', hostsFile(entity.name, input.names))]),
     text('etc/motd', motd(entity))
   ]
   const kept = entity.keptSince === undefined ? null : keptSetup(entity, input.contents)

@@ -1,0 +1,65 @@
+/** Keeps /etc/hosts of a `netns` machine up to date. */
+import { hasOwnHostsFile, hostsPath } from '#core/routing/config-paths.ts'
+import type { MachineSpec } from '#core/run/machine-change.ts'
+import { hostsChange, hostsFile, type Names, reloadNames } from '../hosts-file.ts'
+import { hasContent, linkInside, writeFile } from './files.ts'
+import { runInside, stepTimeoutMs } from './inside.ts'
+import type { Jail } from './jail.ts'
+import { sharedHostsPath, usesSharedHosts, writeSharedHosts } from './shared-hosts.ts'
+
+export class MachineNames {
+  /** The folder with the shared file, which the jail must mount; undefined: the machine has a file of its own. */
+  readonly sharedFolder: string | undefined
+  readonly #entity: MachineSpec
+  readonly #sliceFolder: string
+  /** The names in the file. */
+  #names: Names
+  /** Never rejects. */
+  #lastUpdate: Promise<unknown> = Promise.resolve()
+
+  constructor(entity: MachineSpec, sliceFolder: string, names: Names) {
+    this.#entity = entity
+    this.#sliceFolder = sliceFolder
+    this.#names = names
+    this.sharedFolder = usesSharedHosts(entity, names) ? writeSharedHosts(sliceFolder, names) : undefined
+  }
+
+  /** Creates the file in a new jail. */
+  async install(jail: Jail): Promise<void> {
+    if (this.sharedFolder !== undefined) linkInside(jail, hostsPath, sharedHostsPath)
+    else if (!hasOwnHostsFile(this.#entity)) await this.#write(jail, this.#names)
+  }
+
+  /** Updates run one at a time, because each one applies the difference from the one before. */
+  update(jail: Jail, names: Names): Promise<void> {
+    const update = this.#lastUpdate.then(async () => {
+      if (names === this.#names || hasOwnHostsFile(this.#entity)) return
+      await this.#change(jail, names)
+      this.#names = names
+    })
+    this.#lastUpdate = update.catch(() => undefined)
+    return update
+  }
+
+  /** Only an edited file needs the script: a program in each of a thousand machines would take seconds. */
+  async #change(jail: Jail, names: Names): Promise<void> {
+    if (this.sharedFolder !== undefined) writeSharedHosts(this.#sliceFolder, names)
+    else if (hasContent(jail, hostsPath, this.#contentOf(this.#names))) await this.#write(jail, names)
+    else return runScript(jail, hostsChange(this.#entity, this.#names, names))
+    if (this.#entity.start !== undefined) await runScript(jail, reloadNames)
+  }
+
+  #write(jail: Jail, names: Names): Promise<void> {
+    return writeFile(jail, { path: hostsPath, mode: 0o644, data: this.#contentOf(names) })
+  }
+
+  #contentOf(names: Names): Buffer {
+    return Buffer.from(hostsFile(this.#entity.name, names))
+  }
+}
+
+async function runScript(jail: Jail, script: string | null): Promise<void> {
+  if (script === null) return
+  const options = { env: { PATH: jail.tools }, timeoutMs: stepTimeoutMs, input: Buffer.from(script) }
+  await runInside(jail, [`${jail.tools}/sh`, '-e'], options)
+}
