@@ -22,6 +22,11 @@ const commandFor = (...entities: readonly ShowEntity[]): string | null =>
   firstCommand({ name: 'n', entities })
 const a = machine('a', ['x 10.0.0.1/24'])
 
+test('suggests an address if the machines do not know their names', () => {
+  const entities = [a, machine('b', ['x 10.0.0.2/24'])]
+  assert.equal(firstCommand({ name: 'n', entities }, false), 'exec n/a -- ping -c 3 10.0.0.2')
+})
+
 test('suggests a ping between hosts of one vLAN', () => {
   const router = machine('r', ['x 10.0.0.9/24', 'y 10.1.0.9/24'], { kind: 'router' })
   assert.equal(commandFor(router, a, machine('b', ['x 10.0.0.2/24'])), 'exec n/a -- ping -c 3 b')

@@ -143,7 +143,8 @@ describe('violin import', () => {
       'trap.files/lab.sh',
       'trap.files/a/startup.sh',
       'trap.files/a/here',
-      'trap.files/a/near'
+      'trap.files/a/near',
+      'trap.files/a/etc/hosts'
     ])
     const { notes } = JSON.parse(stdout) as { notes: { file: string; text: string }[] }
     const textOf = (path: string): string | undefined => notes.find(({ file }) => file === path)?.text

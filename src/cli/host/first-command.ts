@@ -11,9 +11,12 @@ interface Address {
 
 /**
  * Returns the arguments of `violin` for a ping between neighbours, which depends on no route. Without neighbours, the
- * command lists addresses. Null: no machine runs.
+ * command lists addresses. Null: no machine runs. `hasNames`: the machines resolve each other's names.
  */
-export function firstCommand({ name, entities }: Pick<Show, 'name' | 'entities'>): string | null {
+export function firstCommand(
+  { name, entities }: Pick<Show, 'name' | 'entities'>,
+  hasNames = true
+): string | null {
   const machines = entities
     .filter(({ state, driver, by }) => state === 'running' && driver !== 'tap' && by === null)
     .toSorted((a, b) => Number(a.kind === 'router') - Number(b.kind === 'router'))
@@ -23,7 +26,7 @@ export function firstCommand({ name, entities }: Pick<Show, 'name' | 'entities'>
   for (const [from, ...others] of Map.groupBy(addresses, ({ lan }) => lan).values()) {
     const to = others.find((other) => areNeighbours(from as Address, other))
     if (from !== undefined && to !== undefined)
-      return `exec ${name}/${from.entity.name} -- ping -c 3 ${targetOf(to)}`
+      return `exec ${name}/${from.entity.name} -- ping -c 3 ${targetOf(to, hasNames)}`
   }
   return machines[0] === undefined ? null : `exec ${name}/${machines[0].name} -- ip addr`
 }
@@ -34,6 +37,6 @@ function areNeighbours(a: Address, b: Address): boolean {
 }
 
 /** The name of a machine with several addresses can stand for one on another vLAN. */
-function targetOf({ entity, ip }: Address): string {
-  return entity.nics.flatMap(({ ips }) => ips).length === 1 ? entity.name : ip.replace(/\/.*/, '')
+function targetOf({ entity, ip }: Address, hasNames: boolean): string {
+  return hasNames && entity.nics.flatMap(({ ips }) => ips).length === 1 ? entity.name : ip.replace(/\/.*/, '')
 }

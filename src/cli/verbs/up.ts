@@ -1,5 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { Show } from '#api/results.ts'
+import { hasOwnHostsFile } from '#core/routing/config-paths.ts'
 import { emphasis, line, print, styled, type Styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { ensureHost } from '../base/setup.ts'
@@ -20,14 +21,16 @@ export const up: Command<Context> = buildCommand<ApplyFlags, [file?: string], Co
   parameters: applyParameters,
   async func(flags, file) {
     const name = await applyFile(this, flags, file, () => ensureHost(this, { anyPort: true }))
-    if (flags.json !== true) print(summary(await this.service.show({ name }), typedCommand(this.dir)))
+    if (flags.json === true) return
+    const hasNames = !(await this.service.topology({ name })).entities.some(hasOwnHostsFile)
+    print(summary(await this.service.show({ name }), typedCommand(this.dir), hasNames))
   }
 })
 
-function summary(show: Show, violin: string): Styled {
+function summary(show: Show, violin: string, hasNames: boolean): Styled {
   const { name, entities } = show
   const omitted = entities.length - maxListed
-  const first = firstCommand(show) ?? `wait ${name}`
+  const first = firstCommand(show, hasNames) ?? `wait ${name}`
   return styled(
     line(),
     entityTable({ entities: entities.slice(0, maxListed) }),

@@ -17,6 +17,7 @@ import {
   noteAddedDaemons,
   withChecksum
 } from './services/frr.ts'
+import { withHostsFile } from './network/hosts-file.ts'
 import { withInterfaces } from './startup/ifupdown.ts'
 import { NameAllocator } from './name-allocator.ts'
 import { portNetwork } from './network/real-network.ts'
@@ -93,9 +94,11 @@ export function readNode(
   const names = new Set(nics.filter((nic) => nic.name === nic.foreign).map(({ foreign: one }) => one))
   const commands = readCommands([...withInterfaces(foreign, isFormer), ...(foreign.implied ?? [])], names)
   const shutdown = isFormer === true ? null : shutdownFile(foreign)
+  const name = naming.entityName(foreign.name, 'node')
+  const all = [...kept.map((file) => originals.get(file) ?? file), ...(shutdown === null ? [] : [shutdown])]
   return {
     foreign,
-    name: naming.entityName(foreign.name, 'node'),
+    name,
     kind: conf !== null ? 'router' : (foreign.kind ?? (networks.size > 1 ? 'router' : 'host')),
     image,
     nics,
@@ -103,7 +106,7 @@ export function readNode(
     addresses: new Map([...addresses, ...commands.addresses]),
     ipv6: new Map([...ipv6, ...commands.ipv6]),
     frr: image !== null || conf === null ? null : keepsFiles ? withChecksum(conf, files) : conf,
-    files: [...kept.map((file) => originals.get(file) ?? file), ...(shutdown === null ? [] : [shutdown])]
+    files: withHostsFile(all, foreign, name, tool)
   }
 }
 

@@ -185,6 +185,7 @@ true
 
   it('imports its files', () => {
     assert.deepEqual(file.hosts['pc1']?.files, {
+      '/etc/hosts': 'lab.files/pc1/etc/hosts',
       '/etc/motd': 'lab.files/pc1/etc/motd',
       '/root/run.sh': 'lab.files/pc1/root/run.sh'
     })
@@ -196,7 +197,8 @@ true
     assert.deepEqual(Object.keys(file.routers['r2']?.files ?? {}), [
       '/etc/quagga/daemons',
       '/etc/quagga/ospfd.conf',
-      '/etc/quagga/zebra.conf'
+      '/etc/quagga/zebra.conf',
+      '/etc/hosts'
     ])
     assert.equal(
       scripts['lab.files/r2/frr.conf'],
@@ -465,7 +467,7 @@ iface eth1 inet static
     const { topology } = imported((all) => readKathara(folderOf(lab), 'lab', all))
     const [pc] = topology.entities
     assert.deepEqual(
-      pc?.files.slice(1).map(({ data }) => Buffer.from(data).toString()),
+      pc?.files.slice(1, 3).map(({ data }) => Buffer.from(data).toString()),
       ['hi\n', 'hi\r\n']
     )
     assert.deepEqual(
@@ -543,7 +545,7 @@ iface eth1 inet static
     assert.equal(topology.entities.length, 60)
     for (const { name, run, files } of topology.entities) {
       assert.ok(run?.includes(lab[`${name}.startup`] as string), name)
-      assert.equal(Buffer.from(files.at(-1)?.data ?? []).toString(), lab[`${name}/etc/motd`])
+      assert.equal(Buffer.from(files[1]?.data ?? []).toString(), lab[`${name}/etc/motd`])
     }
     const spec = resolveTopology(topology, nobody, null)
     assert.ok(encodeCbor(packSpec(specToWire(spec))).length < maxRecordBytes)
@@ -965,7 +967,7 @@ describe('a lab whose container images this host has', () => {
   it('limits the programs of a small virtual machine, and adds memory for its files', () => {
     const { file, scripts, notes } = withImages({
       'lab.conf': 'a[0]=A\na[mem]=24\n',
-      'a/data': 'x'.repeat(2 ** 21)
+      'a/data': 'x'.repeat(2_000_000)
     })
     assert.equal(file.hosts['a']?.memory, '92M')
     assert.match(scripts['lab.files/a/startup.sh'] ?? '', /! grep -q cgroup [^]*echo 24M >lab\/memory\.max/)
@@ -1049,7 +1051,7 @@ topology:
     noted(notes, [])
     const { r1 } = file.routers
     assert.deepEqual([r1?.image, r1?.services, r1?.frr], ['kathara/frr', 'none', undefined])
-    assert.deepEqual(Object.keys(r1?.files ?? {}), ['/etc/dnsmasq.conf', '/etc/frr/frr.conf'])
+    assert.deepEqual(Object.keys(r1?.files ?? {}), ['/etc/dnsmasq.conf', '/etc/frr/frr.conf', '/etc/hosts'])
     assert.match(scripts['lab.files/r1/startup.sh'] ?? '', /^systemctl start frr$/m)
     assert.equal(file.hosts['pc']?.image, 'kathara/base')
   })

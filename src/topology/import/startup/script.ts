@@ -1,5 +1,4 @@
 /** Writes the start-up script of a node. It runs the commands of the lab unchanged, by the rules of the lab's tool. */
-import { isAlias } from '#core/base/name.ts'
 import { quote } from '#core/base/shell.ts'
 import { labFunctionsPath } from '#core/spec/stored-files.ts'
 import { configuresIpv6, readCommands } from './commands.ts'
@@ -44,7 +43,7 @@ export function labScript(
   return [
     `. ${labFunctionsPath}`,
     ...(programsMiB === null ? [] : limitLines(node, programsMiB)),
-    ...nameLines(node, tool),
+    ...nameLines(node),
     ...(disablesIpv6 ? [disableIpv6] : []),
     ...[...tools].flatMap(([name, lines]) => hereDocument(`tool ${name}`, lines)),
     ...(commands.some(({ words }) => words?.[0] === healthTool)
@@ -82,17 +81,12 @@ export function shutdownFile({ shutdown = [], place }: ForeignNode): ForeignFile
   return { path: shutdownPath, mode: 0o644, data: new TextEncoder().encode(calls.join('')), place }
 }
 
-/** Returns the commands that give a renamed node its host name. In containerlab, its `alias:` makes that name resolve. */
-function nameLines({ name, foreign, files, image }: Node, tool: LabTool): string[] {
+/** Returns the commands that give a renamed node its host name. */
+function nameLines({ name, foreign, image }: Node): string[] {
   if (name === foreign.name) return []
-  const isListed =
-    tool === 'containerlab' || !isAlias(foreign.name) || files.some(({ path }) => path === '/etc/hosts')
   // Docker sets any name, but the `hostname` of Debian refuses one with an underscore.
   const program = image !== null && foreign.name.includes('_') ? `${containerBusybox} hostname` : 'hostname'
-  return [
-    `run ${program} ${asWord(foreign.name)}`,
-    ...(isListed ? [] : [`echo 127.0.1.1 ${foreign.name} >>/etc/hosts`])
-  ]
+  return [`run ${program} ${asWord(foreign.name)}`]
 }
 
 /** Returns the places of the `exec` lines of a node, which its warnings count from 1 as `exec:N`. */
