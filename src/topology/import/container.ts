@@ -1,5 +1,6 @@
-/** Reads container images and memory sizes, for all formats of labs. */
-import type { ForeignLab } from './foreign.ts'
+/** Reads container images, their programs and memory sizes, for all formats of labs. */
+import type { ForeignLab, Notes, Place } from './foreign.ts'
+import { isUnfinished, splitWords } from '#core/base/shell.ts'
 import { looksLikeReference, parseReference } from '#core/spec/image-reference.ts'
 
 /** The container images of a lab that entities cannot run, each with the reason and the remedy. */
@@ -20,6 +21,17 @@ export function imagesOf({ nodes }: ForeignLab): string[] {
 /** Returns whether an image contains routing daemons, so that its node becomes a router. */
 export function isRouting(image: string): boolean {
   return /frr|quagga|bird|router|bgp|ospf/i.test(image)
+}
+
+/** Returns the words of a container's entrypoint or command. */
+export function programWords(text: string, place: Place, notes: Notes): string[] {
+  if (isUnfinished(text))
+    notes.add(
+      place,
+      'start-up commands',
+      'an open quote or a final backslash of a command is ignored; correct it'
+    )
+  return splitWords(text)
 }
 
 /** Returns the MiB of `512m`, `1Gb` or `64MiB`; `plain` is the unit of a bare number. Null: not a size. */

@@ -37,6 +37,19 @@ describe('a node of containerlab', () => {
     assert.deepEqual([execOf(node), execOf(former)], ['a b', 'a b a b'])
   })
 
+  it('does not run a command with an open quote, and lists it', () => {
+    for (const open of [`sh -c 'rm -r /a`, 'echo "a', 'echo a\\']) {
+      const { node, former, notes } = containerlab({ nodes: { n: { exec: [open, 'b'] } } })
+      assert.deepEqual([execOf(node), execOf(former)], ['b', `${open} b`])
+      assert.match(notes, /open quote .* does not run/)
+      assert.match(
+        containerlab({ nodes: { n: { image: 'a', cmd: open } } }).notes,
+        /open quote .* is ignored/
+      )
+    }
+    assert.equal(containerlab({ nodes: { n: { exec: [`echo "it's" \\' # it's`] } } }).notes, '')
+  })
+
   it('runs its stages in their order, and not that of its exit', () => {
     const stages = {
       exit: { exec: [{ command: 'x' }] },

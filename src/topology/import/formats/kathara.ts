@@ -5,9 +5,9 @@
 import { contentAt } from '#core/spec/line-ends.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
-import { quote, splitWords } from '#core/base/shell.ts'
+import { quote } from '#core/base/shell.ts'
 import { decodeText } from '#core/base/text-file.ts'
-import { isRouting, memoryMiBOf } from '../container.ts'
+import { isRouting, memoryMiBOf, programWords } from '../container.ts'
 import type {
   Folder,
   ForeignCommand,
@@ -315,7 +315,10 @@ function applyArgument(device: Device, argument: string, value: string, place: P
     case 'entrypoint':
     case 'args':
       if (value === '') return
-      device.start = { ...device.start, [argument === 'args' ? 'command' : 'entrypoint']: splitWords(value) }
+      device.start = {
+        ...device.start,
+        [argument === 'args' ? 'command' : 'entrypoint']: programWords(value, place, notes)
+      }
       return
     case 'port':
       device.ports.push({ text: value.includes(':') ? value : `${defaultPort}:${value}`, place })

@@ -2,20 +2,20 @@
 import { reasonOf } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { fromFields } from '#core/base/fields.ts'
-import { quote, splitWords } from '#core/base/shell.ts'
 import { type ContainerSettings, isContainerUser, maxWaitSeconds } from '#core/spec/words.ts'
 import { resolvPath } from '#core/routing/config-paths.ts'
-import { isRouting, memoryMiBOf } from '../../container.ts'
-import { ContainerlabFile, type Found, nodeKeys } from './file.ts'
+import { isRouting, memoryMiBOf, programWords } from '../../container.ts'
+import { ContainerlabFile, nodeKeys } from './file.ts'
 import { type Bind, checkBindSizes, localPath, parseBinds, readBinds } from './binds.ts'
 import { certificatesOf } from './certificates.ts'
-import { aliasCommands, healthCommands, resolverFiles } from './docker.ts'
+import { commandsOf, delayOf } from './commands.ts'
+import { aliasCommands, resolverFiles } from './docker.ts'
 import { withToolVariables } from './environment.ts'
 import { isBridge, isExternal, type LinkedNode, readLinks } from './links.ts'
 import { isManaged, managementOf, statedManagementOf, statesManagementAddress } from './management.ts'
 import { genericVmDisk } from './vm.ts'
 import { vendorGuide } from '../../disk.ts'
-import { expandMagic, expandVariables, parseEnvFile, splitCommand } from './variables.ts'
+import { expandMagic, expandVariables, parseEnvFile } from './variables.ts'
 import {
   type Folder,
   type ForeignCommand,
@@ -33,15 +33,11 @@ import { withSharedBinds } from '../shared-folders.ts'
 const frrKinds: ReadonlySet<string> = new Set(['frr', 'frrouting'])
 /** Kinds of nodes that run on Linux. Other kinds, such as `vr-sros`, have a system that containerlab starts in its own way. */
 const linuxKinds: ReadonlySet<string> = new Set(['', 'linux', ...frrKinds])
-/** The stages of a node's start, in their order. */
-const startStages: readonly string[] = ['create', 'create-links', 'configure', 'healthy']
 /** Keys of `mgmt` that are imported, or that concern only Docker. */
 const managementKeys: ReadonlySet<string> = new Set([
   ...['ipv4-subnet', 'ipv6-subnet', 'ipv4-gw', 'ipv6-gw'],
   ...['network', 'bridge', 'external-access', 'skip-when-unused', 'driver-opts']
 ])
-/** Longest `startup-delay` in release 0.2.0, which slept in the start-up script. */
-const formerDelaySeconds = 240
 
 interface Context {
   readonly lab: ContainerlabFile
@@ -165,7 +161,7 @@ function readNode(
   const image = linuxKinds.has(kind) ? imageOf(context, name) : null
   noteNetworkMode(lab, name)
   noteStartupConfig(lab, name)
-  const commands = commandsOf(context, name)
+  const commands = commandsOf(lab, context.name, name)
   const files = readBinds(lab, context.folder, bindsOf(context, name))
   const networks = new Set(links.nics.map(({ network }) => network))
   for (const network of [...outsideNetworks, portNetwork]) networks.delete(network)
@@ -213,10 +209,6 @@ function limitsOf({ lab }: Context, name: string): Pick<ForeignNode, 'waitSecond
   }
 }
 
-function delayOf(lab: ContainerlabFile, name: string): number {
-  return Math.trunc(Number(lab.first(name, 'startup-delay')?.value ?? 0)) || 0
-}
-
 /** Returns the image of a node with its `entrypoint`, `cmd` and `user`; null: none. */
 function imageOf({ lab }: Context, name: string): ForeignImage | null {
   const image = lab.first(name, 'image')
@@ -226,7 +218,9 @@ function imageOf({ lab }: Context, name: string): ForeignImage | null {
     lab.notes.add(lab.at(image.path), 'variables', `the environment variable ${unset} is not set`)
   const words = (key: 'entrypoint' | 'cmd'): string[] | undefined => {
     const found = lab.first(name, key)
-    return found === null || found.value === '' ? undefined : splitWords(found.value)
+    return found === null || found.value === ''
+      ? undefined
+      : programWords(found.value, lab.at(found.path), lab.notes)
   }
   const user = lab.first(name, 'user')
   if (user !== null && !isContainerUser(user.value))
@@ -281,56 +275,6 @@ function containerNames({ lab, name }: Context): ForeignCommand[] {
   const script = String.raw`/localhost/!s/\t\([^ ]*\)$/\t\1 ${before}\1/`
   const text = `hosts=$(sed '${script}' /etc/hosts) && echo "$hosts" > /etc/hosts`
   return [{ text, place: lab.at(['name']), role: 'setting' }]
-}
-
-/** Returns the commands that containerlab runs in a node: kernel settings, those of its stages, `exec`, and its health check. */
-function commandsOf({ lab, name: labName }: Context, name: string): ForeignCommand[] {
-  const path = ['topology', 'nodes', name]
-  const settings = Object.entries(lab.merged(name, 'sysctls')).map(([key, value]): ForeignCommand => ({
-    text:
-      /^[\w./-]+$/.test(key) && /^[\w ./-]*$/.test(value)
-        ? `sysctl -w ${key}='${value}'`
-        : lab.isFormer
-          ? ':'
-          : `sysctl -w ${quote(`${key}=${value}`)}`,
-    place: lab.at([...path, 'sysctls']),
-    role: 'setting'
-  }))
-  const staged = stagedCommandsOf(lab, name)
-  const toCommand = ({ value, path: at }: Found<string>): ForeignCommand => ({
-    text: expandMagic(value, labName, name).replaceAll(/[\r\n]+/g, ' '),
-    place: lab.at(at),
-    role: 'exec',
-    words: splitCommand(expandMagic(value, labName, name))
-  })
-  const exec = lab.all(name, 'exec')
-  if (!lab.isFormer) {
-    const healthy = staged.filter((one) => one.path.at(-2) === 'healthy')
-    const first = [...staged.filter((one) => !healthy.includes(one)), ...exec]
-    return [...settings, ...first.map(toCommand), ...healthCommands(lab, name), ...healthy.map(toCommand)]
-  }
-  const seconds = Math.min(formerDelaySeconds, delayOf(lab, name))
-  const sleep: ForeignCommand[] =
-    seconds > 0 ? [{ text: `sleep ${seconds}`, place: lab.at(path), role: 'setting' }] : []
-  return [...settings, ...sleep, ...[...staged, ...exec].map(toCommand)]
-}
-
-/** Returns the commands of a node's stages by stage and phase, inherited ones first. Release 0.2.0 kept the order of the file. */
-function stagedCommandsOf(lab: ContainerlabFile, name: string): Found<string>[] {
-  const parts = lab.isFormer ? lab.settingsOf(name) : lab.settingsOf(name).toReversed()
-  const commands = parts.flatMap(({ value, path: at }) =>
-    Object.entries(value.stages ?? {}).flatMap(([stage, steps]) =>
-      (steps?.exec ?? []).flatMap(({ command, target, phase }) => {
-        const path = [...at, 'stages', stage, 'exec']
-        const rank = lab.isFormer ? 0 : 2 * startStages.indexOf(stage) + Number(phase === 'on-exit')
-        if (target !== 'host' && rank >= 0) return [{ value: command, path, rank }]
-        const what = target === 'host' ? 'the host' : `the stage \`${stage.slice(0, 60)}\``
-        lab.notes.add(lab.at(path), 'start-up commands', `a command of ${name} for ${what} is not imported`)
-        return []
-      })
-    )
-  )
-  return commands.toSorted((one, other) => one.rank - other.rank)
 }
 
 /** Returns the nodes for which a node waits. */

@@ -46,18 +46,3 @@ export function parseEnvFile(text: string): Record<string, string> {
   })
   return Object.fromEntries(variables)
 }
-
-/** Splits a command as containerlab does: `#` begins a comment, and a backslash also escapes any character in double quotes. */
-export function splitCommand(command: string): string[] {
-  const word = /#.*|(?:[^\s'"\\]|\\[^]|'[^']*'|"(?:[^"\\]|\\[^])*")+/g
-  const part = /'([^']*)'|"((?:[^"\\]|\\[^])*)"|\\([^])/g
-  return Array.from(command.matchAll(word), ([text]) => text)
-    .filter((text) => !text.startsWith('#'))
-    .map((text) =>
-      text.replaceAll(
-        part,
-        (_, single?: string, double?: string, escaped?: string) =>
-          single ?? double?.replaceAll(/\\([^])/g, '$1') ?? (escaped as string)
-      )
-    )
-}

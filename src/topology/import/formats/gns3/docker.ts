@@ -1,7 +1,6 @@
 /** Reads a Docker node of a GNS3 project: its image, variables and persisted folders. */
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
-import { splitWords } from '#core/base/shell.ts'
-import { isRouting } from '../../container.ts'
+import { isRouting, programWords } from '../../container.ts'
 import type {
   Folder,
   ForeignCommand,
@@ -41,7 +40,7 @@ export function dockerParts(
   const { image, start_command: start, memory } = node.properties
   const place = context.project.placeOf(node.node_id)
   const files = filesOf(node, context)
-  const command = splitWords(start ?? '')
+  const command = programWords(start ?? '', place, context.notes)
   const implied = withInterfaces({ commands: [{ text: 'ifup -a', place }], files }, true)
   const interfaces = files.find(({ path }) => path === '/etc/network/interfaces')
   const configures = interfaces === undefined ? [] : ifup.map((text) => ({ text, place: interfaces.place }))
