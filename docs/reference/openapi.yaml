@@ -6869,6 +6869,9 @@ components:
         replacesLab:
           description: "The other folder whose lab has this name and would be replaced; absent: none."
           type: string
+        replacesViolin:
+          description: A lab would replace all entities of a VIOLIN that this host applied from no lab's folder.
+          const: true
         refused:
           description: Set if a host would refuse an entity because of its limits; `apply` would then fail with this
             error.

@@ -134,6 +134,8 @@ export interface Plan {
   readonly notes?: readonly string[]
   /** The other folder whose lab has this name and would be replaced; absent: none. */
   readonly replacesLab?: string
+  /** A lab would replace all entities of a VIOLIN that this host applied from no lab's folder. */
+  readonly replacesViolin?: true
   /** Set if a host would refuse an entity because of its limits; `apply` would then fail with this error. */
   readonly refused?: { readonly message: string; readonly remedy: string }
 }

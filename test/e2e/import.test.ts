@@ -283,6 +283,19 @@ test('a lab replaces one of the same name from another folder only on request', 
   assert.deepEqual(await machines('lab'), ['two'])
 })
 
+test('a lab replaces the VIOLIN of a topology file only on request, unless that is its own import', async () => {
+  const folder = lay('clash', { 'lab.conf': 'one[0]=A\n' })
+  const input = 'name: clash\ndriver: netns\nlans: { a: {} }\nhosts: { one: { lan: a }, two: { lan: a } }\n'
+  succeeded(await home.runViolin(['apply', '-'], { input }))
+  await inside(home, 'clash/one', 'touch', '/work')
+  const refused = await home.runViolin(['apply', folder, '--driver', 'netns', '--pull', 'never'])
+  assert.equal(refused.status, 1)
+  assert.match(refused.stderr, /clash is another VIOLIN of the same name; run both with --name NAME/)
+  await inside(home, 'clash/one', 'ls', '/work')
+  await run(folder, 'clash')
+  assert.match(await apply(folder), /is unchanged/)
+})
+
 test('a lab with the habits of public labs matches its files, and a changed machine does not', async () => {
   const folder = lay('habits', {
     'lab.conf': 'Pc_1[0]=A\nweb[0]=A\nr[0]=A\nslow[0]=A\nslow[env]="VIOLIN_SCRIPT_SECONDS=1"\n',

@@ -50,7 +50,7 @@ export interface ApplyOptions extends PlanOptions {
   readonly timeoutMs?: number
   /** Downloads container images that this host does not have (default), or never. */
   readonly pull?: PullPolicy
-  /** Replaces a lab of another folder that has the same name. */
+  /** Lets a lab replace another VIOLIN that has the same name. */
   readonly replace?: boolean
   /** Gets the plan, the steps and the warnings. */
   readonly onProgress?: (row: Progress) => void
@@ -104,12 +104,16 @@ export function imageSources(
   return { getImages: pullImages(host), pullImage: (image) => pullImage(host, image, { json }) }
 }
 
-/** Describes the lab of another folder that a request would replace; null: none. */
+/** Describes the other VIOLIN of the same name that a lab would replace; null: none. */
 export async function findOtherLab(service: Service, request: PlanRequest): Promise<string | null> {
   const { name, labFolder } = request.topology
   if (labFolder === undefined || !(await service.list({})).some((row) => row.name === name)) return null
-  const { replacesLab } = await service.plan(request)
-  return replacesLab === undefined ? null : `${name} is the lab of ${replacesLab}`
+  return describeClash(await service.plan(request))
+}
+
+export function describeClash({ name, replacesLab, replacesViolin }: Plan): string | null {
+  if (replacesLab !== undefined) return `${name} is the lab of ${replacesLab}`
+  return replacesViolin === true ? `${name} is another VIOLIN of the same name` : null
 }
 
 async function requestOf(

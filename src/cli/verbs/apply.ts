@@ -156,7 +156,7 @@ async function* withKernelWarning(
   }
 }
 
-/** Asks before a lab replaces one from another folder. Without a terminal, throws ViolinError `refused`. */
+/** Asks before a lab replaces another VIOLIN of its name. Without a terminal, throws ViolinError `refused`. */
 async function confirmOtherLab({ service }: Context, request: Parameters<Service['plan']>[0]): Promise<void> {
   const clash = await findOtherLab(service, request)
   if (clash === null) return

@@ -6,7 +6,7 @@ import type { Context } from '../base/context.ts'
 import { formatPlan, formatWiring, isNew } from '../base/plan-text.ts'
 import { readTopology } from '../input/topology-file.ts'
 import { withRunningFolders } from '../lab-folder/running-lab.ts'
-import { planRequest } from '../library/apply.ts'
+import { describeClash, planRequest } from '../library/apply.ts'
 import { fileArgument } from './apply.ts'
 import {
   type JsonFlag,
@@ -44,12 +44,9 @@ export const plan: Command<Context> = buildCommand<
     const planned = await this.service.plan(await planRequest(this.service, topology, { local, update }))
     if (json === true) printJson(planned)
     else print(styled(formatPlan(planned), isNew(planned) ? formatWiring(topology) : ''))
-    if (json !== true && planned.replacesLab !== undefined)
-      reportLine(
-        printable(
-          `${planned.name} is the lab of ${planned.replacesLab}; \`apply\` asks before it replaces it`
-        )
-      )
+    const clash = describeClash(planned)
+    if (json !== true && clash !== null)
+      reportLine(printable(`${clash}; \`apply\` asks before it replaces it`))
     const { refused } = planned
     if (refused !== undefined) throw new ViolinError('refused', refused.message, refused.remedy)
   }

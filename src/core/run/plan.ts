@@ -142,6 +142,18 @@ export function startedBy(changes: readonly Change[]): ReadonlySet<string> {
   )
 }
 
+/**
+ * Returns whether the changes leave none of a VIOLIN's entities. Those in `mayRestart` count as left if they only
+ * restart.
+ */
+export function replacesAll(changes: readonly Change[], mayRestart: ReadonlySet<string>): boolean {
+  const existing = changes.filter(({ what, kind }) => what === 'entity' && kind !== 'add')
+  return (
+    existing.length > 0 &&
+    existing.every(({ kind, name }) => kind === 'remove' || (kind === 'restart' && !mayRestart.has(name)))
+  )
+}
+
 function violinChanges(before: Spec | null, after: Spec): Change[] {
   const base = { what: 'violin' as const, name: after.name, hosts: [] }
   if (before === null) return [{ ...base, kind: 'add', why: 'new' }]

@@ -4,7 +4,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Signer, HostId, ViolinId } from '#core/base/ids.ts'
 import { publishedClaimHolder } from '#core/run/claims.ts'
-import { startedBy } from '#core/run/plan.ts'
+import { replacesAll, startedBy } from '#core/run/plan.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Grant, ShareRole } from '#core/records/format/sharing-body.ts'
 import { grantedRole, describeLostParts, lostParts } from '#core/records/sharing/access.ts'
@@ -82,11 +82,9 @@ export class ViolinEditor {
     if (existing === null || !isDeepEqual(existing.spec, spec))
       this.#parts.records.sign(draftVersion(this.#draftParts, existing, { spec, ended: null }), owner)
     const refusal = await this.#parts.loads.findRefusal(existing?.id ?? null, spec)
-    const folder = existing === null ? undefined : this.#labFolders.get(existing.id)
-    const isOtherLab = folder !== undefined && (topology.labFolder ?? folder) !== folder
     const plan = {
       ...this.#formatPlan(topology, { ...planned, notes: [...planned.notes, ...planned.warnings] }),
-      ...(isOtherLab ? { replacesLab: folder } : {})
+      ...this.#replacedBy(topology, planned)
     }
     if (refusal === null) return plan
     const { entity, host, reason } = refusal
@@ -97,6 +95,19 @@ export class ViolinEditor {
       existing ?? { owner: owner.publicKey, sharing: null }
     )
     return { ...plan, refused: { message, remedy } }
+  }
+
+  /** Returns what a lab would replace only because it has the same name. */
+  #replacedBy(
+    { labFolder }: Topology,
+    { existing, changes }: Planned
+  ): Pick<Plan, 'replacesLab' | 'replacesViolin'> {
+    if (labFolder === undefined || existing === null) return {}
+    const folder = this.#labFolders.get(existing.id)
+    if (folder !== undefined) return folder === labFolder ? {} : { replacesLab: folder }
+    // Earlier releases stored no folder, so their machines may be those of this lab before an edit.
+    const mayRestart = new Set(this.#defined.others(existing).map(({ name }) => name))
+    return replacesAll(changes, mayRestart) ? { replacesViolin: true } : {}
   }
 
   /** Returns the plan with a change of the checks, which is in no version. */
