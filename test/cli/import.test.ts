@@ -13,6 +13,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { containerlab, containerlabFiles, graphml, kathara } from '../topology/import/samples.ts'
+import { gns3, zipOf } from '../topology/import/drawn-samples.ts'
 import { program, runViolin, startBench } from './violin.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-import-'))
@@ -131,6 +132,16 @@ describe('violin import', () => {
       stderr,
       /^violin: frr\/latin\.clab\.yml:1 is not UTF-8, .* Windows-1252 or another code page; save it as UTF-8$/m
     )
+  })
+
+  it('refuses a portable GNS3 project by the sizes that its directory states', async () => {
+    const zip = zipOf({ ...gns3, 'project-files/docker/gw/a': '', 'project-files/docker/gw/b': '' })
+    // The size is 22 bytes before the name.
+    for (const name of ['a', 'b'])
+      zip.writeUInt32LE(200 * 2 ** 20, zip.lastIndexOf(`project-files/docker/gw/${name}`) - 22)
+    writeFileSync(join(work, 'large.gns3project'), zip)
+    const { stderr } = await run('large.gns3project')
+    assert.match(stderr, /large\.gns3project: .*256 MiB; unpack it/)
   })
 
   it('follows no link to the outside of the lab', async () => {

@@ -130,3 +130,12 @@ test('the jetway for the ports of such a lab keeps its address', async () => {
   const next = withInherited(lab, findInherited(lab, running.entities, new Map()), running)
   assert.deepEqual(resolveTopology(next, nobody, running), running)
 })
+
+test('a lab counts as another VIOLIN only if it has none of the former machines', async () => {
+  await applyAsFormer(await read({ 'lab.conf': 'a[0]=A\n' }, 'clash'))
+  const edited = await read({ 'a.startup': 'echo edited\n' }, 'clash')
+  assert.deepEqual(await restarted(edited), ['a'])
+  assert.equal((await owner.changes.plan(edited)).replacesViolin, undefined)
+  const other = await read({ 'lab.conf': 'b[0]=A\n' }, 'week2/clash')
+  assert.equal((await owner.changes.plan(other)).replacesViolin, true)
+})

@@ -47,6 +47,9 @@ function readKathara(path: string): Machine[] {
   }
   for (const machine of machines.values()) {
     addFiles(machine, join(dirname(path), machine.name), '/')
+    const hosts = `127.0.0.1 localhost\n::1 localhost\n127.0.1.1 ${machine.name}\n`
+    if ((machine.files.get('/etc/hosts')?.length ?? 0) === 0)
+      machine.files.set('/etc/hosts', Buffer.from(hosts))
     for (const name of ['shared.startup', `${machine.name}.startup`]) {
       const file = join(dirname(path), name)
       if (existsSync(file)) readScript(machine, readFileSync(file, 'utf8'), (line) => `${name}:${line}`)
