@@ -5,6 +5,7 @@
 import { livePaths } from '../routing/config-paths.ts'
 import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
 import type { SpecEntity, SpecNic } from '../spec/spec.ts'
+import { labFunctionsPath } from '../spec/stored-files.ts'
 import { wordList } from '../spec/word-types.ts'
 import { type EntityWords, entityWords } from '../spec/words.ts'
 
@@ -64,20 +65,38 @@ const restartFields: readonly (keyof MachineSpec)[] = [
 
 /**
  * Returns the fields whose change restarts the machine; none if it keeps running. `files` stands for the user's files,
- * and `nics` for the MTU of a vNIC that stays.
+ * and `nics` for {@link restartsForNics}.
  */
 export function restartCauses(running: MachineSpec, desired: MachineSpec): (keyof MachineSpec)[] {
   const [a, b] = comparable(running, desired)
   const changed = restartFields.filter((field) => !isDeepEqual(a[field], b[field]))
   if (!isDeepEqual(ownFiles(a), ownFiles(b))) changed.push('files')
-  if (hasNewMtu(a.nics, b.nics)) changed.push('nics')
+  if (restartsForNics(a.nics, b)) changed.push('nics')
   return changed
 }
 
-export type NicMtu = Pick<SpecNic, 'name' | 'lan' | 'mtu'>
+export type NicSettings = Pick<SpecNic, 'name' | 'lan' | 'mtu'> & Partial<Pick<SpecNic, 'ips'>>
+
+/** Returns whether a machine with the vNICs `before` must restart to get those of `desired`. */
+export function restartsForNics(before: readonly NicSettings[], desired: MachineSpec): boolean {
+  return hasNewMtu(before, desired.nics) || needsLabScripts(before, desired)
+}
+
+/**
+ * Only its scripts configure the vNICs of an imported node. A vNIC loses these settings when it moves to another vLAN, and
+ * their routes when it loses an address.
+ */
+function needsLabScripts(before: readonly NicSettings[], { nics, files, run }: MachineSpec): boolean {
+  if (!files.some(({ path }) => path === labFunctionsPath)) return false
+  return nics.some(({ name, lan, ips }) => {
+    const former = before.find((nic) => nic.name === name)
+    if (former === undefined) return run.split(/[^\w-]+/).includes(name)
+    return former.lan !== lan || former.ips?.some((ip) => !ips.includes(ip)) === true
+  })
+}
 
 /** Returns whether a vNIC that stays gets another MTU. Its device and its port keep the MTU of their creation. */
-export function hasNewMtu(before: readonly NicMtu[], after: readonly NicMtu[]): boolean {
+export function hasNewMtu(before: readonly NicSettings[], after: readonly NicSettings[]): boolean {
   return after.some((nic) => before.some((former) => isSameNic(former, nic) && former.mtu !== nic.mtu))
 }
 
@@ -87,7 +106,7 @@ export function restartsInOlderSlice(running: MachineSpec, desired: MachineSpec)
 }
 
 /**
- * Returns the values whose change restarts the machine, apart from {@link hasNewMtu}. A word that a later release adds
+ * Returns the values whose change restarts the machine, apart from {@link restartsForNics}. A word that a later release adds
  * does not change them.
  */
 export function restartValues(machine: MachineSpec): object {
@@ -154,6 +173,6 @@ export function nicChanges(
   }
 }
 
-function isSameNic(one: NicMtu, other: NicMtu): boolean {
+function isSameNic(one: NicSettings, other: NicSettings): boolean {
   return one.name === other.name && one.lan === other.lan
 }

@@ -7,7 +7,13 @@ import { isDeepEqual, withoutLinkSettings } from '../spec/equality.ts'
 import type { Spec, SpecEntity, SpecLan } from '../spec/spec.ts'
 import type { WordTable } from '../spec/word-types.ts'
 import { entityWords, lanWords, violinWords } from '../spec/words.ts'
-import { isLiveChange, type MachineSpec, restartCauses, restartsInOlderSlice } from './machine-change.ts'
+import {
+  hasNewMtu,
+  isLiveChange,
+  type MachineSpec,
+  restartCauses,
+  restartsInOlderSlice
+} from './machine-change.ts'
 import { machineSpecOf } from './reconcile.ts'
 import { lostSharedPaths } from './shared-folders.ts'
 import { entityValueChanges, lanValueChanges, type ValueChange, violinValueChanges } from './value-changes.ts'
@@ -211,7 +217,8 @@ function entityChange(
   const changed = `changed: ${changedWords(before, after).join(', ')}`
   if (causes.some((cause) => cause !== 'services' && cause !== 'nics'))
     return { kind: 'restart', why: changed }
-  if (causes.includes('nics')) return { kind: 'restart', why: 'the MTU of a vNIC changed' }
+  if (hasNewMtu(running.nics, desired.nics)) return { kind: 'restart', why: 'the MTU of a vNIC changed' }
+  if (causes.includes('nics')) return { kind: 'restart', why: 'its scripts must configure a changed vNIC' }
   if (causes.length > 0) return { kind: 'restart', why: 'its services changed' }
   if (isInOlderSlice && restartsInOlderSlice(running, desired))
     return { kind: 'restart', why: 'an older release runs it, and cannot add or remove a vNIC with `mtu:`' }

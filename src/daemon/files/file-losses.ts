@@ -14,7 +14,12 @@ import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { generationOf } from '#core/run/claims.ts'
-import { hasNewMtu, type MachineSpec, type NicMtu, restartValues } from '#core/run/machine-change.ts'
+import {
+  type MachineSpec,
+  type NicSettings,
+  restartsForNics,
+  restartValues
+} from '#core/run/machine-change.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { makeFolder, replaceFile } from '#process/durable.ts'
@@ -42,7 +47,7 @@ interface OwnRun {
   /** Digest of the settings whose change restarts the machine. The plan has announced that loss. */
   readonly settings: string
   /** Its last vNICs. The plan has announced the restart for a new MTU, too. */
-  readonly nics: readonly NicMtu[]
+  readonly nics: readonly NicSettings[]
   /** Empty: it lost no files. */
   readonly warning: string
   /** The highest claim whose files it has, or whose loss is reported. */
@@ -51,11 +56,16 @@ interface OwnRun {
   readonly rival?: { readonly host: string; readonly claim: number }
 }
 
-const nicMtu = z.object({ name: z.string(), lan: z.string(), mtu: z.number().exactOptional() })
+const nicSettings = z.object({
+  name: z.string(),
+  lan: z.string(),
+  mtu: z.number().exactOptional(),
+  ips: z.array(z.string()).exactOptional()
+})
 const ownRun = z.object({
   id: z.string(),
   settings: z.string(),
-  nics: z.array(nicMtu).default([]),
+  nics: z.array(nicSettings).default([]),
   warning: z.string(),
   knownClaim: z.number().exactOptional(),
   rival: z.object({ host: z.string(), claim: z.number() }).exactOptional()
@@ -161,12 +171,12 @@ export class FileLosses {
     const last = this.#ownRun(violin.id, name)
     const expected = this.#expected.get(`${violin.id} ${name}`)
     const host = this.#parts.self
-    const nics = machine.nics.map((nic) => nicMtu.parse(nic))
+    const nics = machine.nics.map((nic) => nicSettings.parse(nic))
     if (last?.id === run.id && expected === undefined)
-      return this.#continued(violin.id, name, last, nics, claim)
+      return this.#continued(violin.id, machine, last, nics, claim)
     this.#expected.delete(`${violin.id} ${name}`)
     const settings = hex(crypto.sha256(encodeJson(restartValues(machine))).subarray(0, 8))
-    const isUnplanned = !isComplete && last?.settings === settings && !hasNewMtu(last.nics, nics)
+    const isUnplanned = !isComplete && last?.settings === settings && !restartsForNics(last.nics, machine)
     const where = expected ?? (isUnplanned ? 'before it, its slice or its host ended' : null)
     const hasCopy = !isComplete && run.origin !== null && machine.snapshotSeconds !== undefined
     const until = run.origin?.at(-1)?.until
@@ -195,11 +205,18 @@ export class FileLosses {
   }
 
   /** Stores the new claim or vNICs of a machine that keeps running. */
-  #continued(violin: ViolinId, name: string, last: OwnRun, nics: readonly NicMtu[], claim: number): void {
+  #continued(
+    violin: ViolinId,
+    machine: MachineSpec,
+    last: OwnRun,
+    nics: readonly NicSettings[],
+    claim: number
+  ): void {
+    const { name } = machine
     const runs = this.#runs.get(violin)?.get(name) as LastRuns
     this.#parts.sharedFiles.continued(violin, name, claim)
-    // A new MTU belongs to the next run.
-    const own = isDeepEqual(last.nics, nics) || hasNewMtu(last.nics, nics) ? last : { ...last, nics }
+    // A change that restarts the machine belongs to the next run.
+    const own = isDeepEqual(last.nics, nics) || restartsForNics(last.nics, machine) ? last : { ...last, nics }
     if (claim > runs.claim) this.#store(violin, name, { own, host: this.#parts.self, claim })
     else if (own !== last) this.#store(violin, name, { ...runs, own })
     this.#reportRival(violin, name)

@@ -1,0 +1,50 @@
+/** Edits running labs, and checks that machines keep what their scripts have set up. */
+import assert from 'node:assert/strict'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { inside, meshOf } from './world.ts'
+
+const work = mkdtempSync(join(tmpdir(), 'violin-lab-edits-'))
+const lab = await meshOf('p1')
+after(async () => {
+  await lab[Symbol.asyncDispose]()
+  rmSync(work, { recursive: true, force: true })
+})
+const home = lab.host('p1')
+
+async function apply(name: string, files: Readonly<Record<string, string>>): Promise<void> {
+  mkdirSync(join(work, name), { recursive: true })
+  for (const [path, text] of Object.entries(files)) writeFileSync(join(work, name, path), text)
+  await home.violin('apply', join(work, name), '--driver', 'netns', '--pull', 'never', '--yes')
+}
+
+function applyContainerlab(name: string, nodes: readonly string[], links: readonly string[]): Promise<void> {
+  const topology = `{ defaults: { kind: linux }, nodes: { ${nodes.join()} }, links: [${links.map((ends) => `endpoints: [${ends}]`).join()}] }`
+  return apply(name, { 'lab.clab.yml': `name: ${name}\ntopology: ${topology}\n` })
+}
+
+const shell = (machine: string, script: string): Promise<string> => inside(home, machine, 'sh', '-c', script)
+
+test('the scripts of a device run again for a link that is moved, or added late', async () => {
+  await apply('moved', {
+    'lab.conf': 'a[0]=left\na[1]=spare\nb[0]=right\n',
+    'a.startup': 'ip addr add 10.1.0.1/24 dev eth0\nip addr add 10.2.0.1/24 dev eth2\n',
+    'b.startup': 'ip addr add 10.1.0.2/24 dev eth0\n'
+  })
+  await shell('moved/a', 'touch /tmp/mark')
+  await apply('moved', { 'lab.conf': 'a[0]=left\na[1]=spare\nb[0]=left\n' })
+  await shell('moved/a', 'test -e /tmp/mark && ping -c 1 -W 10 10.1.0.2')
+  await apply('moved', { 'lab.conf': 'a[0]=left\na[1]=spare\na[2]=late\nb[0]=left\n' })
+  assert.match(await shell('moved/a', 'touch /tmp/mark; ip addr show eth2'), /10\.2\.0\.1/)
+  await home.violin('nic', 'add', 'moved/a', '--lan', 'spare')
+  await shell('moved/a', 'test -e /tmp/mark')
+  assert.doesNotMatch(await home.violin('show', 'moved'), /without the files/)
+})
+
+test('a node with another management address has its default route', async () => {
+  await applyContainerlab('stated', ['a: { mgmt-ipv4: 172.20.20.7 }'], [])
+  await applyContainerlab('stated', ['a: { mgmt-ipv4: 172.20.20.8 }'], [])
+  assert.match(await shell('stated/a', 'ip route'), /default via 172\.20\.20\.1 .*172\.20\.20\.8/s)
+})
