@@ -48,3 +48,40 @@ test('a node with another management address has its default route', async () =>
   await applyContainerlab('stated', ['a: { mgmt-ipv4: 172.20.20.8 }'], [])
   assert.match(await shell('stated/a', 'ip route'), /default via 172\.20\.20\.1 .*172\.20\.20\.8/s)
 })
+
+test('nodes and links that are added, removed or reordered leave the other nodes as they are', async () => {
+  const nodes = [
+    'a: { exec: [ip addr add 10.1.0.1/24 dev eth2, ip -6 route] }',
+    'b: { exec: [ip addr add 10.1.0.2/24 dev eth2] }'
+  ]
+  const state = (): Promise<string> =>
+    shell(
+      'order/a',
+      'ping -c 1 -W 10 10.1.0.2 >/dev/null && ls /tmp/mark && ip addr | grep global && ip route'
+    )
+  await applyContainerlab('order', nodes, ['a:eth1, b:eth1', 'a:eth2, b:eth2'])
+  await shell('order/a', 'touch /tmp/mark')
+  const before = await state()
+  await applyContainerlab(
+    'order',
+    ['n: {}', ...nodes],
+    ['a:eth3, b:eth3', 'a:eth1, b:eth1', 'a:eth2, b:eth2']
+  )
+  assert.equal(await state(), before)
+  assert.match(await shell('order/n', 'ip addr'), /172\.20\.20\.4\/24.*3fff:172:20:20::4\/64/s)
+  const links = ['b:eth2, a:eth2', 'b:eth3, a:eth3']
+  await applyContainerlab('order', nodes.toReversed(), links)
+  assert.equal(await state(), before)
+  // An address that the lab states has priority.
+  await applyContainerlab('order', ['n: { mgmt-ipv4: 172.20.20.3 }', ...nodes], links)
+  assert.equal(await state(), before)
+  assert.match(await shell('order/b', 'ip route'), /default via .*172\.20\.20\.4/s)
+})
+
+test('a `bridged` device keeps its address when another one is added before it', async () => {
+  const conf = 'a[0]=wire\na[bridged]=true\n'
+  await apply('docker', { 'lab.conf': conf })
+  const before = await shell('docker/a', 'ip route')
+  await apply('docker', { 'lab.conf': `b[0]=wire\nb[bridged]=true\n${conf}` })
+  assert.equal(await shell('docker/a', 'ip route'), before)
+})

@@ -75,7 +75,7 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   /** Gets the places of a lab's `exec` lines. */
   readonly onLab?: (places: ExecPlaces) => void
   /** Adapts a lab to its running VIOLIN, whose shared folders follow the lab's folder; absent: they are only copies. */
-  readonly followLab?: (next: Topology) => Promise<Topology>
+  readonly followLab?: (next: Topology, lab: ForeignLab) => Promise<Topology>
   /** Writes the certificates of a lab to its folder; absent: nothing is written. */
   readonly issuesCertificates?: true
   /** Replaces the name in the file. */
@@ -136,7 +136,7 @@ export async function readTopology(
     ...(await parse(converted)),
     ...(opened.folder === undefined ? {} : { labFolder: opened.folder })
   }
-  const topology = (await followLab?.(parsed)) ?? parsed
+  const topology = (await followLab?.(parsed, lab)) ?? parsed
   const former = opened.lab.tool === undefined ? null : formerTopology(opened, options)
   if (former === null) return topology
   const entities = withNeededMemory(former.entities, await images.images({}))

@@ -12,6 +12,8 @@ import { reasonOf } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import type { SharedFolder, Topology, TopologyEntity } from '#core/spec/spec.ts'
+import type { ForeignLab } from '#topology/import/foreign.ts'
+import { withRunningNetwork } from '#topology/import/network/running-network.ts'
 import { syncFileSystem } from '#process/durable.ts'
 import { spawn } from '#process/spawn.ts'
 import { reportLine } from '#terminal/print.ts'
@@ -76,18 +78,19 @@ function withFolders(
 }
 
 /**
- * Returns `next` with the shared folders of the running lab that it changes. Their copies have the files of the lab's folder
- * already, so no machine restarts for them. With `saves`, it first makes sure of that.
+ * Returns `next` with the cables, management addresses and shared folders of the running lab that it changes. The copies of
+ * these folders have the lab's files already, so no machine restarts for them. With `saves`, it first makes sure of that.
  */
-export async function withRunningFolders(
+export async function withRunningLab(
   service: Service,
   next: Topology,
+  source: ForeignLab,
   saves: boolean
 ): Promise<Topology> {
   if (next.labFolder === undefined) return next
   const lab = await RunningLab.open(service, next.name)
   const mark = markOf(next.labFolder)
-  return lab.prepareChange(withMark(next, mark), mark, saves)
+  return lab.prepareChange(withMark(lab.withNetwork(next, source), mark), mark, saves)
 }
 
 /** Passes on the rows of `apply`, and starts to keep the lab's folder in sync as soon as the plan is in force. */
@@ -159,7 +162,15 @@ export class RunningLab {
     return this.#report(await this.save()).isComplete
   }
 
-  /** See {@link withRunningFolders}. */
+  /** A lab from another folder keeps nothing of the one that it replaces. */
+  withNetwork(next: Topology, source: ForeignLab): Topology {
+    const running = this.#topology
+    return running !== null && running.labFolder === next.labFolder
+      ? withRunningNetwork(next, source, running)
+      : next
+  }
+
+  /** See {@link withRunningLab}. */
   async prepareChange(next: Topology, mark: string, saves: boolean): Promise<Topology> {
     if (!this.hasFolders) return next
     const running = await this.#runningMachines()

@@ -11,7 +11,7 @@ import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { findImages, type GetImages, pullImages, type PullPolicy } from '../input/lab-images.ts'
 import { pullImage } from '../input/pull-container.ts'
 import { readTopology } from '../input/topology-file.ts'
-import { withFolderSync, withRunningFolders } from '../lab-folder/running-lab.ts'
+import { withFolderSync, withRunningLab } from '../lab-folder/running-lab.ts'
 import { readObject, type Variables, variablesOf } from './objects.ts'
 
 type EntityObject = Omit<FileEntity, 'nics'> & { readonly nics?: readonly (string | FileNic)[] }
@@ -68,8 +68,11 @@ export async function planSource(
   source: TopologySource,
   options: PlanOptions
 ): Promise<Plan> {
-  const followLab = (next: Topology): Promise<Topology> => withRunningFolders(service, next, false)
-  return service.plan(await requestOf(service, source, options, { followLab }))
+  return service.plan(
+    await requestOf(service, source, options, {
+      followLab: (next, lab) => withRunningLab(service, next, lab, false)
+    })
+  )
 }
 
 /** Returns the name of the VIOLIN. */
@@ -84,7 +87,7 @@ export async function applySource(
     ...imageSources(host, pull, false),
     onLab: (places) => void (execPlaces = places),
     issuesCertificates: true,
-    followLab: (next) => withRunningFolders(host.service, next, true)
+    followLab: (next, lab) => withRunningLab(host.service, next, lab, true)
   })
   const clash = replace ? null : await findOtherLab(host.service, request)
   if (clash !== null)

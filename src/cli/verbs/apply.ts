@@ -17,7 +17,7 @@ import { showProgress } from '../base/progress.ts'
 import { type ExecPlaces, withExecPlaces } from '../input/import-notes.ts'
 import { getBuiltImage, type PullPolicy } from '../input/lab-images.ts'
 import { readTopology } from '../input/topology-file.ts'
-import { withFolderSync, withRunningFolders } from '../lab-folder/running-lab.ts'
+import { withFolderSync, withRunningLab } from '../lab-folder/running-lab.ts'
 import { findOtherLab, imageSources, planRequest } from '../library/apply.ts'
 import {
   durationFlag,
@@ -110,7 +110,7 @@ export async function applyFile(
     {
       onLab: (places) => void (execPlaces = places),
       issuesCertificates: true,
-      followLab: (next) => withHost(() => withRunningFolders(service, next, true)),
+      followLab: (next, lab) => withHost(() => withRunningLab(service, next, lab, true)),
       name,
       labRoot,
       ...topologySettings(settings),

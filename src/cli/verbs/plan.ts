@@ -5,7 +5,7 @@ import { print, printJson, reportLine, styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { formatPlan, formatWiring, isNew } from '../base/plan-text.ts'
 import { readTopology } from '../input/topology-file.ts'
-import { withRunningFolders } from '../lab-folder/running-lab.ts'
+import { withRunningLab } from '../lab-folder/running-lab.ts'
 import { describeClash, planRequest } from '../library/apply.ts'
 import { fileArgument } from './apply.ts'
 import {
@@ -39,7 +39,7 @@ export const plan: Command<Context> = buildCommand<
       ...topologySettings(settings),
       name,
       labRoot,
-      followLab: (next) => withRunningFolders(this.service, next, false)
+      followLab: (next, lab) => withRunningLab(this.service, next, lab, false)
     })
     const planned = await this.service.plan(await planRequest(this.service, topology, { local, update }))
     if (json === true) printJson(planned)

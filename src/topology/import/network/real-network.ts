@@ -48,9 +48,12 @@ export function bridgeCommands(
   hasRoute: boolean,
   place: Place
 ): ForeignCommand[] {
-  const address = `172.17.${(index + 2) >> 8}.${(index + 2) & 255}/16`
+  const address = `172.17.${(index + 2) >> 8}.${(index + 2) & 255}`
   const route = hasRoute ? [`ip route add default via ${bridgeGateway} dev ${nic}`] : []
-  return [`ip address add ${address} dev ${nic}`, ...route].map((text) => ({ text, place, role: 'setting' }))
+  return [
+    { text: `ip address add ${address}/16 dev ${nic}`, place, role: 'setting', chosenAddress: address },
+    ...route.map((text): ForeignCommand => ({ text, place, role: 'setting' }))
+  ]
 }
 
 export function hasBridge(nodes: readonly Node[]): boolean {

@@ -13,6 +13,7 @@ const defaultSubnets = { ipv4: '172.20.20.0/24', ipv6: '3fff:172:20:20::/64' } a
 const largeSubnet = '172.20.0.0/16'
 
 type Family = keyof typeof defaultSubnets
+type Line = Pick<ForeignCommand, 'text' | 'chosenAddress'>
 
 /** Returns whether a node states an address of the management network. */
 export function statesManagementAddress(lab: ContainerlabFile, node: string): boolean {
@@ -42,12 +43,12 @@ export function managementOf(lab: ContainerlabFile, nodes: readonly string[]): M
           'choose a larger `ipv4-subnet`'
         )
       const lines = [
-        ...(chosen === undefined ? [] : [`ip address add ${chosen}/${subnet.prefix} dev ${nic}`]),
-        ...(/^[\d.]+$/.test(gateway) ? [`ip route add default via ${gateway} dev ${nic}`] : []),
+        ...(chosen === undefined ? [] : [addressLine(chosen, subnet.prefix)]),
+        ...(/^[\d.]+$/.test(gateway) ? [{ text: `ip route add default via ${gateway} dev ${nic}` }] : []),
         ...(ipv6.get(node) ?? [])
       ]
       const place = lab.at(['topology', 'nodes', node])
-      const added = lines.map((text): ForeignCommand => ({ text, place, role: 'setting' }))
+      const added = lines.map((line): ForeignCommand => ({ ...line, place, role: 'setting' }))
       return [node, { nics, commands: [...commands, ...added] }]
     })
   )
@@ -57,7 +58,7 @@ export function managementOf(lab: ContainerlabFile, nodes: readonly string[]): M
  * Returns the commands for the IPv6 address and default route of each node. containerlab has none if a file states only an
  * IPv4 subnet. A lab that never mentions IPv6 gets none either, because virtual machines would need the larger image for it.
  */
-function ipv6LinesOf(lab: ContainerlabFile, nodes: readonly string[]): Map<string, string[]> {
+function ipv6LinesOf(lab: ContainerlabFile, nodes: readonly string[]): Map<string, Line[]> {
   const { 'ipv4-subnet': ipv4, 'ipv6-subnet': stated, 'ipv6-gw': statedGateway } = lab.content.mgmt ?? {}
   const isMentioned = nodes.some(
     (node) =>
@@ -71,7 +72,7 @@ function ipv6LinesOf(lab: ContainerlabFile, nodes: readonly string[]): Map<strin
   if ([...addresses.values()].some((one) => one !== null && !isHostAddress6(subnet, one))) return new Map()
   const gateway = parseIpv6(statedGateway ?? '') ?? subnet.base + 1n
   const taken = new Set([gateway, ...addresses.values()])
-  const route = `ip -6 route add default via ${formatIpv6(gateway)} dev ${nic}`
+  const route = { text: `ip -6 route add default via ${formatIpv6(gateway)} dev ${nic}` }
   let next = subnet.base + 1n
   return new Map(
     Array.from(addresses, ([node, address]) => {
@@ -83,9 +84,13 @@ function ipv6LinesOf(lab: ContainerlabFile, nodes: readonly string[]): Map<strin
           'has too few addresses for the nodes',
           'choose a larger `ipv6-subnet`'
         )
-      return [node, [`ip address add ${formatIpv6(next++)}/${subnet.prefix} dev ${nic}`, route]]
+      return [node, [addressLine(formatIpv6(next++), subnet.prefix), route]]
     })
   )
+}
+
+function addressLine(chosenAddress: string, prefix: number): Line {
+  return { text: `ip address add ${chosenAddress}/${prefix} dev ${nic}`, chosenAddress }
 }
 
 /** Returns the vNIC of a node, and the commands for the addresses that it states. Release 0.2.0 imported only these. */
