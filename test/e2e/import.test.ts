@@ -713,3 +713,19 @@ links:
   await inside(home, 'ring/r2', 'ip', 'link', 'set', 'eth1', 'down')
   await routesVia('eth2', 1)
 })
+
+test('a command that fails in a sourced file is reported with that file and its line', async () => {
+  const folder = lay('sourced', {
+    'lab.conf': 'a[0]=wire\n',
+    'a.startup': 'set -u\necho fine\n. "/my steps"\nfalse own\nabsent one &\n',
+    'a/my steps': 'false first\n\nfalse third\ntrue\n'
+  })
+  const { stdout, stderr } = await home.runViolin(['apply', folder, '--driver', 'netns', '--pull', 'never'])
+  assert.deepEqual((stdout + stderr).match(/(?<=! a: ).*/g), [
+    '/my steps:1: a command ended with status 1: false first',
+    '/my steps:3: a command ended with status 1: false third',
+    'a.startup:4: a command ended with status 1: false own',
+    'a.startup:5: a command ended with status 127: absent one &'
+  ])
+  await home.violin('delete', 'sourced', '--yes')
+})

@@ -34,7 +34,7 @@ export function needsRouterImage(line: string): boolean {
 
 /** Syntax of bash, options of iproute2, and programs that busybox lacks or has elsewhere. */
 const beyondBusybox =
-  /^[^#]*(?:<<<|\bsource\s|\bbrctl\s|\btc\s+(?:qdisc|class|filter)\s|\bip\s+l\w*\s.*\b(?:group|type \w+) +\S|\/sbin\/(?:ifconfig|route|arp|ip)\s|\bip6?tables-(?:legacy|nft)\s)/
+  /^[^#]*(?:<<<|(?:\bsource|^\s*\.)\s|\bbrctl\s|\btc\s+(?:qdisc|class|filter)\s|\bip\s+l\w*\s.*\b(?:group|type \w+) +\S|\/sbin\/(?:ifconfig|route|arp|ip)\s|\bip6?tables-(?:legacy|nft)\s)/
 
 /** Accounts, and folders of Debian. */
 const usesDebian =

@@ -38,11 +38,11 @@ const runProgram = `run() {
 
 /**
  * Stores the script on standard input. Its first line sets the trap, which collects failures in a file, because the script
- * can redirect its output.
+ * can redirect its output. `_w STATUS LINE [FILE]` reports one; FILE differs for a file that the script sources.
  */
 const addScript = String.raw`script() {
   _f=${folder}/$1 _w=${folder}/warnings _all="$_all $1"
-  { echo "$_tools _w() { [ \$2 = 1 ] || echo \"violin: $1:\$((\$2-1)): a command ended with status \$1: \$(sed -n \$2p $_f)\" >>$_w; }; command trap '_w \$? \$LINENO' ERR && set -E || echo 'violin: $1: failed commands are not reported without bash' >>$_w"; cat; echo; echo exit 0; } >$_f
+  { echo "$_tools _w() { [ \"\${3:-$_f}\" != $_f ] && set -- \$1 \$2 \"\$3\" \"\$3:\$2\" || set -- \$1 \$2 $_f $1:\$((\$2-1)); [ \"\$4\" = $1:0 ] || echo \"violin: \$4: a command ended with status \$1: \$([ ! -f \"\$3\" ] || sed -n \$2p \"\$3\")\" >>$_w; }; command trap '_w \$? \$LINENO \"\${BASH_SOURCE-}\"' ERR && set -E || echo 'violin: $1: failed commands are not reported without bash' >>$_w"; cat; echo; echo exit 0; } >$_f
 }`
 
 /** Messages of commands that fail only because the machine is a namespace whose only user is root. */
