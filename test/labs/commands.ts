@@ -7,7 +7,7 @@ const routingFile = /^\/etc\/(?:frr|quagga|zebra)\//
 const accountFile = /^\/etc\/(?:passwd|shadow|group)$/
 const routingDaemons = /^(zebra|bgpd|ospfd|ospf6d|ripd|ripngd|isisd|bfdd|vrrpd|pbrd|ldpd)=(?:yes|1)/gm
 
-/** Adds the facts of a script. Skips here-documents, and indented lines, which may be conditional. */
+/** Adds the facts of a script. Skips here-documents, and indented lines other than `ifup`, which may be conditional. */
 export function readScript(machine: Machine, text: string, originOf: (line: number) => string): void {
   let end: string | undefined
   for (const [index, line] of text.split(/\r?\n/).entries()) {
@@ -15,7 +15,7 @@ export function readScript(machine: Machine, text: string, originOf: (line: numb
     if (end !== undefined) end = line.trim() === end ? undefined : end
     else {
       end = /(?<!<)<<-?\s*["']?(\w+)/.exec(line)?.[1]
-      if (/^(?:\s|if |for |while |until )/.test(line)) continue
+      if (/^(?:\s|if |for |while |until )/.test(line) && !/^\s+ifup /.test(line)) continue
       for (const command of line.replace(/(^|\s)#.*/, '').split(/;|&&/))
         readCommand(machine, command.replace(/\d?>\s*\/dev\/null.*|\|\|.*/, ''), originOf(index + 1))
     }
@@ -161,6 +161,7 @@ function readInterfaces(machine: Machine, words: readonly string[], origin: stri
     const [label = ''] = options
     const [address, gateway] = [after(options, 'address'), after(options, 'gateway')]
     if (!started.includes(label)) continue
+    set(machine, `mtu ${label}`, /^\s*mtu\s+(\d+)/m.exec(stanza)?.[1], origin)
     if (address !== undefined) {
       const prefix = withMask(address, after(options, 'netmask') ?? classful(address))
       set(machine, `address ${label.replace(/:.*/, '')} ${canonical(prefix)}`, present, origin)

@@ -111,3 +111,10 @@ test('a warning follows from a missing program only if the output of its machine
     !follows(failed('cat /etc/squid/sqiud.conf'), 'cat: /etc/squid/sqiud.conf: No such file or directory')
   )
 })
+
+test('`ifup` sets the MTU of the interfaces file, also in a condition', () => {
+  const machine = newMachine('pc')
+  machine.files.set('/etc/network/interfaces', Buffer.from('auto eth1\niface eth1 inet manual\n  mtu 1400\n'))
+  readScript(machine, 'if true; then\n  ifup -a\nfi', () => 'start.sh')
+  assert.equal(machine.facts.get('mtu eth1')?.value, '1400')
+})
