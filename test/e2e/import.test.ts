@@ -729,3 +729,15 @@ test('a command that fails in a sourced file is reported with that file and its 
   ])
   await home.violin('delete', 'sourced', '--yes')
 })
+
+test('a called script gets notes for missing programs, and for addresses that its `ifup` refuses', async () => {
+  const folder = lay('called', {
+    'lab.conf': 'a[0]=wire\n',
+    'a.startup': 'sh /setup.sh\n',
+    'a/setup.sh': 'dhclient eth0\nifup -a\necho done\n',
+    'a/etc/network/interfaces': 'auto eth0\niface eth0 inet static\n address 10.0.0.1/24\n'
+  })
+  const { stderr } = await home.runViolin(['plan', folder])
+  assert.match(stderr, /eth0 of a lacks an address/)
+  assert.match(stderr, /a\/setup\.sh: a runs dhclient/)
+})

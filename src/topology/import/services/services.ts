@@ -40,14 +40,24 @@ const beyondBusybox =
 const usesDebian =
   /^[^#]*(?:\b(?:useradd|usermod|groupadd|chpasswd|passwd|chown)\b|\s\/(?:home|etc\/(?:ssl|os-release)|var\/(?:spool|mail))\b)/
 
-/** Returns whether a node's commands, or the shell scripts that they name, need more than busybox. */
-export function exceedsBusybox({ foreign, files }: Node): boolean {
-  const lines = foreign.commands.map(({ text }) => text)
-  const all = lines.join('\n')
-  const called = files
+/** Returns the lines of each shell script that a node's commands name, with the place of its file. */
+export function calledScripts({ foreign, files }: Node): ForeignCommand[][] {
+  const all = foreign.commands.map(({ text }) => text).join('\n')
+  return files
     .filter(({ path }) => path.endsWith('.sh') && all.includes(path))
-    .flatMap(({ data }) => new TextDecoder().decode(data).split('\n'))
-    .concat((foreign.shutdown ?? []).map(({ text }) => text))
+    .map(({ data, place }) =>
+      new TextDecoder()
+        .decode(data)
+        .split('\n')
+        .map((text) => ({ text, place }))
+    )
+}
+
+/** Returns whether a node's commands, or the shell scripts that they name, need more than busybox. */
+export function exceedsBusybox(node: Node): boolean {
+  const { foreign } = node
+  const lines = foreign.commands.map(({ text }) => text)
+  const called = [...calledScripts(node).flat(), ...(foreign.shutdown ?? [])].map(({ text }) => text)
   const isBeyond = (line: string): boolean =>
     [beyondBusybox, usesDebian].some((one) => one.test(line.slice(0, 300)))
   return lines.some(isBeyond) || called.some((line) => isBeyond(line) || needsRouterImage(line.slice(0, 300)))

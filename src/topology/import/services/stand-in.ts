@@ -1,6 +1,9 @@
 /** Notes the programs of a lab that the images of VIOLIN lack. Other missing programs are reported when they fail. */
 import type { LabTool, Notes } from '../foreign.ts'
 import type { Node } from '../node.ts'
+import { readCommands } from '../startup/commands.ts'
+import { noteMissingNetmasks } from '../startup/ifupdown.ts'
+import { calledScripts } from './services.ts'
 
 /** Programs of usual lab images. */
 const programs = [
@@ -44,11 +47,8 @@ const idleCommand =
   /^(?:(?:\S*\/)?(?:a|ba|da|z)?sh(?:$| -c ))?(?:(?:\S*\/)?(?:sleep \w+|tail -f \/dev\/null))?$/
 
 /** Adds a note for the first use of each program, if an image of VIOLIN replaces that of the node. */
-export function noteMissingPrograms(
-  { name, image, commands, files, foreign }: Node,
-  tool: LabTool | null,
-  notes: Notes
-): void {
+export function noteMissingPrograms(node: Node, tool: LabTool | null, notes: Notes): void {
+  const { name, image, commands, files, foreign } = node
   if (image !== null) return
   const { entrypoint = [], command = [] } = foreign.image?.settings ?? {}
   const start = [...entrypoint, ...command].join(' ').replaceAll(/\s+/g, ' ').slice(0, 200)
@@ -65,7 +65,11 @@ export function noteMissingPrograms(
       ? 'build an image with it (docs/guides/images.md)'
       : "import the lab's own image: violin image import FILE"
   const known = new Set(files.map(({ path }) => path.slice(path.lastIndexOf('/') + 1)))
-  for (const { text, place, isInHereDoc } of commands.lines) {
+  // A script that a command runs reports only the status of its last line.
+  const called = calledScripts(node).flatMap((script) => readCommands(script, new Set()).lines)
+  if (called.some(({ text }) => /^[^#]*\bifup\s/.test(text.slice(0, 300))))
+    noteMissingNetmasks(foreign, notes)
+  for (const { text, place, isInHereDoc } of [...commands.lines, ...called]) {
     const program = isInHereDoc
       ? undefined
       : missingProgram.exec(text.slice(0, 300).replace(/#.*|["'].*/, ''))?.[1]

@@ -67,6 +67,19 @@ export function noteIgnoredOptions({ name, files }: ForeignNode, notes: Notes): 
     )
 }
 
+/** Adds a note for each address that the `ifup` of busybox refuses. A script that a command calls runs that program. */
+export function noteMissingNetmasks({ name, files }: ForeignNode, notes: Notes): void {
+  const file = files.find(({ path }) => path === interfacesPath)
+  if (file === undefined) return
+  for (const stanza of readInterfaces(file).interfaces)
+    if (stanza.method === 'static' && valuesOf(stanza, 'netmask').length === 0)
+      notes.add(
+        file.place,
+        'services',
+        `${stanza.nic.slice(0, 60)} of ${name} lacks an address: \`ifup\` in a called script needs a \`netmask\` line; add one, or use the lab's image`
+      )
+}
+
 /** Returns a command that fails if the interfaces file of a machine is not that of the lab, from which its commands come. */
 export function unchangedCheck({ files }: ForeignNode): string {
   const file = files.find(({ path }) => path === interfacesPath)
