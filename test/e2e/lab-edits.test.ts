@@ -85,3 +85,14 @@ test('a `bridged` device keeps its address when another one is added before it',
   await apply('docker', { 'lab.conf': `b[0]=wire\nb[bridged]=true\n${conf}` })
   assert.equal(await shell('docker/a', 'ip route'), before)
 })
+
+test('a new link leaves the kernel settings and the other interfaces of a device as they are', async () => {
+  const conf = 'r[0]=left\nr[1]=right\n'
+  const script = 'ip link set eth1 down\nsysctl -w net.ipv4.ip_forward=0\n'
+  const state = (): Promise<string> =>
+    shell('kept/r', 'ip link show eth1; cd /proc/sys/net/ipv4; cat ip_forward conf/all/send_redirects')
+  await apply('kept', { 'lab.conf': conf, 'r.startup': script })
+  const before = await state()
+  await apply('kept', { 'lab.conf': `${conf}r[2]=third\n` })
+  assert.equal(await state(), before)
+})

@@ -62,6 +62,8 @@ export function changeScript(before: SpecEntity, after: SpecEntity): string {
     routes.some(({ to, via }) => to === route.to && via === route.via)
   for (const route of before.routes)
     if (!isIn(after.routes, route)) lines.push(`${routeCommand('del', route)} 2>/dev/null || true`)
+  // An interface that a script or the user has set down stays down, unless routes may need it.
+  const hasRoutes = after.routes.length > 0 || textOf(after, rulesPath) !== ''
   for (const nic of after.nics) {
     const formerNic = before.nics.find(({ name, lan }) => name === nic.name && lan === nic.lan)
     if (formerNic === undefined) {
@@ -72,13 +74,17 @@ export function changeScript(before: SpecEntity, after: SpecEntity): string {
     for (const ip of formerNic.ips)
       if (!nic.ips.includes(ip)) lines.push(`ip ${isIpv6(ip) ? '-6 ' : ''}addr del ${quote(ip)} ${dev}`)
     const added = nic.ips.filter((ip) => !formerNic.ips.includes(ip))
-    lines.push(...nicSteps({ ...nic, ips: added }).map(commandOf))
+    if (added.length > 0 || hasRoutes) lines.push(...nicSteps({ ...nic, ips: added }).map(commandOf))
   }
   // Set all routes again, because the kernel has removed those that used a removed vNIC or address.
   for (const route of after.routes) lines.push(routeCommand('replace', route))
+  // A script or the user may have changed the settings that the machine got before.
+  const applied = new Set(forwardingSteps(before).map(commandOf))
   return script([
     ...lines,
-    ...forwardingSteps(after).map(commandOf),
+    ...forwardingSteps(after)
+      .map(commandOf)
+      .filter((command) => !applied.has(command)),
     ...frrCommands(before, after),
     ...rulesCommands(after),
     ...multicast6Commands(before, after),
