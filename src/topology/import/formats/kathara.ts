@@ -261,30 +261,29 @@ function deviceOf(devices: Map<string, Device>, name: string, place: Place): Dev
   return device
 }
 
+function addInterface(device: Device, argument: string, value: string, place: Place, notes: Notes): void {
+  const skip = (what: string, why: string): void =>
+    notes.add(place, 'links', `${what} is not imported: ${why}`)
+  const [domain = '', mac] = value.split('/')
+  const [number, entry] = [Number(argument), `${device.name}[${argument}]`]
+  if (domain === '' || number > maxInterface) return skip(entry, 'it has no collision domain')
+  if (device.nics.has(number)) return skip(entry, 'the interface is defined twice')
+  const address = mac === undefined ? null : parseMac(mac)
+  if (mac !== undefined && address === null)
+    skip(mac.slice(0, 40), 'it is not a valid MAC address of a device')
+  device.nics.set(number, {
+    name: `eth${number}`,
+    network: domain,
+    wiring: 'hub',
+    ...(address === null ? {} : { mac: address }),
+    place
+  })
+}
+
 function applyArgument(device: Device, argument: string, value: string, place: Place, notes: Notes): void {
+  if (/^\d+$/.test(argument)) return addInterface(device, argument, value, place, notes)
   const skip = (why: string, kind: NoteKind = 'settings'): void =>
     notes.add(place, kind, `${device.name}[${argument}] is not imported: ${why}`)
-  if (/^\d+$/.test(argument)) {
-    const [domain = '', mac] = value.split('/')
-    const number = Number(argument)
-    if (domain === '' || number > maxInterface) return skip('it has no collision domain', 'links')
-    if (device.nics.has(number)) return skip('the interface is defined twice', 'links')
-    const address = mac === undefined ? null : parseMac(mac)
-    if (mac !== undefined && address === null)
-      notes.add(
-        place,
-        'links',
-        `${mac.slice(0, 40)} is not imported: it is not a valid MAC address of a device`
-      )
-    device.nics.set(number, {
-      name: `eth${number}`,
-      network: domain,
-      wiring: 'hub',
-      ...(address === null ? {} : { mac: address }),
-      place
-    })
-    return
-  }
   switch (argument) {
     case 'mem': {
       const memory = memoryMiBOf(value, 'mebibytes')
