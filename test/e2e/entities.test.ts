@@ -238,7 +238,7 @@ test('after a partition only one copy of an entity keeps running', async (t) => 
   )
   const pings = await inside(home, 'net/w', 'ping', '-i', '0.02', '-c', '100', '10.0.0.2')
   assert.doesNotMatch(pings, /DUP/)
-  assert.match(pings, /0% packet loss/)
+  assert.match(pings, / 0% packet loss/)
   await until(
     'one of them',
     async () => (await show(lost, 'net')).entities,
