@@ -162,7 +162,7 @@ async function failover(lab: Lab, user: LabHost, findings: Results): Promise<str
   const before = await switchOf()
   if (before.active !== victim)
     throw new Error(`the vSwitch of lan1 is on ${before.active}, not on ${victim}`)
-  const broadcast = await pingByBroadcast(user, 'figure2/vhost1', 'figure2/vhost2', '192.168.1.255')
+  const broadcast = await pingByBroadcast(user, 'figure2/vhost2', 'figure2/vhost1', '192.168.1.255')
   const flow = new RunningPing(user, 'figure2/vhost1', '192.168.1.3')
   await Promise.all([broadcast, flow].map((pinging) => pinging.waitForReplies(pingsBefore)))
   await lab.host(victim).killAll()

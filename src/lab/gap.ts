@@ -9,6 +9,10 @@ const intervalMs = 10
 const maxPings = 12_000
 /** Replies after an event which show that the interruption is over. Earlier ones may still have been in a pipe. */
 const repliesAfter = 100
+/** Time for the last replies after the ping has ended. */
+const drainSeconds = 0.5
+/** Prints a line with the names of the kernel's ICMP counters, and a line with their values. */
+const printCounters = 'grep ^Icmp: /proc/net/snmp'
 
 export interface PingGap {
   /** Longest time between two answered pings; 10 ms if none was lost. */
@@ -23,9 +27,17 @@ interface Reply {
   readonly at: number
 }
 
-/** A running ping with an interval of 10 ms. */
+/**
+ * A running ping with an interval of 10 ms. Its machine must send no other pings meanwhile.
+ *
+ * The socket of BusyBox's ping holds only about a dozen packets, and overflows on a busy computer. So a ping counts as
+ * lost only if the machine's kernel lacks a reply, too.
+ */
 export class RunningPing {
+  readonly #host: LabHost
+  readonly #target: string
   readonly #child: ChildProcess
+  readonly #countersAtStart: string[] = []
   readonly #replies: Reply[] = []
   #hasEnded = false
   #errorOutput = ''
@@ -33,11 +45,14 @@ export class RunningPing {
 
   /** Pings `address` from the entity `target` (`VIOLIN/ENTITY`), by a command on `host`. */
   constructor(host: LabHost, target: string, address: string) {
-    const ping = ['ping', '-i', String(intervalMs / 1000), '-c', String(maxPings), address]
-    this.#child = host.spawn(host.violinArgv('exec', target, '--', ...ping))
+    this.#host = host
+    this.#target = target
+    const script = `${printCounters}; exec ping -i ${intervalMs / 1000} -c ${maxPings} "$1"`
+    this.#child = host.spawn(host.violinArgv('exec', target, '--', 'sh', '-c', script, 'sh', address))
     this.#child.stdin?.end()
     this.#child.stderr?.on('data', (chunk: Buffer) => (this.#errorOutput += chunk.toString()))
     createInterface({ input: this.#child.stdout as Readable }).on('line', (line) => {
+      if (line.startsWith('Icmp:')) this.#countersAtStart.push(line)
       const seq = /seq=(\d+)/.exec(line)?.[1]
       if (seq !== undefined) this.#replies.push({ seq: Number(seq), at: performance.now() })
       this.#wake()
@@ -63,8 +78,23 @@ export class RunningPing {
   async finish(): Promise<PingGap> {
     await this.waitForReplies(repliesAfter)
     this.#child.kill()
-    return longestGap(this.#replies)
+    const gap = longestGap(this.#replies)
+    return gap.lost === 0 ? gap : { ...gap, lost: Math.min(gap.lost, await this.#countUnanswered()) }
   }
+
+  async #countUnanswered(): Promise<number> {
+    const script = `sleep ${drainSeconds}; ${printCounters}`
+    const counters = await this.#host.violin('exec', this.#target, '--', 'sh', '-c', script)
+    // A duplicate reply must not make up for a lost one.
+    const duplicates = this.#replies.length - new Set(this.#replies.map(({ seq }) => seq)).size
+    return unansweredOf(counters.split('\n')) - unansweredOf(this.#countersAtStart) + duplicates
+  }
+}
+
+/** Returns the echo requests without a reply, from the lines of {@link printCounters}. */
+function unansweredOf([names = '', values = '']: readonly string[]): number {
+  const counter = (name: string): number => Number(values.split(' ')[names.split(' ').indexOf(name)])
+  return counter('OutEchos') - counter('InEchoReps')
 }
 
 /**

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import type { Stats } from '#api/results.ts'
 import { pingByBroadcast, RunningPing } from '#lab/gap.ts'
 import type { LabHost } from '#lab/host.ts'
 import { apply, exec, inside, meshOf, remove, show, succeeded, until } from './world.ts'
@@ -37,17 +38,17 @@ test('with repeatedly killed vSwitches, a flow loses nothing, and broadcast at m
     )
     assert.ok((before.term as number) >= term)
     const victim = lab.host(before.active as string)
-    const broadcast = await pingByBroadcast(user, 'net/a', 'net/b', '10.0.0.255')
+    const broadcast = await pingByBroadcast(user, 'net/b', 'net/a', '10.0.0.255')
     const flow = new RunningPing(user, 'net/a', '10.0.0.2')
     await Promise.all([broadcast, flow].map((pinging) => pinging.waitForReplies(30)))
     await until(
-      'the shortcut of the flow',
-      () => show(user, 'net'),
-      ({ paths = [] }) => paths.some(({ shortcuts = [] }) => shortcuts.length > 0)
+      'the shortcut of the flow, in both directions',
+      async () => (await user.json('show', 'net', '--stats')) as Stats,
+      ({ trunks }) => trunks.filter(({ shortcuts = [] }) => shortcuts.length > 0).length === 2
     )
     await victim.killAll()
     const { gapMs, lost } = await broadcast.finish()
-    assert.equal((await flow.finish()).lost, 0)
+    assert.equal((await flow.finish()).lost, 0, `the flow lost pings in round ${kill + 1}`)
     assert.ok(lost > 0, 'the broadcast frames did not need the vSwitch')
     const next = await vswitch()
     t.diagnostic(
@@ -60,6 +61,28 @@ test('with repeatedly killed vSwitches, a flow loses nothing, and broadcast at m
     await victim.startDaemon()
   }
   await remove(user, 'net')
+})
+
+const slow = `
+name: slow
+driver: netns
+lans:
+  lan1: { subnet: 10.0.0.0/24 }
+hosts:
+  a: { lan: lan1, on: p1, ip: 10.0.0.1 }
+  b: { lan: lan1, on: p1, ip: 10.0.0.2, link: { delay: 200ms } }
+`
+
+test('replies that arrive while the socket of ping is full do not count as lost', async () => {
+  const user = lab.host('p1')
+  await apply(user, slow)
+  await inside(user, 'slow/a', 'ping', '-c', '1', '10.0.0.2')
+  const flow = new RunningPing(user, 'slow/a', '10.0.0.2')
+  await flow.waitForReplies(30)
+  const pause = 'killall -STOP ping; sleep 0.6; killall -CONT ping; tail -n 1 /proc/net/raw'
+  assert.match(await inside(user, 'slow/a', 'sh', '-c', pause), / [1-9]\d*$/, 'the socket dropped nothing')
+  assert.equal((await flow.finish()).lost, 0)
+  await remove(user, 'slow')
 })
 
 const apart = `
