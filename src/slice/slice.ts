@@ -345,11 +345,12 @@ export class Slice {
   }
 
   async #status(): Promise<SliceStatus> {
+    // Wait first: the answer must not undo an event that is sent meanwhile.
+    const worker = await this.#forwarder.status()
     const switches = (this.#spec?.lans ?? []).flatMap((lan) => {
       const report = this.#forwarder.lanReport(this.#lanKey(lan.name))
       return report === null ? [] : [this.#switchStatus(report)]
     })
-    const worker = await this.#forwarder.status()
     return {
       contract: contractVersion,
       ...sliceFlags([
