@@ -23,6 +23,7 @@ import {
 import type { DescriptorWatcher } from '../forwarder/base/port.ts'
 import { VhostProtocolError } from './fault.ts'
 import { GuestMemory } from './guest-memory.ts'
+import { InterruptRepeater } from './interrupt-repeater.ts'
 import {
   encodeConfigChanged,
   encodeNumber,
@@ -69,8 +70,8 @@ interface RingState {
   enabled: boolean
   kickFd: number
   callFd: number
-  /** Interrupts the guest through `callFd`: a socket of UML, or an eventfd of QEMU. */
-  signal: (fd: number) => void
+  /** Whether `callFd` is a socket of UML, and not an eventfd of QEMU. */
+  isCallSocket: boolean
   ring: Ring | null
 }
 
@@ -80,6 +81,7 @@ export class Backend {
   readonly #copies: CopyList
   readonly #rings: RingState[]
   readonly #offered: bigint
+  readonly #repeater: InterruptRepeater
   #listenFd: number
   #fd = -1
   #channelFd = -1
@@ -97,6 +99,7 @@ export class Backend {
     this.#device = device
     this.#watcher = watcher
     this.#copies = copies
+    this.#repeater = new InterruptRepeater(watcher, (work) => this.guard(work))
     this.#offered = device.features | frontEndFeatures[device.frontEnd] | version1Bit | protocolFeaturesBit
     this.#rings = Array.from({ length: device.rings }, () => ({
       size: 0,
@@ -105,7 +108,7 @@ export class Backend {
       enabled: false,
       kickFd: -1,
       callFd: -1,
-      signal: signalSocket,
+      isCallSocket: true,
       ring: null
     }))
     watcher.watch(listenFd, epollEvents.in, () => this.#accept())
@@ -124,12 +127,15 @@ export class Backend {
   /** Interrupts the guest for a ring. Throws SyscallError. */
   interrupt(index: number): void {
     const state = this.#rings[index]
-    if (state !== undefined && state.callFd >= 0) state.signal(state.callFd)
+    if (state === undefined || state.callFd < 0) return
+    if (state.isCallSocket) this.#repeater.send(state.callFd, signalSocket)
+    else signalEventfd(state.callFd)
   }
 
   /** Tells the driver to read the configuration again. */
   configChanged(): void {
-    if (this.#channelFd >= 0) this.guard(() => sendBytes(this.#channelFd, encodeConfigChanged()))
+    if (this.#channelFd < 0) return
+    this.guard(() => this.#repeater.send(this.#channelFd, (fd) => sendBytes(fd, encodeConfigChanged())))
   }
 
   /** Runs code that accesses the guest. If this fails because of the front end, the device ends. */
@@ -155,6 +161,7 @@ export class Backend {
     if (this.#ended) return
     this.#ended = true
     for (let i = 0; i < this.#rings.length; i++) this.#releaseRing(i)
+    this.#repeater.close()
     this.#memory?.close()
     this.#memory = null
     this.#closeDescriptors()
@@ -243,8 +250,7 @@ export class Backend {
         subset(message.features, protocolFeatures[this.#device.frontEnd])
         return null
       case 'channel':
-        if (this.#channelFd >= 0) close(this.#channelFd)
-        this.#channelFd = this.#takeDescriptor()
+        this.#setChannel(this.#takeDescriptor())
         return null
       case 'memory':
         this.#map(message)
@@ -263,6 +269,12 @@ export class Backend {
       default:
         return unreachable(message)
     }
+  }
+
+  #setChannel(fd: number): void {
+    this.#repeater.forget(this.#channelFd)
+    if (this.#channelFd >= 0) close(this.#channelFd)
+    this.#channelFd = fd
   }
 
   #configureRing(message: Extract<Message, { kind: 'ring-size' | 'ring-base' | 'ring-address' }>): void {
@@ -301,7 +313,7 @@ export class Backend {
     this.#dropCall(state)
     if (!withDescriptor) return
     state.callFd = this.#takeDescriptor()
-    state.signal = fstatSync(state.callFd).isSocket() ? signalSocket : signalEventfd
+    state.isCallSocket = fstatSync(state.callFd).isSocket()
     // The front end may no longer have read the last interrupt from the former descriptor.
     if (state.ring === null) this.#start(index)
     else this.interrupt(index)
@@ -390,6 +402,7 @@ export class Backend {
   }
 
   #dropCall(state: RingState): void {
+    this.#repeater.forget(state.callFd)
     if (state.callFd >= 0) close(state.callFd)
     state.callFd = -1
   }

@@ -221,6 +221,7 @@ export function setBuffers(fd: number, bytes: number): void {
 
 /**
  * Returns the memory of unsent datagrams in bytes: those in the socket's buffer and in the queue of the network device.
+ * For a Unix socket, it is the memory of the data that the peer has not read.
  */
 export function unsentBytes(fd: number): number {
   check(ioctlCall(fd, SIOCOUTQ, scratch.address) as number, 'SIOCOUTQ')
