@@ -5,7 +5,7 @@ import { withEntity, withOffer } from '#core/layout/doors.ts'
 import { attachedEntity } from '#core/layout/attached-entity.ts'
 import type { ViolinId, WallTime } from '#core/base/ids.ts'
 import { EventLog } from '#daemon/events/event-log.ts'
-import { ViolinEvents, mergeEvents, type HostEvents } from '#daemon/status/violin-events.ts'
+import { type ViolinEvents, mergeEvents, type HostEvents } from '#daemon/status/violin-events.ts'
 import { collect, meshOf, oneLan, type TestHost, until } from './hosts.ts'
 
 const at = (ms: number): string => new Date(1_700_000_000_000 + ms).toISOString()
@@ -41,16 +41,6 @@ test('an event is dated after all events known to its host, even if another cloc
 test('the events of a VIOLIN come from all its hosts, and unreachable ones are named', async () => {
   await using stack = new AsyncDisposableStack()
   const hosts = await meshOf(['purdue', 'princeton', 'rice'], stack)
-  const histories = hosts.map(
-    ({ host, records, eventLog, mesh }) =>
-      new ViolinEvents({
-        self: host.identity.id,
-        records,
-        eventLog,
-        mesh,
-        nameOf: (one) => records.view.members.get(one)?.body.name ?? one
-      })
-  )
   const [purdue, princeton, rice] = hosts
   assert.ok(purdue !== undefined && princeton !== undefined && rice !== undefined)
   await collect(purdue.changes.apply(oneLan('told', ['purdue', 'princeton']), true, 20_000))
@@ -64,7 +54,7 @@ test('the events of a VIOLIN come from all its hosts, and unreachable ones are n
   )
   const read = async (): Promise<string[]> => {
     const rows: string[] = []
-    for await (const row of histories[0]?.read(violin) ?? []) rows.push(`${row.host} ${row.kind}`)
+    for await (const row of purdue.violinEvents.read(violin)) rows.push(`${row.host} ${row.kind}`)
     return rows
   }
   const rows = await read()
@@ -115,10 +105,6 @@ test('a guest sees only its own machines and events of a VIOLIN', async () => {
     (await guest.violins.list()).map(({ entities, running }) => [entities, running]),
     [[1, 1]]
   )
-  const [ofOwner, ofGuest] = hosts.map(
-    ({ host, records, eventLog, mesh }) =>
-      new ViolinEvents({ self: host.identity.id, records, eventLog, mesh, nameOf: (one) => one })
-  ) as [ViolinEvents, ViolinEvents]
   owner.eventLog.add('door-open', changed, 'vhost1 runs')
   guest.eventLog.add('door-shut', changed, 'web runs')
   const ownTexts = async (histories: ViolinEvents): Promise<string[]> => {
@@ -127,8 +113,8 @@ test('a guest sees only its own machines and events of a VIOLIN', async () => {
     return rows.filter((text) => text.endsWith(' runs'))
   }
   // Neither event is known to the other host, so the clocks determine their order.
-  assert.deepEqual((await ownTexts(ofOwner)).toSorted(), ['vhost1 runs', 'web runs'])
-  assert.deepEqual(await ownTexts(ofGuest), ['web runs'])
+  assert.deepEqual((await ownTexts(owner.violinEvents)).toSorted(), ['vhost1 runs', 'web runs'])
+  assert.deepEqual(await ownTexts(guest.violinEvents), ['web runs'])
   const question = new TextEncoder().encode(JSON.stringify({ violin: changed.id }))
   const readEvents = async (): Promise<string> => {
     const signal = AbortSignal.timeout(5_000)
