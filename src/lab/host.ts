@@ -129,7 +129,7 @@ export class LabHost {
    * Starts `violin daemon`, which outlives this process, and waits until it serves. Throws an error with the last line
    * of its log.
    */
-  async startDaemon(): Promise<void> {
+  async startDaemon(env: CommandOptions['env'] = {}): Promise<void> {
     const log = openSync(this.log, 'a', 0o600)
     const argv = [
       `--net=/run/netns/${this.namespace}`,
@@ -140,7 +140,7 @@ export class LabHost {
       detached: true,
       stdio: ['ignore', 'pipe', log],
       cwd: '/',
-      env: { ...environment, HOME: this.folder }
+      env: { ...environment, HOME: this.folder, ...env }
     })
     closeSync(log)
     await waitUntilServing(child, `daemon of ${this.name}`).catch((error: unknown) => {

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, describe, test } from 'node:test'
+import { after, before, describe, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { connectApi } from '#api/client.ts'
-import { doorLeaseMs } from '#daemon/doors/lease.ts'
+import { doorLeaseMs, leaseVariable } from '#daemon/doors/lease.ts'
 import { type LabHost, outcomeOf } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { argumentsOf } from '#lab/processes.ts'
@@ -94,8 +94,8 @@ test('no ping is lost while daemons are killed, stopped and started', async (con
   await reaches(h2, '10.84.3.1')
   const stateOf = async (host: LabHost): Promise<string> =>
     (await doorOf(host)) + readFileSync(hostsFile(host), 'utf8')
-  const before = await Promise.all([h1, h2].map(stateOf))
-  assert.match(before[1] ?? '', /10\.84\.3\.2\/24.*table inet violin_violin0.*h1\.home\.violin/s)
+  const former = await Promise.all([h1, h2].map(stateOf))
+  assert.match(former[1] ?? '', /10\.84\.3\.2\/24.*table inet violin_violin0.*h1\.home\.violin/s)
   const { sent, lost } = await pingDuring(h2, '10.84.3.1', async () => {
     // The second end of each daemon leaves a door that it had adopted itself.
     for (const [host, end] of [
@@ -112,21 +112,29 @@ test('no ping is lost while daemons are killed, stopped and started', async (con
   })
   context.diagnostic(`${lost.length} of ${sent} pings lost`)
   assert.deepEqual(lost, [])
-  assert.deepEqual(await Promise.all([h1, h2].map(stateOf)), before)
+  assert.deepEqual(await Promise.all([h1, h2].map(stateOf)), former)
   assert.match(await h2.violin('events'), /h2 stayed open without a daemon/)
 })
 
+/** Replaces the door of a host by one with a lease of this length. */
+async function reopenDoor(host: LabHost, leaseMs: number): Promise<void> {
+  await host.stopDaemon()
+  for (const guard of guardsOf(host)) kill(guard, 'SIGTERM')
+  await closes(host)
+  await host.startDaemon({ [leaseVariable]: String(leaseMs / 1_000) })
+  await reaches(host, '10.84.3.1')
+}
+
 describe('at the end of the lease', { concurrency: true }, () => {
+  const leaseMs = 15_000
+  before(() => Promise.all([h2, h3].map((host) => reopenDoor(host, leaseMs))))
+  after(() => Promise.all([h2, h3].map((host) => reopenDoor(host, doorLeaseMs))))
+
   test('a host without a daemon has closed its door, and the next daemon opens it', async () => {
     const began = performance.now()
     await h3.killDaemon()
-    await until(
-      'a closed door',
-      () => partsOf(h3),
-      (parts) => parts === '',
-      2 * doorLeaseMs
-    )
-    assert.ok(performance.now() - began >= doorLeaseMs)
+    await closes(h3)
+    assert.ok(performance.now() - began >= leaseMs)
     const monitors = (): ProcessId[] =>
       h3.processes().filter(({ pid }) => argumentsOf(pid).includes('monitor'))
     await until(
@@ -139,9 +147,11 @@ describe('at the end of the lease', { concurrency: true }, () => {
   })
 
   test('an adopted door is still open', async () => {
-    const before = await doorOf(h2)
-    await pause(doorLeaseMs)
-    assert.equal(await doorOf(h2), before)
+    const former = await doorOf(h2)
+    await h2.killDaemon()
+    await h2.startDaemon()
+    await pause(leaseMs)
+    assert.equal(await doorOf(h2), former)
   })
 })
 

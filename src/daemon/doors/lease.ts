@@ -20,6 +20,8 @@ import type { OwnedTable } from './tools.ts'
 
 /** Time for which the interface of a private network stays without a daemon. */
 export const doorLeaseMs = 60_000
+/** Tests shorten the leases that a daemon starts by this variable. It cannot extend them. */
+export const leaseVariable = 'VIOLIN_TEST_LEASE_SECONDS'
 
 /** Folder of the leases in a host's folder. */
 const leasesFolder = 'doors'
@@ -34,8 +36,13 @@ trap exit TERM
 trap 'rm -rf "$2"; ${programPath('ip')} link set "$1" down' EXIT
 while :; do
   while read -r word; do [ "$word" = renew ] || exit; done
-  read -r -t ${doorLeaseMs / 1_000} word <>/proc/self/fd/0 && [ "$word" = renew ] || exit
+  read -r -t ${leaseSeconds()} word <>/proc/self/fd/0 && [ "$word" = renew ] || exit
 done`
+
+function leaseSeconds(): number {
+  const wanted = Number(process.env[leaseVariable])
+  return Math.min(doorLeaseMs / 1_000, Number.isInteger(wanted) && wanted > 0 ? wanted : Infinity)
+}
 
 interface StoredLease {
   /** Identifies the VIOLIN and the entity. */
