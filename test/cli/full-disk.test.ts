@@ -5,11 +5,12 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, statSync, writeFileS
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
 import { promisify } from 'node:util'
+import { asNamespaceRoot, needs } from '../abilities.ts'
 import { program, startBench } from './violin.ts'
 
 type Files = Record<string, string>
 
-const asRoot = { skip: process.getuid?.() === 0 ? false : 'needs root' }
+const withMounts = needs('namespaces')
 const bench = await startBench()
 after(() => bench[Symbol.asyncDispose]())
 const twoPages = 'line\n'.repeat(1_500)
@@ -41,6 +42,7 @@ async function untilItFits(former: Files, ...args: string[]): Promise<Files> {
   for (let pages = 0; ; pages++) {
     const folder = folderWith(former)
     const argv = [
+      ...asNamespaceRoot,
       '--mount',
       'sh',
       '-ec',
@@ -64,14 +66,14 @@ async function untilItFits(former: Files, ...args: string[]): Promise<Files> {
   }
 }
 
-test('`import --force` replaces the topology and its files together', asRoot, async () => {
+test('`import --force` replaces the topology and its files together', withMounts, async () => {
   const lab = folderWith({ 'lab.conf': 'a[0]=A\n', 'a/srv/data': twoPages })
   const former = { 'l.yaml': 'former', 'l.files/empty': '' }
   const files = await untilItFits(former, 'import', lab, '-o', 'l.yaml', '--force', '--pull', 'never')
   assert.equal(files['l.files/a/srv/data'], twoPages)
 })
 
-test('`run --force` keeps the former results', asRoot, async () => {
+test('`run --force` keeps the former results', withMounts, async () => {
   const gathered = join(folderWith({ data: twoPages.repeat(2) }), 'data')
   const scenario = folderWith({
     't.yaml': 'name: t\nlans: { l: {} }\nhosts: { a: { lan: l } }\n',
@@ -85,7 +87,7 @@ test('`run --force` keeps the former results', asRoot, async () => {
   )
 })
 
-test('`save` keeps the former file', asRoot, async () => {
+test('`save` keeps the former file', withMounts, async () => {
   const inside = join(folderWith({ data: twoPages }), 'data')
   const former = {
     'kept.violin.yaml': `name: kept\nlans: { l: {} }\nhosts: { a: { lan: l, files: { ${inside}: data } } }\n`,
@@ -95,7 +97,7 @@ test('`save` keeps the former file', asRoot, async () => {
   assert.equal((await untilItFits(former, 'save', 'kept'))['data'], twoPages)
 })
 
-test('`cp` leaves no part of a file or a folder', asRoot, async () => {
+test('`cp` leaves no part of a file or a folder', withMounts, async () => {
   const inside = folderWith({ data: twoPages })
   assert.equal((await untilItFits({ data: 'former' }, 'cp', `net/a:${inside}/data`, '.'))['data'], twoPages)
   assert.equal((await untilItFits({}, 'cp', `net/a:${inside}`, 'copy'))['copy/data'], twoPages)

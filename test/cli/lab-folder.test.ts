@@ -32,10 +32,11 @@ import {
 } from '#core/base/session.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { takesChanges } from '#topology/import/startup/lab-paths.ts'
+import { needs } from '../abilities.ts'
 
 type Texts = Readonly<Record<string, string>>
 
-const asRoot = { skip: process.geteuid?.() !== 0 }
+const asRoot = needs('root')
 
 function session({ argv }: SessionRequest): Promise<Duplex> {
   const child = spawn(busyboxPath, argv, { stdio: ['pipe', 'pipe', 'ignore'] })

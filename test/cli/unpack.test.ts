@@ -14,11 +14,13 @@ import {
   writeFile
 } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { afterEach, beforeEach, describe, it } from 'node:test'
 import fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
+import { busyboxPath } from '#process/guest-system.ts'
+import { needs, program } from '../abilities.ts'
 import { unpack } from '../../src/cli/streams/unpack.ts'
 
 let folder: string
@@ -64,37 +66,35 @@ describe('an archive is unpacked', () => {
     ['tar', ['--format=gnu']],
     ['tar', ['--format=pax']],
     ['tar', ['--format=ustar']],
-    ['busybox', ['tar']]
+    [busyboxPath, ['tar']]
   ] as const) {
-    it(`created by ${tool} ${args.join(' ')}`, async (t) => {
-      const source = join(folder, 'source')
-      const long = `${'very-'.repeat(18)}long`
-      await mkdir(join(source, 'sub', long), { recursive: true })
-      await writeFile(join(source, 'sub', long, 'file'), 'deep')
-      await writeFile(join(source, 'odd'), Buffer.alloc(1000, 7))
-      await writeFile(join(source, 'empty'), '')
-      await chmod(join(source, 'odd'), 0o4751)
-      await link(join(source, 'odd'), join(source, 'same'))
-      await symlink('../outside', join(source, 'away'))
-      await chmod(join(source, 'sub'), 0o555)
-      let archive: Buffer
-      try {
-        archive = execFileSync(tool, [...args, '-C', source, '-cf', '-', '.'], {
+    it(
+      `created by ${basename(tool)} ${args.join(' ')}`,
+      needs(tool === 'tar' ? program(tool) : 'the guest system'),
+      async () => {
+        const source = join(folder, 'source')
+        const long = `${'very-'.repeat(18)}long`
+        await mkdir(join(source, 'sub', long), { recursive: true })
+        await writeFile(join(source, 'sub', long, 'file'), 'deep')
+        await writeFile(join(source, 'odd'), Buffer.alloc(1000, 7))
+        await writeFile(join(source, 'empty'), '')
+        await chmod(join(source, 'odd'), 0o4751)
+        await link(join(source, 'odd'), join(source, 'same'))
+        await symlink('../outside', join(source, 'away'))
+        await chmod(join(source, 'sub'), 0o555)
+        const archive = execFileSync(tool, [...args, '-C', source, '-cf', '-', '.'], {
           stdio: ['ignore', 'pipe', 'inherit']
         })
-      } catch (error: unknown) {
-        if ((error as NodeJS.ErrnoException).code === 'ENOENT') return t.skip(`${tool} is not here`)
-        throw error
+        assert.equal(await unpack(pieces(archive, 700), target), 0)
+        assert.equal(await readFile(join(target, 'sub', long, 'file'), 'utf8'), 'deep')
+        assert.deepEqual(await readFile(join(target, 'same')), Buffer.alloc(1000, 7))
+        assert.equal((await stat(join(target, 'odd'))).mode & 0o7777, 0o751)
+        assert.equal((await stat(join(target, 'sub'))).mode & 0o777, 0o555)
+        assert.equal((await stat(join(target, 'empty'))).size, 0)
+        assert.equal(await readlink(join(target, 'away')), '../outside')
+        await chmod(join(target, 'sub'), 0o755)
       }
-      assert.equal(await unpack(pieces(archive, 700), target), 0)
-      assert.equal(await readFile(join(target, 'sub', long, 'file'), 'utf8'), 'deep')
-      assert.deepEqual(await readFile(join(target, 'same')), Buffer.alloc(1000, 7))
-      assert.equal((await stat(join(target, 'odd'))).mode & 0o7777, 0o751)
-      assert.equal((await stat(join(target, 'sub'))).mode & 0o777, 0o555)
-      assert.equal((await stat(join(target, 'empty'))).size, 0)
-      assert.equal(await readlink(join(target, 'away')), '../outside')
-      await chmod(join(target, 'sub'), 0o755)
-    })
+    )
   }
 
   it('without devices and pipes, which it counts', async () => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
+import { asNamespaceRoot, needs } from '../abilities.ts'
 
 /** Runs in a namespace whose firewall passes only marked packets to the server. */
 const program = `
@@ -23,9 +24,20 @@ exec "$@"`
 
 test(
   'only connections of the mesh bypass an exit, also those to a name',
-  { skip: process.getuid?.() !== 0 },
+  needs('namespaces', { program: 'nft', package: 'nftables' }),
   () => {
-    const argv = ['--net', 'sh', '-ec', setUp, 'sh', process.execPath, '--input-type=module', '-e', program]
+    const argv = [
+      ...asNamespaceRoot,
+      '--net',
+      'sh',
+      '-ec',
+      setUp,
+      'sh',
+      process.execPath,
+      '--input-type=module',
+      '-e',
+      program
+    ]
     assert.equal(execFileSync('unshare', argv).toString(), 'null ECONNREFUSED open open ECONNREFUSED\n')
   }
 )

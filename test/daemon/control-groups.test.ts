@@ -5,6 +5,7 @@ import { test, type TestContext } from 'node:test'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { GroupLimits } from '#core/run/control-groups.ts'
 import { ControlGroups, groupSupport } from '#daemon/slices/control-groups.ts'
+import { needs } from '../abilities.ts'
 
 /** Uses the CPU for a second, and prints the CPU time that it got and the number of available CPUs. */
 const busy = `const end = performance.now() + 1000; while (performance.now() < end);
@@ -43,9 +44,10 @@ test('slices stay within the CPU limit of the operator', (context) => {
   if (existsSync(quota)) assert.equal(readFileSync(quota, 'utf8'), '-1\n')
 })
 
-const { isRoot, version1 } = groupSupport()
+const { version1 } = groupSupport()
 const options = {
-  skip: isRoot && version1.includes('memory') ? false : 'needs root and control groups of version 1'
+  skip:
+    needs('root').skip || (!version1.includes('memory') && 'this kernel has no control groups of version 1')
 }
 
 /** Allocates memory, MiB, and keeps it. */

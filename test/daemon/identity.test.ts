@@ -10,8 +10,7 @@ import { loadIdentity, loadRootSeed } from '#daemon/local/identity.ts'
 import { foundMesh } from '#daemon/membership/founding.ts'
 import { ImageStore } from '#images/store.ts'
 import { run } from '#process/spawn.ts'
-
-const canMount = process.getuid?.() === 0 && existsSync('/dev/loop-control')
+import { needs } from '../abilities.ts'
 
 function createFolder(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'violin identity-'))
@@ -19,7 +18,7 @@ function createFolder(t: TestContext): string {
   return folder
 }
 
-test('identity, settings and images survive a power cut', { skip: !canMount }, async (t) => {
+test('identity, settings and images survive a power cut', needs('root', 'loop devices'), async (t) => {
   const folder = createFolder(t)
   const script = `set -e; cd "$1"; mkdir mounted; /sbin/mke2fs -q -t ext4 disk 8M
     mount -o loop,commit=300,noauto_da_alloc disk mounted; "$2" "$3" disk mounted; umount mounted

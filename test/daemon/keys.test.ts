@@ -13,6 +13,7 @@ import type { Slices } from '#daemon/slices/slices.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withLink } from '#core/layout/edits.ts'
 import type { Spec, SpecEntity, SpecNic, Topology, TopologyEntity } from '#core/spec/spec.ts'
+import { needs } from '../abilities.ts'
 import { collect, meshOf, oneLan, startHost, type TestHost, until } from './hosts.ts'
 
 type Three = [TestHost, TestHost, TestHost]
@@ -396,24 +397,20 @@ test('doctor reports secrets that others can read, and a command that fixes them
   assert.deepEqual(await secrets(), well)
 })
 
-test(
-  'doctor reports a folder of root that other users can write',
-  { skip: process.getuid?.() !== 0 },
-  async () => {
-    await using stack = new AsyncDisposableStack()
-    const [host] = (await meshOf(['princeton'], stack)) as [TestHost]
-    for (const [folder, change] of [
-      [host.dir, () => chmod(host.dir, 0o777)],
-      [join(host.dir, 'identity'), () => chown(join(host.dir, 'identity'), 65_534, 0)]
-    ] as const) {
-      await change()
-      const found = await findReadableSecrets(host.dir)
-      assert.equal(found?.what, `other users can write ${folder}, and this daemon runs as root`)
-      await promisify(execFile)('sh', ['-c', found.remedy])
-      assert.equal(await findReadableSecrets(host.dir), null)
-    }
+test('doctor reports a folder of root that other users can write', needs('root'), async () => {
+  await using stack = new AsyncDisposableStack()
+  const [host] = (await meshOf(['princeton'], stack)) as [TestHost]
+  for (const [folder, change] of [
+    [host.dir, () => chmod(host.dir, 0o777)],
+    [join(host.dir, 'identity'), () => chown(join(host.dir, 'identity'), 65_534, 0)]
+  ] as const) {
+    await change()
+    const found = await findReadableSecrets(host.dir)
+    assert.equal(found?.what, `other users can write ${folder}, and this daemon runs as root`)
+    await promisify(execFile)('sh', ['-c', found.remedy])
+    assert.equal(await findReadableSecrets(host.dir), null)
   }
-)
+})
 
 test('only their user can read the secrets of a host', async () => {
   await using stack = new AsyncDisposableStack()

@@ -17,8 +17,9 @@ import { test, type TestContext } from 'node:test'
 import { gunzipSync } from 'node:zlib'
 import { packScript } from '#daemon/files/pack-script.ts'
 import { busyboxPath } from '#process/guest-system.ts'
+import { asNamespaceRoot, needs } from '../abilities.ts'
 
-const needsRoot = { skip: process.getuid?.() !== 0 && 'needs root' }
+const withMounts = needs('namespaces', 'the guest system')
 
 /** Packs a root with the files `names` in /root; `prelude` runs before the script. */
 function pack(t: TestContext, names: readonly string[], prelude = '') {
@@ -36,6 +37,7 @@ function pack(t: TestContext, names: readonly string[], prelude = '') {
   const inside =
     'mkdir "$0/proc" && mount -t proc proc "$0/proc" && exec chroot "$0" /bin/sh -c "$1" sh /bin /run /dev /proc'
   const { status, stdout, stderr } = spawnSync('unshare', [
+    ...asNamespaceRoot,
     '-m',
     'sh',
     '-c',
@@ -51,7 +53,7 @@ function pack(t: TestContext, names: readonly string[], prelude = '') {
   return { status, problem: stderr.toString(), list }
 }
 
-test('packs unusual names and hard links, although files vanish after they were listed', needsRoot, (t) => {
+test('packs unusual names and hard links, although files vanish after they were listed', withMounts, (t) => {
   const kept = ['first', 'ends ', ' begins', 'back\\slash', 'two\nlines', '\n', '1\\n\\c%s', 'grüße', 'last']
   const vanish = 'cpio() { rm -f /root/gone1 /root/gone2 /root/gone?3; busybox cpio "$@"; }'
   const { status, problem, list } = pack(t, [...kept, 'gone1', 'gone2', 'gone\\3'], vanish)
@@ -61,7 +63,7 @@ test('packs unusual names and hard links, although files vanish after they were 
 
 test(
   'fails if cpio fails, if a name would end the archive, and if the clock was set back',
-  needsRoot,
+  withMounts,
   (t) => {
     const failed = pack(t, ['one'], 'cpio() { echo "cpio: short read" >&2; return 1; }')
     assert.deepEqual([failed.status, failed.problem], [1, 'cpio: short read\n'])

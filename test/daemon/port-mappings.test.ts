@@ -7,6 +7,7 @@ import { run } from '#process/spawn.ts'
 import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespaceFd, newNetworkNamespace } from '#syscalls/netns.ts'
 import { openUdp } from '#syscalls/sockets/udp.ts'
+import { needs } from '../abilities.ts'
 
 const nonce = '0102030405060708090a0b0c'
 const ports = [
@@ -29,7 +30,7 @@ async function askRouter(t: TestContext, answerTo: (request: Buffer) => Buffer):
   return JSON.parse(await run('/usr/bin/nsenter', argv, { timeoutMs: 20_000 }))
 }
 
-const needsRoot = { skip: process.getuid?.() !== 0 && 'needs root' }
+const needsRoot = needs('root')
 
 test('a router forwards ports by NAT-PMP for the time that it grants', needsRoot, async (t) => {
   const leases: number[] = []

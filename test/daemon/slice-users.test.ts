@@ -9,8 +9,9 @@ import type { ViolinId } from '#core/base/ids.ts'
 import { keptFilesFolder, openKeptFolder } from '#daemon/slices/kept-folder.ts'
 import { allocateUser } from '#daemon/slices/user.ts'
 import { blockCount, blockOf, blockOwners, hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
+import { needs } from '../abilities.ts'
 
-const options = { skip: hasSubordinateIds() ? false : 'needs root with all ids' }
+const options = { skip: needs('root').skip || (!hasSubordinateIds() && 'root lacks some user ids here') }
 
 test('a new user has another block than all taken ones', options, () => {
   const taken = new Set(Array.from({ length: blockCount / 2 }, (_, at) => blockOwners.first + at))

@@ -24,22 +24,12 @@ import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 import type { EntityStatus, KeyShare } from '#slice/status.ts'
 import { close } from '#syscalls/libc.ts'
 import { openUdp } from '#syscalls/sockets/udp.ts'
+import { forMachines, needs } from '../abilities.ts'
 import { specEntity } from '../core/topologies.ts'
 
-const root = process.getuid?.() === 0
-const tools = ['/usr/bin/bwrap', '/usr/bin/busybox'].every((path) => existsSync(path))
-const jails = tools && spawnSync('bwrap', ['--unshare-all', '--ro-bind', '/', '/', '/bin/true']).status === 0
-const needs = {
-  jails: { skip: jails ? false : 'needs bubblewrap and busybox', timeout: 60_000 },
-  root: {
-    skip: root && jails && existsSync('/dev/net/tun') ? false : 'needs root, /dev/net/tun and bubblewrap',
-    timeout: 90_000
-  }
-}
-const uml = {
-  skip: findGuestSystem().kernel === null ? 'needs a kernel for virtual machines' : needs.root.skip,
-  timeout: 180_000
-}
+const withJails = { ...needs(...forMachines), timeout: 60_000 }
+const withTaps = { ...needs(...forMachines, 'TAP devices'), timeout: 90_000 }
+const uml = { ...withTaps, timeout: 180_000 }
 const self = '12D3KooWSelf' as HostId
 const peer = '12D3KooWPeer' as HostId
 const first = 'a1'.repeat(32) as ViolinId
@@ -171,7 +161,7 @@ async function exec(slice: Slice, name: string, argv: readonly string[], input =
 
 test(
   'two namespaces on a vLAN reach each other by name, and leave no process or file',
-  needs.root,
+  withTaps,
   async (context) => {
     const host = await Host.make(context)
     const slice = await host.slices.ensure(first)
@@ -214,7 +204,7 @@ test(
   }
 )
 
-test('the next daemon adopts a running slice', needs.root, async (context) => {
+test('the next daemon adopts a running slice', withTaps, async (context) => {
   const host = await Host.make(context)
   const { pid } = await host.slices.ensure(first)
   await host.slices.get(first)?.configure(sliceSpec(4, [entity('a', 1)]))
@@ -231,8 +221,10 @@ test('the next daemon adopts a running slice', needs.root, async (context) => {
 })
 
 const bounded = {
-  ...needs.root,
-  skip: groupSupport().version1.includes('memory') ? needs.root.skip : 'needs control groups of version 1'
+  ...withTaps,
+  skip: groupSupport().version1.includes('memory')
+    ? withTaps.skip
+    : 'this kernel has no control groups of version 1'
 }
 
 test(
@@ -275,7 +267,7 @@ async function foldersOf(path: string): Promise<string[]> {
   return entries.flatMap((entry) => (entry.isDirectory() ? [entry.name] : [])).toSorted()
 }
 
-test('a daemon ends no process that another user names as a slice', needs.root, async (context) => {
+test('a daemon ends no process that another user names as a slice', withTaps, async (context) => {
   const host = await Host.make(context)
   const bystander = spawn('sleep', ['1000'])
   context.after(() => bystander.kill())
@@ -293,7 +285,7 @@ test('a daemon ends no process that another user names as a slice', needs.root, 
   assert.deepEqual(await readdir(join(host.folder, 'slices')), [])
 })
 
-test('a killed daemon leaves its slices running', needs.root, async (context) => {
+test('a killed daemon leaves its slices running', withTaps, async (context) => {
   const host = await Host.make(context)
   const program = fileURLToPath(new URL('./slices-killed.ts', import.meta.url))
   // The program kills itself once its slice answers.
@@ -308,7 +300,7 @@ test('a killed daemon leaves its slices running', needs.root, async (context) =>
 
 test(
   'a router forwards between two vLANs, and a new spec restarts only what it changes',
-  needs.root,
+  withTaps,
   async (context) => {
     const host = await Host.make(context)
     const slice = await host.slices.ensure(first)
@@ -361,7 +353,7 @@ test(
   }
 )
 
-test('entities on two hosts reach each other through a trunk', needs.root, async (context) => {
+test('entities on two hosts reach each other through a trunk', withTaps, async (context) => {
   const [left, right] = [await Host.make(context, self), await Host.make(context, peer)]
   const [one, other] = [await left.slices.ensure(first), await right.slices.ensure(first)]
   const lans = [{ name: 'lan1', subnet: '192.168.5.0/24', hosts: [peer, self] }]
@@ -413,45 +405,41 @@ async function joinTrunk(
   return { half, otherHalf }
 }
 
-test(
-  'of two copies of an entity, only the port with the higher claim is open',
-  needs.root,
-  async (context) => {
-    const [left, right] = [await Host.make(context, self), await Host.make(context, peer)]
-    const [one, other] = [await left.slices.ensure(first), await right.slices.ensure(first)]
-    const hosts = [self, peer]
-    const ports = [
-      { entity: 'a', nic: 'eth0', hosts },
-      { entity: 'b', nic: 'eth0', hosts: [peer] }
-    ]
-    const lans = [{ name: 'lan1', subnet: '192.168.5.0/24', hosts, ports }]
-    const specOf = (version: number, entities: SliceEntity[], peers: HostId[]): SliceSpec => ({
-      name: 'demo',
-      version,
-      lans,
-      names: [],
-      entities,
-      peers
-    })
-    const a = (claim: number): SliceEntity => entity('a', 1, { claim })
-    await one.configure(specOf(1, [a(1)], [peer]))
-    await other.configure(specOf(1, [a(2), entity('b', 2)], [self]))
-    await right.until('both run', () => ['a', 'b'].every((name) => right.entity(name)?.state === 'running'))
-    await left.until('a runs there, too', () => left.entity('a')?.state === 'running')
-    await joinTrunk(left, one, other)
-    await left.until('its port is shut', () => left.entity('a')?.superseded?.by === peer)
-    assert.deepEqual(left.entity('a')?.superseded, { claim: 2, by: peer })
-    assert.equal(right.entity('a')?.superseded, null)
-    const once = ['ping', '-c', '1', '-W', '1', '192.168.5.2']
-    const reach = ['sh', '-c', `until ${once.join(' ')}; do :; done`]
-    assert.equal((await exec(other, 'a', reach)).status, 0)
-    assert.notEqual((await exec(one, 'a', once)).status, 0)
-    await one.configure(specOf(2, [a(3)], [peer]))
-    await right.until('the other is shut', () => right.entity('a')?.superseded?.claim === 3)
-    assert.equal((await exec(one, 'a', reach)).status, 0)
-    assert.notEqual((await exec(other, 'a', once)).status, 0)
-  }
-)
+test('of two copies of an entity, only the port with the higher claim is open', withTaps, async (context) => {
+  const [left, right] = [await Host.make(context, self), await Host.make(context, peer)]
+  const [one, other] = [await left.slices.ensure(first), await right.slices.ensure(first)]
+  const hosts = [self, peer]
+  const ports = [
+    { entity: 'a', nic: 'eth0', hosts },
+    { entity: 'b', nic: 'eth0', hosts: [peer] }
+  ]
+  const lans = [{ name: 'lan1', subnet: '192.168.5.0/24', hosts, ports }]
+  const specOf = (version: number, entities: SliceEntity[], peers: HostId[]): SliceSpec => ({
+    name: 'demo',
+    version,
+    lans,
+    names: [],
+    entities,
+    peers
+  })
+  const a = (claim: number): SliceEntity => entity('a', 1, { claim })
+  await one.configure(specOf(1, [a(1)], [peer]))
+  await other.configure(specOf(1, [a(2), entity('b', 2)], [self]))
+  await right.until('both run', () => ['a', 'b'].every((name) => right.entity(name)?.state === 'running'))
+  await left.until('a runs there, too', () => left.entity('a')?.state === 'running')
+  await joinTrunk(left, one, other)
+  await left.until('its port is shut', () => left.entity('a')?.superseded?.by === peer)
+  assert.deepEqual(left.entity('a')?.superseded, { claim: 2, by: peer })
+  assert.equal(right.entity('a')?.superseded, null)
+  const once = ['ping', '-c', '1', '-W', '1', '192.168.5.2']
+  const reach = ['sh', '-c', `until ${once.join(' ')}; do :; done`]
+  assert.equal((await exec(other, 'a', reach)).status, 0)
+  assert.notEqual((await exec(one, 'a', once)).status, 0)
+  await one.configure(specOf(2, [a(3)], [peer]))
+  await right.until('the other is shut', () => right.entity('a')?.superseded?.claim === 3)
+  assert.equal((await exec(one, 'a', reach)).status, 0)
+  assert.notEqual((await exec(other, 'a', once)).status, 0)
+})
 
 test('a virtual machine and a namespace on a vLAN reach each other', uml, async (context) => {
   const host = await Host.make(context)
@@ -485,7 +473,7 @@ test('machines start after an upgrade has replaced the files that they are made 
   await host.until('both run', () => ['a', 'vm'].every((name) => host.entity(name)?.state === 'running'))
 })
 
-test('a running entity that dies is restarted', needs.root, async (context) => {
+test('a running entity that dies is restarted', withTaps, async (context) => {
   const host = await Host.make(context)
   const slice = await host.slices.ensure(first)
   await slice.configure(sliceSpec(1, [entity('a', 1)]))
@@ -513,7 +501,7 @@ test('a running entity that dies is restarted', needs.root, async (context) => {
 
 test(
   'replaces a crashed forwarder without interrupting machines and their TAPs',
-  needs.root,
+  withTaps,
   async (context) => {
     const own = defaultProgram()
     const crashing = { ...own, parts: [...own.parts, 'test/slice'], main: 'test/slice/crashing-slice.ts' }
@@ -543,7 +531,7 @@ test(
   }
 )
 
-test('a slice has no network but the UDP socket of its trunks', needs.jails, async (context) => {
+test('a slice has no network but the UDP socket of its trunks', withJails, async (context) => {
   const host = await Host.make(context)
   const slice = await host.slices.ensure(first)
   const interfaces = await readFile(`/proc/${slice.pid}/net/dev`, 'utf8')
@@ -563,7 +551,7 @@ test('a slice has no network but the UDP socket of its trunks', needs.jails, asy
   close(openUdp(port, port).fd)
 })
 
-test('a slice sees neither the identity of its host nor other slices', needs.root, async (context) => {
+test('a slice sees neither the identity of its host nor other slices', withTaps, async (context) => {
   const host = await Host.make(context)
   await mkdir(join(host.folder, 'identity'))
   const key = join(host.folder, 'identity', 'host.key')
@@ -592,7 +580,7 @@ test('a slice sees neither the identity of its host nor other slices', needs.roo
   assert.notEqual(tried.status, 0)
 })
 
-test('reports a dead slice, and starts a new process for it', needs.root, async (context) => {
+test('reports a dead slice, and starts a new process for it', withTaps, async (context) => {
   const host = await Host.make(context)
   const slice = await host.slices.ensure(first)
   await slice.configure(sliceSpec(1, [entity('a', 1)]))
@@ -605,7 +593,7 @@ test('reports a dead slice, and starts a new process for it', needs.root, async 
   assert.equal(again.hello.version, 0)
 })
 
-test('a slice whose record does not fit on the disk leaves no process', needs.jails, async (context) => {
+test('a slice whose record does not fit on the disk leaves no process', withJails, async (context) => {
   const host = await Host.make(context)
   const { rename } = fs
   let pid = 0
@@ -623,7 +611,7 @@ test('a slice whose record does not fit on the disk leaves no process', needs.ja
   assert.equal(findProcess(pid), null)
 })
 
-test('a slice ends when its folder is removed', needs.jails, async (context) => {
+test('a slice ends when its folder is removed', withJails, async (context) => {
   const host = await Host.make(context)
   const slice = await host.slices.ensure(first)
   const id = findProcess(slice.pid)
@@ -632,7 +620,7 @@ test('a slice ends when its folder is removed', needs.jails, async (context) => 
   assert.ok(id !== null && (await waitForExit([id], 20_000)))
 })
 
-test('rejects a daemon of a lower generation', needs.jails, async (context) => {
+test('rejects a daemon of a lower generation', withJails, async (context) => {
   const host = await Host.make(context)
   await host.slices.ensure(first)
   const old = new Slices({
@@ -649,7 +637,7 @@ test('rejects a daemon of a lower generation', needs.jails, async (context) => {
   assert.equal((await host.slices.get(first)?.call('status', {}))?.version, 0)
 })
 
-test('rejects a session in an entity that does not run', needs.jails, async (context) => {
+test('rejects a session in an entity that does not run', withJails, async (context) => {
   const host = await Host.make(context)
   const slice = await host.slices.ensure(first)
   await assert.rejects(

@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { closeSync, existsSync, openSync, writeFileSync } from 'node:fs'
+import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { systemCallFilter } from '#daemon/slices/seccomp.ts'
+import { busyboxPath } from '#process/guest-system.ts'
+import { forMachines, needs } from '../abilities.ts'
 
 const audit = { x64: 0xc000003e, arm64: 0xc00000b7, i386: 0x40000003 } as const
 
@@ -54,18 +56,14 @@ test('the filter denies calls that concern the whole machine, on each architectu
   assert.equal(systemCallFilter('s390x'), null)
 })
 
-const needs = {
-  skip: existsSync('/usr/bin/bwrap') && existsSync('/usr/bin/busybox') ? false : 'needs bubblewrap'
-}
-
-test('the kernel applies the filter to a jail', needs, async (context) => {
+test('the kernel applies the filter to a jail', needs(...forMachines), async (context) => {
   const folder = await mkdtemp(join(tmpdir(), 'filter-'))
   context.after(() => rm(folder, { recursive: true }))
   const path = join(folder, 'filter')
   writeFileSync(path, systemCallFilter(process.arch) ?? '')
   const file = openSync(path, 'r')
-  const argv = ['--ro-bind', '/', '/', '--seccomp', '3', '--', '/usr/bin/busybox', 'dmesg']
-  const { status, stderr } = spawnSync('/usr/bin/bwrap', argv, { stdio: ['ignore', 'ignore', 'pipe', file] })
+  const argv = ['--ro-bind', '/', '/', '--seccomp', '3', '--', busyboxPath, 'dmesg']
+  const { status, stderr } = spawnSync('bwrap', argv, { stdio: ['ignore', 'ignore', 'pipe', file] })
   closeSync(file)
   assert.equal(status, 1)
   assert.match(String(stderr), /Function not implemented/)

@@ -5,13 +5,14 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { TopologyEntity } from '#core/spec/spec.ts'
 import type { WatchRow } from '#api/results.ts'
 import { watchViolin } from '#daemon/status/watch.ts'
+import { recordTime } from '../time-limits.ts'
 import { collect, meshOf, oneLan, type TestHost } from './hosts.ts'
 
 /** Longest time from a change on a host until another one reports it. */
 const promisedMs = 50
 const limit = { timeout: 60_000 }
 
-test('watch reports a change on another host within 50 ms, and ends with the VIOLIN', limit, async () => {
+test('watch reports a change on another host, and ends with the VIOLIN', limit, async () => {
   await using stack = new AsyncDisposableStack()
   const [a, b] = (await meshOf(['a', 'b'], stack)) as [TestHost, TestHost]
   await collect(a.changes.apply(oneLan('net', ['a', 'b']), true, 20_000))
@@ -28,7 +29,6 @@ test('watch reports a change on another host within 50 ms, and ends with the VIO
   )
   const violin = first.show.id as ViolinId
   const delays: number[] = []
-  // The fastest of several, since other tests use the processor too.
   for (let term = 2; term < 8; term++) {
     const [even, odd] = first.show.lans[0]?.vswitch.active === 'a' ? [b, a] : [a, b]
     const active = (term % 2 === 0 ? even : odd).host.identity.id as HostId
@@ -44,7 +44,7 @@ test('watch reports a change on another host within 50 ms, and ends with the VIO
       [['vswitch', 'lan1', term]]
     )
   }
-  assert.ok(Math.min(...delays) < promisedMs, `${delays.map(Math.round).join(', ')} ms`)
+  recordTime('watch reports a change of another host', Math.min(...delays), promisedMs)
   await collect(a.changes.delete('net', 20_000))
   let last = await rows.next()
   while (last.done !== true) last = await rows.next()

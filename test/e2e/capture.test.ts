@@ -10,15 +10,12 @@ import { after, test } from 'node:test'
 import type { LabHost } from '#lab/host.ts'
 import { type ReadCapture, type ReadFrame, readPcapng } from '../frame/pcapng-reader.ts'
 import { vmDriver } from './drivers.ts'
-import { apply, inside, meshOf, refused, remove, show } from './world.ts'
+import { apply, inside, sharedMesh, refused, remove, show } from './world.ts'
 
-const lab = await meshOf('here', 'there')
+const lab = await sharedMesh()
 const work = mkdtempSync(join(tmpdir(), 'violin-capture-'))
-after(async () => {
-  await lab[Symbol.asyncDispose]()
-  rmSync(work, { recursive: true, force: true })
-})
-const [here, there] = [lab.host('here'), lab.host('there')]
+after(() => rmSync(work, { recursive: true, force: true }))
+const [here, there] = [lab.host('p1'), lab.host('p2')]
 
 await apply(
   here,
@@ -27,9 +24,9 @@ name: net
 lans:
   lan1: { subnet: 10.0.0.0/24 }
 hosts:
-  machine: { lan: lan1, on: here, driver: ${vmDriver} }
-  far: { lan: lan1, on: there, driver: netns, link: { delay: 10ms } }
-  beside: { lan: lan1, on: there, driver: netns }
+  machine: { lan: lan1, on: p1, driver: ${vmDriver} }
+  far: { lan: lan1, on: p2, driver: netns, link: { delay: 10ms } }
+  beside: { lan: lan1, on: p2, driver: netns }
 `
 )
 
@@ -154,13 +151,13 @@ driver: netns
 lans: { lan1: { subnet: 10.0.0.0/24 } }
 hosts:
   mover: { lan: lan1 }
-  stays: { lan: lan1, on: here }
+  stays: { lan: lan1, on: p1 }
 `
   )
   const { host } = (await show(here, 'roam')).entities.find(({ name }) => name === 'mover') ?? assert.fail()
   const run = start(here, 'roam/mover:eth0', [])
   await run.capturing
-  const ways = host === 'here' ? ['there', 'here'] : ['here', 'there']
+  const ways = host === 'p1' ? ['p2', 'p1'] : ['p1', 'p2']
   for (const to of ways) {
     await here.violin('migrate', 'roam/mover', '--to', to)
     await inside(here, 'roam/stays', 'ping', '-c', '2', '-W', '5', 'mover')
@@ -178,15 +175,15 @@ hosts:
 test('only the owner can capture, also on hosts of others', async () => {
   await apply(
     here,
-    'name: mine\nlans: { lan1: { subnet: 10.0.0.0/24 } }\nhosts:\n  a: { lan: lan1, on: there, driver: netns }\n'
+    'name: mine\nlans: { lan1: { subnet: 10.0.0.0/24 } }\nhosts:\n  a: { lan: lan1, on: p2, driver: netns }\n'
   )
   refused(
     await there.runViolin(['capture', 'mine/a:eth0', '-w', '/dev/null']),
-    /needs the role operator and has none: mine belongs to here; run the command on here/
+    /needs the role operator and has none: mine belongs to p1; run the command on p1/
   )
   refused(
     await there.runViolin(['capture', 'mine/lan1', '-w', '/dev/null']),
-    /needs the role operator and has none: mine belongs to here; run the command on here/
+    /needs the role operator and has none: mine belongs to p1; run the command on p1/
   )
   refused(await here.runViolin(['capture', 'mine/a:eth7']), /mine has no vNIC a:eth7/)
   refused(await here.runViolin(['capture', 'mine/nothing']), /mine has no vLAN nothing/)

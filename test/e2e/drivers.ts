@@ -1,4 +1,4 @@
-/** The drivers of the tests that all drivers share. `npm run test:qemu` runs the files that import this one with `qemu`. */
+/** The drivers of the tests that all drivers share. The group `qemu` runs the files that import this one with `qemu`. */
 import assert from 'node:assert/strict'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 

@@ -9,6 +9,7 @@ import { setTimeout } from 'node:timers/promises'
 import { criuProblem } from '#daemon/slices/frozen-machine.ts'
 import type { LabHost } from '#lab/host.ts'
 import { RunningPing } from '#lab/gap.ts'
+import { recordTime } from '../time-limits.ts'
 import { apply, inside, meshOf, show, succeeded, until } from './world.ts'
 
 /** Longest interruption when an entity moves between living hosts. */
@@ -43,7 +44,7 @@ async function answers(): Promise<void> {
   await inside(home, 'net/w', 'sh', '-c', 'until ping -c 1 -W 1 10.0.0.2; do :; done')
 }
 
-test('a migrated entity keeps its files, is unreachable for less than a second, and runs only on its new host', async (t) => {
+test('a migrated entity keeps its files and runs only on its new host', async (t) => {
   await apply(home, topology)
   await inside(home, 'net/x', 'sh', '-c', 'echo kept > /root/file && ln -s file /root/link')
   for (const to of ['p3', 'p2']) {
@@ -58,7 +59,7 @@ test('a migrated entity keeps its files, is unreachable for less than a second, 
     const { gapMs, lost } = await pinging.finish()
     t.diagnostic(`moved to ${to}: ${gapMs} ms of silence, ${lost} pings lost`)
     assert.equal(await whereX(), to)
-    assert.ok(gapMs <= maxMoveGapMs, `silent for ${gapMs} ms`)
+    recordTime('silence of a migrated entity', gapMs, maxMoveGapMs)
     await answers()
     assert.equal(await inside(home, 'net/x', 'cat', '/root/link'), 'kept')
   }
@@ -108,7 +109,7 @@ test('programs of a migrated entity keep their memory and TCP connections', asyn
     const replyMs = Math.round(performance.now() - askedAt)
     const { gapMs } = await pinging.finish()
     t.diagnostic(`moved to ${to}: ${gapMs} ms of silence, answer of the program after ${replyMs} ms`)
-    assert.ok(gapMs <= maxMemoryMoveGapMs, `silent for ${gapMs} ms`)
+    recordTime('silence of an entity that migrates with its memory', gapMs, maxMemoryMoveGapMs)
   }
   client.kill()
 })

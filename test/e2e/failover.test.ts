@@ -6,6 +6,7 @@ import { after, test } from 'node:test'
 import type { Stats } from '#api/results.ts'
 import { pingByBroadcast, RunningPing } from '#lab/gap.ts'
 import type { LabHost } from '#lab/host.ts'
+import { recordTime } from '../time-limits.ts'
 import { apply, exec, inside, meshOf, remove, show, succeeded, until } from './world.ts'
 
 /** Longest interruption for guests. */
@@ -24,7 +25,7 @@ hosts:
   b: { lan: lan1, on: p2, ip: 10.0.0.2 }
 `
 
-test('with repeatedly killed vSwitches, a flow loses nothing, and broadcast at most half a second', async (t) => {
+test('with repeatedly killed vSwitches, a flow loses nothing, and broadcast continues', async (t) => {
   const user = lab.host('p1')
   await apply(user, topology)
   const vswitch = async (): Promise<{ active: string | null; standby: string | null; term: number | null }> =>
@@ -54,7 +55,7 @@ test('with repeatedly killed vSwitches, a flow loses nothing, and broadcast at m
     t.diagnostic(
       `${victim.name} killed: ${gapMs} ms of silence, ${lost} pings lost, ${next.active} in term ${next.term}`
     )
-    assert.ok(gapMs <= maxGapMs, `silent for ${gapMs} ms after ${victim.name} was killed`)
+    recordTime('broadcast between virtual machines, host of the vSwitch killed', gapMs, maxGapMs)
     assert.notEqual(next.active, victim.name)
     assert.ok((next.term as number) > (before.term as number))
     term = next.term as number

@@ -1,11 +1,10 @@
 /** Checks that a vLAN carries any kind of Ethernet frame unchanged, between hosts and drivers and in both directions. */
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import type { Outcome } from '#lab/host.ts'
-import { giveRouterImage } from '../images/router-image.ts'
 import { vmDriver } from './drivers.ts'
-import { apply, exec, inside, meshOf, succeeded } from './world.ts'
+import { apply, exec, inside, sharedMesh, succeeded } from './world.ts'
 
 /** Later frames count as lost; long enough for a busy machine. */
 const arrivalMs = 30_000
@@ -13,10 +12,8 @@ const arrivalMs = 30_000
 const header = 14
 const mtu = 1_500
 
-const lab = await meshOf('p1', 'p2')
-after(() => lab[Symbol.asyncDispose]())
+const lab = await sharedMesh()
 const home = lab.host('p1')
-for (const host of lab.hosts) await giveRouterImage(host.folder)
 await apply(
   home,
   `

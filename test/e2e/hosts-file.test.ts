@@ -4,14 +4,11 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, test } from 'node:test'
-import { inside, meshOf, show, succeeded, until } from './world.ts'
+import { inside, sharedMesh, show, succeeded, until } from './world.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-hosts-'))
-const lab = await meshOf('p1', 'p2')
-after(async () => {
-  await lab[Symbol.asyncDispose]()
-  rmSync(work, { recursive: true, force: true })
-})
+const lab = await sharedMesh()
+after(() => rmSync(work, { recursive: true, force: true }))
 const home = lab.host('p1')
 
 /** Writes the files, and returns the output of `violin up`. */

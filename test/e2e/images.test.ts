@@ -7,6 +7,7 @@ import { join, resolve } from 'node:path'
 import { after, test } from 'node:test'
 import type { ImageRow } from '#api/results.ts'
 import type { Outcome } from '#lab/host.ts'
+import { busyboxPath } from '#process/guest-system.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import {
   capabilityRecord,
@@ -255,7 +256,7 @@ async function webLayers(): Promise<Uint8Array[]> {
   const mtime = new Date(1_700_000_000_000)
   return [
     await layerOf([
-      ['app/serve', readFileSync('/usr/bin/busybox')],
+      ['app/serve', readFileSync(busyboxPath)],
       ['app/httpd', '', { type: 'link', linkname: 'app/serve' }],
       ['etc/passwd', 'root:x:0:0:root:/root:/bin/sh\nweb:x:1000:1000::/data:/bin/sh\n'],
       ['etc/group', 'root:x:0:\nweb:x:1000:\n'],
@@ -270,7 +271,7 @@ async function webLayers(): Promise<Uint8Array[]> {
     ]),
     withCapabilities(
       await layerOf([
-        ['opt/ping', readFileSync('/usr/bin/busybox'), { mtime, pax: capabilityRecord }],
+        ['opt/ping', readFileSync(busyboxPath), { mtime, pax: capabilityRecord }],
         ['opt/ping6', '', { type: 'link', linkname: 'opt/ping' }],
         ...['mnt', 'usr/share', 'var/tmp'].flatMap((folder): Entry[] => [
           [`${folder}/a`, 'a', { mtime }],

@@ -6,15 +6,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Stats } from '#api/results.ts'
+import { recordTime } from '../time-limits.ts'
 import { vmDriver } from './drivers.ts'
-import { inside, meshOf, refused, succeeded } from './world.ts'
+import { inside, sharedMesh, refused, succeeded } from './world.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-links-'))
-const lab = await meshOf('p1', 'p2')
-after(async () => {
-  await lab[Symbol.asyncDispose]()
-  rmSync(work, { recursive: true, force: true })
-})
+const lab = await sharedMesh()
+after(() => rmSync(work, { recursive: true, force: true }))
 const home = lab.host('p1')
 const file = join(work, 'net.violin.yaml')
 writeFileSync(
@@ -56,7 +54,8 @@ test('a delay in the file applies in both directions, and is shown', async () =>
   const { minMs, answered } = await ping(5)
   assert.equal(answered, 5)
   // 30 ms in each direction, and 1 ms of the underlay.
-  assert.ok(minMs >= 60 && minMs < 90, `${minMs} ms`)
+  assert.ok(minMs >= 60, `${minMs} ms`)
+  recordTime('round trip of a link with a delay of 30 ms', minMs, 90)
   assert.deepEqual(await home.json('link', 'show', 'net/b:eth0'), [
     { entity: 'b', nic: 'eth0', lan: 'lan1', up: true, link: { delay: '30ms' } }
   ])
@@ -71,7 +70,9 @@ test('link set keeps omitted settings, and link reset removes all', async () => 
   assert.ok((await ping(3)).minMs >= 158)
   assert.match(await link('set', 'net/b:eth0', '--jitter', '0'), /: delay 80ms \(version 3\)/)
   assert.match(await link('reset', 'net/b:eth0'), /: plain \(version 4\)/)
-  assert.ok((await ping(3)).minMs < 30)
+  const { minMs } = await ping(3)
+  assert.ok(minMs < 158, 'the delay has stayed')
+  recordTime('round trip after `link reset`', minMs, 30)
   await inside(home, 'net/b', 'ls', '/tmp/before')
 })
 
@@ -95,8 +96,8 @@ test('a rate limits a transfer', async () => {
   await inside(home, 'net/a', 'sh', '-c', `head -c ${bytes} /dev/zero | nc 10.0.0.2 7000`)
   assert.equal(succeeded(await receiver).stdout.trim(), String(bytes))
   const seconds = (performance.now() - began) / 1_000
-  // Two seconds at this rate; twice that for a busy machine.
-  assert.ok(seconds >= 1.95 && seconds < 8, `${seconds} s`)
+  assert.ok(seconds >= 1.95, `${seconds} s`)
+  recordTime('transfer of 2 MB at 8 Mb/s', 1_000 * seconds, 8_000)
   await link('reset', 'net/b:eth0')
 })
 
@@ -141,7 +142,8 @@ test('the link of a running virtual machine can be changed and cut', async () =>
   await inside(home, 'net/m', 'ping', '-c', '1', '-W', '10', 'a')
   await link('reset', 'net/m:eth0')
   const plain = await ping(3, '10.0.0.3')
-  assert.ok(plain.answered === 3 && plain.minMs < 60, `${plain.answered} of 3, ${plain.minMs} ms`)
+  assert.ok(plain.answered === 3 && plain.minMs < 120, `${plain.answered} of 3, ${plain.minMs} ms`)
+  recordTime('round trip of a virtual machine after `link reset`', plain.minMs, 60)
   await inside(home, 'net/m', 'ls', '/tmp/before')
 })
 

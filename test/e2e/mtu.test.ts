@@ -1,12 +1,10 @@
 /** Tests the `mtu:` of a vLAN with both drivers and between hosts. */
 import assert from 'node:assert/strict'
-import { after, test } from 'node:test'
-import { giveRouterImage } from '../images/router-image.ts'
+import { test } from 'node:test'
 import { vmDriver } from './drivers.ts'
-import { apply, inside, meshOf, succeeded } from './world.ts'
+import { apply, inside, sharedMesh, succeeded } from './world.ts'
 
-const lab = await meshOf('p1', 'p2')
-after(() => lab[Symbol.asyncDispose]())
+const lab = await sharedMesh()
 const home = lab.host('p1')
 
 const topology = (mtu: number): string => `
@@ -57,7 +55,6 @@ test('a vNIC with an MTU comes and goes while its machine keeps its files', asyn
 
 test('`nic` warns of a restart', async () => {
   const router = 'routers: { r: { nics: [a, b], nat: b, driver: netns, on: p1 } }'
-  await giveRouterImage(home.folder)
   await apply(home, `name: nat\nlans: { a: { subnet: 10.0.1.0/24 }, b: { subnet: 10.0.2.0/24 } }\n${router}`)
   const { stderr } = succeeded(await home.runViolin(['nic', 'add', 'nat/r', '--lan', 'b']))
   assert.match(stderr, /r restarts and loses its files: its services changed/)

@@ -1,14 +1,11 @@
 /** Tests multicast through routers with ordinary programs. */
 import assert from 'node:assert/strict'
 import { resolve } from 'node:path'
-import { after, test } from 'node:test'
-import { giveRouterImage } from '../images/router-image.ts'
-import { exec, inside, meshOf, remove, until } from './world.ts'
+import { test } from 'node:test'
+import { exec, inside, sharedMesh, remove, until } from './world.ts'
 
-const lab = await meshOf('p1', 'p2')
-after(() => lab[Symbol.asyncDispose]())
+const lab = await sharedMesh()
 const home = lab.host('p1')
-for (const host of lab.hosts) await giveRouterImage(host.folder)
 
 const groupMs = 60_000
 

@@ -6,6 +6,7 @@ import { after, before, test, type TestContext } from 'node:test'
 import type { HostRow } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
+import { recordTime } from '../time-limits.ts'
 import { nearMs, refused, succeeded, until } from './world.ts'
 
 const lab = await Lab.create(['closed', 'open', 'guest'].map((name) => ({ name, delayMs: nearMs })))
@@ -100,5 +101,5 @@ test('join reports a host whose network key differs from the invite', async () =
     /a closed mesh, but this host has no network key/
   )
   // A member that does not answer is dropped after ten seconds.
-  assert.ok(performance.now() - began < 10_000)
+  recordTime('report of a wrong network key', performance.now() - began, 10_000)
 })

@@ -1,14 +1,12 @@
 /** Adds and removes vNICs of running machines, without interrupting any connection. */
 import assert from 'node:assert/strict'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import { frrPath } from '#core/routing/config-paths.ts'
-import { giveRouterImage } from '../images/router-image.ts'
 import { vmDriver } from './drivers.ts'
-import { exec, inside, meshOf, refused, remove, show, succeeded, until } from './world.ts'
+import { exec, inside, sharedMesh, refused, remove, show, succeeded, until } from './world.ts'
 
-const lab = await meshOf('here', 'there')
-after(() => lab[Symbol.asyncDispose]())
-const [here, there] = [lab.host('here'), lab.host('there')]
+const lab = await sharedMesh()
+const [here, there] = [lab.host('p1'), lab.host('p2')]
 
 const topology = `
 name: net
@@ -17,11 +15,11 @@ lans:
   lan2: { subnet: 10.0.2.0/24 }
   lan3: { subnet: 10.0.3.0/24 }
 hosts:
-  a: { lan: lan1, on: here }
-  b: { lan: lan2, on: there, driver: netns }
-  c: { lan: lan3, on: there, driver: netns }
+  a: { lan: lan1, on: p1 }
+  b: { lan: lan2, on: p2, driver: netns }
+  c: { lan: lan3, on: p2, driver: netns }
 routers:
-  r: { nics: [{ lan: lan1 }, { lan: lan2 }], on: here }
+  r: { nics: [{ lan: lan1 }, { lan: lan2 }], on: p1 }
 `
 
 /** A TCP connection between two entities with a line every 20 ms. */
@@ -134,17 +132,16 @@ lans:
   right: { subnet: 10.3.0.0/24 }
   far: { subnet: 10.4.0.0/24 }
 hosts:
-  a: { lan: left, on: here }
-  b: { lan: right, on: here }
-  c: { lan: far, on: here }
+  a: { lan: left, on: p1 }
+  b: { lan: right, on: p1 }
+  c: { lan: far, on: p1 }
 routers:
-  r: { nics: [{ lan: left }, { lan: wide }], on: here, routing: ospf, driver: ${vmDriver} }
-  s: { nics: [{ lan: wide }, { lan: right }], on: here, routing: ospf }
-  t: { lan: far, on: here, routing: ospf }
+  r: { nics: [{ lan: left }, { lan: wide }], on: p1, routing: ospf, driver: ${vmDriver} }
+  s: { nics: [{ lan: wide }, { lan: right }], on: p1, routing: ospf }
+  t: { lan: far, on: p1, routing: ospf }
 `
 
 test('OSPF routers announce an added vLAN, and peer with a new router', async () => {
-  await giveRouterImage(here.folder)
   succeeded(await here.runViolin(['apply', '-'], { input: spoken }))
   const reaches = async (to: string): Promise<boolean> =>
     (await exec(here, 'spoken/a', 'ping', '-c', '1', '-W', '2', to)).status === 0
@@ -213,17 +210,16 @@ lans:
   lan2: { subnet: 10.5.2.0/24, dhcp: s, gateway: r }
   lan3: { subnet: 10.5.3.0/24 }
 hosts:
-  a: { lan: lan1, on: here }
-  b: { lan: lan3, on: there }
-  c: { lan: lan3, on: there }
-  m: { lan: lan1, ip: 10.5.1.5, on: there, driver: ${vmDriver} }
+  a: { lan: lan1, on: p1 }
+  b: { lan: lan3, on: p2 }
+  c: { lan: lan3, on: p2 }
+  m: { lan: lan1, ip: 10.5.1.5, on: p2, driver: ${vmDriver} }
 routers:
-  r: { nics: [{ lan: lan1, ip: 10.5.1.9 }, { lan: lan2 }], on: here, driver: ${vmDriver} }
-  s: { nics: [{ lan: lan2 }, { lan: lan3 }], on: here }
+  r: { nics: [{ lan: lan1, ip: 10.5.1.9 }, { lan: lan2 }], on: p1, driver: ${vmDriver} }
+  s: { nics: [{ lan: lan2 }, { lan: lan3 }], on: p1 }
 `
 
 test('adding hosts updates DHCP and DNS without interrupting connections', async () => {
-  await giveRouterImage(here.folder)
   succeeded(await here.runViolin(['apply', '-'], { input: served }))
   const bootOfR = (): Promise<string> => inside(here, 'served/r', 'cat', '/proc/sys/kernel/random/boot_id')
   const before = await bootOfR()
@@ -241,15 +237,15 @@ test('adding hosts updates DHCP and DNS without interrupting connections', async
   succeeded(await here.runViolin(['nic', 'add', 'served/c', '--lan', 'lan2']))
   await address('c')
   await flow.goesOn()
-  await here.violin('offer', 'served/lan1', '--to', 'there')
+  await here.violin('offer', 'served/lan1', '--to', 'p2')
   await there.violin('attach', 'served/lan1', '--vhost', 'web', '--driver', 'netns')
   assert.match(await address('web'), /10\.5\.1\.2\n/)
   await flow.goesOn()
   const attached = there.spawn(there.violinArgv('attach', 'served/lan1', '--ip', 'dhcp'))
-  assert.match(await address('there'), /10\.5\.1\.(1[5-9]\d|2\d\d)\n/)
+  assert.match(await address('p2'), /10\.5\.1\.(1[5-9]\d|2\d\d)\n/)
   // Their name files do not contain it.
   for (const name of ['m', 'web'])
-    succeeded(await exec(there, `served/${name}`, 'ping', '-c', '1', '-W', '5', 'there'))
+    succeeded(await exec(there, `served/${name}`, 'ping', '-c', '1', '-W', '5', 'p2'))
   attached.kill('SIGINT')
   await new Promise((resolve) => attached.once('close', resolve))
   await there.violin('detach', 'served/web')
@@ -270,5 +266,5 @@ test('rejects impossible changes of vNICs', async () => {
   refused(await here.runViolin(['nic', 'add', 'net/x', '--lan', 'lan1']), /no entity x/)
   refused(await here.runViolin(['nic', 'add', 'net/a', '--lan', 'lan2', '--ip', '10.9.9.9']), /10\.9\.9\.9/)
   refused(await here.runViolin(['nic', 'remove', 'net/a', 'eth7']), /no vNIC eth7/)
-  refused(await there.runViolin(['nic', 'remove', 'net/a', 'eth0']), /belongs to here/)
+  refused(await there.runViolin(['nic', 'remove', 'net/a', 'eth0']), /belongs to p1/)
 })

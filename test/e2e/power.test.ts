@@ -1,12 +1,11 @@
 /** Stops and starts an entity, without effects on others. */
 import assert from 'node:assert/strict'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import { argumentsOf } from '#lab/processes.ts'
 import { vmDriver } from './drivers.ts'
-import { apply, exec, inside, meshOf, refused, show, succeeded, workload } from './world.ts'
+import { apply, exec, inside, sharedMesh, refused, show, succeeded, workload } from './world.ts'
 
-const lab = await meshOf('p1', 'p2')
-after(() => lab[Symbol.asyncDispose]())
+const lab = await sharedMesh()
 const home = lab.host('p1')
 const topology = `
 name: net

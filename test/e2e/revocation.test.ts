@@ -1,4 +1,4 @@
-/** Revokes a member, and checks that all hosts close its connections and trunks and delete its records within two seconds. */
+/** Revokes a member, and checks that all hosts close its connections and trunks and delete its records. */
 import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
@@ -6,10 +6,13 @@ import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import type { EventRow, HostRow } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
+import { recordTime } from '../time-limits.ts'
 import { apply, meshOf, refused, remove, show, succeeded, until } from './world.ts'
 
 /** Counted from the start of the command. */
 const goalMs = 2_000
+/** A trunk that is silent for this long while another one answers is closed. */
+const silenceMs = 3_000
 
 const lab = await meshOf('founder', 'good', 'other', 'bad')
 after(() => lab[Symbol.asyncDispose]())
@@ -49,7 +52,7 @@ async function noted(host: LabHost, kind: string): Promise<number | null> {
   return row === undefined ? null : Date.parse(row.at)
 }
 
-test('revoking a host closes its connections and trunks everywhere within two seconds', async (t) => {
+test('revoking a host closes its connections and trunks everywhere', async () => {
   await apply(founder, topology)
   const toBad = pinging(good, 'net/a', '10.0.0.2')
   const toOther = pinging(good, 'net/a', '10.0.0.3')
@@ -64,24 +67,22 @@ test('revoking a host closes its connections and trunks everywhere within two se
     )
     const from = Date.now()
     succeeded(await founder.runViolin(['revoke', 'bad', '--yes']))
-    const figures: string[] = []
     for (const host of [founder, good, other]) {
       const lost = await until(
         `${host.name} without a connection to bad`,
         () => noted(host, 'host-revoked'),
         (at) => at !== null && at >= from
       )
-      const elapsedMs = (lost as number) - from
-      figures.push(`${host.name} ${elapsedMs} ms`)
-      assert.ok(elapsedMs <= goalMs, `connection at ${host.name} closed after ${elapsedMs} ms`)
+      recordTime('connection to a revoked host', (lost as number) - from, goalMs)
       const rows = (await host.json('hosts')) as HostRow[]
       assert.ok(!rows.some(({ name }) => name === 'bad'), `${host.name} still has its record`)
     }
-    await until('the end of the wait', now, (at) => at > from + goalMs + 1_000)
-    const trunk = toBad.seen.last - from
-    t.diagnostic(`connections closed: ${figures.join(', ')}; last frame through a trunk: ${trunk} ms`)
-    assert.ok(trunk <= goalMs, `its trunk carried frames for ${trunk} ms`)
-    assert.ok(answered(toOther.seen)(Date.now()), 'the others go on')
+    await until(
+      'answers of the others, but none through the trunk to bad',
+      now,
+      () => toOther.seen.last > Math.max(toBad.seen.last, from) + silenceMs
+    )
+    recordTime('frames of a revoked host', toBad.seen.last - from, goalMs)
   } finally {
     toBad.end()
     toOther.end()

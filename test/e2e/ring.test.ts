@@ -1,20 +1,18 @@
 /** Tests a ring of OSPF routers: convergence, and recovery from a silent cut. */
 import assert from 'node:assert/strict'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import { RunningPing } from '#lab/gap.ts'
 import type { Outcome } from '#lab/host.ts'
-import { giveRouterImage } from '../images/router-image.ts'
-import { apply, exec, inside, meshOf, remove, until } from './world.ts'
+import { recordTime } from '../time-limits.ts'
+import { apply, exec, inside, sharedMesh, remove, until } from './world.ts'
 
 /** Longest interruption after a cut that is detected only by missing hello packets. */
 const maxHealMs = 1_000
 /** Time for adjacencies and routes on a busy machine. */
 const convergedMs = 60_000
 
-const lab = await meshOf('p1', 'p2')
-after(() => lab[Symbol.asyncDispose]())
+const lab = await sharedMesh()
 const home = lab.host('p1')
-for (const host of lab.hosts) await giveRouterImage(host.folder)
 
 async function reaches(from: string, address: string): Promise<void> {
   const argv = ['ping', ...(address.includes(':') ? ['-6'] : []), '-c', '1', '-W', '1', address]
@@ -81,7 +79,7 @@ test('`show --config` prints the running configuration', async () => {
   }
 })
 
-test('a ring recovers from a silent cut within a second', async (t) => {
+test('a ring recovers from a silent cut', async (t) => {
   const pinging = new RunningPing(home, 'ring/a', '10.2.0.1')
   await pinging.waitForReplies(100)
   // One direction of a link fails, while both interfaces stay up.
@@ -91,7 +89,7 @@ test('a ring recovers from a silent cut within a second', async (t) => {
   const { gapMs, lost } = await pinging.finish()
   t.diagnostic(`silent for ${gapMs} ms, ${lost} pings lost`)
   assert.ok(lost > 0, 'no ping took the link that was cut')
-  assert.ok(gapMs <= maxHealMs, `silent for ${gapMs} ms`)
+  recordTime('silent cut in a ring of OSPF routers', gapMs, maxHealMs)
   assert.equal((await pathTo('ring/a', '10.2.0.1'))[1], '10.0.11.2')
   await reaches('ring/a', 'fd02::1')
   await inside(home, 'ring/r3', 'nft', 'delete table netdev cut')

@@ -1,18 +1,15 @@
 /** Tests routing between routers: every protocol, IPv4 and IPv6, multicast. */
 import assert from 'node:assert/strict'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import type { Outcome } from '#lab/host.ts'
-import { giveRouterImage } from '../images/router-image.ts'
 import { vmDriver } from './drivers.ts'
-import { apply, exec, inside, meshOf, remove, until } from './world.ts'
+import { apply, exec, inside, sharedMesh, remove, until } from './world.ts'
 
 /** Time for adjacencies and routes on a busy machine. */
 const convergedMs = 60_000
 
-const lab = await meshOf('p1', 'p2')
-after(() => lab[Symbol.asyncDispose]())
+const lab = await sharedMesh()
 const home = lab.host('p1')
-for (const host of lab.hosts) await giveRouterImage(host.folder)
 
 async function reaches(from: string, address: string): Promise<void> {
   const argv = ['ping', ...(address.includes(':') ? ['-6'] : []), '-c', '1', '-W', '1', address]

@@ -5,15 +5,12 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { after, test } from 'node:test'
 import { readPcapng } from '../frame/pcapng-reader.ts'
-import { meshOf, refused, succeeded } from './world.ts'
+import { sharedMesh, refused, succeeded } from './world.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 const work = mkdtempSync(join(tmpdir(), 'violin-run-'))
-const lab = await meshOf('p1', 'p2')
-after(async () => {
-  await lab[Symbol.asyncDispose]()
-  rmSync(work, { recursive: true, force: true })
-})
+const lab = await sharedMesh()
+after(() => rmSync(work, { recursive: true, force: true }))
 const home = lab.host('p1')
 
 interface Entry {

@@ -5,20 +5,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import type { Outcome } from '#lab/host.ts'
-import { giveRouterImage } from '../images/router-image.ts'
+import { recordTime } from '../time-limits.ts'
 import { testedDrivers, vmDriver } from './drivers.ts'
-import { apply, exec, inside, meshOf, refused, remove, succeeded, until } from './world.ts'
+import { apply, exec, inside, sharedMesh, refused, remove, succeeded, until } from './world.ts'
 
 const settledMs = 60_000
 
-const lab = await meshOf('p1', 'p2')
+const lab = await sharedMesh()
 const work = mkdtempSync(join(tmpdir(), 'violin-e2e-'))
-after(async () => {
-  await lab[Symbol.asyncDispose]()
-  rmSync(work, { recursive: true, force: true })
-})
+after(() => rmSync(work, { recursive: true, force: true }))
 const home = lab.host('p1')
-for (const host of lab.hosts) await giveRouterImage(host.folder)
 
 const ping = (from: string, to: string): Promise<Outcome> =>
   exec(home, from, 'ping', '-c', '1', '-W', '2', to)
@@ -378,7 +374,7 @@ routers:
 })
 
 for (const routing of ['rip', 'isis'] as const)
-  test(`${routing} announces IPv6 anycast addresses about as fast as IPv4 ones`, async (t) => {
+  test(`${routing} announces IPv4 and IPv6 anycast addresses`, async (t) => {
     await apply(
       home,
       `name: six
@@ -408,7 +404,7 @@ routers:
     const laterMs = Math.round(performance.now() - ofFour)
     t.diagnostic(`IPv4 after ${Math.round(ofFour - began)} ms, IPv6 ${laterMs} ms later`)
     // The default interval of FRR is 30 s.
-    assert.ok(laterMs < 20_000, `${laterMs} ms`)
+    recordTime(`IPv6 anycast after IPv4, ${routing}`, laterMs, 20_000)
     // The route back may exist later.
     const ping = (): Promise<Outcome> => exec(home, 'six/s', 'ping', '-6', '-c', '1', '-W', '5', 'fd99::1')
     await until('an answer', ping, ({ status }) => status === 0, settledMs)

@@ -7,15 +7,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { outcomeOf } from '#lab/host.ts'
-import { exec, inside, meshOf, remove, succeeded, until } from './world.ts'
+import { exec, inside, sharedMesh, remove, succeeded, until } from './world.ts'
 
-const lab = await meshOf('here', 'there')
+const lab = await sharedMesh()
 const work = mkdtempSync(join(tmpdir(), 'violin-e2e-'))
-after(async () => {
-  await lab[Symbol.asyncDispose]()
-  rmSync(work, { recursive: true, force: true })
-})
-const here = lab.host('here')
+after(() => rmSync(work, { recursive: true, force: true }))
+const here = lab.host('p1')
 
 writeFileSync(join(work, 'motd.txt'), 'welcome\n')
 writeFileSync(join(work, 'setup.sh'), '#!/bin/sh\necho "$GREETING from setup" > /tmp/was-run\n')
@@ -27,8 +24,8 @@ name: net
 lans:
   lan1: { subnet: 10.0.0.0/24 }
 hosts:
-  a: { lan: lan1, on: there, files: { /etc/motd: motd.txt }, run: setup.sh, env: { GREETING: hello } }
-  b: { lan: lan1, on: here }
+  a: { lan: lan1, on: p2, files: { /etc/motd: motd.txt }, run: setup.sh, env: { GREETING: hello } }
+  b: { lan: lan1, on: p1 }
 `
 )
 

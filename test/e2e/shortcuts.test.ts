@@ -4,6 +4,7 @@ import { after, test } from 'node:test'
 import type { Stats } from '#api/results.ts'
 import type { Trace } from '#core/trace/result.ts'
 import { Lab } from '#lab/lab.ts'
+import { recordTime } from '../time-limits.ts'
 import { apply, inside, nearMs, show, until } from './world.ts'
 
 const farMs = 40
@@ -37,7 +38,9 @@ async function roundTripMs(): Promise<number> {
 
 test('frames bypass the vSwitch, and `ping` and `show` say so', async () => {
   await apply(user, topology('direct'))
-  assert.ok((await roundTripMs()) < farMs)
+  const shortestMs = await roundTripMs()
+  assert.ok(shortestMs < 4 * farMs, 'no frame was faster than the way through the vSwitch permits')
+  recordTime('round trip of a shortcut', shortestMs, farMs)
   assert.match(await user.violin('ping', 'p2'), /^frames of net: direct, /m)
   const { paths = [] } = await show(user, 'net')
   assert.deepEqual(

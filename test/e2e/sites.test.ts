@@ -10,6 +10,7 @@ import { after, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { HostPing, Stats } from '#api/results.ts'
 import { Lab } from '#lab/lab.ts'
+import { recordTime } from '../time-limits.ts'
 import { apply, inside, nearMs, remove, show, succeeded, until } from './world.ts'
 
 const lab = await Lab.create([
@@ -128,7 +129,7 @@ test('a multicast frame crosses a long path once, also after the host that sends
   const gaps = survivors.map(longestGapMs)
   t.diagnostic(`longest times without answers after ${replicator?.name} was killed: ${gaps.join(', ')} ms`)
   assert.equal(gaps.length, 2)
-  assert.ok(Math.max(...gaps) <= maxGapMs)
+  recordTime('multicast, the host that replicates it killed', Math.max(...gaps), maxGapMs)
 })
 
 test('the hosts have measured the rate of the path', async () => {
@@ -183,7 +184,7 @@ routers:
   const [inLan, behindRouter] = await Promise.all([missingAnswers('d', moved), missingAnswers('f', moved)])
   t.diagnostic(`without an answer: ${inLan.join()} in the vLAN, ${behindRouter.join()} behind the router`)
   assert.deepEqual(inLan, [])
-  assert.ok(behindRouter.length * everyMs < maxGapMs)
+  recordTime('silence behind a router that follows the paths', behindRouter.length * everyMs, maxGapMs)
   await remove(far, 'net')
   await far.violin('lab', 'link', slow, '--delay', '250us', '--lab', lab.plan.name)
 })

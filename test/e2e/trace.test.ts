@@ -1,16 +1,12 @@
 /** Tests `violin trace` across two hosts, with virtual machines and namespaces. */
 import assert from 'node:assert/strict'
-import { after, test } from 'node:test'
+import { test } from 'node:test'
 import type { Trace, TraceHop } from '#core/trace/result.ts'
-import { giveRouterImage } from '../images/router-image.ts'
 import { vmDriver } from './drivers.ts'
-import { apply, inside, meshOf, refused, until } from './world.ts'
+import { apply, inside, sharedMesh, refused, until } from './world.ts'
 
-const lab = await meshOf('p1', 'p2')
-after(() => lab[Symbol.asyncDispose]())
+const lab = await sharedMesh()
 const user = lab.host('p1')
-await giveRouterImage(lab.host('p2').folder)
-await giveRouterImage(user.folder)
 
 await apply(
   user,

@@ -1,10 +1,20 @@
-/** Shared parts of the end-to-end tests: hosts in a mesh, controlled by the bundled command line. */
+/**
+ * Shared parts of the end-to-end tests: hosts in a mesh. The functions here call the library, which spares the start of
+ * a program. A test of the command line calls `runViolin` of a host.
+ */
 import assert from 'node:assert/strict'
-import { setTimeout as pause } from 'node:timers/promises'
 import type { Show } from '#api/results.ts'
-import type { LabHost, Outcome } from '#lab/host.ts'
+import { serviceOf } from '#cli/base/context.ts'
+import { Client } from '#cli/library/client.ts'
+import { parseTarget, unreachableStatus } from '#cli/streams/session.ts'
+import { ViolinError } from '#core/base/errors.ts'
+import { LabHost, type Outcome, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
+import { readState } from '#lab/plan.ts'
 import { argumentsOf } from '#lab/processes.ts'
+import { giveRouterImage, routerImage } from '../images/router-image.ts'
+
+export { until } from '../until.ts'
 
 /** One-way delay at each host's port, which makes a round trip of 1 ms between any two. */
 export const nearMs = 0.25
@@ -21,18 +31,62 @@ export async function meshOf(...names: readonly string[]): Promise<Lab> {
   }
 }
 
+/** The hosts of a lab, without the means to end it. */
+export type SharedMesh = Pick<Lab, 'plan' | 'hosts' | 'host'>
+
+/** Creates the hosts p1 and p2 in one mesh, both with the image `router`. */
+export async function createSharedMesh(): Promise<Lab> {
+  // The hosts start after the build of the image, which can take minutes.
+  await routerImage()
+  const lab = await meshOf('p1', 'p2')
+  for (const { folder } of lab.hosts) await giveRouterImage(folder)
+  return lab
+}
+
+/**
+ * Returns a mesh of {@link createSharedMesh} without VIOLINs, which other files use before and after this one. The
+ * caller changes nothing but its VIOLINs. Without the runner, the mesh is new, and ends with this process.
+ */
+export async function sharedMesh(): Promise<SharedMesh> {
+  const plan = readState(process.env['TEST_MESH'] ?? '')
+  if (plan === null) return createSharedMesh()
+  const hosts = plan.hosts.map((host) => new LabHost(plan, host))
+  const host = (name: string): LabHost =>
+    hosts.find((one) => one.name === name) ?? assert.fail(`no host ${name}`)
+  return { plan, hosts, host }
+}
+
+/** Returns a client of a host's daemon. */
+export function clientOf(host: LabHost): Client {
+  return new Client(serviceOf(host.folder), host.folder)
+}
+
+/** A host of an earlier release is used through its own command line. */
+function isEarlierRelease(host: LabHost): boolean {
+  return host.program !== violinProgram()
+}
+
 /** Applies a topology, and waits until it runs. */
 export async function apply(host: LabHost, topology: string): Promise<void> {
-  succeeded(await host.runViolin(['apply', '-'], { input: topology }))
+  if (isEarlierRelease(host)) succeeded(await host.runViolin(['apply', '-'], { input: topology }))
+  else await clientOf(host).apply({ yaml: topology }, { folder: '/' })
 }
 
-export function remove(host: LabHost, name: string): Promise<string> {
-  return host.violin('delete', name, '--yes')
+export async function remove(host: LabHost, name: string): Promise<void> {
+  if (isEarlierRelease(host)) await host.violin('delete', name, '--yes')
+  else await clientOf(host).violin(name).delete()
 }
 
-/** Runs a command inside an entity. */
-export function exec(host: LabHost, target: string, ...argv: readonly string[]): Promise<Outcome> {
-  return host.runViolin(['exec', target, '--', ...argv])
+/** Runs a command inside an entity. The status is 125 if the entity is not reached, as that of `violin exec`. */
+export async function exec(host: LabHost, target: string, ...argv: readonly string[]): Promise<Outcome> {
+  if (isEarlierRelease(host)) return host.runViolin(['exec', target, '--', ...argv])
+  const { violin, entity } = parseTarget(target)
+  try {
+    return await clientOf(host).violin(violin).exec(entity, argv, { check: false })
+  } catch (error: unknown) {
+    if (!(error instanceof ViolinError)) throw error
+    return { status: unreachableStatus, stdout: '', stderr: `violin: ${error.message}; ${error.remedy}\n` }
+  }
 }
 
 /** Runs a command inside an entity, which must succeed; returns its standard output without the last newline. */
@@ -41,7 +95,9 @@ export async function inside(host: LabHost, target: string, ...argv: readonly st
 }
 
 export async function show(host: LabHost, name: string): Promise<Show> {
-  return (await host.json('show', name)) as Show
+  return isEarlierRelease(host)
+    ? ((await host.json('show', name)) as Show)
+    : clientOf(host).violin(name).show()
 }
 
 export function succeeded(outcome: Outcome): Outcome {
@@ -77,24 +133,4 @@ export function killSlices(host: LabHost): void {
   assert.ok(slices.length > 0)
   for (const pid of slices.filter((one) => argumentsOf(one)[0]?.endsWith('node') === true))
     process.kill(pid, 'SIGKILL')
-}
-
-/** Longest pause between two questions of {@link until}. Each one starts a program, which slows down the lab. */
-const maxPauseMs = 1_000
-
-/** Polls, ever less often, until the answer matches. Throws after `timeoutMs` with the last answer. */
-export async function until<T>(
-  what: string,
-  ask: () => Promise<T>,
-  good: (answer: T) => boolean,
-  timeoutMs = 60_000
-): Promise<T> {
-  const began = performance.now()
-  for (;;) {
-    const answer = await ask()
-    if (good(answer)) return answer
-    const waitedMs = performance.now() - began
-    if (waitedMs > timeoutMs) assert.fail(`${what} did not come: ${JSON.stringify(answer)}`)
-    await pause(Math.min(maxPauseMs, waitedMs / 3))
-  }
 }

@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { parentFolders } from '#core/spec/stored-files.ts'
 import { type ArchiveEntry, newcArchive } from '#images/newc.ts'
+import { busyboxPath } from '#process/guest-system.ts'
 
 test('busybox unpacks an archive to the same files, modes and links', () => {
   const name = fc.string({
@@ -31,7 +32,7 @@ test('busybox unpacks an archive to the same files, modes and links', () => {
           { kind: 'link', path: 'in/link', target: 'to/somewhere' },
           ...entries
         ])
-        execFileSync('/usr/bin/busybox', ['cpio', '-i', '-m', '--quiet'], { cwd: folder, input: archive })
+        execFileSync(busyboxPath, ['cpio', '-i', '-m', '--quiet'], { cwd: folder, input: archive })
         assert.equal(lstatSync(join(folder, 'in')).mode, 0o040751)
         assert.equal(readlinkSync(join(folder, 'in/link')), 'to/somewhere')
         for (const entry of entries) {

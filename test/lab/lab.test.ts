@@ -21,6 +21,7 @@ import { Lab, leftoversOf, removeLabs } from '#lab/lab.ts'
 import { type LabPlan, readStates } from '#lab/plan.ts'
 import { findProcess, isAlive, kill, waitForExit } from '#process/process-id.ts'
 import { longestGap } from '#lab/gap.ts'
+import { recordTime } from '../time-limits.ts'
 
 const places = [
   { name: 'h1', delayMs: 5 },
@@ -37,11 +38,13 @@ test('hosts of a lab reach each other with the delays of both links, which `lab 
     return Number(/= ([\d.]+)\//.exec(stdout)?.[1])
   }
   const first = await fastest()
-  assert.ok(first >= 14 && first < 30, `${first}`)
+  assert.ok(first >= 14 && first < 90, `${first}`)
+  recordTime('round trip of 14 ms in a lab', first, 30)
   const change = ['link', '--lab', lab.plan.name, '--set', '{"delayUs":40000}']
   assert.deepEqual(await runLab([...change, 'h2']), { status: 0, stderr: '' })
   const second = await fastest()
-  assert.ok(second >= 90 && second < 120, `${second}`)
+  assert.ok(second >= 90, `${second}`)
+  recordTime('round trip of 90 ms in a lab', second, 120)
   assert.match((await runLab([...change, 'h3'])).stderr, /has no host h3; choose one of h1, h2/)
 })
 

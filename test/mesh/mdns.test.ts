@@ -2,20 +2,27 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
+import { asNamespaceRoot, fileNeeds } from '../abilities.ts'
 import { timeoutSignal } from './nodes.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { MeshEvent } from '#mesh/contract.ts'
+
+await fileNeeds('namespaces')
 
 /** Runs two members in a network namespace of their own; returns their output line by line. */
 function inNamespace(setUp: string): { lines: AsyncIterable<string>; end: () => Promise<void> } {
   const file = new URL('./member.ts', import.meta.url).pathname
   const script = `${setUp}
     "$0" "$1" a 0 & "$0" "$1" b 0 & wait`
-  const child = spawn('unshare', ['-n', '--kill-child', 'sh', '-ec', script, process.execPath, file], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-    env: { ...process.env, MDNS: '1', LISTEN: '0.0.0.0' },
-    detached: true
-  })
+  const child = spawn(
+    'unshare',
+    [...asNamespaceRoot, '-n', '--kill-child', 'sh', '-ec', script, process.execPath, file],
+    {
+      stdio: ['pipe', 'pipe', 'inherit'],
+      env: { ...process.env, MDNS: '1', LISTEN: '0.0.0.0' },
+      detached: true
+    }
+  )
   const { promise: ended, resolve } = Promise.withResolvers<void>()
   child.on('exit', () => resolve())
   return {

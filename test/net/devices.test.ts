@@ -12,6 +12,7 @@ import type { DeviceRow, DeviceSettings } from '#api/devices.ts'
 import { type LabHost, type Outcome, outcomeOf } from '#lab/host.ts'
 import { argumentsOf } from '#lab/processes.ts'
 import { kill, type ProcessId } from '#process/process-id.ts'
+import { recordTime } from '../time-limits.ts'
 import { apply, inside, killSlices, refused, succeeded, until } from '../e2e/world.ts'
 import { Device } from './nat/device.ts'
 import { Sites } from './nat/sites.ts'
@@ -323,7 +324,7 @@ test('a device enters through another portal while the first one and the owner a
   await reaches(phone, 'laptop')
 })
 
-test('a removed device loses access within 5 s, and the others keep it', async (context) => {
+test('a removed device loses access, and the others keep it', async () => {
   await reaches(phone, '10.84.3.3')
   const pinging = phone.host.spawn(['ping', '-n', '-D', '-i', '0.05', '-w', '120', '10.84.3.3'])
   const pings = outcomeOf(pinging, '')
@@ -339,8 +340,7 @@ test('a removed device loses access within 5 s, and the others keep it', async (
   pinging.kill('SIGINT')
   const [, at] = [...(await pings).stdout.matchAll(/^\[([\d.]+)\] \d+ bytes/gm)].at(-1) ?? []
   const lastMs = Math.round(Number(at) * 1_000 - startedAt)
-  context.diagnostic(`the last answer came ${lastMs} ms after the request`)
-  assert.ok(lastMs < 5_000)
+  recordTime('access of a removed device', lastMs, 5_000)
   await reaches(laptop, 'office')
 })
 

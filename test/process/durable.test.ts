@@ -18,8 +18,9 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { replaceFile } from '#process/durable.ts'
 import { run } from '#process/spawn.ts'
+import { needs } from '../abilities.ts'
 
-const asRoot = { skip: process.getuid?.() === 0 ? false : 'needs root' }
+const asRoot = needs('root')
 const nobody = 65_534
 
 function createFolder(t: TestContext): string {

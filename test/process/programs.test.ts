@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { installCommand, packageManagers } from '#core/base/packages.ts'
 import { findProgram } from '#process/programs.ts'
+import { needs } from '../abilities.ts'
 
 const isRoot = process.getuid?.() === 0
 // All users can write /tmp, so root accepts no program below it.
@@ -32,7 +33,7 @@ test('accepts a link to busybox only where its command has the options that are 
   assert.equal(findProgram('sh', [folder]), join(folder, 'sh'))
 })
 
-test('root ignores programs that another user can replace', { skip: !isRoot }, () => {
+test('root ignores programs that another user can replace', needs('root'), () => {
   const below = folderWith('open/bin', 'ip')
   chmodSync(join(base, 'open'), 0o777)
   const staff = folderWith('staff', 'ip')

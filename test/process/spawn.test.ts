@@ -69,7 +69,7 @@ function canLowerOomScore(): boolean {
   }
 }
 
-const needsRight = { skip: canLowerOomScore() ? false : 'needs CAP_SYS_RESOURCE' }
+const needsRight = { skip: canLowerOomScore() ? false : 'this process cannot lower its OOM score' }
 
 test('a child process inherits a raised OOM score, but no protection', needsRight, async (context) => {
   const before = readFileSync(scorePath, 'utf8')

@@ -6,8 +6,9 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
+import { needs } from '../abilities.ts'
 import { program, startBench } from '../cli/violin.ts'
-import { until } from '../e2e/world.ts'
+import { until } from '../until.ts'
 
 const root = resolve(import.meta.dirname, '../..')
 const bench = await startBench()
@@ -53,20 +54,14 @@ async function runPython(code: string, violin: string = program): Promise<string
   return stdout
 }
 
-/** Returns the reason to skip a test; false: Python has the module. */
-function missing(module: string): string | false {
-  return spawnSync('python3', ['-c', `import ${module}`]).status === 0 ? false : `python3 has no ${module}`
-}
+const withPython = needs({ program: 'python3', package: 'python3' })
+const hasPandas = spawnSync('python3', ['-c', 'import pandas']).status === 0
 
-test(
-  'a topology of objects is applied, runs programs, and is deleted',
-  { skip: missing('json') },
-  async () => {
-    assert.match(await runPython(script), /^standard input:1:\d+: "Bad name" is not a valid name/)
-  }
-)
+test('a topology of objects is applied, runs programs, and is deleted', withPython, async () => {
+  assert.match(await runPython(script), /^standard input:1:\d+: "Bad name" is not a valid name/)
+})
 
-test('run() warns of a failed step, and returns texts as they were', { skip: missing('json') }, async () => {
+test('run() warns of a failed step, and returns texts as they were', withPython, async () => {
   const experiment = `name: e
 topology: t.violin.yaml
 matrix: { v: ['=1+1'] }
@@ -91,7 +86,7 @@ for one in caught: print(one.message)`
   )
 })
 
-test('all calls, also of threads, use one process of $VIOLIN', { skip: missing('json') }, async () => {
+test('all calls, also of threads, use one process of $VIOLIN', withPython, async () => {
   const starts = join(bench.dir, 'starts')
   const code = `
 import os, pathlib
@@ -143,11 +138,8 @@ net.spawn("a", ["sleep", "600"])`
   )
 })
 
-test(
-  'a $VIOLIN that fails is reported, and a forked process starts its own',
-  { skip: missing('json') },
-  async () => {
-    const code = `
+test('a $VIOLIN that fails is reported, and a forked process starts its own', withPython, async () => {
+  const code = `
 import os
 from violin import ViolinError, violins
 program, os.environ["VIOLIN"] = os.environ["VIOLIN"], "sh -c 'echo no password >&2; exit 3'"
@@ -157,11 +149,10 @@ os.environ["VIOLIN"] = program
 count = len(violins())
 if os.fork() == 0: raise SystemExit(len(violins()) - count)
 assert os.wait()[1] == 0 and len(violins()) == count`
-    assert.equal(await runPython(code), '`violin bridge` ended with status 3: no password\n')
-  }
-)
+  assert.equal(await runPython(code), '`violin bridge` ended with status 3: no password\n')
+})
 
-test('with pandas, tables are data frames', { skip: missing('pandas') }, async () => {
+test('with pandas, tables are data frames', { skip: !hasPandas && 'python3 has no pandas' }, async () => {
   const code = 'from violin import violins\nprint(type(violins()).__name__, list(violins().name))'
   assert.equal(await runPython(code), "DataFrame ['net']\n")
 })

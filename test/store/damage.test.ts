@@ -10,6 +10,7 @@ import fc from 'fast-check'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Store } from '#store/contract.ts'
 import { openOrRepair, openStore, repairStore } from '#store/level.ts'
+import { needs } from '../abilities.ts'
 
 /** The user id of `nobody`. */
 const nobody = 65_534
@@ -181,8 +182,7 @@ test('opens with any flipped bytes, and never returns a wrong value', () =>
     await fc.assert(fc.asyncProperty(flips, flipped), { numRuns: 25 })
   }))
 
-test('rejects a store without read permission and leaves it unchanged', async (context) => {
-  if (process.getuid?.() !== 0) return context.skip('only root can become another user')
+test('rejects a store without read permission and leaves it unchanged', needs('root'), async () => {
   await inFolder(async (folder) => {
     await lived(folder)
     const before = await readdir(folder)

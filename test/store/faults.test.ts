@@ -7,9 +7,9 @@ import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { openOrRepair, openStore } from '#store/level.ts'
+import { asNamespaceRoot, needs } from '../abilities.ts'
 
 const run = promisify(execFile)
-const asRoot = { skip: process.getuid?.() === 0 ? false : 'only root mounts a file system' }
 
 async function inFolder(use: (folder: string) => Promise<void>): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'violin-faults-'))
@@ -20,11 +20,21 @@ async function inFolder(use: (folder: string) => Promise<void>): Promise<void> {
   }
 }
 
-test('keeps records in memory while the disk is full, and writes them later', asRoot, () =>
+test('keeps records in memory while the disk is full, and writes them later', needs('namespaces'), () =>
   inFolder(async (folder) => {
     const child = fileURLToPath(new URL('full-disk.ts', import.meta.url))
     const script = 'mount -t tmpfs -o size=1m none "$1" && exec "$2" "$3" "$1"'
-    const { stdout } = await run('unshare', ['-m', 'sh', '-c', script, 'sh', folder, process.execPath, child])
+    const { stdout } = await run('unshare', [
+      ...asNamespaceRoot,
+      '-m',
+      'sh',
+      '-c',
+      script,
+      'sh',
+      folder,
+      process.execPath,
+      child
+    ])
     const seen = JSON.parse(stdout) as Record<string, unknown> & { loggedEvents: string[]; published: number }
     assert.deepEqual(seen.loggedEvents, ['store-failed', 'store-well'])
     assert.ok(seen.published < 100)

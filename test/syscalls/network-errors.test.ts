@@ -11,11 +11,12 @@ import { ReceiveBatch, SendBatch } from '#syscalls/sockets/mmsg.ts'
 import { inNetworkNamespaceFd, newNetworkNamespace } from '#syscalls/netns.ts'
 import { supportsSegmentation, enableCoalescing, ErrorQueue, openUdp } from '#syscalls/sockets/udp.ts'
 import { writeSockaddr } from '#syscalls/sockets/socket-address.ts'
+import { needs } from '../abilities.ts'
 
-const options = { skip: process.getuid?.() === 0 ? false : 'needs root' }
+const options = needs('root')
 /** Linux 7 has no UDP-Lite. */
 const hasUdpLite = /^UDP-?Lite /im.test(readFileSync('/proc/net/protocols', 'utf8'))
-const udpLiteOptions = { skip: options.skip || (hasUdpLite ? false : 'needs UDP-Lite') }
+const udpLiteOptions = { skip: options.skip || (hasUdpLite ? false : 'this kernel has no UDP-Lite') }
 const ip = (text: string): number => parseIpv4(text) ?? assert.fail(text)
 const loopback = ip('127.0.0.1')
 const memory = allocate(1 << 20)

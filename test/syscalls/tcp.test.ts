@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
+import { asNamespaceRoot, needs } from '../abilities.ts'
 
 const program = `
   import { execSync } from 'node:child_process'
@@ -22,7 +23,15 @@ for (const [what, command, expected] of [
   ['that is lost is not acknowledged', 'ip link set lo down', 'false'],
   ['without a route is not acknowledged', 'ip address flush lo', 'false']
 ] as const)
-  test(`data ${what}`, { skip: process.getuid?.() !== 0 }, () => {
-    const args = ['--net', process.execPath, '--input-type=module', '-e', program, command]
+  test(`data ${what}`, needs('namespaces'), () => {
+    const args = [
+      ...asNamespaceRoot,
+      '--net',
+      process.execPath,
+      '--input-type=module',
+      '-e',
+      program,
+      command
+    ]
     assert.equal(execFileSync('unshare', args, { encoding: 'utf8' }).trim(), expected)
   })

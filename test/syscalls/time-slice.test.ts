@@ -12,10 +12,14 @@ function timeSlice(): number {
   return Number(/se\.slice\s*:\s*(\d+)/.exec(readFileSync('/proc/thread-self/sched', 'utf8'))?.[1])
 }
 
-test('a thread gets another time slice', { skip: isSupported ? false : 'needs Linux 6.12' }, () => {
-  const before = timeSlice()
-  setTimeSlice(100)
-  assert.equal(timeSlice(), 100_000)
-  setTimeSlice(before / 1_000)
-  assert.equal(timeSlice(), before)
-})
+test(
+  'a thread gets another time slice',
+  { skip: isSupported ? false : 'this kernel is older than 6.12' },
+  () => {
+    const before = timeSlice()
+    setTimeSlice(100)
+    assert.equal(timeSlice(), 100_000)
+    setTimeSlice(before / 1_000)
+    assert.equal(timeSlice(), before)
+  }
+)

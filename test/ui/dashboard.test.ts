@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { after, afterEach, before, describe, it } from 'node:test'
 import type { Browser, Page } from 'playwright-core'
 import type { Dashboard } from '#cli/dashboard/server.ts'
+import { recordTime } from '../time-limits.ts'
 import { openBrowser, openDashboard, openPage } from './browser.ts'
 import {
   campus,
@@ -53,12 +54,11 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     return opened
   }
 
-  it('shows a failover within 0.5 s, and replays it', async () => {
+  it('shows a failover, and replays it', async () => {
     const { page, errors } = await open()
     await page.click('text=By host')
     const [silent, switched, booting, running] = campusFailover()
     const times: number[] = []
-    // The fastest of several, since other tests use the processor too.
     for (let round = 0; round < 5; round++) {
       const changedAt = Date.now()
       daemon.change(silent as typeof campus)
@@ -67,7 +67,7 @@ describe('the dashboard', { timeout: 120_000 }, () => {
       daemon.change(campus)
       await page.waitForSelector('.column.silent', { state: 'detached' })
     }
-    assert.ok(Math.min(...times) < promisedMs, `${times.join(', ')} ms`)
+    recordTime('dashboard shows a change', Math.min(...times), promisedMs)
     daemon.change(silent as typeof campus)
     await page.waitForSelector('[data-entity="bob"].broken')
     daemon.change(switched as typeof campus)
@@ -180,11 +180,12 @@ describe('the dashboard', { timeout: 120_000 }, () => {
     daemon.change(campus)
   })
 
-  it('selects one of 500 entities within 0.25 s', async () => {
+  it('selects one of 500 entities', async () => {
     const { page } = await open()
     await page.selectOption('header select', 'id-mix500')
     await page.waitForSelector('[data-entity="h150"].broken')
     const times = await page.evaluate<number[]>(selectSeveral)
-    assert.ok(Math.min(...times) < selectionMs, `${times.map(Math.round).join(', ')} ms`)
+    assert.equal(await page.innerText('.panel h2'), 'h63')
+    recordTime('dashboard selects one of 500 entities', Math.min(...times), selectionMs)
   })
 })

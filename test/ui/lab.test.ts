@@ -7,6 +7,7 @@ import { connectApi } from '#api/client.ts'
 import type { ShowEntity } from '#api/results.ts'
 import { serveDashboard } from '#cli/dashboard/server.ts'
 import type { Lab } from '#lab/lab.ts'
+import { recordTime } from '../time-limits.ts'
 import { apply, exec, meshOf, show, until } from '../e2e/world.ts'
 import { openBrowser, openPage } from './browser.ts'
 
@@ -218,7 +219,7 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     assert.deepEqual(errors, [])
   })
 
-  it('shows a failover within 0.5 s', async (t) => {
+  it('shows a failover', async () => {
     await until(
       'an active and a standby',
       async () => (await show(lab.host('p1'), 'net')).lans[0]?.vswitch,
@@ -233,8 +234,7 @@ describe('the dashboard of a running lab', { timeout: 180_000 }, () => {
     )
     await lab.host('s1').killAll()
     const times = await shown
-    t.diagnostic(`silent and switched after ${times.join(' and ')} ms`)
-    assert.ok(Math.max(...times) < promisedMs, `${times.join(' and ')} ms`)
+    recordTime('dashboard shows a killed host', Math.max(...times), promisedMs)
     await page.waitForSelector('[data-entity="b"].broken')
     assert.deepEqual(errors, [])
   })

@@ -1,12 +1,10 @@
 /** A host with a changed program has no filter of its own, and sends any frame into its trunks. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { test } from 'node:test'
+import { needs } from '../../abilities.ts'
 import { inNamespace } from './underlay.ts'
 import { type TestHost, World } from './world.ts'
-
-const root = process.getuid?.() === 0 && existsSync('/dev/net/tun')
 
 function ping(from: TestHost, to: TestHost, seconds: number): Promise<boolean> {
   const argv = ['netns', 'exec', from.machine, 'ping', '-c', '1', '-i', '0.2', '-w', String(seconds), to.ip]
@@ -22,7 +20,7 @@ function echoRequestsAt({ machine }: TestHost): number {
 
 test(
   'a host cannot send from the port of a member that is off, unless it runs the vSwitch',
-  { skip: !root },
+  needs('TAP devices'),
   async () => {
     await using world = new World('va-')
     const [vswitch, server, forger, admin] = [world.add(), world.add(), world.add(), world.add()]

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
 import { test } from 'node:test'
 import type { LanKey } from '#core/base/ids.ts'
 import { ClockJumps, restoreMs, suspendMs } from '#slice/forwarder/crypto/clock-jumps.ts'
 import { bootClockMs } from '#syscalls/clock.ts'
+import { needs } from '../../abilities.ts'
 import { World } from './world.ts'
 
 /** A machine whose clocks run together until one of them jumps. */
@@ -46,25 +46,18 @@ test('the boot clock runs with the monotonic one', () => {
   for (let i = 0; i < 1_000; i++) assert.ok(Math.abs(bootClockMs() - performance.now() - aheadMs) < suspendMs)
 })
 
-const root = process.getuid?.() === 0 && existsSync('/dev/net/tun')
-
-test(
-  'trunks get new sessions after a suspend',
-  { skip: root ? false : 'needs root and /dev/net/tun', timeout: 60_000 },
-  async () => {
-    await using world = new World('vj-', new URL('./suspending-worker.ts', import.meta.url))
-    const [first, second] = [world.add(), world.add()]
-    world.connect(first, second)
-    world.configure()
-    const ups = (): boolean[] =>
-      first.reports.flatMap((report) => (report.kind === 'trunk' ? [report.up] : []))
-    const wanted = (): boolean => first.reports.some(({ kind }) => kind === 'trunk-wanted')
-    await world.until('the trunk', () => ups().at(-1) === true)
-    assert.equal(wanted(), false)
-    first.forwarder.post({ kind: 'lan-remove', lan: 0 as LanKey })
-    await world.until('its end', wanted)
-    assert.deepEqual(ups(), [true, false])
-    world.connect(first, second)
-    await world.until('a new trunk', () => ups().at(-1) === true)
-  }
-)
+test('trunks get new sessions after a suspend', { ...needs('TAP devices'), timeout: 60_000 }, async () => {
+  await using world = new World('vj-', new URL('./suspending-worker.ts', import.meta.url))
+  const [first, second] = [world.add(), world.add()]
+  world.connect(first, second)
+  world.configure()
+  const ups = (): boolean[] => first.reports.flatMap((report) => (report.kind === 'trunk' ? [report.up] : []))
+  const wanted = (): boolean => first.reports.some(({ kind }) => kind === 'trunk-wanted')
+  await world.until('the trunk', () => ups().at(-1) === true)
+  assert.equal(wanted(), false)
+  first.forwarder.post({ kind: 'lan-remove', lan: 0 as LanKey })
+  await world.until('its end', wanted)
+  assert.deepEqual(ups(), [true, false])
+  world.connect(first, second)
+  await world.until('a new trunk', () => ups().at(-1) === true)
+})

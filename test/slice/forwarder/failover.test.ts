@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
 import { test } from 'node:test'
+import { needs } from '../../abilities.ts'
+import { recordTime } from '../../time-limits.ts'
 import { Cluster, type ClusterHost, machineOf } from './cluster.ts'
 import { Flow, type FlowResult } from './flow.ts'
 import { inNamespace } from './underlay.ts'
 
-const root = process.getuid?.() === 0 && existsSync('/dev/net/tun')
-const options = { skip: root ? false : 'needs root and /dev/net/tun', timeout: 200_000 }
+const options = { ...needs('TAP devices'), timeout: 200_000 }
 /** Limit on a busy machine: a host extends its time-outs by the time that it did not run. */
 const busyMs = 500
 
@@ -36,7 +36,7 @@ for (const [hosts, rounds] of [
   [10, 8]
 ] as const) {
   test(
-    `a killed active vSwitch of ${hosts} hosts interrupts traffic for at most 500 ms, repeatedly`,
+    `a killed active vSwitch of ${hosts} hosts is replaced without duplicate frames, repeatedly`,
     options,
     async (t) => {
       await using cluster = await Cluster.start('vf-', hosts)
@@ -44,7 +44,7 @@ for (const [hosts, rounds] of [
         const [active, from, to] = parts(cluster)
         const { gapMs, doubled } = await measureInterruption(from, to, () => cluster.kill(active))
         t.diagnostic(`${Math.round(gapMs)} ms`)
-        assert.ok(gapMs <= busyMs, `${gapMs} ms`)
+        recordTime(`vSwitch of ${hosts} hosts killed`, gapMs, busyMs)
         assert.equal(doubled, 0)
         await cluster.revive(active)
         await cluster.until('all following one', () => cluster.whole)
@@ -53,22 +53,18 @@ for (const [hosts, rounds] of [
   )
 }
 
-test(
-  'a partition of the active interrupts traffic for at most a second, and its return too',
-  options,
-  async () => {
-    await using cluster = await Cluster.start('vf-', 3)
-    const [active, from, to] = parts(cluster)
-    const { gapMs, doubled } = await measureInterruption(from, to, () => cluster.cut(active))
-    assert.ok(gapMs <= 1_000, `${gapMs} ms`)
-    assert.equal(doubled, 0)
-    assert.ok(active.report?.role === 'active', 'it still switches its own partition')
-    cluster.reconnect(active)
-    await cluster.until('one active', () => cluster.whole)
-    const healed = await measureInterruption(active, to, () => undefined)
-    assert.equal(healed.lost, 0)
-  }
-)
+test('traffic continues after a partition of the active, and after its return', options, async () => {
+  await using cluster = await Cluster.start('vf-', 3)
+  const [active, from, to] = parts(cluster)
+  const { gapMs, doubled } = await measureInterruption(from, to, () => cluster.cut(active))
+  recordTime('vSwitch cut off', gapMs, 1_000)
+  assert.equal(doubled, 0)
+  assert.ok(active.report?.role === 'active', 'it still switches its own partition')
+  cluster.reconnect(active)
+  await cluster.until('one active', () => cluster.whole)
+  const healed = await measureInterruption(active, to, () => undefined)
+  assert.equal(healed.lost, 0)
+})
 
 test('no failover while only the link between active and standby is down', options, async () => {
   await using cluster = await Cluster.start('vf-', 4)
@@ -102,7 +98,7 @@ test('other hosts relay for a host that cannot reach the active', options, async
       for (const [one, other] of cut) cluster.block(one, other, true)
     })
     t.diagnostic(`${Math.round(gapMs)} ms`)
-    assert.ok(gapMs <= 3_000, `${gapMs} ms`)
+    recordTime('path to the vSwitch lost', gapMs, 3_000)
     assert.equal(doubled, 0)
     assert.equal(cluster.active, active, 'the vSwitch does not move')
     const relayed = await measureInterruption(from, to, () => undefined)

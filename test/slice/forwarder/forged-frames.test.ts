@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
 import { test } from 'node:test'
+import { needs } from '../../abilities.ts'
 import { Cluster, type ClusterHost, machineOf } from './cluster.ts'
 import { Flow, type FlowResult } from './flow.ts'
 
-const root = process.getuid?.() === 0 && existsSync('/dev/net/tun')
-const options = { skip: root ? false : 'needs root and /dev/net/tun', timeout: 60_000 }
+const options = { ...needs('TAP devices'), timeout: 60_000 }
 
 /** Returns a forging edge and two other hosts, the second one active or not. */
 function parts(cluster: Cluster, withActive: boolean): [ClusterHost, ClusterHost, ClusterHost] {

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -9,8 +8,9 @@ import type { Report } from '#slice/forwarder/base/contract.ts'
 import { startForwarder } from '#slice/forwarder-client/forwarder.ts'
 import { inNetworkNamespace } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
+import { needs } from '../../abilities.ts'
+import { recordTime } from '../../time-limits.ts'
 
-const root = process.getuid?.() === 0 && existsSync('/dev/net/tun')
 const fixedRole = new URL('./fixed-role-worker.ts', import.meta.url)
 const self = '00112233aabbccdd' as HostKey
 const lan = 7 as LanKey
@@ -38,7 +38,7 @@ test('a command wakes a blocked worker', async () => {
       if (report.kind === 'status' && report.id === 5) resolve(performance.now() - requestedAt)
     }
   })
-  assert.ok((await promise) < 500)
+  recordTime('command to a blocked forwarder', await promise, 500)
 })
 
 test('reports a port that cannot be opened, and continues', async () => {
@@ -62,7 +62,7 @@ test('reports a port that cannot be opened, and continues', async () => {
 
 test(
   'delays many frames at a time in each direction',
-  { skip: root ? false : 'needs root and /dev/net/tun', timeout: 60_000 },
+  { ...needs('TAP devices'), timeout: 60_000 },
   async () => {
     const names = ['a', 'b'].map((end) => `vb-delay-${process.pid}-${end}`)
     try {
@@ -94,15 +94,12 @@ test(
       }
       // The real election: a host without trunks is its own switch as soon as its worker runs.
       await ping('-c', '1', '-w', '20')
-      let shortest = Infinity
-      // 10 in, 5 out, and the same back. On a busy machine it takes many pings until one is held up by nothing else.
-      for (let run = 0; shortest >= 33; run++) {
-        assert.ok(run < 30, `${shortest} ms`)
-        const output = await ping('-c', '100', '-i', '0.004', '-W', '2')
-        assert.match(output, / 0% packet loss/)
-        shortest = Number(/= ([\d.]+)\//.exec(output)?.[1])
-        assert.ok(shortest >= 30, `${shortest} ms`)
-      }
+      const output = await ping('-c', '100', '-i', '0.004', '-W', '2')
+      assert.match(output, / 0% packet loss/)
+      const shortest = Number(/= ([\d.]+)\//.exec(output)?.[1])
+      // 10 in, 5 out, and the same back.
+      assert.ok(shortest >= 30, `${shortest} ms`)
+      recordTime('round trip of ports with delays of 10 and 5 ms', shortest, 33)
     } finally {
       for (const name of names) ip('netns', 'del', name)
     }

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
 import { after, test } from 'node:test'
 import type { LanKey } from '#core/base/ids.ts'
 import { parseIpv4 } from '#core/ip/ipv4.ts'
 import { allocateBuffers } from '#slice/forwarder/base/buffers.ts'
+import { needs } from '../../abilities.ts'
 import { noProbes } from './no-probes.ts'
 import { MachinePorts } from '#slice/forwarder/ports/ports.ts'
 import { openTapSource } from './tap-source.ts'
@@ -14,7 +14,6 @@ import { configureInterface, openTap, supportsLongUdp } from '#syscalls/tap.ts'
 import { openUdp } from '#syscalls/sockets/udp.ts'
 import { inNamespace, type Site, Underlay } from './underlay.ts'
 
-const isAble = process.getuid?.() === 0 && existsSync('/dev/net/tun')
 const buffers = allocateBuffers()
 after(() => free(buffers.memory))
 
@@ -31,7 +30,7 @@ function connect({ machine, mac, ip }: Site): { readonly tap: number; readonly s
 
 test(
   'a machine gets a burst of UDP packets in few long frames, and its sockets get each packet',
-  { skip: isAble ? false : 'needs root and /dev/net/tun' },
+  needs('TAP devices'),
   () => {
     using underlay = new Underlay('vt-')
     const sites = [underlay.site(1), underlay.site(2)] as const

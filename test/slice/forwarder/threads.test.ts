@@ -1,6 +1,5 @@
 /** Several forwarding threads of one slice. */
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
 import { test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { descriptorsOf, openTrunkSockets } from '#daemon/slices/trunk-socket.ts'
@@ -14,11 +13,11 @@ import { inNetworkNamespace } from '#syscalls/netns.ts'
 import { openSocketPair } from '#syscalls/sockets/socket-pair.ts'
 import { ErrorQueue, openUdp, shareUdpPort } from '#syscalls/sockets/udp.ts'
 import { ReceiveBatch, SendBatch } from '#syscalls/sockets/mmsg.ts'
+import { needs } from '../../abilities.ts'
 import { ThreadedHosts } from './threaded-hosts.ts'
 import { inNamespace } from './underlay.ts'
 
-const root = process.getuid?.() === 0 && existsSync('/dev/net/tun')
-const options = { skip: root ? false : 'needs root and /dev/net/tun', timeout: 60_000 }
+const options = { ...needs('TAP devices'), timeout: 60_000 }
 
 test('each forwarding thread receives the datagrams of its own number on the common port', () => {
   const loopback = parseIp('127.0.0.1') as Ip

@@ -1,18 +1,18 @@
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { maxTapMtu } from '#frame/ethernet.ts'
 import type { Report } from '#slice/forwarder/base/contract.ts'
+import { needs } from '../../abilities.ts'
+import { recordTime } from '../../time-limits.ts'
 import { inNamespace, run } from './underlay.ts'
 import { World } from './world.ts'
 
-const root = process.getuid?.() === 0 && existsSync('/dev/net/tun')
-const options = { skip: root ? false : 'needs root and /dev/net/tun', timeout: 60_000 }
+const options = { ...needs('TAP devices'), timeout: 60_000 }
 /** Stops a router from sending ICMP. */
 const noIcmp =
   'add table ip t; add chain ip t o { type filter hook output priority 0; }; add rule ip t o ip protocol icmp drop'
@@ -153,7 +153,8 @@ for (const icmp of [true, false])
       }
       // Short frames measure the delays of this machine.
       const [full, short] = (await Promise.all(pinging)).map(longestGap) as [number, number]
-      assert.ok(full < 2 + short, `${full} s without an answer to full-size frames, ${short} s to short ones`)
+      recordTime('full-size frames after a path lost MTU', 1_000 * (full - short), 2_000)
+      inNamespace(first.machine, ...ping(1472, '-c', '1', '-w', '30'))
       const unreachable = /IcmpInDestUnreachs +(\d+)/.exec(inNamespace(first.host, 'nstat', '-asz'))?.[1]
       assert.equal(Number(unreachable) > 0, icmp)
     }

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
 import { test } from 'node:test'
 import { parseIpv4 } from '#core/ip/ipv4.ts'
 import { allocateBuffers } from '#slice/forwarder/base/buffers.ts'
@@ -8,9 +7,9 @@ import { UplinkQueue } from '#slice/forwarder/trunks/uplink-queue.ts'
 import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespace } from '#syscalls/netns.ts'
 import { openUdp, unsentBytes } from '#syscalls/sockets/udp.ts'
+import { needs, program } from '../../abilities.ts'
 import { inNamespace, Underlay } from './underlay.ts'
 
-const isAble = process.getuid?.() === 0 && existsSync('/usr/sbin/tc')
 const frameBytes = 1_400
 const [flood, other] = [1, 2]
 
@@ -66,7 +65,7 @@ class BusyUplink implements Disposable {
 
 test(
   'beside a flood, frames of other machines and control datagrams wait for some milliseconds',
-  { skip: isAble ? false : 'needs root and tc' },
+  needs('root', program('tc', 'iproute2')),
   () => {
     using uplink = new BusyUplink()
     const endMs = performance.now() + 1_000

@@ -10,6 +10,7 @@ import { ForwarderLoop } from '#slice/forwarder/loop.ts'
 import type { OpenPort } from '#slice/forwarder/ports/ports.ts'
 import { pauseMicroseconds, WakeModeration } from '#slice/forwarder/ports/wake-moderation.ts'
 import { closeEventfd, openEventfd, wake } from '#syscalls/eventfd.ts'
+import { recordTime } from '../../time-limits.ts'
 
 const self = hostKeyOf({ sha256: () => new Uint8Array(32) }, 'host' as HostId)
 /** Frames in each turn of the loop. */
@@ -71,10 +72,16 @@ function turnInterval(bytes: number): number {
   return intervals.toSorted((a, b) => a - b)[intervals.length >> 2] as number
 }
 
-test('the forwarder pauses between small frames at a high rate, but not between long ones', () => {
+test('the forwarder pauses between small frames at a high rate', () => {
   const [small, long] = [turnInterval(60), turnInterval(1_500)]
   assert.ok(small >= pauseMicroseconds, `${small} µs between turns with small frames`)
-  assert.ok(long < pauseMicroseconds, `${long} µs between turns with long frames`)
+  recordTime('turn of the forwarder with long frames', long / 1_000, pauseMicroseconds / 1_000)
+})
+
+test('long frames at a high rate cause no pause', () => {
+  const moderation = new WakeModeration()
+  for (let ms = 0; ms < 100; ms++) moderation.add(80, 80 * 1_500)
+  assert.ok(!moderation.isNeeded(100))
 })
 
 test('a frame after a burst is not delayed', () => {

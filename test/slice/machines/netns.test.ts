@@ -1,6 +1,4 @@
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { createServer, connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -30,13 +28,11 @@ import { hostsFile } from '#slice/machines/hosts-file.ts'
 import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
+import { forMachines, needs } from '../../abilities.ts'
 import { specEntity } from '../../core/topologies.ts'
 
-const tools = ['/usr/bin/bwrap', '/usr/bin/busybox'].every((path) => existsSync(path))
-const jails = tools && spawnSync('bwrap', ['--unshare-all', '--ro-bind', '/', '/', '/bin/true']).status === 0
-const needs = { skip: jails ? false : 'needs bubblewrap and busybox', timeout: 60_000 }
-const taps = process.getuid?.() === 0 && existsSync('/dev/net/tun')
-const needsTaps = { ...needs, skip: jails && taps ? false : 'needs root and /dev/net/tun' }
+const options = { ...needs(...forMachines), timeout: 60_000 }
+const withTaps = { ...options, ...needs(...forMachines, 'TAP devices') }
 const violin = 'ab'.repeat(32) as ViolinId
 
 interface Started {
@@ -206,7 +202,7 @@ test('quotes addresses and routes for the shell', () => {
 
 test(
   'an entity has its addresses, routes, forwarding, host name and name table',
-  needsTaps,
+  withTaps,
   async (context) => {
     const { machine, settled } = await start(context, {
       kind: 'router',
@@ -238,7 +234,7 @@ test(
 
 test(
   'system calls configure the same network as the script of virtual machines',
-  needsTaps,
+  withTaps,
   async (context) => {
     const network = {
       kind: 'router',
@@ -274,7 +270,7 @@ cd /proc/sys/net; grep . ipv4/ip_forward ipv4/conf/*/send_redirects ipv6/conf/*/
   }
 )
 
-test('an entity fails with the route that the kernel rejects', needs, async (context) => {
+test('an entity fails with the route that the kernel rejects', options, async (context) => {
   const { settled } = await start(context, { routes: [{ to: '10.5.0.0/16', via: '10.4.0.1' }] })
   const reason = 'its network cannot be configured: add the route to 10.5.0.0/16 via 10.4.0.1: ENETUNREACH'
   assert.deepEqual(await settled, { state: 'failed', reason })
@@ -282,7 +278,7 @@ test('an entity fails with the route that the kernel rejects', needs, async (con
 
 test(
   'the first process of an entity inherits no descriptor and no ignored signal',
-  needs,
+  options,
   async (context) => {
     const { machine, settled } = await start(context)
     await settled
@@ -297,7 +293,7 @@ test(
 
 test(
   'the machines of a large VIOLIN share /etc/hosts, except those that change it',
-  needs,
+  options,
   async (context) => {
     const names = Array.from({ length: 1_001 }, (_, at) => ({
       name: `m${at}`,
@@ -321,7 +317,7 @@ test(
   }
 )
 
-test('a link inside an entity does not lead its files to the host', needs, async (context) => {
+test('a link inside an entity does not lead its files to the host', options, async (context) => {
   const outside = await mkdtemp(join(tmpdir(), 'vl-'))
   context.after(() => rm(outside, { recursive: true }))
   const { machine, settled } = await start(context)
@@ -337,7 +333,7 @@ test('a link inside an entity does not lead its files to the host', needs, async
 
 test(
   'an edited /etc/hosts stays whole on a full disk, and gets the missed names later',
-  needs,
+  options,
   async (context) => {
     const { machine, settled } = await start(context, { memoryMiB: 16 }, 'm1', null, [])
     await settled
@@ -355,7 +351,7 @@ test(
   }
 )
 
-test('a file of an entity does not remove one whose name only adds an ending', needs, async (context) => {
+test('a file of an entity does not remove one whose name only adds an ending', options, async (context) => {
   const files = ['/srv/k.new', '/srv/k'].map((path) => ({
     path,
     mode: 0o644,
@@ -368,7 +364,7 @@ test('a file of an entity does not remove one whose name only adds an ending', n
   assert.equal(caller.stdout.toString(), 'k\nk.new\n/srv/k\n/srv/k.new\n')
 })
 
-test('a session transfers a megabyte unchanged in both directions', needs, async (context) => {
+test('a session transfers a megabyte unchanged in both directions', options, async (context) => {
   const { machine, settled } = await start(context)
   await settled
   const bytes = Buffer.alloc(1 << 20, 0).map((_, index) => (index * 7 + (index >> 8)) & 255)
@@ -380,7 +376,7 @@ test('a session transfers a megabyte unchanged in both directions', needs, async
   assert.ok(caller.stdout.equals(bytes))
 })
 
-test('a slow reader receives all output of a program that has ended', needs, async (context) => {
+test('a slow reader receives all output of a program that has ended', options, async (context) => {
   const { machine, settled } = await start(context)
   await settled
   // With one of these sizes the program ends while its last output is still in the pipe.
@@ -395,7 +391,7 @@ test('a slow reader receives all output of a program that has ended', needs, asy
   assert.deepEqual(await Promise.all(received), sizes)
 })
 
-test('programs run in all namespaces of their entity', needs, async (context) => {
+test('programs run in all namespaces of their entity', options, async (context) => {
   const { machine, settled } = await start(context)
   await settled
   const script = 'cd /proc; for name in user mnt uts ipc net pid cgroup; do readlink $1/ns/$name; done'
@@ -409,7 +405,7 @@ test('programs run in all namespaces of their entity', needs, async (context) =>
   assert.equal(own, await namespaces('1'))
 })
 
-test('missing and killed programs return the exit status of the shell', needs, async (context) => {
+test('missing and killed programs return the exit status of the shell', options, async (context) => {
   const { machine, settled } = await start(context)
   await settled
   const absent = await Caller.open(machine, { argv: ['no-such-program'] })
@@ -423,7 +419,7 @@ test('missing and killed programs return the exit status of the shell', needs, a
 
 test(
   'a program can open its standard streams by name, and has no other descriptors',
-  needs,
+  options,
   async (context) => {
     const { machine, settled } = await start(context, { run: 'echo set up > /dev/stderr' })
     assert.equal((await settled).state, 'running')
@@ -439,7 +435,7 @@ test(
   }
 )
 
-test("a console has the caller's window size and job control", needs, async (context) => {
+test("a console has the caller's window size and job control", options, async (context) => {
   const { machine, settled } = await start(context)
   await settled
   const caller = await Caller.open(machine, { argv: [], terminal })
@@ -460,7 +456,7 @@ test("a console has the caller's window size and job control", needs, async (con
   assert.equal(caller.stderr.length, 0)
 })
 
-test('a program ends when its caller disconnects', needs, async (context) => {
+test('a program ends when its caller disconnects', options, async (context) => {
   const { machine, settled } = await start(context)
   await settled
   const pipes = await Caller.open(machine, { argv: ['sh', '-c', 'echo up; sleep 4321'] })
@@ -477,7 +473,7 @@ test('a program ends when its caller disconnects', needs, async (context) => {
 
 test(
   'an entity runs after its `run` script ended, and background programs continue',
-  needs,
+  options,
   async (context) => {
     const run = 'sleep 5432 & \n echo done > /tmp/run'
     const { machine, settled } = await start(context, { run })
@@ -497,7 +493,7 @@ test(
 
 test(
   'a background program of the `run` script writes to the log after the script has ended',
-  needs,
+  options,
   async (context) => {
     const run = '(until [ -e /tmp/go ]; do usleep 10000; done; /bin/echo later; touch /tmp/done) &'
     const { machine, settled } = await start(context, { run })
@@ -509,7 +505,7 @@ test(
   }
 )
 
-test('an entity fails with the last output of its failed `run` script', needs, async (context) => {
+test('an entity fails with the last output of its failed `run` script', options, async (context) => {
   const { machine, settled } = await start(context, { run: 'echo the reason >&2\nexit 3' })
   const { state, reason } = await settled
   assert.equal(state, 'failed')
@@ -521,7 +517,7 @@ test('an entity fails with the last output of its failed `run` script', needs, a
 
 test(
   'output of the start script becomes warnings, and that of the `run` script a log with warnings',
-  needs,
+  options,
   async (context) => {
     const lines = "echo one; printf 'two\\033\\n\\n' >&2"
     const run = 'echo for the log; echo violin: three; nonesuch; true'
@@ -534,7 +530,7 @@ test(
   }
 )
 
-test('an entity gets no traffic before its firewall is loaded', needs, async (context) => {
+test('an entity gets no traffic before its firewall is loaded', options, async (context) => {
   const files = [{ path: '/etc/nftables.conf', mode: 0o644, data: Buffer.from('') }]
   const loaded = await start(context, { files, start: 'true' })
   await loaded.settled
@@ -544,7 +540,7 @@ test('an entity gets no traffic before its firewall is loaded', needs, async (co
   assert.deepEqual(refused.reported, ['booting', 'failed'])
 })
 
-test('the files of an entity are limited by its memory', needs, async (context) => {
+test('the files of an entity are limited by its memory', options, async (context) => {
   const { machine, settled } = await start(context, { memoryMiB: 8 })
   await settled
   const caller = await Caller.open(machine, {
@@ -554,7 +550,7 @@ test('the files of an entity are limited by its memory', needs, async (context) 
   assert.match(caller.stderr.toString(), /No space left/)
 })
 
-test('`env:` reaches programs inside unchanged, and none that enter the jail', needs, async (context) => {
+test('`env:` reaches programs inside unchanged, and none that enter the jail', options, async (context) => {
   // The loader of nsenter would print an error. The other names are those of variables in the launchers.
   const env = { LD_PRELOAD: '/none.so', fd: 'a "b" $c\n', name: '', IFS: 'x' }
   const { machine, settled } = await start(context, { env })
@@ -568,7 +564,7 @@ test('`env:` reaches programs inside unchanged, and none that enter the jail', n
   assert.equal(words.at(-4), 'cat')
 })
 
-test("a program in PATH is preferred to busybox's, also with a terminal", needs, async (context) => {
+test("a program in PATH is preferred to busybox's, also with a terminal", options, async (context) => {
   const files = [{ path: '/usr/local/bin/ls', mode: 0o755, data: Buffer.from('#!/bin/sh\necho own') }]
   const { machine, settled } = await start(context, { files, env: { PATH: '/usr/local/bin:/bin' } })
   await settled
@@ -579,16 +575,20 @@ test("a program in PATH is preferred to busybox's, also with a terminal", needs,
   }
 })
 
-test('stopping an entity ends all its processes, even those that ignore signals', needs, async (context) => {
-  const { machine, settled } = await start(context, { run: 'trap "" HUP TERM INT; setsid sleep 65432 &' })
-  await settled
-  const session = await Caller.open(machine, { argv: ['sh', '-c', 'echo up; sleep 65432'] })
-  await session.until('it', () => session.stdout.includes('up'))
-  await machine.stop()
-  assert.equal(await session.end(), 137)
-  assert.match(session.stderr.toString(), /was stopped or moved to another host/)
-  assert.deepEqual(await commandsWith('65432'), [])
-})
+test(
+  'stopping an entity ends all its processes, even those that ignore signals',
+  options,
+  async (context) => {
+    const { machine, settled } = await start(context, { run: 'trap "" HUP TERM INT; setsid sleep 65432 &' })
+    await settled
+    const session = await Caller.open(machine, { argv: ['sh', '-c', 'echo up; sleep 65432'] })
+    await session.until('it', () => session.stdout.includes('up'))
+    await machine.stop()
+    assert.equal(await session.end(), 137)
+    assert.match(session.stderr.toString(), /was stopped or moved to another host/)
+    assert.deepEqual(await commandsWith('65432'), [])
+  }
+)
 
 /** Returns the command lines of this machine that contain a text. */
 async function commandsWith(text: string): Promise<string[]> {
@@ -600,7 +600,7 @@ async function commandsWith(text: string): Promise<string[]> {
   return left
 }
 
-test('an entity can be stopped while it starts', needs, async (context) => {
+test('an entity can be stopped while it starts', options, async (context) => {
   const { machine, reported } = await start(context, { run: 'exec sleep 65433' })
   await machine.stop()
   assert.ok(!reported.includes('running') && !reported.includes('failed'), reported.join())
@@ -667,7 +667,7 @@ function twoHosts(machine: Machine, folder: string): TwoHosts {
   return { there, report }
 }
 
-test('programs and their connections continue in a machine on another host', needsTaps, async (context) => {
+test('programs and their connections continue in a machine on another host', withTaps, async (context) => {
   const problem = await criuProblem()
   if (problem !== null) return context.skip(problem)
   // The client keeps its number of lines, and the server its own: both must continue over the same connection.

@@ -1,16 +1,17 @@
 /** Runs the script of a container's program with busybox, in a folder instead of a machine. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import type { ImageConfig } from '#images/container/format.ts'
 import { programOf } from '#images/container/program.ts'
 import { programScript } from '#slice/machines/program-script.ts'
+import { busyboxPath } from '#process/guest-system.ts'
+import { needs } from '../../abilities.ts'
 
-const busybox = '/usr/bin/busybox'
-const needs = { skip: existsSync(busybox) ? false : 'needs busybox', timeout: 60_000 }
+const options = { ...needs('the guest system'), timeout: 60_000 }
 const commands = ['sh', 'usleep', 'mkdir', 'chmod', 'awk', 'start-stop-daemon', 'tail', 'timeout', 'sleep']
 
 /** Returns functions that start and stop the program, and return the printed warnings and the program's log. */
@@ -21,7 +22,7 @@ function machine(
   const folder = mkdtempSync(join(tmpdir(), 'violin-program-'))
   context.after(() => rmSync(folder, { recursive: true, force: true }))
   mkdirSync(join(folder, 'bin'))
-  for (const command of commands) symlinkSync(busybox, join(folder, 'bin', command))
+  for (const command of commands) symlinkSync(busyboxPath, join(folder, 'bin', command))
   const program = programOf({ os: 'linux', architecture: 'amd64', rootfs: { diff_ids: [] }, config })
   const script = programScript(program, true)
     .replaceAll('/usr/lib/violin/bin', join(folder, 'bin'))
@@ -29,7 +30,7 @@ function machine(
     .replace('/proc/sys/net/ipv4/ip_unprivileged_port_start', '/dev/null')
   writeFileSync(join(folder, 'program'), script, { mode: 0o755 })
   const run = (...verb: string[]): string[] => {
-    const { stdout, stderr, status } = spawnSync(busybox, ['sh', join(folder, 'program'), ...verb], {
+    const { stdout, stderr, status } = spawnSync(busyboxPath, ['sh', join(folder, 'program'), ...verb], {
       env: { PATH: '/usr/bin:/bin', ...program.env },
       encoding: 'utf8'
     })
@@ -39,7 +40,7 @@ function machine(
   return { start: () => run(), stop: () => run('stop') }
 }
 
-test('a program runs in its folder with its variables until it gets its stop signal', needs, (t) => {
+test('a program runs in its folder with its variables until it gets its stop signal', options, (t) => {
   const script = 'echo "$PWD $A"; trap "echo end; exit" USR1; while :; do sleep 0.05; done'
   const settings = { Env: ['A=b  c'], WorkingDir: '/usr/lib', StopSignal: 'SIGUSR1' }
   const { start, stop } = machine(t, { Entrypoint: ['/bin/sh', '-c'], Cmd: [script], ...settings })
@@ -47,13 +48,13 @@ test('a program runs in its folder with its variables until it gets its stop sig
   assert.equal(stop()[1], '/usr/lib b  c\nend')
 })
 
-test('a program that fails at once is reported, and one that ends silently is not', needs, (t) => {
+test('a program that fails at once is reported, and one that ends silently is not', options, (t) => {
   const [warning] = machine(t, { Cmd: ['/no/such'] }).start()
   assert.match(warning ?? '', /^the program of its image ended: .*\/no\/such: not found$/)
   assert.deepEqual(machine(t, { Cmd: ['/bin/sh'] }).start(), ['', ''])
 })
 
-test('a failing health check is reported, and a good one is not', needs, (t) => {
+test('a failing health check is reported, and a good one is not', options, (t) => {
   const health = (line: string): string | undefined => {
     const check = { Test: ['CMD-SHELL', line], Interval: 1e9, Retries: 1 }
     const { start, stop } = machine(t, { Cmd: ['/bin/sleep', '20'], Healthcheck: check })

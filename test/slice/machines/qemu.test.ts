@@ -1,4 +1,4 @@
-/** Tests one of VIOLIN's images under QEMU, with a single boot. `npm run test:qemu` has the tests that need more. */
+/** Tests one of VIOLIN's images under QEMU, with a single boot. The group `qemu` has the tests that need more. */
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'

@@ -8,6 +8,7 @@ import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
 import { Agent } from '#slice/machines/virtual/agent.ts'
 import { entityArchive } from '#slice/machines/virtual/archive.ts'
 import { encodeSize, encodeTelnet, TelnetDecoder } from '#slice/machines/virtual/telnet.ts'
+import { busyboxPath } from '#process/guest-system.ts'
 import { specEntity } from '../../core/topologies.ts'
 
 function listing(change: Partial<SpecEntity>): string[] {
@@ -18,7 +19,7 @@ function listing(change: Partial<SpecEntity>): string[] {
     program: null,
     moved: null
   })
-  const text = execFileSync('/usr/bin/busybox', ['cpio', '-t', '-v', '--quiet'], {
+  const text = execFileSync(busyboxPath, ['cpio', '-t', '-v', '--quiet'], {
     input: archive
   }).toString()
   return text.split('\n')

@@ -7,8 +7,11 @@ import { after, before, test } from 'node:test'
 import { findProcess, kill } from '#process/process-id.ts'
 import { childrenOf } from '#slice/machines/children.ts'
 import { commandKernel } from '#slice/machines/uml/mconsole.ts'
+import { fileNeeds, forMachines, needs, program } from '../../abilities.ts'
 import { testedEntity, testSessions } from './session-tests.ts'
 import { call, type Guest, makeWorld, processIdsOf, run, type World } from './uml-world.ts'
+
+await fileNeeds(...forMachines)
 
 /** Much longer than any boot, so that only a hang fails. */
 const patience = { timeout: 60_000 }
@@ -165,7 +168,7 @@ test('an unprivileged user can run machines, even inside a bubblewrap', patience
   }
 })
 
-test('machines boot on a processor with AMX', patience, () => {
+test('machines boot on a processor with AMX', { ...patience, ...needs(program('gcc')) }, () => {
   const source = fileURLToPath(new URL('./amx-host.c', import.meta.url))
   const program = fileURLToPath(new URL('./uml-one.ts', import.meta.url))
   const amxHost = join(world.folder, 'amx-host')
@@ -175,6 +178,6 @@ test('machines boot on a processor with AMX', patience, () => {
 })
 
 test('the default kernel keeps the users of a guest apart', patience, async (t) => {
-  if (process.env['UML_KERNEL'] !== undefined) return t.skip('needs the default kernel')
+  if (process.env['UML_KERNEL'] !== undefined) return t.skip('UML_KERNEL names another kernel')
   assert.doesNotMatch((await run(guest.machine, ['cat', '/proc/cmdline'])).stdout.toString(), /seccomp|^$/)
 })

@@ -9,7 +9,9 @@ import { processorsOf, setProcessors } from '#syscalls/affinity.ts'
 
 const all = processorsOf(process.pid)
 const hasTimes = existsSync('/proc/self/schedstat')
-const options = { skip: all.length < 2 || !hasTimes ? 'needs two processors and CONFIG_SCHED_INFO' : false }
+const options = {
+  skip: all.length < 2 || !hasTimes ? 'this computer lacks two processors or CONFIG_SCHED_INFO' : false
+}
 
 /** Starts a shell with a child process, as a machine's kernel has; returns the pids of both. */
 async function startMachine(context: TestContext): Promise<readonly [kernel: number, program: number]> {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { runJobs } from '../../tools/job-slots.ts'
+import { runJobs } from './job-slots.ts'
 
 for (const [idle, expected] of [
   [0.1, 2],

@@ -1,0 +1,129 @@
+/** Assigns tests and sources to groups. `npm test` runs the test files that no group lists. */
+
+export interface Group {
+  /** Files and folders whose change selects the group in CI. A file belongs to the longest path that it begins with. */
+  readonly sources: readonly string[]
+  /** Files and folders below `test/`. A file belongs to the longest path that it begins with. */
+  readonly tests: readonly string[]
+  /** Checks that are programs, by their names. */
+  readonly programs?: Readonly<Record<string, string>>
+}
+
+const inFolder = (folder: string, names: string): string[] => names.split(/\s+/).map((one) => folder + one)
+const src = (names: string): string[] => inFolder('src/', names)
+const tests = (folder: string, names: string): string[] =>
+  inFolder(`${folder}/`, names).map((path) => `${path}.test.ts`)
+const systems = (names: string): Record<string, string> =>
+  Object.fromEntries(
+    names.split(' ').map((one) => [`system:${one}`, `bin/run test/machines/main.ts --no-build ${one}`])
+  )
+
+export const groups: Readonly<Record<string, Group>> = {
+  forwarding: {
+    sources:
+      src(`frame/ packet/ syscalls/ slice/forwarder/ slice/forwarder-client/ slice/trunk- core/election/
+      core/shortcuts/ core/trace/ daemon/trunks/ daemon/trace/`),
+    tests: [
+      ...tests('e2e', 'busy-router capture failover frames isolation links mtu shortcuts sites trace wiring'),
+      ...tests(
+        'slice/forwarder',
+        'access clock-jumps failover forged-frames forwarder tap-port threads trunk'
+      ),
+      ...tests('slice/forwarder', 'uplink-queue'),
+      'syscalls/network-errors.test.ts',
+      'core/election/election.test.ts'
+    ]
+  },
+  machines: {
+    sources: src('slice/ guest/ images/ process/ archive/ daemon/slices/ daemon/images/ daemon/checks/'),
+    tests: [
+      ...tests('e2e', 'cleanup daemon disks doctor hosts-file images init nics power restart sessions users'),
+      ...tests('e2e', 'warnings without-root'),
+      ...tests('daemon', 'control-groups slice-users slices'),
+      ...tests('slice/machines', 'netns qemu qemu-saved image-disk'),
+      ...tests('images', 'disk kernel'),
+      'process/programs.test.ts'
+    ]
+  },
+  moves: {
+    sources: src(`core/run/ core/layout/ core/liveness/ daemon/files/ daemon/runtime/ daemon/violins/
+      daemon/status/`),
+    tests: [
+      ...tests('e2e', 'checkpoint departure entities files keep overlapping-moves placement topology-files'),
+      ...tests('daemon', 'departure file-sets liveness moves pointers')
+    ]
+  },
+  membership: {
+    sources: src(`mesh/ store/ core/admission/ core/base/ daemon/ daemon/membership/ daemon/peers/ daemon/nat/
+      daemon/relay/ daemon/records/ daemon/recovery/ daemon/local/ daemon/events/`),
+    tests: [
+      ...tests('e2e', 'addresses network operator owner proxy recovery revocation sharing years'),
+      ...tests('daemon', 'admins keys port-mappings renewal revocation'),
+      'mesh/hub.test.ts',
+      'net/nat.test.ts'
+    ]
+  },
+  networks: {
+    sources:
+      src(`core/access/ core/doors/ core/ip/ daemon/networks/ daemon/doors/ daemon/exits/ daemon/devices/
+      daemon/dns/`),
+    tests: tests(
+      'e2e',
+      `access-devices access-rules attach exits jetway network-dns network-faults network-restart
+      network-without-owner offer private-network quiet`
+    )
+  },
+  imports: {
+    sources: src(
+      'topology/ core/routing/ core/spec/ core/checks/ daemon/grading/ cli/input/ cli/lab-folder/'
+    ),
+    tests: tests('e2e', 'checks import lab-edits multicast multicast6 ring routing services')
+  },
+  pages: {
+    sources: [
+      ...src('cli/ core/class/ dashboard/ picture/ plot/ terminal/ lab/'),
+      ...['README.md', 'docs/tutorials/', 'examples/', 'python/']
+    ],
+    tests: [
+      ...tests('e2e', 'class examples input library readme run timed-examples up'),
+      ...tests('cli', 'changes habits output'),
+      'ui/',
+      'lab/'
+    ]
+  },
+  upgrades: {
+    sources: src('core/records/ api/'),
+    tests: ['upgrade/']
+  },
+  packages: {
+    sources: ['bin/', 'config/', 'tools/', 'package.json', 'package-lock.json', 'Dockerfile'],
+    tests: ['bench/'],
+    programs: {
+      advisories: 'bin/run tools/advisories.ts',
+      native: 'bin/run tools/native.ts --check',
+      'package:npm': 'bin/test-packages --no-build npm',
+      'package:bookworm': 'bin/test-packages --no-build bookworm',
+      'package:trixie': 'bin/test-packages --no-build trixie'
+    }
+  },
+  models: {
+    sources: ['sim/', 'test/model/'],
+    tests: ['sim/program/', ...tests('sim', 'entities found swarm years')],
+    programs: {
+      // The same worlds each time, and others that derive from the commit.
+      swarm: 'bin/violin-sim swarm --hosts 12 --seeds 60 --seed 1',
+      'swarm:commit':
+        'bin/violin-sim swarm --hosts 12 --seeds 20 --seed $((0x$(git rev-parse HEAD | cut -c 1-7)))',
+      'model:21': 'unshare --mount bin/run test/model/main.ts 21 --steps 11',
+      'model:10': 'unshare --mount bin/run test/model/main.ts 10 --steps 11',
+      overlaps: 'bin/run test/model/overlaps.ts 1 3'
+    }
+  },
+  attacks: { sources: [], tests: ['net/', 'fuzz/'] },
+  qemu: { sources: src('slice/machines/qemu/ images/disk/'), tests: ['qemu/'] },
+  systems: {
+    sources: ['config/debian/', 'docs/install.md', 'test/machines/'],
+    tests: ['recursion/'],
+    programs: systems('quick newest-systemd npm debian13 debian12 network first-ping mesh')
+  }
+}

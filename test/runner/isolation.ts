@@ -1,0 +1,22 @@
+/** Keeps tests away from the real network. */
+import { spawnSync } from 'node:child_process'
+
+/**
+ * Returns the start of a command line that runs a program in a new network namespace with only the loopback interface.
+ * The program has no capability that its caller lacks.
+ *
+ * `user`: options of `unshare` that create a user namespace; empty for root.
+ */
+export function offlineLauncher(user: readonly string[], ...namespaces: readonly string[]): string[] {
+  const [keep, drop] =
+    user.length > 0 ? [['--keep-caps'], 'setpriv --inh-caps=-all --ambient-caps=-all'] : [[], '']
+  const script = `PATH=$PATH:/usr/sbin:/sbin ip link set lo up && exec ${drop} "$@"`
+  return ['unshare', ...user, ...keep, '--net', ...namespaces, 'sh', '-c', script, 'sh']
+}
+
+/** Returns the launcher for this user; empty: it cannot create namespaces, and the tests that need them are skipped. */
+export function findOfflineLauncher(): string[] {
+  const launcher = offlineLauncher(process.getuid?.() === 0 ? [] : ['--map-current-user'])
+  const [program = '', ...args] = [...launcher, 'true']
+  return spawnSync(program, args, { stdio: 'ignore' }).status === 0 ? launcher : []
+}

@@ -1,0 +1,74 @@
+/** Runs jobs in parallel, prints a line for each, and the output of a single job or of those that fail. */
+import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { lacking } from '../abilities.ts'
+import { type Duration, durationOf, type Durations, Stopwatch } from './durations.ts'
+import { findOfflineLauncher } from './isolation.ts'
+import { runJobs } from './job-slots.ts'
+import { type Job, quickGroup } from './jobs.ts'
+import type { Meshes } from './meshes.ts'
+import { type Result, runJob } from './run-job.ts'
+
+const logFolder = '.scratch/tests'
+/** Tests that use nothing of Linux or x86-64. */
+const portable = /^test\/(core|frame|topology|picture|packet|plot|sim)\//
+const isSupported = process.platform === 'linux' && process.arch === 'x64'
+
+export async function runAll(
+  jobs: readonly Job[],
+  durations: Durations
+): Promise<Map<string, Result & Duration>> {
+  mkdirSync(logFolder, { recursive: true })
+  await using stack = new AsyncDisposableStack()
+  // Labs load parts of the product that work only on Linux.
+  const meshes = jobs.some(sharesMesh) ? stack.use(new (await import('./meshes.ts')).Meshes()) : null
+  const offline = findOfflineLauncher()
+  const stopwatch = new Stopwatch()
+  const results = new Map<string, Result & Duration>()
+  // The long jobs start first, so that the short ones keep all processors busy until the end.
+  const seconds = ({ name }: Job): number => durationOf(name, durations).seconds
+  const starts = jobs
+    .toSorted((a, b) => seconds(b) - seconds(a))
+    .map((job) => async () => {
+      const log = `${logFolder}/${job.name.replaceAll(/\W/g, '-')}.log`
+      rmSync(log, { force: true })
+      const stop = stopwatch.start()
+      // Jobs of groups have the network, from which some build images. Their hosts run in namespaces of their own.
+      const launcher = job.group === quickGroup ? offline : []
+      const result = { ...(await runOne(job, log, launcher, meshes)), ...stop() }
+      results.set(job.name, result)
+      console.log(describe(job, result))
+      if (result.failed > 0 || jobs.length === 1) printLog(log)
+    })
+  const processors = availableParallelism()
+  await runJobs(starts, { min: processors + 1, max: 3 * processors })
+  return results
+}
+
+async function runOne(job: Job, log: string, launcher: string[], meshes: Meshes | null): Promise<Result> {
+  if (!isSupported && !portable.test(job.name))
+    return { passed: 0, failed: 0, skipped: [lacking('Linux on x86-64', 'use a virtual machine').skip] }
+  try {
+    if (meshes === null || !sharesMesh(job)) return await runJob(job, { log, launcher })
+    return await meshes.lend((lab) => runJob(job, { log, launcher, env: { TEST_MESH: lab } }))
+  } catch (error: unknown) {
+    appendFileSync(log, `\n${error instanceof Error ? error.stack : String(error)}\n`)
+    return { passed: 0, failed: 1, skipped: [] }
+  }
+}
+
+function sharesMesh(job: Job): boolean {
+  return (
+    job.kind === 'file' && job.group !== quickGroup && readFileSync(job.path, 'utf8').includes('sharedMesh()')
+  )
+}
+
+function describe({ name }: Job, { passed, failed, skipped, seconds }: Result & Duration): string {
+  const mark = failed > 0 ? '✖' : passed > 0 ? '✔' : '-'
+  const skips = skipped.length > 0 ? `; ${skipped.length} skipped: ${[...new Set(skipped)].join(', ')}` : ''
+  return `${mark} ${name} (${passed} passed in ${seconds.toFixed(1)} s${skips})`
+}
+
+function printLog(path: string): void {
+  if (existsSync(path)) console.log(readFileSync(path, 'utf8').trimEnd().replaceAll(/^/gm, '  │ '))
+}
