@@ -14,17 +14,18 @@ test('finds the cause before a long stack trace', () => {
 })
 
 test('the remedy for forbidden namespaces follows the setting that forbids them', () => {
-  const open = { isRoot: true, hasAppArmorRule: false, hasZeroLimit: false, needsPrivilege: false }
+  const open = { hasAppArmorRule: false, hasZeroLimit: false, needsPrivilege: false }
   const remedy = (
     policy: Partial<NamespacePolicy>,
     message = 'bwrap: setting up uid map: Permission denied'
-  ): string => jailRemedy(message, { ...open, ...policy }, '/opt/violin.apparmor') ?? 'none'
-  assert.match(remedy({ hasAppArmorRule: true }), /^cp \/opt\/violin\.apparmor .* apparmor_parser /)
-  assert.match(remedy({ hasAppArmorRule: true, isRoot: false }), /^run violin as root/)
+  ): string => jailRemedy(message, { ...open, ...policy }, 'sudo allow-userns 1000') ?? 'none'
+  assert.equal(remedy({ hasAppArmorRule: true }), 'sudo allow-userns 1000')
+  const ubuntu = 'bwrap: loopback: Failed RTM_NEWADDR: Operation not permitted'
+  assert.equal(remedy({ hasAppArmorRule: true }, ubuntu), 'sudo allow-userns 1000')
   assert.match(remedy({ hasZeroLimit: true }), /max_user_namespaces/)
   assert.match(remedy({ needsPrivilege: true }), /unprivileged_userns_clone=1/)
   assert.match(remedy({}), /container/)
   assert.match(remedy({ hasAppArmorRule: true }, 'bwrap: execvp /linux.uml: Permission denied'), /noexec/)
-  assert.match(remedy({ hasAppArmorRule: true }, 'mount: permission denied (are you root?)'), /^cp /)
+  assert.match(remedy({ hasAppArmorRule: true }, 'mount: permission denied (are you root?)'), /^sudo /)
   assert.equal(remedy({ hasAppArmorRule: true }, 'Kernel panic'), 'none')
 })

@@ -1,17 +1,22 @@
 /** The checks that need a running daemon, and the output of checks, for `doctor` and `status`. */
+import { join } from 'node:path'
 import type { ExitUse, HostRow } from '#api/results.ts'
 import type { Check } from '#api/tasks.ts'
 import { soleAdminWarning } from '#core/admission/sole-host.ts'
 import { unblockRemedy } from '#core/doors/exit-guard.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'
+import { profileOf } from '#process/apparmor.ts'
+import { listeningProcess } from '#process/socket-owner.ts'
 import { columnsOf, emphasis, printLine, type Styled } from '#terminal/print.ts'
 import { wrap } from '#terminal/wrap.ts'
 import type { Context } from '../base/context.ts'
 import { endDay } from '../verbs/common.ts'
+import { typedCommand } from './typed-command.ts'
 
 /** Checks the membership and the private networks of this host. `rows` is empty if no daemon runs. */
 export async function daemonChecks(context: Context, rows: readonly HostRow[]): Promise<readonly Check[]> {
   return [
+    ...profileChecks(context),
     ...meshChecks(rows),
     ...(await networkKeyChecks(context, rows)),
     ...(await privateNetworkChecks(context)),
@@ -30,6 +35,22 @@ export function printCheck(check: Check): void {
 function markOf({ ok, limited }: Check): Styled {
   if (!ok) return emphasis('red', '✘')
   return limited === true ? emphasis('yellow', '!') : emphasis('green', '✔')
+}
+
+/** Returns a failed check if this command has the AppArmor profile, and the daemon does not. */
+function profileChecks({ dir }: Context): readonly Check[] {
+  if (profileOf(process.pid) !== 'violin') return []
+  const daemon = listeningProcess(join(dir, 'api.sock'))
+  if (daemon === undefined || profileOf(daemon) !== 'unconfined') return []
+  const violin = typedCommand(dir)
+  return [
+    {
+      name: 'AppArmor',
+      ok: false,
+      detail: 'the daemon started without the profile violin, so it cannot start machines',
+      remedy: `${violin} daemon --stop && ${violin} daemon --detach`
+    }
+  ]
 }
 
 function meshChecks(rows: readonly HostRow[]): readonly Check[] {

@@ -17,7 +17,6 @@ export function causeInLog(log: string): string {
 
 /** Settings of the kernel that forbid the user namespaces of jails. */
 export interface NamespacePolicy {
-  readonly isRoot: boolean
   /** AppArmor restricts them, as on Ubuntu. */
   readonly hasAppArmorRule: boolean
   /** `user.max_user_namespaces` is 0. */
@@ -27,17 +26,14 @@ export interface NamespacePolicy {
 }
 
 /** Returns the remedy for an error of bubblewrap; null: the message has another cause. */
-export function jailRemedy(message: string, policy: NamespacePolicy, appArmorProfile: string): string | null {
+export function jailRemedy(message: string, policy: NamespacePolicy, allowCommand: string): string | null {
   if (message.includes('bwrap: Unknown option')) return 'install bubblewrap 0.7 or later'
   const isRefused = /bwrap: .*(?:namespace|[ug]id map|not permitted|Permission denied)/.test(message)
   // Under the profile for bubblewrap the jail starts, but its programs have no capabilities.
   if (!isRefused && !(policy.hasAppArmorRule && message.includes('mount: permission denied'))) return null
   if (message.includes('bwrap: execvp')) return 'choose a folder that is not mounted with noexec (--dir)'
   if (policy.hasZeroLimit) return 'sysctl -w user.max_user_namespaces=65536'
-  if (policy.hasAppArmorRule)
-    return policy.isRoot
-      ? `cp ${appArmorProfile} /etc/apparmor.d/violin && apparmor_parser --replace /etc/apparmor.d/violin`
-      : 'run violin as root: only root enters its AppArmor profile (docs/install.md)'
+  if (policy.hasAppArmorRule) return allowCommand
   if (policy.needsPrivilege) return 'sysctl -w kernel.unprivileged_userns_clone=1'
   return 'permit namespaces and mounts; docs/install.md has the options for a container'
 }

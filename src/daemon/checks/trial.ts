@@ -1,6 +1,6 @@
 /** Starts a slice with one machine of each driver, by the code that `apply` uses, and runs programs in them. */
 import { EventEmitter, once } from 'node:events'
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -11,12 +11,12 @@ import { describeGap, type DriverGap } from '#core/spec/driver-gaps.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
+import { allowCommand, restrictsUserNamespaces } from '#process/apparmor.ts'
 import { stallTimer } from '#process/stall.ts'
 import { retryNotice, type SliceSpec } from '#slice/contract.ts'
 import type { EntityStatus } from '#slice/status.ts'
 import { localRemedy, type MissingDrivers } from '../peers/drivers.ts'
 import { groupSupport, lacksFile } from '../slices/control-groups.ts'
-import { defaultProgram } from '../slices/jail.ts'
 import type { Slice } from '../slices/slice.ts'
 import type { SlicesEvent } from '../slices/slices.ts'
 import { failed, limited, passed } from './check.ts'
@@ -34,8 +34,6 @@ const trialMemoryMiB = 1_024
 /** The first pings can precede the election of the vSwitch. */
 const pingScript = 'for try in $(seq 30); do ping -c 1 -W 2 "$1" >/dev/null && exit; done; exit 1'
 const reportRemedy = 'report this, with the file that `violin bugreport` writes'
-/** The AppArmor profile in the Debian package, which has no folder `config`. */
-const debianProfile = '/usr/share/violin/violin.apparmor'
 /** Gaps that no operator has to mend. */
 const limitations: ReadonlySet<DriverGap> = new Set(['root', 'off', 'processor', 'nested'])
 
@@ -234,20 +232,15 @@ async function checkLan(
 function startFailure(name: string, error: unknown): Check {
   const { code, message, remedy } = errorData(error)
   const policy = {
-    isRoot: process.getuid?.() === 0,
-    hasAppArmorRule:
-      readKernel('sys/kernel/apparmor_restrict_unprivileged_userns') === '1' ||
-      existsSync('/etc/apparmor.d/bwrap-userns-restrict'),
+    hasAppArmorRule: restrictsUserNamespaces(),
     hasZeroLimit: readKernel('sys/user/max_user_namespaces') === '0',
     needsPrivilege: readKernel('sys/kernel/unprivileged_userns_clone') === '0'
   }
-  const shipped = join(defaultProgram().root, 'config/violin.apparmor')
-  const profile = existsSync(shipped) ? shipped : debianProfile
   const usual = code === 'internal' || remedy.includes('violin doctor') ? reportRemedy : remedy
   return failed(
     name,
     message.replace(/; run `violin doctor`/, ''),
-    jailRemedy(message, policy, profile) ?? usual
+    jailRemedy(message, policy, allowCommand()) ?? usual
   )
 }
 

@@ -1,0 +1,33 @@
+/** Reads the state of AppArmor. bin/apparmor.sh enters the profile `violin` before Node starts. */
+import { existsSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { quote } from '#core/base/shell.ts'
+import { violinCommand } from './violin-command.ts'
+
+/** Returns whether AppArmor restricts user namespaces, as on Ubuntu. */
+export function restrictsUserNamespaces(): boolean {
+  return (
+    read('/proc/sys/kernel/apparmor_restrict_unprivileged_userns') === '1' ||
+    existsSync('/etc/apparmor.d/bwrap-userns-restrict')
+  )
+}
+
+/** Returns the command that permits user namespaces to this user. */
+export function allowCommand(): string {
+  const path = join(dirname(violinCommand()), 'allow-userns')
+  const uid = process.getuid?.() ?? 0
+  return `${uid === 0 ? '' : 'sudo '}${/^[\w./-]+$/.test(path) ? path : quote(path)} ${uid}`
+}
+
+/** Returns the profile of a process, or `unconfined`; empty: AppArmor is off, or the process has ended. */
+export function profileOf(pid: number): string {
+  return read(`/proc/${pid}/attr/apparmor/current`).replace(/ \(\w+\)$/, '')
+}
+
+function read(path: string): string {
+  try {
+    return readFileSync(path, 'utf8').trim()
+  } catch {
+    return ''
+  }
+}
