@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { ViolinError } from '#core/base/errors.ts'
-import { mmdebstrapError } from '#images/debian/build.ts'
+import { debianArchive, mmdebstrapError } from '#images/debian/build.ts'
 import { type Copy, type CustomImage, customImage } from '#images/debian/custom.ts'
 
 const base = { name: 'router', packages: ['frr'] }
@@ -92,4 +92,12 @@ test('names a package that Debian does not have, and reports other errors of mmd
     mmdebstrapError(25, ['I: x...', 'E: no mirror']).message,
     'mmdebstrap ended with status 25: E: no mirror'
   )
+})
+
+test("names Debian's keyring in each source on a system that is not Debian", () => {
+  assert.deepEqual(debianArchive('VERSION_CODENAME=trixie\nID=debian\n'), { suite: 'trixie', sources: [] })
+  const { suite, sources } = debianArchive('VERSION_CODENAME=noble\nID=ubuntu\nID_LIKE=debian\n')
+  assert.equal(suite, 'stable')
+  assert.equal(sources.length, 3)
+  for (const source of sources) assert.match(source, /^deb \[signed-by=\S+\/debian-archive-keyring\.gpg\] /)
 })

@@ -19,6 +19,8 @@ import type { ImageStore } from '../store.ts'
 
 /** Hook that makes /bin, /lib and /sbin links into /usr, as in current Debian releases. */
 const mergeHook = '/usr/share/mmdebstrap/hooks/merged-usr/setup00.sh'
+/** Verifies the packages. Ubuntu does not have it by default. */
+const debianKeyring = '/usr/share/keyrings/debian-archive-keyring.gpg'
 
 /** The packages and further files of an image. */
 export interface DebianImage {
@@ -94,7 +96,13 @@ async function unpack(
   report: (text: string) => void
 ): Promise<void> {
   const mmdebstrap = programPath('mmdebstrap')
-  const suite = await hostSuite()
+  const { suite, sources } = debianArchive(await readFile('/etc/os-release', 'utf8').catch(() => ''))
+  if (sources.length > 0 && !existsSync(debianKeyring))
+    throw new ViolinError(
+      'tool-missing',
+      `${debianKeyring} is missing`,
+      'install the package debian-archive-keyring'
+    )
   report(`unpacking ${packages.length} packages of Debian ${suite} and their dependencies`)
   const isRoot = process.getuid?.() === 0
   const argv = [
@@ -103,7 +111,7 @@ async function unpack(
     ...['--verbose', '--variant=extract', '--format=directory', `--include=${packages.join(',')}`],
     ...['doc', 'man', 'locale', 'info'].map((name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`),
     ...(existsSync(mergeHook) ? [`--setup-hook=${mergeHook} "$1"`] : []),
-    ...[suite, root]
+    ...[suite, root, ...sources]
   ]
   const child = spawn(mmdebstrap, argv, {
     stdio: ['ignore', 'ignore', 'pipe'],
@@ -118,7 +126,7 @@ async function unpack(
     count = /(\d+) newly installed/.exec(line)?.[1] ?? count
     const fetched = count === '' ? undefined : /^Get:(\d+) /.exec(line)?.[1]
     if (fetched !== undefined) report(`${step}: ${fetched} of ${count}`)
-    else if (line.startsWith('I: ')) report(step)
+    else if (line.startsWith('I: ') && step !== '') report(step)
   }
   const status = await new Promise<number | null>((resolve) => {
     if (child.exitCode !== null || child.signalCode !== null) resolve(child.exitCode)
@@ -151,10 +159,17 @@ export function mmdebstrapError(status: number | null, output: readonly string[]
   )
 }
 
-/** Returns the host's Debian release, whose mirror and keys it has. */
-async function hostSuite(): Promise<string> {
-  const text = await readFile('/etc/os-release', 'utf8').catch(() => '')
-  return /^ID=debian$/m.test(text) ? (/^VERSION_CODENAME=([a-z]+)$/m.exec(text)?.[1] ?? 'stable') : 'stable'
+/**
+ * Returns the release to unpack, by the host's /etc/os-release. On Debian it is the host's own, and mmdebstrap chooses the
+ * sources. The apt of other systems does not trust Debian's keys, and mmdebstrap finds them only if gpg is installed.
+ */
+export function debianArchive(osRelease: string): { suite: string; sources: readonly string[] } {
+  if (/^ID=debian$/m.test(osRelease))
+    return { suite: /^VERSION_CODENAME=([a-z]+)$/m.exec(osRelease)?.[1] ?? 'stable', sources: [] }
+  const sources = ['debian stable', 'debian stable-updates', 'debian-security stable-security'].map(
+    (path) => `deb [signed-by=${debianKeyring}] http://deb.debian.org/${path} main`
+  )
+  return { suite: 'stable', sources }
 }
 
 /** Applies the configuration that the packages' installation scripts would make, as far as machines need it. */
