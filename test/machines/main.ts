@@ -12,11 +12,13 @@ import { meshSteps } from './mesh-steps.ts'
 import { blockAtBoot, joinDevice, networkPackages, resolveNames, useExit } from './network-steps.ts'
 import { buildPackages, copyDebianPackage } from './packages.ts'
 import * as steps from './steps.ts'
+import { restrictedKernelWords, restrictedPackages, restrictedSteps } from './restricted-steps.ts'
 import { type System, systemFolder } from './systems.ts'
 import { temporaryFolder } from './temporary-folder.ts'
 
 interface Variant {
   readonly system: System
+  readonly kernelWords?: readonly string[]
   /** `mesh`: two machines. */
   readonly steps: readonly steps.Step[] | 'mesh'
 }
@@ -50,6 +52,11 @@ const variants: Readonly<Record<string, Variant>> = {
     steps: [steps.install, resolveNames, joinDevice, useExit, blockAtBoot, steps.purge]
   },
   'first-ping': { system: { suite: 'trixie', emulator: 'qemu' }, steps: [steps.firstPing] },
+  'restricted-userns': {
+    system: { suite: 'trixie', emulator: 'qemu', packages: restrictedPackages },
+    kernelWords: restrictedKernelWords,
+    steps: restrictedSteps
+  },
   demo: { system: { suite: 'trixie', emulator: 'qemu' }, steps: [steps.demo] },
   mesh: { system: { suite: 'trixie', emulator: 'qemu' }, steps: 'mesh' }
 }
@@ -84,11 +91,12 @@ async function report(variant: string, title: string, work: () => Promise<string
 async function play<Machines extends Machine | readonly [Machine, Machine]>(
   name: string,
   machines: Machines,
-  all: readonly steps.Step<Machines>[]
+  all: readonly steps.Step<Machines>[],
+  kernelWords: readonly string[] = []
 ): Promise<void> {
   const each: readonly [Machine, ...Machine[]] = machines instanceof Machine ? [machines] : machines
   const isUp = await report(name, `boot under ${each[0].system.emulator.toUpperCase()}`, async () => {
-    await Promise.all(each.map((machine) => machine.boot()))
+    await Promise.all(each.map((machine) => machine.boot(...kernelWords)))
     return (await each[0].run(describeSystem)).trim()
   })
   if (!isUp) return
@@ -142,11 +150,11 @@ const isBuilt = await report('all', 'build the packages and the first system', a
     systemFolder((chosen[0] as Variant).system)
   ])
 })
-for (const { name, system, steps: all } of isBuilt ? chosen : []) {
+for (const { name, system, kernelWords, steps: all } of isBuilt ? chosen : []) {
   if (all === 'mesh') await playMesh(name, system)
   else {
     await using machine = await Machine.create(system, { log: logOf(name) })
-    await play(name, machine, values.script === undefined ? all : [scriptStep(values.script)])
+    await play(name, machine, values.script === undefined ? all : [scriptStep(values.script)], kernelWords)
   }
 }
 console.log(`\nThe commands and their output are in ${logFolder}.`)

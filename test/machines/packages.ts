@@ -30,7 +30,7 @@ export async function copyNpmPackage(machine: Machine): Promise<void> {
   for (const name of ['node', 'npm-cache']) await machine.copyIn(join(folder, name))
 }
 
-function packagePath(pattern: string): string {
+export function packagePath(pattern: string): string {
   const [path] = globSync(join(checkout, 'packages', pattern))
   if (path === undefined) throw new Error(`packages/${pattern} is missing: npm run package`)
   return path
