@@ -117,7 +117,7 @@ test('another program cannot remove the IPv6 address for good', async () => {
 })
 
 test('the hosts file has the names while the daemon restarts; a busy port is reported and taken later', async () => {
-  await system.violin('settings', 'unset', 'hostsFile')
+  await system.violin('settings', 'set', 'hostsFile', '/etc/hosts')
   await h2.killDaemon()
   const serve = `require('node:net').createServer().listen(253, () => console.log('listening'))`
   const other = h2.spawn([process.execPath, '-e', serve])

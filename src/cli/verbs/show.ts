@@ -17,7 +17,7 @@ import {
 } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { milliseconds, table } from '#terminal/table.ts'
-import { labsFolder } from '#process/labs-folder.ts'
+import { isLabHost } from '#process/labs-folder.ts'
 import { resolvePart } from '../input/names.ts'
 import { describePath, formatLoss } from '../base/path.ts'
 import {
@@ -85,7 +85,7 @@ export const show: Command<Context> = buildCommand<Flags, [name: string], Contex
     if (json === true) return printJson(show)
     print(drops === true ? dropTable(show) : showText(show, wide))
     // The hosts of a lab are lost together, and nobody keeps it for long.
-    if (!this.dir.startsWith(labsFolder))
+    if (!isLabHost(this.dir))
       for (const text of (show.warnings ?? []).flatMap(warningLines)) report(paragraph(text, process.stderr))
   }
 })

@@ -10,6 +10,8 @@ import { run } from '#process/spawn.ts'
 const folder = '/run/systemd/resolve'
 /** Created at each start of systemd-resolved, and left behind at its end. */
 const socketPath = `${folder}/io.systemd.Resolve`
+/** The column `Flags` of a listening socket: __SO_ACCEPTCON. */
+const listeningFlags = '00010000'
 const commandMs = 10_000
 
 export interface LinkDns {
@@ -36,7 +38,15 @@ export function resolvedStamp(index: number): string {
  * lab`, would apply the settings to its own interface of the same number.
  */
 export function isResolvedHere(): boolean {
-  return readFileSync('/proc/self/net/unix', 'latin1').includes(` ${socketPath}\n`)
+  return hasListener(readFileSync('/proc/self/net/unix', 'latin1'), socketPath)
+}
+
+/**
+ * Returns whether a table of /proc/net/unix has a listening socket with this path. The table also lists, under the same
+ * path, the connections of local clients to a listener in another namespace.
+ */
+export function hasListener(table: string, path: string): boolean {
+  return table.split('\n').some((row) => row.endsWith(` ${path}`) && row.split(' ')[3] === listeningFlags)
 }
 
 /** Throws ViolinError. */

@@ -160,7 +160,7 @@ const fields = {
     }),
   hostsFile: z.string().max(4_096).startsWith('/').nullable().exactOptional().meta({
     description:
-      'File for the names of the members of private networks (`violin network`); default: /etc/hosts. With null none are written'
+      'File for the names of the members of private networks (`violin network`); default: /etc/hosts, and null in a `violin lab`. With null none are written'
   }),
   systemdResolved: z.boolean().exactOptional().meta({
     description:

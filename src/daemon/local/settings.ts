@@ -13,6 +13,7 @@ import { decodeText } from '#core/base/text-file.ts'
 import { describeJsonMistake } from '#core/base/json.ts'
 import { type GroupLimits, sliceOverheadMiB } from '#core/run/control-groups.ts'
 import { replaceFile } from '#process/durable.ts'
+import { isLabHost } from '#process/labs-folder.ts'
 import { checkSettings, type OwnerRef, type SettingsFile } from './settings-file.ts'
 
 /** The copy of the last valid settings, in the host's folder. */
@@ -28,6 +29,7 @@ export class Settings {
   readonly path: string
   readonly #copyPath: string
   readonly #memoryMiB: number
+  readonly #isInLab: boolean
   #text = emptySettings
   #file: SettingsFile = {}
   #limits: Limits
@@ -42,6 +44,7 @@ export class Settings {
     this.path = join(dir, 'settings.json')
     this.#copyPath = join(dir, settingsCopyName)
     this.#memoryMiB = memoryMiB
+    this.#isInLab = isLabHost(dir)
     this.#limits = this.#limitsOf({})
   }
 
@@ -79,11 +82,8 @@ export class Settings {
   /** Returns all settings in force, with their defaults; null: none, or no limit. */
   get values(): Readonly<Record<keyof SettingsFile, unknown>> {
     const { limits, keptMiB, insecureRegistries, relay, mapPorts, moveMemory, metrics } = this
-    const {
-      cpus = null,
-      adaptAfter: time = `${adaptAfter.usualMs / 60_000}m`,
-      hostsFile = '/etc/hosts'
-    } = this.#file
+    const { hostsFile = '/etc/hosts' } = this
+    const { cpus = null, adaptAfter: time = `${adaptAfter.usualMs / 60_000}m` } = this.#file
     return {
       ...limits,
       cpus,
@@ -133,7 +133,8 @@ export class Settings {
 
   /** Returns the hosts file for the names of network members; null: none; undefined: the machine's hosts file. */
   get hostsFile(): string | null | undefined {
-    return this.#file.hostsFile
+    // The hosts of a lab share /etc with the computer, which cannot reach their addresses.
+    return this.#isInLab ? (this.#file.hostsFile ?? null) : this.#file.hostsFile
   }
 
   /** Returns whether the daemon configures systemd-resolved for private networks. */

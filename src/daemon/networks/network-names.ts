@@ -11,8 +11,8 @@ const maxLockMs = 10_000
 const lockRetryMs = 20
 
 /**
- * Returns the machine's hosts file; null: the machine is in another network namespace than this daemon, as with `violin
- * lab`.
+ * Returns the machine's hosts file; null: it belongs to another network namespace than this daemon. If the first process
+ * cannot be inspected, as in some containers, the file counts as this daemon's.
  */
 function ownHostsFile(): string | null {
   try {
