@@ -56,7 +56,7 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
     await createHostMesh(open, {
       listen,
       announce: announce.length > 0 ? announce : identity.announce,
-      mdns: true,
+      mdns: open.settings.mdns,
       relays,
       forwarded: () => mappings.addresses
     }),

@@ -19,8 +19,8 @@ const maxNamed = 5
 
 const nameArgument = { parse: String, placeholder: 'NAME', brief: 'A setting, such as vms' }
 
-/** Settings that the daemon applies at its next regular check. */
-const delayed: ReadonlySet<string> = new Set(['metrics', 'mapPorts', 'systemdResolved'])
+/** Settings that the daemon applies at its next regular check, or for `mdns` at its next start. */
+const delayed: ReadonlySet<string> = new Set(['metrics', 'mapPorts', 'mdns', 'systemdResolved'])
 
 const show: Command<Context> = buildCommand<JsonFlag, [], Context>({
   docs: { brief: 'Print all settings, with the defaults of this host' },
@@ -136,7 +136,11 @@ async function findStops(
 
 /** Asks the daemon to read the file, and returns when the change applies. */
 async function applyChange(context: Context, name: string): Promise<string> {
-  const later = 'no restart is needed: the daemon applies it within a minute'
+  const { restart } = daemonRemedies(context.dir)
+  const later =
+    name === 'mdns'
+      ? `it applies after a restart: ${restart}`
+      : 'no restart is needed: the daemon applies it within a minute'
   try {
     if ((await findDaemon(context)) === null) return 'it applies when the daemon starts'
     await context.service.reloadSettings({})
@@ -144,7 +148,7 @@ async function applyChange(context: Context, name: string): Promise<string> {
     // The file is written. A daemon that is busy or of an earlier release finds it by itself.
     return later
   }
-  if (name === 'hostsFile') return `to write the names now, restart: ${daemonRemedies(context.dir).restart}`
+  if (name === 'hostsFile') return `to write the names now, restart: ${restart}`
   if (name === 'cpus' && process.getuid?.() !== 0)
     return 'it applies to VIOLINs that start on this host from now on'
   return delayed.has(name) ? later : 'no restart is needed: the daemon has applied it'

@@ -38,6 +38,7 @@ export interface SettingsFile {
   readonly netns?: boolean
   readonly relay?: boolean
   readonly mapPorts?: boolean
+  readonly mdns?: boolean
   readonly exit?: boolean
   readonly exitExcept?: readonly string[]
   readonly moveMemory?: boolean
@@ -131,6 +132,10 @@ const fields = {
   mapPorts: z.boolean().exactOptional().meta({
     description:
       'Whether this host asks the router of its network to forward its ports, by PCP, NAT-PMP or UPnP; default: false. Other members then reach it directly'
+  }),
+  mdns: z.boolean().exactOptional().meta({
+    description:
+      'Whether this host announces itself on its LAN by mDNS, and looks for members there; default: true. It applies when the daemon starts'
   }),
   exit: z.boolean().exactOptional().meta({
     description:

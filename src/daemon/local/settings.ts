@@ -91,6 +91,7 @@ export class Settings {
       insecureRegistries,
       relay,
       mapPorts,
+      mdns: this.mdns,
       exit: this.#file.exit ?? false,
       exitExcept: this.#file.exitExcept ?? [],
       moveMemory,
@@ -114,6 +115,11 @@ export class Settings {
   /** Returns whether this host asks its router to forward ports. */
   get mapPorts(): boolean {
     return this.#file.mapPorts ?? false
+  }
+
+  /** Returns whether this host announces itself and looks for members by mDNS. */
+  get mdns(): boolean {
+    return this.#file.mdns ?? true
   }
 
   /** Returns whether this host saves the programs of machines that move to another host. */
