@@ -17,6 +17,7 @@ import { networkTopology } from '#core/layout/networks.ts'
 import { resolveTopology } from '#core/layout/resolve.ts'
 import { type Forward, isResponseTo, respond } from '#daemon/dns/answers.ts'
 import { Forwarder, maxClientForwarded, nameServersIn } from '#daemon/dns/forwarder.ts'
+import { hasListener } from '#daemon/dns/resolved.ts'
 import { maxClientConnections, startDnsServer } from '#daemon/dns/server.ts'
 
 const topology = networkTopology('home', '10.84.3.0/25', 'members', 'fd12:3456:789a::/64')
@@ -196,4 +197,12 @@ test('reads name servers as the C library does', () => {
     '# nameserver 192.0.2.9\nnameserver 192.0.2.1 # first\nnameserver x\nnameserver\tfe80::1%eth0\n'
   assert.deepEqual(nameServersIn(text), ['192.0.2.1', 'fe80::1%eth0'])
   assert.deepEqual(nameServersIn(''), ['127.0.0.1'])
+})
+
+test('a connection to the systemd-resolved of another namespace does not count as its listener', () => {
+  const path = '/run/systemd/resolve/io.systemd.Resolve'
+  const connection = `00000000eb3ec960: 00000003 00000000 00000000 0001 03 33893 ${path}\n`
+  const listener = `00000000daccd355: 00000002 00000000 00010000 0001 01   877 ${path}\n`
+  assert.equal(hasListener(connection, path), false)
+  assert.equal(hasListener(connection + listener, path), true)
 })
