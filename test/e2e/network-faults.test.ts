@@ -45,11 +45,18 @@ test('an interface gets its address and its link back from the daemon', async ()
   }
 })
 
-test('a member is not renamed in silence', async () => {
-  refused(
-    await h2.runViolin(['network', 'join', 'home', '--name', 'other']),
-    /this host is named h2.*violin rename other/
-  )
+test('another --name for a member is a warning, and renames nothing', async () => {
+  for (const [host, verb] of [
+    [h1, 'create'],
+    [h2, 'join']
+  ] as const) {
+    const { stderr } = succeeded(await host.runViolin(['network', verb, 'home', '--name', 'other']))
+    assert.match(
+      stderr,
+      new RegExp(`^warning: this host keeps its name ${host.name},.*violin rename other$`, 'm')
+    )
+    assert.doesNotMatch(await host.violin('hosts'), /^other /m)
+  }
 })
 
 test('a file without `admit:` and `ipv6:` changes nothing of a private network', async () => {

@@ -32,17 +32,15 @@ export async function ensureHost(context: Context, options: NewHost): Promise<vo
       reportLine('this computer also runs the host of root: sudo reaches that one')
   }
   await ensureDaemon(context)
-  await assertNamed(context, options)
+  await warnOfOtherName(context, options)
 }
 
-/** Throws ViolinError `refused` if the options would give a member another name. */
-export async function assertNamed({ service }: Context, { name }: NewHost): Promise<void> {
+/** Warns if the options name a member differently. It keeps its name, so that a script can repeat its command. */
+export async function warnOfOtherName({ service }: Context, { name }: NewHost): Promise<void> {
   const current = name === undefined ? name : (await service.about({})).name
   if (current !== name)
-    throw new ViolinError(
-      'refused',
-      `this host is named ${current}, and --name names only a new host`,
-      `omit --name, or rename it: violin rename ${name}`
+    reportLine(
+      `warning: this host keeps its name ${current}, because --name names only a new host; to rename it: violin rename ${name}`
     )
 }
 

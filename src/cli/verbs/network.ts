@@ -7,7 +7,7 @@ import { milliseconds, table } from '#terminal/table.ts'
 import type { Context } from '../base/context.ts'
 import { describePath } from '../base/path.ts'
 import { showProgress } from '../base/progress.ts'
-import { assertNamed, assertRoot, ensureHost, joinMesh } from '../base/setup.ts'
+import { assertRoot, ensureHost, joinMesh, warnOfOtherName } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
 import { device, portal, printDevices } from './network-device.ts'
 import { warningLines, announceFlag, type JsonFlag, jsonFlag, nameFlag, networkArgument } from './common.ts'
@@ -151,7 +151,7 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
   async func({ via = [], ...flags }, what) {
     const isInvite = what.startsWith(tokenPrefix) || what.startsWith('@') || what === '-'
     if (isInvite) await joinMesh(this, await readToken(what), { via, ...nameOf(flags) })
-    else await assertNamed(this, flags)
+    else await warnOfOtherName(this, flags)
     const joining = this.service.joinNetwork({ ...optionsOf(flags), ...(isInvite ? {} : { name: what }) })
     await showProgress(joining, flags.json === true, 'looking for the private network')
   }
