@@ -138,7 +138,7 @@ export class EntityChanges {
       const text =
         added === null
           ? `removed ${removed} from ${entity}`
-          : `added ${added.name} of ${entity} on ${added.lan}: ${added.ips.join(', ')}`
+          : `added ${added.name} of ${entity} on ${added.lan}: ${added.ips.join(', ') || 'no address'}`
       yield { kind: 'done', text }
       return
     }
