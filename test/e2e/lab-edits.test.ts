@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { inside, meshOf } from './world.ts'
+import { inside, meshOf, refused, succeeded } from './world.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'violin-lab-edits-'))
 const lab = await meshOf('p1')
@@ -38,7 +38,8 @@ test('the scripts of a device run again for a link that is moved, or added late'
   await shell('moved/a', 'test -e /tmp/mark && ping -c 1 -W 10 10.1.0.2')
   await apply('moved', { 'lab.conf': 'a[0]=left\na[1]=spare\na[2]=late\nb[0]=left\n' })
   assert.match(await shell('moved/a', 'touch /tmp/mark; ip addr show eth2'), /10\.2\.0\.1/)
-  await home.violin('nic', 'add', 'moved/a', '--lan', 'spare')
+  const { stderr } = succeeded(await home.runViolin(['nic', 'add', 'moved/a', '--lan', 'spare']))
+  assert.match(stderr, / added eth3 of a on spare: no address$/m)
   await shell('moved/a', 'test -e /tmp/mark')
   assert.doesNotMatch(await home.violin('show', 'moved'), /without the files/)
 })
@@ -95,4 +96,26 @@ test('a new link leaves the kernel settings and the other interfaces of a device
   const before = await state()
   await apply('kept', { 'lab.conf': `${conf}r[2]=third\n` })
   assert.equal(await state(), before)
+})
+
+test('a script applies a lab from a new folder with a warning, unless that deletes kept files', async () => {
+  const applyFrom = (checkout: string) => {
+    const folder = join(work, checkout, 'job')
+    mkdirSync(folder, { recursive: true })
+    writeFileSync(join(folder, 'lab.conf'), 'a[0]=A\n')
+    return home.runViolin(['apply', folder, '--driver', 'netns', '--pull', 'never'])
+  }
+  succeeded(await applyFrom('first'))
+  assert.match(
+    succeeded(await applyFrom('second')).stderr,
+    /^warning: job is the lab of \S+first\/job, and is replaced/m
+  )
+  assert.doesNotMatch(succeeded(await applyFrom('second')).stderr, /is the lab of/)
+
+  // An edit, as in the dashboard, names no folder.
+  const input = 'name: job\ndriver: netns\nlans: { lan: {} }\nhosts: { a: { lan: lan, keep: true } }\n'
+  succeeded(await home.runViolin(['apply', '-'], { input }))
+  await shell('job/a', 'touch /root/work')
+  refused(await applyFrom('third'), /second\/job, and the kept files of a would be deleted; .* --yes/)
+  await shell('job/a', 'ls /root/work')
 })

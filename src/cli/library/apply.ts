@@ -91,7 +91,11 @@ export async function applySource(
   })
   const clash = replace ? null : await findOtherLab(host.service, request)
   if (clash !== null)
-    throw new ViolinError('refused', clash, 'run both with the option `name`, or use the option `replace`')
+    throw new ViolinError(
+      'refused',
+      clash.text,
+      'run both with the option `name`, or use the option `replace`'
+    )
   const rows = withExecPlaces(host.service.apply({ ...request, wait, timeoutMs }), execPlaces)
   for await (const row of withFolderSync(rows, host, request.topology)) onProgress?.(row)
   return request.topology.name
@@ -108,10 +112,15 @@ export function imageSources(
 }
 
 /** Describes the other VIOLIN of the same name that a lab would replace; null: none. */
-export async function findOtherLab(service: Service, request: PlanRequest): Promise<string | null> {
+export async function findOtherLab(
+  service: Service,
+  request: PlanRequest
+): Promise<{ readonly text: string; readonly plan: Plan } | null> {
   const { name, labFolder } = request.topology
   if (labFolder === undefined || !(await service.list({})).some((row) => row.name === name)) return null
-  return describeClash(await service.plan(request))
+  const plan = await service.plan(request)
+  const text = describeClash(plan)
+  return text === null ? null : { text, plan }
 }
 
 export function describeClash({ name, replacesLab, replacesViolin }: Plan): string | null {

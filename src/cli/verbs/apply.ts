@@ -7,9 +7,11 @@ import {
 import type { Service } from '#api/contract.ts'
 import type { Progress, ShowEntity } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import { listFirst } from '#core/base/list-first.ts'
+import { printable } from '#core/base/printable.ts'
 import { driverTraits, isMachine } from '#core/spec/drivers.ts'
 import type { Topology } from '#core/spec/spec.ts'
-import { report } from '#terminal/print.ts'
+import { report, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { noticeOnInterrupt } from '../base/interruption.ts'
 import { formatPlan } from '../base/plan-text.ts'
@@ -45,6 +47,9 @@ export interface ApplyFlags
   readonly pull: PullPolicy
   readonly yes?: boolean
 }
+
+/** Machines that an error names. */
+const maxNamed = 5
 
 export const fileArgument: TypedPositionalParameters<[file?: string], Context> = {
   kind: 'tuple',
@@ -156,13 +161,29 @@ async function* withKernelWarning(
   }
 }
 
-/** Asks before a lab replaces another VIOLIN of its name. Without a terminal, throws ViolinError `refused`. */
+/**
+ * Asks before a lab replaces another VIOLIN of its name. Without a terminal, it only warns of a lab from another folder that
+ * has one of these machines, because CI checks a lab out anew for each run. Throws ViolinError `refused` for any other
+ * VIOLIN, and if kept files would be deleted.
+ */
 async function confirmOtherLab({ service }: Context, request: Parameters<Service['plan']>[0]): Promise<void> {
   const clash = await findOtherLab(service, request)
   if (clash === null) return
-  if (!process.stdin.isTTY)
-    throw new ViolinError('refused', clash, 'run both with --name NAME, or replace it with --yes')
-  await confirm(`${clash}; --name NAME runs both. Replace it?`, false)
+  const { text, plan } = clash
+  if (process.stdin.isTTY) return confirm(`${text}; --name NAME runs both. Replace it?`, false)
+  const remedy = 'run both with --name NAME, or replace it with --yes'
+  const deleted = plan.steps.filter(({ keptFiles }) => keptFiles === 'deleted').map(({ name }) => name)
+  if (deleted.length > 0)
+    throw new ViolinError(
+      'refused',
+      `${text}, and the kept files of ${listFirst(deleted, maxNamed)} would be deleted`,
+      remedy
+    )
+  const sharesEntity = plan.steps.some(
+    ({ what, kind }) => what === 'entity' && kind !== 'add' && kind !== 'remove'
+  )
+  if (plan.replacesLab === undefined || !sharesEntity) throw new ViolinError('refused', text, remedy)
+  reportLine(printable(`warning: ${text}, and is replaced; --name NAME runs both`))
 }
 
 /** States of an entity that has files and processes. */

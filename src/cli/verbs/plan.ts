@@ -46,7 +46,7 @@ export const plan: Command<Context> = buildCommand<
     else print(styled(formatPlan(planned), isNew(planned) ? formatWiring(topology) : ''))
     const clash = describeClash(planned)
     if (json !== true && clash !== null)
-      reportLine(printable(`${clash}; \`apply\` asks before it replaces it`))
+      reportLine(printable(`${clash}; at a terminal, \`apply\` asks before it replaces it`))
     const { refused } = planned
     if (refused !== undefined) throw new ViolinError('refused', refused.message, refused.remedy)
   }
