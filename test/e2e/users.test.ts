@@ -2,7 +2,15 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { globSync, lstatSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  globSync,
+  lstatSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
@@ -148,6 +156,9 @@ test('private files of users count towards the limit, and are deleted', async ()
   const big = (): string => execFileSync('find', [home.folder, '-size', '+16M', '-name', 'a']).toString()
   await fill('/shared/bob')
   await failure()
+  // The machine can be stopped in the middle of its write, below twice the limit, where it may start again.
+  for (const path of globSync(join(home.folder, 'kept/*/files/*/bob/a')))
+    appendFileSync(path, Buffer.alloc(32 * 2 ** 20))
   refused(await home.runViolin(['restart', 'net/kept']), /remove the folder from the topology/)
   assert.notEqual(big(), '')
   await apply(home, machines('p1').replace(', shared: { /shared: "" }', ''))
