@@ -1,34 +1,10 @@
-/**
- * The parts of the command line that programs rely on: commands with their flags, exit status, and the fields of
- * `--json`.
- */
-import { type Application, type CommandContext, generateHelpTextForAllCommands } from '@stricli/core'
+/** The fields that commands print with `--json`, on which programs rely. */
 import type { Show } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
 
 /** The form of a JSON value: its type names, or the forms of an object's fields or a list's items. */
 export type Shape = readonly string[] | { readonly fields: Shapes } | { readonly items: Shape }
 export type Shapes = { readonly [name: string]: Shape }
-
-export interface CommandLine {
-  /** Flags of each command. */
-  readonly flags: Readonly<Record<string, readonly string[]>>
-  /** Exit status of each error code. */
-  readonly status: Readonly<Record<string, number>>
-  /** What each command prints with `--json`. */
-  readonly json: Shapes
-}
-
-/** Returns the flags of each command. */
-export function flagsOf(app: unknown): CommandLine['flags'] {
-  const help = generateHelpTextForAllCommands(app as Application<CommandContext>)
-  return Object.fromEntries(
-    help.map(([command, text]) => [
-      command,
-      [...new Set<string>(text.match(/(?<=[\s[])--[a-z][\w-]*/g))].toSorted()
-    ])
-  )
-}
 
 /** Returns the form of a value. The items of a list share one form with the fields of all of them. */
 export function shapeOf(value: unknown): Shape {

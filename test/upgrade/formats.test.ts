@@ -1,11 +1,17 @@
-/** Release 0.2.0 introduced the record formats 2 to 6. Its host folders open whole, and its hosts run such records of today. */
+/**
+ * Release 0.2.0 introduced the record formats 2 to 6, and 0.3.0 the formats 7 to 19. Their host folders open whole, and
+ * their hosts run such records of today.
+ */
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
-import { buildRelease } from './release.ts'
+import { unpackRelease } from './release.ts'
 
 /** A topology with words of the formats 2, 5 and 6. Its variables make the record large enough for format 4. */
 const topology = (name: string, port: number): string => `
@@ -40,7 +46,7 @@ async function contentOf(host: LabHost, name: string): Promise<object> {
 }
 
 test('records of release 0.2.0 run after an upgrade and a reboot, and its hosts run those of today', async () => {
-  using release = buildRelease('0.2.0')
+  using release = unpackRelease('0.2.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
   const [h1, h2] = [lab.host('h1'), lab.host('h2')]
   for (const host of lab.hosts) host.program = release.program
@@ -98,4 +104,73 @@ test('records of release 0.2.0 run after an upgrade and a reboot, and its hosts 
     ]
   })
   assert.equal(await restarts('new/b', 'remove', 'new/b', 'eth1'), true)
+})
+
+/** With its random text, the record is large even when it is packed. */
+const noise = ['a', 'b', 'c'].map(() => `env: { NOISE: x${randomBytes(15_000).toString('hex')} }`)
+
+/** A topology with words of the formats 7, 9 to 12, and 17 to 19. */
+const laterTopology = (name: string): string => `
+name: ${name}
+defaults: { driver: netns, keep: true }
+lans: { lan1: { subnet: 10.0.0.0/24, switching: hub } }
+hosts:
+  a: { lan: lan1, on: h1, users: true, shared: { /shared: "" }, ${noise[0]} }
+  b: { lan: lan1, on: h2, users: true, alias: B_1, wait: 1s, ${noise[1]} }
+  c: { nics: [{ lan: lan1, link: { corrupt: 1% } }], on: h2, ${noise[2]} }
+`
+
+test('records of release 0.3.0 run after an upgrade and a reboot, and its hosts run those of today', async () => {
+  using release = unpackRelease('0.3.0')
+  await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
+  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  for (const host of lab.hosts) {
+    host.program = release.program
+    // That release can write the names of a lab to the computer's /etc/hosts.
+    writeFileSync(join(host.folder, 'settings.json'), JSON.stringify({ hostsFile: null }))
+  }
+  await lab.foundMesh()
+  // Access rules are format 13, a role is format 8, and a checkpoint format 16.
+  await h1.violin('network', 'create', 'home', '--subnet', '10.84.3.0/24')
+  await h2.violin('network', 'join', 'home')
+  await apply(
+    h1,
+    `${await h1.violin('network', 'export', 'home')}access: { rules: [{ from: h2, to: h1 }] }\n`
+  )
+  await apply(h1, laterTopology('old'))
+  await h1.violin('share', 'old', '--with', 'h2', '--role', 'operator')
+  await inside(
+    h1,
+    'old/a',
+    'sh',
+    '-ec',
+    'echo saved >/root/note; chown 1000 /root/note; echo common >/shared/note'
+  )
+  await h1.violin('checkpoint', 'old')
+  await inside(h1, 'old/a', 'sh', '-c', 'echo later >/root/note')
+  const before = await contentOf(h1, 'old')
+
+  await h1.killAll()
+  h1.program = violinProgram()
+  await h1.startDaemon()
+  await until(
+    'the network as before',
+    () => contentOf(h1, 'old'),
+    (now) => isDeepStrictEqual(now, before)
+  )
+  const { stderr } = succeeded(await h1.runViolin(['apply', '-'], { input: laterTopology('old') }))
+  assert.match(stderr, /is unchanged/)
+  const notes = 'cat /root/note /shared/note; stat -c %u /root/note'
+  assert.equal(await inside(h2, 'old/a', 'sh', '-ec', notes), 'later\ncommon\n1000')
+  await h1.violin('rollback', 'old', '--yes')
+  assert.equal(await inside(h1, 'old/a', 'cat', '/root/note'), 'saved')
+  await until(
+    'the private network',
+    () => h2.run(['ping', '-c', '1', '-W', '2', '10.84.3.1']),
+    ({ status }) => status === 0
+  )
+  assert.notEqual((await h1.run(['ping', '-c', '1', '-W', '2', '10.84.3.2'])).status, 0)
+
+  await apply(h1, laterTopology('new'))
+  for (const name of ['old', 'new']) await inside(h1, `${name}/a`, 'ping', '-c', '1', '-w', '30', 'B_1')
 })

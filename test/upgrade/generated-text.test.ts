@@ -12,9 +12,9 @@ import { routingModes } from '#core/spec/words.ts'
 import { legacySpec } from '#daemon/slices/legacy-spec.ts'
 import type * as change from '#core/run/machine-change.ts'
 import { entity, host, id, lan, rank, router, topology } from '../core/topologies.ts'
-import { buildRelease } from './release.ts'
+import { unpackRelease } from './release.ts'
 
-using release = buildRelease('0.1.0')
+using release = unpackRelease('0.1.0')
 const source = join(release.folder, 'src')
 const { partOf } = (await import(join(source, 'core/reconcile.ts'))) as { readonly partOf: typeof localPart }
 const { sameMachine, isLiveChange } = (await import(join(source, 'slice/machines/change.ts'))) as {

@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { joinMesh, Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
-import { buildRelease } from './release.ts'
+import { unpackRelease } from './release.ts'
 
 const values = ['a', 'b', 'c'].map(() => randomBytes(15_000).toString('hex'))
 const topology = `
@@ -21,7 +21,7 @@ hosts:
 `
 
 test('a large record is refused with a host of release 0.2.0, is shared and changed without it, and outlasts a rollback and a restore', async () => {
-  using release = buildRelease('0.2.0')
+  using release = unpackRelease('0.2.0')
   await using lab = await Lab.create(['h1', 'h2', 'spare'].map((name) => ({ name, delayMs: nearMs })))
   const [h1, h2, spare] = [lab.host('h1'), lab.host('h2'), lab.host('spare')]
   await h1.violin('init', '--name', 'h1')

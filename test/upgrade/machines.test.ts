@@ -9,7 +9,7 @@ import { violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { inside, jails, nearMs, show, succeeded, until } from '../e2e/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
-import { buildRelease, versions } from './release.ts'
+import { unpackRelease, type Version, versions } from './release.ts'
 
 /** The router runs all services whose generated text differs between the releases. */
 const topology = `
@@ -29,10 +29,16 @@ hosts:
       files: { /srv/reply: dos.txt, /etc/motd: dos.txt } }
 `
 
+/** Values that a release reads from the file in another way than this one. */
+const keptValues: Partial<Record<Version, string>> = {
+  '0.1.0': 'FLAG=true, RATE=0.5, /etc/motd, run',
+  '0.2.0': '/srv/reply'
+}
+
 for (const version of versions)
   test(`an upgraded daemon adopts the machines of release ${version} without a restart`, async () => {
     await using stack = new AsyncDisposableStack()
-    const release = stack.use(buildRelease(version))
+    const release = stack.use(unpackRelease(version))
     const work = mkdtempSync(join(tmpdir(), 'violin-upgrade-'))
     stack.defer(() => rmSync(work, { recursive: true, force: true }))
     const lab = stack.use(await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs }))))
@@ -65,12 +71,10 @@ for (const version of versions)
       ({ state, stale }) => state === 'running' && stale.length === 0
     )
     assert.equal(isAdopted.state, 'running')
-    const kept = version === '0.1.0' ? 'FLAG=true, RATE=0.5, /etc/motd, run' : '/srv/reply'
+    const kept = keptValues[version]
     const unchanged = await apply(topology)
-    assert.ok(
-      unchanged.includes(`net: nothing to change\ntexts: kept from an earlier release: ${kept};`),
-      unchanged
-    )
+    assert.match(unchanged, /net: nothing to change$/m)
+    assert.equal(/^texts: kept from an earlier release: (.*?);/m.exec(unchanged)?.[1], kept, unchanged)
     // A new version of the record is also compared with the running machines.
     await apply(`${topology}  c: { lan: inside, on: h2 }\n`)
 
@@ -83,7 +87,8 @@ for (const version of versions)
     await h1.violin('restart', 'net/a')
     await inside(h2, 'net/b', 'ping', '-c', '3', '-W', '5', '10.0.1.2')
 
-    assert.match(await apply(topology, '--update'), /^texts: converted to Unix text .*: \/etc\/motd, run$/m)
+    if (kept !== undefined)
+      assert.match(await apply(topology, '--update'), /^texts: converted to Unix text .*: \/etc\/motd, run$/m)
     const values = await inside(h1, 'net/texts', 'sh', '-c', 'cat /srv/reply /etc/motd; echo $FLAG $RATE')
     assert.equal(values, '# one\r\n# one\nTrue 0.50')
   })

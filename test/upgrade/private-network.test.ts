@@ -8,7 +8,7 @@ import { doorLeaseMs } from '#daemon/doors/lease.ts'
 import { type LabHost, type Outcome, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { killSlices, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
-import { buildRelease } from './release.ts'
+import { unpackRelease } from './release.ts'
 
 const reachesOwner = (host: LabHost, address = '10.84.3.1'): Promise<unknown> =>
   until(
@@ -18,7 +18,7 @@ const reachesOwner = (host: LabHost, address = '10.84.3.1'): Promise<unknown> =>
   )
 
 test('a private network works after an upgrade from 0.2.0, and after the way back', async () => {
-  using release = buildRelease('0.2.0')
+  using release = unpackRelease('0.2.0')
   await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
   const [h1, h2] = [lab.host('h1'), lab.host('h2')]
   for (const host of lab.hosts) {
@@ -72,7 +72,7 @@ test('a private network works after an upgrade from 0.2.0, and after the way bac
 })
 
 test('a member of release 0.2.0 makes a join and a new name depend on the owner', async () => {
-  using release = buildRelease('0.2.0')
+  using release = unpackRelease('0.2.0')
   await using lab = await Lab.create(['h1', 'h2', 'h3', 'h4'].map((name) => ({ name, delayMs: nearMs })))
   const [h1, h2, h3, h4] = [lab.host('h1'), lab.host('h2'), lab.host('h3'), lab.host('h4')]
   h2.program = release.program
@@ -115,7 +115,7 @@ test('a member of release 0.2.0 makes a join and a new name depend on the owner'
 })
 
 test('access rules refuse a member of release 0.2.0, and replace its slice after the upgrade', async () => {
-  using release = buildRelease('0.2.0')
+  using release = unpackRelease('0.2.0')
   await using lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
   const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
   h2.program = h3.program = release.program

@@ -1,7 +1,8 @@
 /**
- * Records the command line of release 0.1.0 and the messages of its hosts, with which this release must be compatible:
+ * Records the messages of hosts of release 0.1.0, with which this release must be compatible:
  * bin/run test/upgrade/record.ts
  */
+import { execFileSync } from 'node:child_process'
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { HostId, HostKey, ViolinId } from '#core/base/ids.ts'
@@ -15,9 +16,9 @@ import type { encodeLine } from '#slice/json-lines.ts'
 import type { createKeyShare, deriveTrunkSession } from '#slice/trunk-keys.ts'
 import type { allocate } from '#syscalls/libc.ts'
 import { apply, nearMs } from '../e2e/world.ts'
-import { type CommandLine, flagsOf, playCommands, shapeOf } from './command-line.ts'
+import { playCommands, shapeOf } from './command-line.ts'
 import { messageFormats, type ReleasedMessages } from './messages.ts'
-import { addImage, buildRelease } from './release.ts'
+import { addImage, unpackRelease } from './release.ts'
 
 /** Messages of one kind that are recorded, the longest of different form. */
 const samplesPerKind = 3
@@ -147,15 +148,17 @@ async function playRareRequests(h1: LabHost, h2: LabHost): Promise<void> {
   await h1.violin('delete', 'both', '--yes')
 }
 
-let log = ''
-using release = buildRelease('0.1.0', (folder) => addTaps(folder, (log = join(folder, 'messages.log'))))
+using release = unpackRelease('0.1.0')
+const log = join(release.folder, 'messages.log')
+addTaps(release.folder, log)
+execFileSync(process.execPath, ['tools/bundle.ts'], { cwd: release.folder })
 await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
 for (const host of lab.hosts) host.program = release.program
 await lab.foundMesh()
 const load: Module = (path) => import(join(release.folder, 'src', path)) as Promise<never>
 await addImage(release, lab.host('h1').folder)
 await playRareRequests(lab.host('h1'), lab.host('h2'))
-const json = await playCommands(lab.host('h1'), lab.host('h2'))
+await playCommands(lab.host('h1'), lab.host('h2'))
 const formats = await messageFormats(release.folder)
 const identity = readFileSync(join(lab.host('h1').folder, 'identity/host.json'), 'utf8')
 const recorded: ReleasedMessages = {
@@ -173,12 +176,4 @@ const recorded: ReleasedMessages = {
   sent: chosen(log),
   trunk: await sealDatagrams(load)
 }
-const { buildApp } = (await import(join(release.folder, 'src/cli/app.ts'))) as {
-  buildApp: (run: () => number) => unknown
-}
-const { errorCodes } = (await import(join(release.folder, 'src/core/errors.ts'))) as {
-  errorCodes: CommandLine['status']
-}
-const commands: CommandLine = { flags: flagsOf(buildApp(() => 1)), status: errorCodes, json }
-for (const [name, value] of Object.entries({ commands, messages: recorded }))
-  writeFileSync(join(import.meta.dirname, `released-${name}.json`), `${JSON.stringify(value, null, 2)}\n`)
+writeFileSync(join(import.meta.dirname, 'released-messages.json'), `${JSON.stringify(recorded, null, 2)}\n`)

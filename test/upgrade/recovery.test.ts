@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { apply, nearMs, show, succeeded, until } from '../e2e/world.ts'
-import { buildRelease } from './release.ts'
+import { unpackRelease } from './release.ts'
 
 const reaches = (host: LabHost, address: string): Promise<unknown> =>
   until(
@@ -22,7 +22,7 @@ const onH3 = (machines: readonly string[]): string =>
   })
 
 test('a successor works with members of 0.2.0, and starts after a rollback', async () => {
-  using release = buildRelease('0.2.0')
+  using release = unpackRelease('0.2.0')
   await using lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
   const [h1, h2, h3] = [lab.host('h1'), lab.host('h2'), lab.host('h3')]
   for (const host of lab.hosts) {

@@ -5,10 +5,10 @@ import type { HostPing, HostRow } from '#api/results.ts'
 import { until } from '../e2e/world.ts'
 import { tryPair } from '../net/nat/pairs.ts'
 import { Sites } from '../net/nat/sites.ts'
-import { buildRelease } from './release.ts'
+import { unpackRelease } from './release.ts'
 
 test('a host of release 0.1.0 relays nothing, and works with relayed hosts in one mesh', async () => {
-  using release = buildRelease('0.1.0')
+  using release = unpackRelease('0.1.0')
   await using sites = await Sites.create([
     { nat: 'public', hosts: ['former'] },
     { nat: 'public', hosts: ['office'] },

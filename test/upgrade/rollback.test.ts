@@ -8,7 +8,7 @@ import type { HostRow, ImageRow } from '#api/results.ts'
 import { type LabHost, violinProgram } from '#lab/host.ts'
 import { joinMesh, Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, show, succeeded, until } from '../e2e/world.ts'
-import { addImage, buildRelease, versions } from './release.ts'
+import { addImage, unpackRelease, versions } from './release.ts'
 
 /** Every setting of release 0.1.0. */
 const settings = {
@@ -48,7 +48,7 @@ async function contentOf(host: LabHost): Promise<object> {
 
 for (const version of versions)
   test(`hosts that are upgraded from ${version}, go back and are upgraded again keep all data and machines`, async () => {
-    using release = buildRelease(version)
+    using release = unpackRelease(version)
     const today = violinProgram()
     await using lab = await Lab.create(
       ['h1', 'h2', 'lost', 'late'].map((name) => ({ name, delayMs: nearMs }))
@@ -104,3 +104,19 @@ for (const version of versions)
     await h1.violin('link', 'set', 'net/a:eth0', '--delay', '1ms')
     await h1.violin('delete', 'net', '--yes')
   })
+
+test('release 0.3.0 does not start with `mdns`, which it would disobey, and starts once that is unset', async () => {
+  using release = unpackRelease('0.3.0')
+  await using lab = await Lab.create([{ name: 'h1', delayMs: nearMs }])
+  const host = lab.host('h1')
+  await host.violin('init', '--name', 'h1')
+  await host.violin('settings', 'set', 'mdns', 'false')
+  await host.startDaemon()
+  await host.stopDaemon()
+  host.program = release.program
+  await assert.rejects(host.startDaemon(), /settings\.json is not valid: unknown setting mdns/)
+  host.program = violinProgram()
+  await host.violin('settings', 'unset', 'mdns')
+  host.program = release.program
+  await host.startDaemon()
+})

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, refused, show } from '../e2e/world.ts'
-import { buildRelease } from './release.ts'
+import { unpackRelease } from './release.ts'
 
-const release = buildRelease('0.2.0')
+const release = unpackRelease('0.2.0')
 const lab = await Lab.create(['ada', 'bob', 'old'].map((name) => ({ name, delayMs: nearMs })))
 after(async () => {
   await lab[Symbol.asyncDispose]()

@@ -5,9 +5,9 @@ import type { Trace } from '#core/trace/result.ts'
 import type { Outcome } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
 import { apply, inside, nearMs, refused, remove, show, succeeded, until } from '../e2e/world.ts'
-import { buildRelease } from './release.ts'
+import { unpackRelease } from './release.ts'
 
-const release = buildRelease('0.2.0')
+const release = unpackRelease('0.2.0')
 const lab = await Lab.create(['p1', 'p2', 'p3', 'old'].map((name) => ({ name, delayMs: nearMs })))
 after(async () => {
   await lab[Symbol.asyncDispose]()

@@ -5,7 +5,7 @@ import type { HostRow } from '#api/results.ts'
 import { joinMesh, Lab } from '#lab/lab.ts'
 import { restartOn, setDay } from '../e2e/calendar.ts'
 import { apply, exec, nearMs, show, until } from '../e2e/world.ts'
-import { buildRelease, versions } from './release.ts'
+import { unpackRelease } from './release.ts'
 
 const topology = `
 name: lab
@@ -14,9 +14,10 @@ lans: { lan: { subnet: 10.0.0.0/24 } }
 hosts: { a: { lan: lan, on: ada, ip: 10.0.0.1 }, b: { lan: lan, on: bob, ip: 10.0.0.2 } }
 `
 
-for (const version of versions)
+// In later releases, memberships and VIOLINs do not expire.
+for (const version of ['0.1.0', '0.2.0'] as const)
   test(`a mesh of release ${version} keeps its VIOLIN and admits hosts five years after an upgrade`, async () => {
-    using release = buildRelease(version)
+    using release = unpackRelease(version)
     await using lab = await Lab.create(
       ['founder', 'ada', 'bob', 'out'].map((name) => ({ name, delayMs: nearMs }))
     )
