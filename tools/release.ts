@@ -19,8 +19,9 @@ interface Sbom {
   readonly dependencies: readonly { readonly ref: string; readonly dependsOn: readonly string[] }[]
 }
 
-/** Returns the changelog with its unreleased part under a version. Throws if there is none. */
+/** Returns the changelog with its unreleased part under a version. Throws if there is none, and its first part is another version. */
 export function releaseChangelog(text: string, version: string): string {
+  if (/^## (.*)$/m.exec(text)?.[1] === version) return text
   if (!text.includes(unreleased))
     throw new Error('CHANGELOG.md has no part `## Unreleased`: describe the release there')
   return text.replace(unreleased, `## ${version}\n`)
@@ -66,8 +67,10 @@ function release(wanted: string): void {
   const path = join(root, 'CHANGELOG.md')
   const changelog = readFileSync(path, 'utf8')
   releaseChangelog(changelog, wanted)
-  // npm rejects invalid versions and the current one.
-  const version = npm('version', wanted, '--no-git-tag-version', '--ignore-scripts').trim().replace(/^v/, '')
+  // npm rejects invalid versions. The current one is that of a release that was begun under its number.
+  const version = npm('version', wanted, '--allow-same-version', '--no-git-tag-version', '--ignore-scripts')
+    .trim()
+    .replace(/^v/, '')
   writeFileSync(path, releaseChangelog(changelog, version))
   const python = readFileSync(pythonManifest, 'utf8')
   writeFileSync(pythonManifest, python.replace(/^version = .*$/m, `version = "${version}"`))

@@ -10,6 +10,7 @@ test('a release takes over the open part of the changelog, and needs one', () =>
   const text = '# Changelog\n\n## Unreleased\n- new\n\n## 0.1.0\n- old\n'
   const released = releaseChangelog(text, '0.2.0')
   assert.equal(released, '# Changelog\n\n## 0.2.0\n- new\n\n## 0.1.0\n- old\n')
+  assert.equal(releaseChangelog(released, '0.2.0'), released)
   assert.throws(() => releaseChangelog(released, '0.3.0'), /has no part `## Unreleased`/)
 })
 
