@@ -8,7 +8,7 @@ import type { NetworkShow } from '#api/results.ts'
 import type { Check } from '#api/tasks.ts'
 import type { LabHost } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
-import { nearMs, refused, succeeded, until } from './world.ts'
+import { meshOf, nearMs, refused, succeeded, until } from './world.ts'
 
 const lab = await Lab.create(['h1', 'h2', 'h3'].map((name) => ({ name, delayMs: nearMs })))
 after(() => lab[Symbol.asyncDispose]())
@@ -46,17 +46,13 @@ test('an interface gets its address and its link back from the daemon', async ()
 })
 
 test('another --name for a member is a warning, and renames nothing', async () => {
-  for (const [host, verb] of [
-    [h1, 'create'],
-    [h2, 'join']
-  ] as const) {
-    const { stderr } = succeeded(await host.runViolin(['network', verb, 'home', '--name', 'other']))
-    assert.match(
-      stderr,
-      new RegExp(`^warning: this host keeps its name ${host.name},.*violin rename other$`, 'm')
-    )
-    assert.doesNotMatch(await host.violin('hosts'), /^other /m)
+  await using other = await meshOf('solo')
+  const solo = other.host('solo')
+  for (const verb of ['create', 'join']) {
+    const { stderr } = succeeded(await solo.runViolin(['network', verb, 'home', '--name', 'other']))
+    assert.match(stderr, /^warning: this host keeps its name solo,.*violin rename other$/m)
   }
+  assert.match(await solo.violin('hosts'), /^solo /m)
 })
 
 test('a file without `admit:` and `ipv6:` changes nothing of a private network', async () => {
