@@ -99,7 +99,8 @@ for (const version of versions)
       await inside(h1, 'net/a', 'ping', '-c', '2', '10.0.0.2')
       await inside(h1, 'net/a', 'cat', '/tmp/mark')
     }
-    assert.equal((await show(h1, 'net')).version, first + 1)
+    // Only a record that would expire is signed again.
+    assert.equal((await show(h1, 'net')).version, version < '0.3.0' ? first + 1 : first)
     await joinMesh(late, token)
     await h1.violin('link', 'set', 'net/a:eth0', '--delay', '1ms')
     await h1.violin('delete', 'net', '--yes')
