@@ -1,16 +1,25 @@
 /**
  * Fetches the guest system of this machine's processor into guest-system/, unless it is there. Run by `npm run setup`.
- *   bin/run tools/guest-system.ts --update    Debian's present versions, for all processors; before a release
+ *   --qemu      also the kernel for QEMU; a daemon runs this at its first use
+ *   --all       all parts, as the packages contain them
+ *   --update    first replaces the parts that the checkout or the cache has by Debian's present versions
  */
 import { ViolinError } from '#core/base/errors.ts'
-import { installSystem } from './guest-system/install.ts'
+import { type Part, parts } from './guest-system/assemble.ts'
+import { installPart, updatePart } from './guest-system/install.ts'
 
-const isUpdate = process.argv[2] === '--update'
+const has = (flag: string): boolean => process.argv.includes(flag)
+const isWanted = (part: Part): boolean =>
+  has('--all') || part === process.arch || (part === 'qemu' && has('--qemu') && process.arch === 'x64')
 try {
-  for (const processor of ['x64', 'arm64'] as const)
-    if (isUpdate || processor === process.arch) await installSystem(processor, isUpdate)
+  if (has('--update')) for (const part of parts) await updatePart(part)
+  for (const part of parts.filter(isWanted)) await installPart(part)
+  if (has('--update'))
+    process.stderr.write(
+      'setup: `violin doctor` shows the new versions; restart a running daemon to use them\n'
+    )
 } catch (error: unknown) {
   if (!(error instanceof ViolinError)) throw error
-  process.stderr.write(`setup: no guest system: ${error.message}; ${error.remedy}\n`)
+  process.stderr.write(`setup: ${error.message}; ${error.remedy}\n`)
   process.exitCode = 1
 }

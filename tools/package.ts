@@ -11,7 +11,8 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { isRuntimeFile, nativeModules } from '#process/native-modules.ts'
-import { installSystem } from './guest-system/install.ts'
+import { parts } from './guest-system/assemble.ts'
+import { installPart } from './guest-system/install.ts'
 import lock from '../package-lock.json' with { type: 'json' }
 import manifest from '../package.json' with { type: 'json' }
 
@@ -172,7 +173,7 @@ const own = Object.entries(architectures).flatMap(([arch, name]) => (name === pr
 await mkdir(out, { recursive: true })
 // `violin_*.deb` in docs/install.md and the Dockerfile must name one version.
 for (const name of await readdir(out)) if (!name.includes(manifest.version)) await rm(join(out, name))
-for (const processor of ['x64', 'arm64'] as const) await installSystem(processor)
+for (const part of parts) await installPart(part)
 const tarball = await packNpm()
 await report(tarball)
 for (const arch of named.length > 0 ? named.filter((one) => one !== 'npm') : own)

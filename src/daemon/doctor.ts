@@ -1,6 +1,8 @@
 /** Checks whether this machine can run VIOLINs, by trying it. Temporary changes to the machine are undone at the end. */
 import type { Check } from '#api/tasks.ts'
+import { canFetchQemuKernel, fetchQemuKernel, hasQemuKernel } from '#images/qemu-kernel.ts'
 import { findAcceleration } from '#process/qemu.ts'
+import { failedBy } from './checks/check.ts'
 import {
   checkClock,
   checkDoors,
@@ -10,6 +12,7 @@ import {
   checkUsers
 } from './checks/features.ts'
 import { checkFolder } from './checks/folder.ts'
+import { checkGuestSystem } from './checks/guest-system.ts'
 import { checkNeighbourTables } from './checks/neighbour-tables.ts'
 import { runTrial } from './checks/trial.ts'
 import { allowsNetnsByDefault } from './local/settings.ts'
@@ -26,8 +29,10 @@ export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
   process.umask(0o022)
   const { checks, settings } = await checkFolder(dir)
   const missing = withSettings(findMissingDrivers(), settings?.limits.netns ?? allowsNetnsByDefault)
-  // An emulated boot of Linux takes longer than all other checks. The guest system has a kernel only for x86-64.
-  const bootsLinux = process.arch === 'x64' && (isFull || findAcceleration() === 'kvm')
+  const download = isFull && !missing.has('qemu') ? await provideQemuKernel(signal) : []
+  signal.throwIfAborted()
+  // An emulated boot of Linux takes longer than all other checks.
+  const bootsLinux = hasQemuKernel() && (isFull || findAcceleration() === 'kvm')
   const trial = await runTrial({ dir, missing, limits: settings?.groupLimits(1) ?? null, bootsLinux, signal })
   signal.throwIfAborted()
   const doors = await checkDoors(missing.get('tap'), (settings?.limits.jetways.length ?? 0) > 0)
@@ -35,5 +40,24 @@ export async function doctor(dir: string, isFull: boolean): Promise<Check[]> {
     ...(missing.has('netns') ? [] : [await checkKernel(), await checkNeighbourTables(), checkUsers()]),
     ...(await checkOptionalFeatures())
   ]
-  return [...checks, checkClock(), ...checkPrograms(), ...trial, ...doors, ...optional]
+  return [
+    ...checks,
+    checkClock(),
+    ...checkPrograms(),
+    ...checkGuestSystem(),
+    ...download,
+    ...trial,
+    ...doors,
+    ...optional
+  ]
+}
+
+/** Returns a check only if the download fails. */
+async function provideQemuKernel(signal: AbortSignal): Promise<Check[]> {
+  try {
+    if (!hasQemuKernel() && canFetchQemuKernel()) await fetchQemuKernel(signal)
+    return []
+  } catch (error: unknown) {
+    return [failedBy('qemu kernel download', error)]
+  }
 }

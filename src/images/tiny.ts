@@ -99,6 +99,20 @@ export function linkTiny(folder: string, target: string): string | null {
   return target
 }
 
+/** Adds the kernel for QEMU to links that {@link linkTiny} made before the image had it. */
+export function linkQemuKernel(folder: string, target: string): void {
+  const [source, links] = [folder, target].map((one) => join(one, tinyNames.current, pcFiles.folder)) as [
+    string,
+    string
+  ]
+  if (existsSync(links) || !existsSync(source) || !existsSync(dirname(links))) return
+  // The slice runs, and must not see a part of the files.
+  const staging = `${links}.new`
+  rmSync(staging, { recursive: true, force: true })
+  linkFolder(source, staging)
+  renameSync(staging, links)
+}
+
 function linkFolder(source: string, target: string): void {
   makeFolder(target)
   for (const entry of readdirSync(source, { withFileTypes: true })) {

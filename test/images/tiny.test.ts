@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
 import { type GuestSystem, type KernelFiles, kernelFilesIn } from '#images/system.ts'
-import { buildTiny, linkTiny } from '#images/tiny.ts'
+import { buildTiny, linkQemuKernel, linkTiny } from '#images/tiny.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 
 test('builds identical images with all tools of a guest, and only once', async () => {
@@ -84,6 +84,24 @@ test('follows an upgrade, while slices keep their files and those of release 0.2
   )
   assert.deepEqual(texts, ['new', 'old', 'of 0.2.0'])
   assert.equal(statSync(join(slice, 'current/linux.uml')).mode & 0o777, 0o755)
+})
+
+test('gives a running slice the kernel for QEMU that came later, and keeps its other files', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'violin-tiny-'))
+  t.after(() => rmSync(folder, { recursive: true, force: true }))
+  const [tiny, slice, pc] = [join(folder, 'tiny'), join(folder, 'slice'), join(folder, 'pc')]
+  const system = fakeSystem(join(folder, 'system'))
+  await buildTiny(tiny, system)
+  linkTiny(tiny, slice)
+  linkQemuKernel(tiny, slice)
+  for (const text of ['first', 'second']) {
+    rmSync(pc, { recursive: true, force: true })
+    mkdirSync(pc)
+    writeFileSync(join(pc, 'vmlinuz'), text)
+    await buildTiny(tiny, { ...system, pc })
+    linkQemuKernel(tiny, slice)
+    assert.equal(readFileSync(join(slice, 'current/pc/vmlinuz'), 'utf8'), 'first')
+  }
 })
 
 test('has the modules that virtio needs, and repairs files that a power cut left empty', async (t) => {

@@ -4,15 +4,17 @@
  */
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { ViolinError } from '#core/base/errors.ts'
+import { retry } from '#images/container/retry.ts'
 import { download } from '#images/download/download.ts'
 import { programPath } from '#process/programs.ts'
+import { aptAccess, type MirrorAccess } from './apt-settings.ts'
 
 export interface Suite {
-  /** Addresses of copies of the archive. The first one that has the suite is used. */
+  /** Addresses of copies of the archive. The first one that delivers all packages is used. */
   readonly mirrors: readonly string[]
   readonly codename: string
   /** Fingerprints of the keys or subkeys that may sign the suite. */
@@ -43,20 +45,44 @@ export async function fetchPackages(
   names: readonly string[],
   work: string
 ): Promise<DebianPackage[]> {
-  const { mirror, release, signature } = await findRelease(suite)
+  let failure: ViolinError | undefined
+  for (const mirror of suite.mirrors) {
+    try {
+      const signed = await fetchRelease(mirror, suite.codename)
+      if (signed !== null)
+        return await fetchFrom(suite, signed, architecture, names, mkdtempSync(join(work, 'mirror-')))
+    } catch (error: unknown) {
+      if (!(error instanceof ViolinError) || error.code !== 'refused') throw error
+      if (mirror !== suite.mirrors.at(-1))
+        process.stderr.write(`setup: ${error.message}; trying the next mirror\n`)
+      failure ??= error
+    }
+  }
+  const absent = `Debian ${suite.codename} is not at ${suite.mirrors.join(' or ')}`
+  throw failure ?? new ViolinError('refused', absent, retryRemedy)
+}
+
+async function fetchFrom(
+  suite: Suite,
+  signed: SignedRelease,
+  architecture: string,
+  names: readonly string[],
+  work: string
+): Promise<DebianPackage[]> {
+  const { mirror, access, release } = signed
   const indexPath = `main/binary-${architecture}/Packages.xz`
   const indexHash = new RegExp(`^ ([0-9a-f]{64}) +\\d+ ${indexPath}$`, 'm').exec(release)?.[1]
   // By its hash, because a caching proxy may have an older index under its name.
   const indexUrl = `${mirror}/dists/${suite.codename}/main/binary-${architecture}/by-hash/SHA256/${indexHash}`
-  const index = filter('xz', ['-dc'], await downloadChecked(indexUrl, indexHash)).toString()
+  const index = filter('xz', ['-dc'], await downloadChecked(indexUrl, indexHash, access)).toString()
   const untar = async (name: string, argv: readonly string[]): Promise<Buffer> => {
     const field = fieldsOf(index, name)
-    const file = await downloadChecked(`${mirror}/${field('Filename')}`, field('SHA256'))
+    const file = await downloadChecked(`${mirror}/${field('Filename')}`, field('SHA256'), access)
     return filter('tar', ['-xJ', '-f', '-', ...argv], dataOf(file, name))
   }
   // The keys come from the archive itself, and count only by their fingerprints. No file is unpacked before the check.
   const keys = await untar('debian-archive-keyring', ['-O', './usr/share/keyrings'])
-  checkSignature(suite, { release, signature }, keys, work)
+  checkSignature(suite, signed, keys, work)
   const packages: DebianPackage[] = []
   for (const name of names) {
     const folder = join(work, name)
@@ -71,6 +97,8 @@ export async function fetchPackages(
 }
 
 interface SignedRelease {
+  readonly mirror: string
+  readonly access: MirrorAccess
   readonly release: string
   readonly signature: string
 }
@@ -79,24 +107,20 @@ interface SignedRelease {
 const clearSigned =
   /^-----BEGIN PGP SIGNED MESSAGE-----\n(?:.+\n)*\n([^]*?)\n(-----BEGIN PGP SIGNATURE-----\n[^]*)$/
 
-async function findRelease({
-  mirrors,
-  codename
-}: Suite): Promise<SignedRelease & { readonly mirror: string }> {
-  for (const mirror of mirrors) {
-    const url = `${mirror}/dists/${codename}/InRelease`
-    const text = (await downloadIfPresent(url))?.toString()
-    if (text === undefined) continue
-    const [, release, signature] = clearSigned.exec(text) ?? []
-    if (release !== undefined && signature !== undefined) return { mirror, release, signature }
-    throw new ViolinError('refused', `${url} has no signature`, retryRemedy)
-  }
-  throw new ViolinError('refused', `Debian ${codename} is not at ${mirrors.join(' or ')}`, retryRemedy)
+/** Returns null if the mirror lacks the suite. */
+async function fetchRelease(mirror: string, codename: string): Promise<SignedRelease | null> {
+  const url = `${mirror}/dists/${codename}/InRelease`
+  const access = aptAccess(mirror)
+  const text = (await downloadIfPresent(url, access))?.toString()
+  if (text === undefined) return null
+  const [, release, signature] = clearSigned.exec(text) ?? []
+  if (release !== undefined && signature !== undefined) return { mirror, access, release, signature }
+  throw new ViolinError('refused', `${url} has no signature`, retryRemedy)
 }
 
 function checkSignature(
   suite: Suite,
-  { release, signature }: SignedRelease,
+  { mirror, release, signature }: SignedRelease,
   keys: Buffer,
   work: string
 ): void {
@@ -110,11 +134,7 @@ function checkSignature(
   // The same keys sign other suites.
   const isSuite = release.split('\n').includes(`Codename: ${suite.codename}`)
   if (isSuite && suite.signers.some((signer) => signers.includes(signer))) return
-  throw new ViolinError(
-    'refused',
-    `the mirror's Debian ${suite.codename} is not signed by Debian`,
-    retryRemedy
-  )
+  throw new ViolinError('refused', `${suite.codename} at ${mirror} is not signed by Debian`, retryRemedy)
 }
 
 /** Returns a function that reads the fields of a package in an index. It returns '' for a missing field. */
@@ -154,23 +174,32 @@ function filter(program: 'xz' | 'tar', argv: readonly string[], input: Buffer): 
   throw new ViolinError('refused', `a download cannot be unpacked: ${reason}`, retryRemedy)
 }
 
-async function downloadChecked(url: string, sha256: string | undefined): Promise<Buffer> {
-  const bytes = await downloadIfPresent(url)
+async function downloadChecked(
+  url: string,
+  sha256: string | undefined,
+  access: MirrorAccess
+): Promise<Buffer> {
+  const bytes = await downloadIfPresent(url, access)
   if (bytes === null) throw new ViolinError('refused', `${url} does not exist`, retryRemedy)
   if (createHash('sha256').update(bytes).digest('hex') === sha256) return bytes
   throw new ViolinError('refused', `${url} has another hash than the archive lists`, retryRemedy)
 }
 
-async function downloadIfPresent(url: string): Promise<Buffer | null> {
+/** Repeats a download after a failure of the network or the server, as often as apt would. */
+async function downloadIfPresent(url: string, { env, maxAttempts }: MirrorAccess): Promise<Buffer | null> {
+  const options = { maxAttempts, signal: new AbortController().signal, report: () => undefined }
   try {
-    const { status, body } = await download(url, { signal: AbortSignal.timeout(downloadTimeoutMs) })
-    const bytes = await buffer(body)
-    if (status === 404) return null
-    if (status !== 200) throw new Error(`status ${status}`)
-    return bytes
+    return await retry(options, async () => {
+      const { status, body } = await download(url, { signal: AbortSignal.timeout(downloadTimeoutMs), env })
+      const bytes = await buffer(body)
+      if (status === 404) return null
+      if (status === 200) return bytes
+      const isTransient = status >= 500 || status === 408 || status === 429
+      throw new ViolinError(isTransient ? 'nobody-reachable' : 'refused', `status ${status}`, retryRemedy)
+    })
   } catch (error: unknown) {
     if (error instanceof ViolinError && error.code === 'usage') throw error
-    const { message } = ((error as Error).cause ?? error) as Error
+    const { message } = error as Error
     throw new ViolinError('refused', `${url} cannot be downloaded: ${message}`, retryRemedy, { cause: error })
   }
 }

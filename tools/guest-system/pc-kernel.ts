@@ -21,8 +21,8 @@ const wanted = [
 ]
 const maxModuleBytes: number = 64 * 2 ** 20
 
-/** Moves the kernel from the unpacked package into a guest system. */
-export function addPcKernel(unpacked: string, system: string): void {
+/** Moves the kernel from the unpacked package into `folder`, which becomes `pcFiles.folder` of a guest system. */
+export function addPcKernel(unpacked: string, folder: string): void {
   const [version = ''] = readdirSync(join(unpacked, 'usr/lib/modules'))
   const source = join(unpacked, 'usr/lib/modules', version)
   // depmod expects this path below its base.
@@ -44,9 +44,8 @@ export function addPcKernel(unpacked: string, system: string): void {
     renameSync(join(source, name), join(target, name))
   // That of busybox does not write the indexes which the images' own modprobe reads.
   execFileSync(programPath('depmod'), ['-b', join(unpacked, 'chosen'), version])
-  mkdirSync(join(system, pcFiles.folder))
-  renameSync(dirname(target), join(system, pcFiles.modules))
-  renameSync(join(unpacked, 'boot', `vmlinuz-${version}`), join(system, pcFiles.kernel))
+  renameSync(dirname(target), join(folder, basename(pcFiles.modules)))
+  renameSync(join(unpacked, 'boot', `vmlinuz-${version}`), join(folder, basename(pcFiles.kernel)))
 }
 
 function moduleName(path: string): string {

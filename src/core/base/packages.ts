@@ -23,6 +23,7 @@ export type HostProgram =
   | 'conntrack'
   | 'criu'
   | 'depmod'
+  | 'flock'
   | 'gpgv'
   | 'ip'
   | 'journalctl'
@@ -57,6 +58,7 @@ const packages: Readonly<Record<HostProgram, Package>> = {
   conntrack: { name: 'conntrack-tools', 'apt-get': 'conntrack' },
   criu: { name: 'criu', apk: null },
   depmod: { name: 'kmod' },
+  flock: { ...utilLinux, apk: 'flock' },
   gpgv: { name: 'gpgv', dnf: 'gnupg2', pacman: 'gnupg', zypper: 'gpg2' },
   ip: { name: 'iproute2', dnf: 'iproute' },
   journalctl: systemd,

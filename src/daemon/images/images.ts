@@ -27,6 +27,7 @@ import { ImagePulls } from './image-pulls.ts'
 import { imageWarnings, isContainer, neededMemoryMiB, programsOf } from './image-warnings.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
+import { QemuKernel } from './qemu-kernel.ts'
 import { TopologyFiles } from './topology-files.ts'
 import { type WantedImage, WantedImages } from './wanted-images.ts'
 
@@ -48,6 +49,7 @@ export interface ImagesParts {
 
 export class Images {
   readonly topologyFiles: TopologyFiles
+  readonly qemuKernel: QemuKernel
   readonly #parts: ImagesParts
   readonly #store: ImageStore
   readonly #exchange: ImageExchange
@@ -95,6 +97,7 @@ export class Images {
       owners: this.#owners,
       checkDiskLimit: (bytes) => this.#wanted.checkDiskLimit(null, bytes)
     })
+    this.qemuKernel = new QemuKernel(store, onChange)
     parts.mesh.on(({ kind }) => {
       if (kind === 'member-connected') this.#wanted.retryAll()
     })
@@ -107,6 +110,7 @@ export class Images {
 
   close(): void {
     this.#wanted.close()
+    this.qemuKernel.close()
     this.#owners.close()
     this.#pulls.close()
   }

@@ -21,7 +21,7 @@ interface ReadinessParts {
   readonly slices: Slices
   readonly claims: Claims
   readonly violins: RunningViolins
-  readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles'>
+  readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles' | 'qemuKernel'>
   readonly movedFiles: MovedFiles
   readonly keptFiles: KeptFiles
   /** Configurations that are on their way to a slice. */
@@ -139,6 +139,7 @@ export class Readiness {
       const reason =
         keptReason ??
         imageReason ??
+        this.#parts.images.qemuKernel.waitsFor(entity) ??
         this.#largeFilesProblem(violin, entity) ??
         (canUse
           ? hasFiles

@@ -50,7 +50,7 @@ interface ReconcilerParts {
   readonly claims: Claims
   readonly doors: Doors
   readonly eventLog: EventLog
-  readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles'>
+  readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles' | 'qemuKernel'>
   readonly movedFiles: MovedFiles
   readonly keptFiles: KeptFiles
   readonly sharedFiles: SharedFiles

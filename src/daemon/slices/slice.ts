@@ -11,6 +11,7 @@ import type { SliceEvent, SliceStatus, KeyShare } from '#slice/status.ts'
 import { openSession, SliceConnection, type SliceMessage } from './connection.ts'
 import { openKeptFolder } from './kept-folder.ts'
 import { legacySpec } from './legacy-spec.ts'
+import { linkQemuKernel } from '#images/tiny.ts'
 import { isAlive, killProcess, type ProcessId, waitForExit } from '#process/process-id.ts'
 import {
   contentsFolder,
@@ -178,8 +179,11 @@ export class Slice {
 
   /** Sends the desired state in the format of the slice's release. Throws as {@link call} does. */
   async configure(spec: SliceSpec): Promise<void> {
-    if (spec.entities.some(({ driver }) => driver === 'qemu'))
-      showQemuView(join(pathsOf(this.#options).home, 'daemon'))
+    if (spec.entities.some(({ driver }) => driver === 'qemu')) {
+      const { home } = pathsOf(this.#options)
+      showQemuView(join(home, 'daemon'))
+      linkQemuKernel(join(this.#options.images, 'tiny'), join(home, 'tiny'))
+    }
     await this.#request('configure', this.supports('services') === true ? spec : legacySpec(spec))
   }
 

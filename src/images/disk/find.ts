@@ -12,9 +12,7 @@ export interface StoredDisk {
 
 /** Returns the disk of the image with this root folder; null: it is a tree of files. Throws ViolinError `refused`. */
 export function findDisk(root: string): StoredDisk | null {
-  // The manifest of a large tree takes long to decode.
-  if (!diskFormats.some((format) => existsSync(join(root, diskPath(format))))) return null
-  const format = diskFormatIn(decodeManifest(readFileSync(join(root, '../manifest'))))
+  const format = diskFormatOf(root)
   if (format === null) return null
   const path = join(root, diskPath(format))
   const header = Buffer.alloc(diskHeaderBytes)
@@ -25,4 +23,11 @@ export function findDisk(root: string): StoredDisk | null {
     closeSync(fd)
   }
   return { path, format }
+}
+
+/** Returns the format of the image with this root folder; null: it is a tree of files. */
+export function diskFormatOf(root: string): DiskFormat | null {
+  // The manifest of a large tree takes long to decode.
+  if (!diskFormats.some((format) => existsSync(join(root, diskPath(format))))) return null
+  return diskFormatIn(decodeManifest(readFileSync(join(root, '../manifest'))))
 }
