@@ -10,10 +10,10 @@ import { chmod, cp, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeF
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { isRuntimeFile, nativeModules } from '#process/native-modules.ts'
+import { isRuntimeFile } from '#process/native-modules.ts'
+import { moveManual } from './debian-manual.ts'
 import { parts } from './guest-system/assemble.ts'
 import { installPart } from './guest-system/install.ts'
-import lock from '../package-lock.json' with { type: 'json' }
 import manifest from '../package.json' with { type: 'json' }
 
 const root = resolve(import.meta.dirname, '..')
@@ -54,22 +54,23 @@ async function packNpm(): Promise<string> {
   try {
     for (const path of globSync([...manifest.files, 'README.md', 'LICENSE'], { cwd: root }))
       await cp(join(root, path), join(folder, path), { recursive: true, verbatimSymlinks: true })
-    // The declarations of the library refer to the streams of Node.
-    const peerDependencies = { '@types/node': manifest.engines.node }
-    await writeFile(join(folder, 'package.json'), packedManifest({ peerDependencies }))
+    await writeFile(join(folder, 'package.json'), packedManifest())
     return join(out, run('npm', ['pack', '--silent', '--pack-destination', out], folder).trim())
   } finally {
     await rm(folder, { recursive: true, force: true })
   }
 }
 
-/** Returns the package.json of the packages. It depends only on the libraries that are not in the bundle. */
+/** Returns the package.json of the packages. They serve all processors, so they bundle no native modules. */
 function packedManifest(more: object = {}): string {
-  const { scripts: _scripts, devDependencies: _tools, imports: _imports, ...kept } = manifest
-  const dependencies = Object.fromEntries(
-    nativeModules.map((name) => [name, lock.packages[`node_modules/${name}`].version])
-  )
-  return `${JSON.stringify({ ...kept, dependencies, ...more }, null, 2)}\n`
+  const {
+    scripts: _scripts,
+    devDependencies: _tools,
+    imports: _imports,
+    bundleDependencies: _native,
+    ...kept
+  } = manifest
+  return `${JSON.stringify({ ...kept, ...more }, null, 2)}\n`
 }
 
 /** Returns the path of the Debian package that has the content of the npm package and the Node that runs it. */
@@ -101,7 +102,7 @@ async function packDebian(tarball: string, arch: string): Promise<string> {
 async function addModules(program: string, work: string, nodeArch: string): Promise<void> {
   const folder = join(work, 'modules')
   await mkdir(folder)
-  await writeFile(join(folder, 'package.json'), packedManifest())
+  await writeFile(join(folder, 'package.json'), packedManifest({ peerDependencies: {} }))
   await cp(join(root, 'package-lock.json'), join(folder, 'package-lock.json'))
   const platform = [`--cpu=${nodeArch}`, '--os=linux', '--libc=glibc']
   run('npm', ['ci', '--omit=dev', '--ignore-scripts', '--no-audit', '--silent', ...platform], folder)
@@ -140,17 +141,14 @@ async function addSystemFiles(tree: string): Promise<void> {
   await mkdir(manual, { recursive: true })
   for (const name of await readdir(join(program, 'dist/man')))
     await writeFile(join(manual, `${name}.gz`), gzipSync(await readFile(join(program, 'dist/man', name))))
-  await cp(join(program, 'docs'), doc, { recursive: true })
-  for (const name of ['README.md', 'CHANGELOG.md']) await cp(join(program, name), join(doc, name))
-  await symlink('../../../lib/violin/examples', join(doc, 'examples'))
+  await moveManual(program, doc)
   const node = `Node.js (${programFolder}/node_modules/.bin/node): https://github.com/nodejs/node/blob/v${nodeVersion}/LICENSE`
   const guests = `Linux, BusyBox, GNU C Library (GPL, LGPL), and their source: /${programFolder}/guest-system/*/NOTICE`
   await writeFile(
     join(doc, 'copyright'),
     `${await readFile(join(root, 'LICENSE'), 'utf8')}\n${node}\n${guests}\n`
   )
-  for (const name of ['dist/man', 'docs', 'config', 'README.md', 'CHANGELOG.md', 'LICENSE'])
-    await rm(join(program, name), { recursive: true })
+  for (const name of ['dist/man', 'LICENSE']) await rm(join(program, name), { recursive: true })
 }
 
 async function addControl(tree: string, arch: string): Promise<void> {
@@ -171,7 +169,7 @@ async function report(path: string): Promise<void> {
 const named = process.argv.slice(2)
 const own = Object.entries(architectures).flatMap(([arch, name]) => (name === process.arch ? [arch] : []))
 await mkdir(out, { recursive: true })
-// `violin_*.deb` in docs/install.md and the Dockerfile must name one version.
+// `violin_*.deb` in docs/install.md must name one version.
 for (const name of await readdir(out)) if (!name.includes(manifest.version)) await rm(join(out, name))
 for (const part of parts) await installPart(part)
 const tarball = await packNpm()
