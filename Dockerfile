@@ -1,9 +1,20 @@
-# One overlay host in a container, from the Debian package. docs/install.md has the commands that build and run it,
-# and the reasons for their options.
+# One overlay host in a container. docs/install.md has the commands that build and run it, and the reasons for their
+# options.
+
+# Builds the Debian package from the sources.
+FROM node:24-bookworm-slim AS build
+RUN apt-get update && apt-get install -y --no-install-recommends git gpgv kmod xz-utils
+WORKDIR /violin
+COPY .npmrc package.json package-lock.json ./
+# Forced, since the Node of a checkout is for x86-64 alone.
+RUN npm ci --force --ignore-scripts --loglevel=error
+COPY . .
+# With these folders, git reads the commit from the references that .dockerignore admits.
+RUN mkdir -p .git/objects .git/refs && node tools/bundle.ts && node tools/package.ts
 
 FROM debian:bookworm-slim
-RUN --mount=type=bind,source=packages,target=/packages apt-get update \
-  && apt-get install -y tini "$(ls /packages/violin_*_"$(dpkg --print-architecture)".deb)" \
+RUN --mount=type=bind,from=build,source=/violin/packages,target=/packages apt-get update \
+  && apt-get install -y tini /packages/violin_*.deb \
   && rm -rf /var/lib/apt/lists/*
 VOLUME /var/lib/violin
 # Mesh, and trunks of up to a hundred VIOLINs.
