@@ -34,7 +34,8 @@ test('a machine waits with the reason, and boots in the running slice once the k
   await until(
     'the reason',
     async () => JSON.stringify(await home.json('show', 'first')),
-    (text) => /waiting for the kernel for QEMU: .*InRelease cannot be downloaded.*npm run setup -- --qemu/.test(text)
+    (text) =>
+      /waiting for the kernel for QEMU: .*InRelease cannot be downloaded.*npm run setup -- --qemu/.test(text)
   )
   const kernel = join(systemFolder, pcFiles.folder)
   const recipe = readFileSync(join(kernel, 'recipe'), 'utf8')

@@ -44,7 +44,11 @@ export class QemuKernel {
   #reason = ''
 
   /** `onChange` is called when {@link waitsFor} should be asked again. */
-  constructor(store: Pick<ImageStore, 'folder' | 'rootOf'>, onChange: () => void, source: KernelSource = installation) {
+  constructor(
+    store: Pick<ImageStore, 'folder' | 'rootOf'>,
+    onChange: () => void,
+    source: KernelSource = installation
+  ) {
     this.#store = store
     this.#onChange = onChange
     this.#source = source
