@@ -5,6 +5,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { test } from 'node:test'
+import { allowCommand, restrictsUserNamespaces } from '#process/apparmor.ts'
 import { busyboxPath, systemFiles, systemFolder } from '#process/guest-system.ts'
 import { systemFolders } from '#process/programs.ts'
 
@@ -13,14 +14,17 @@ export const asNamespaceRoot: readonly string[] = process.getuid?.() === 0 ? [] 
 
 const asRoot = 'run as root, outside of a container'
 const setUp = 'run `npm run setup`'
+const permit = restrictsUserNamespaces()
+  ? `${setUp} and \`${allowCommand()}\``
+  : `${setUp}, outside of a container`
 const abilities = {
   namespaces: {
-    remedy: `${setUp}, outside of a container`,
+    remedy: permit,
     isThere: () =>
       succeeds('unshare', ...asNamespaceRoot, '--net', '--pid', '--fork', '--mount-proc', 'ip', 'link')
   },
   bubblewrap: {
-    remedy: `${setUp}, outside of a container`,
+    remedy: permit,
     isThere: () => succeeds('bwrap', '--unshare-all', '--ro-bind', '/', '/', '--proc', '/proc', 'true')
   },
   'the guest system': {

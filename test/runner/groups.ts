@@ -57,7 +57,7 @@ export const groups: Readonly<Record<string, Group>> = {
     sources: src(`mesh/ store/ core/admission/ core/base/ daemon/ daemon/membership/ daemon/peers/ daemon/nat/
       daemon/relay/ daemon/records/ daemon/recovery/ daemon/local/ daemon/events/`),
     tests: [
-      ...tests('e2e', 'addresses network operator owner proxy recovery revocation sharing years'),
+      ...tests('e2e', 'addresses mdns network operator owner proxy recovery revocation sharing years'),
       ...tests('daemon', 'admins keys port-mappings renewal revocation'),
       'mesh/hub.test.ts',
       'net/nat.test.ts'
@@ -102,6 +102,7 @@ export const groups: Readonly<Record<string, Group>> = {
       advisories: 'bin/run tools/advisories.ts',
       native: 'bin/run tools/native.ts --check',
       'package:npm': 'bin/test-packages --no-build npm',
+      'package:git': 'bin/test-packages --no-build git',
       'package:bookworm': 'bin/test-packages --no-build bookworm',
       'package:trixie': 'bin/test-packages --no-build trixie'
     }
@@ -122,8 +123,8 @@ export const groups: Readonly<Record<string, Group>> = {
   attacks: { sources: [], tests: ['net/', 'fuzz/'] },
   qemu: { sources: src('slice/machines/qemu/ images/disk/'), tests: ['qemu/'] },
   systems: {
-    sources: ['config/debian/', 'docs/install.md', 'test/machines/'],
+    sources: ['config/debian/', 'config/violin.apparmor', 'docs/install.md', 'test/machines/'],
     tests: ['recursion/'],
-    programs: systems('quick newest-systemd npm debian13 debian12 network first-ping mesh')
+    programs: systems('quick newest-systemd npm debian13 debian12 network first-ping restricted-userns mesh')
   }
 }

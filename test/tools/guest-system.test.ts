@@ -11,9 +11,17 @@ import { dirname, join } from 'node:path'
 import { after, beforeEach, test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { checkGuestSystem } from '#daemon/checks/guest-system.ts'
+import { fileNeeds, program } from '../abilities.ts'
 import { aptAccess, aptMirrors } from '../../tools/guest-system/apt-settings.ts'
 import { fetchPackages, type Suite } from '../../tools/guest-system/archive.ts'
 import { installPart, type Places, updatePart, withChosenMirror } from '../../tools/guest-system/install.ts'
+
+await fileNeeds(
+  ...['gpg', 'gpg-agent', 'gpgv'].map((name) => program(name)),
+  program('xz', 'xz-utils'),
+  program('depmod', 'kmod'),
+  program('apt-get', 'apt')
+)
 
 const folder = mkdtempSync(join(tmpdir(), 'violin-archive-'))
 let files = new Map<string, Buffer>()
