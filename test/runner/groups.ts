@@ -41,7 +41,7 @@ export const groups: Readonly<Record<string, Group>> = {
       ...tests('e2e', 'warnings without-root'),
       ...tests('daemon', 'control-groups slice-users slices'),
       ...tests('slice/machines', 'netns qemu qemu-saved image-disk'),
-      ...tests('images', 'disk kernel'),
+      ...tests('images', 'disk kernel registry'),
       'process/programs.test.ts'
     ]
   },
@@ -50,7 +50,7 @@ export const groups: Readonly<Record<string, Group>> = {
       daemon/status/`),
     tests: [
       ...tests('e2e', 'checkpoint departure entities files keep overlapping-moves placement topology-files'),
-      ...tests('daemon', 'departure file-sets liveness moves pointers')
+      ...tests('daemon', 'departure file-sets liveness moves owner-policy pointers')
     ]
   },
   membership: {
@@ -58,8 +58,8 @@ export const groups: Readonly<Record<string, Group>> = {
       daemon/relay/ daemon/records/ daemon/recovery/ daemon/local/ daemon/events/`),
     tests: [
       ...tests('e2e', 'addresses mdns network operator owner proxy recovery revocation sharing years'),
-      ...tests('daemon', 'admins keys port-mappings renewal revocation'),
-      'mesh/hub.test.ts',
+      ...tests('daemon', 'admins invites keys port-mappings renewal revocation slot-recovery'),
+      ...tests('mesh', 'hub liveness'),
       'net/nat.test.ts'
     ]
   },
@@ -77,7 +77,11 @@ export const groups: Readonly<Record<string, Group>> = {
     sources: src(
       'topology/ core/routing/ core/spec/ core/checks/ daemon/grading/ cli/input/ cli/lab-folder/'
     ),
-    tests: tests('e2e', 'checks import lab-edits multicast multicast6 ring routing services')
+    tests: [
+      ...tests('e2e', 'checks import lab-edits multicast multicast6 ring routing services'),
+      ...tests('topology', 'hostile import/hostile ordinary'),
+      'cli/import.test.ts'
+    ]
   },
   pages: {
     sources: [
@@ -86,14 +90,14 @@ export const groups: Readonly<Record<string, Group>> = {
     ],
     tests: [
       ...tests('e2e', 'class examples input library readme run timed-examples up'),
-      ...tests('cli', 'changes habits output'),
+      ...tests('cli', 'changes full-disk habits output'),
       'ui/',
       'lab/'
     ]
   },
   upgrades: {
     sources: src('core/records/ api/'),
-    tests: ['upgrade/']
+    tests: ['upgrade/', 'core/records/sync.test.ts']
   },
   packages: {
     sources: ['bin/', 'config/', 'tools/', 'package.json', 'package-lock.json', 'Dockerfile'],

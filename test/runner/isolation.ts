@@ -17,6 +17,6 @@ export function offlineLauncher(user: readonly string[], ...namespaces: readonly
 /** Returns the launcher for this user; empty: it cannot create namespaces, and the tests that need them are skipped. */
 export function findOfflineLauncher(): string[] {
   const launcher = offlineLauncher(process.getuid?.() === 0 ? [] : ['--map-current-user'])
-  const [program = '', ...args] = [...launcher, 'true']
+  const [program, ...args] = [...launcher, 'true']
   return spawnSync(program, args, { stdio: 'ignore' }).status === 0 ? launcher : []
 }
