@@ -32,7 +32,11 @@ beforeEach(async () => {
   await mkdir(target)
 })
 
-afterEach(() => rm(folder, { recursive: true, force: true }))
+afterEach(() => {
+  // Without capabilities, nothing can be removed from a read-only folder.
+  execFileSync('chmod', ['-R', 'u+rwX', folder])
+  return rm(folder, { recursive: true, force: true })
+})
 
 /** Returns an entry of an archive with a valid checksum. */
 function entry(name: string, type: string, content = '', target = ''): Buffer {

@@ -9,6 +9,9 @@ import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { createQemuView, hideQemuView, qemuViewArguments, showQemuView } from '#daemon/slices/qemu-view.ts'
 import { busyboxPath } from '#process/guest-system.ts'
+import { fileNeeds, forMachines } from '../abilities.ts'
+
+await fileNeeds(...forMachines)
 
 test('a jail of the same user can open the device only after it was shown', async (context) => {
   const daemon = join(mkdtempSync(join(tmpdir(), 'violin-view-')), 'daemon')

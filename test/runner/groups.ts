@@ -132,3 +132,9 @@ export const groups: Readonly<Record<string, Group>> = {
     programs: systems('quick newest-systemd npm debian13 debian12 network first-ping restricted-userns mesh')
   }
 }
+
+/** Their hosts measure paths, or count lost datagrams. They run one by one after all other jobs. */
+export const runAlone: readonly string[] = [
+  ...tests('test/e2e', 'sites timed-examples'),
+  'test/net/nat.test.ts'
+]

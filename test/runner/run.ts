@@ -3,6 +3,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'nod
 import { availableParallelism } from 'node:os'
 import { lacking } from '../abilities.ts'
 import { type Duration, durationOf, type Durations, Stopwatch } from './durations.ts'
+import { runAlone } from './groups.ts'
 import { findOfflineLauncher } from './isolation.ts'
 import { runJobs } from './job-slots.ts'
 import { type Job, quickGroup } from './jobs.ts'
@@ -25,23 +26,26 @@ export async function runAll(
   const offline = findOfflineLauncher()
   const stopwatch = new Stopwatch()
   const results = new Map<string, Result & Duration>()
+  const startOf = (job: Job) => async (): Promise<void> => {
+    const log = `${logFolder}/${job.name.replaceAll(/\W/g, '-')}.log`
+    rmSync(log, { force: true })
+    const stop = stopwatch.start()
+    // Jobs of groups have the network, from which some build images. Their hosts run in namespaces of their own.
+    const launcher = job.group === quickGroup ? offline : []
+    const result = { ...(await runOne(job, log, launcher, meshes)), ...stop() }
+    results.set(job.name, result)
+    console.log(describe(job, result))
+    if (result.failed > 0 || jobs.length === 1) printLog(log)
+  }
   // The long jobs start first, so that the short ones keep all processors busy until the end.
   const seconds = ({ name }: Job): number => durationOf(name, durations).seconds
-  const starts = jobs
+  const parallel = jobs
+    .filter(({ name }) => !runAlone.includes(name))
     .toSorted((a, b) => seconds(b) - seconds(a))
-    .map((job) => async () => {
-      const log = `${logFolder}/${job.name.replaceAll(/\W/g, '-')}.log`
-      rmSync(log, { force: true })
-      const stop = stopwatch.start()
-      // Jobs of groups have the network, from which some build images. Their hosts run in namespaces of their own.
-      const launcher = job.group === quickGroup ? offline : []
-      const result = { ...(await runOne(job, log, launcher, meshes)), ...stop() }
-      results.set(job.name, result)
-      console.log(describe(job, result))
-      if (result.failed > 0 || jobs.length === 1) printLog(log)
-    })
   const processors = availableParallelism()
-  await runJobs(starts, { min: processors + 1, max: 3 * processors })
+  await runJobs(parallel.map(startOf), { min: processors + 1, max: 3 * processors })
+  await meshes?.[Symbol.asyncDispose]()
+  for (const job of jobs.filter(({ name }) => runAlone.includes(name))) await startOf(job)()
   return results
 }
 

@@ -3,11 +3,12 @@ import { test } from 'node:test'
 import type { HostKey, LanKey } from '#core/base/ids.ts'
 import { lanMtu } from '#core/spec/words.ts'
 import { startForwarder } from '#slice/forwarder-client/forwarder.ts'
+import { forMachines, needs } from '../../abilities.ts'
 import { makeWorld, run } from './uml-world.ts'
 
 test(
   'traceroute shows the router between two vLANs, which forwards a megabyte unchanged',
-  { timeout: 120_000 },
+  { ...needs(...forMachines), timeout: 120_000 },
   async () => {
     using world = await makeWorld()
     const self = '0123456789abcdef' as HostKey

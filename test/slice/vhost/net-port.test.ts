@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Report } from '#slice/forwarder/base/contract.ts'
+import { fileNeeds, forMachines } from '../../abilities.ts'
 import { Machines } from './machines.ts'
 import { macOf, Network } from './network.ts'
+
+await fileNeeds(...forMachines)
 
 type PortReport = Extract<Report, { kind: 'port' }>
 
