@@ -2,7 +2,7 @@
  * Runs hosts in one process with a real mesh on loopback, real records, and a store in a temporary folder. Only the
  * slices are fake: they report at once that everything runs.
  */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import { Duplex } from 'node:stream'
@@ -14,6 +14,7 @@ import { silentLog } from '#core/base/log.ts'
 import { EventLog } from '#daemon/events/event-log.ts'
 import { foundMesh, joinMesh } from '#daemon/membership/founding.ts'
 import { Doors } from '#daemon/doors/doors.ts'
+import { withSettings } from '#daemon/peers/drivers.ts'
 import { hostMemoryMiB, loadHost, publishHostRecord, type Host } from '#daemon/peers/host.ts'
 import { loadIdentity } from '#daemon/local/identity.ts'
 import { createControlPlane, createHostMesh, type ControlPlane } from '#daemon/control-plane.ts'
@@ -183,6 +184,8 @@ export async function meshOf(
     const dir = joinPath(folder, `${index}-${name}`)
     if (index === 0) await foundMesh(dir, { name, listen })
     else await joinMesh(dir, token, { name, listen })
+    // The default of this setting depends on the user.
+    await writeFile(joinPath(dir, 'settings.json'), '{ "netns": true }')
     const host = await startHost(dir)
     stack.defer(() => host.close())
     hosts.push(host)
@@ -205,6 +208,8 @@ export async function startHost(dir: string, fakeSlices: FakeSlices = new FakeSl
   const identity = await loadIdentity(dir)
   const settings = await Settings.load(dir, hostMemoryMiB)
   const host = await loadHost(dir, identity, () => settings.limits.netns)
+  // Fake slices have all drivers, whatever this computer lacks.
+  Object.assign(host, { missingDrivers: () => withSettings(new Map(), settings.limits.netns) })
   const store = undo.adopt(await openStore(joinPath(dir, 'store')), (one) => one.close())
   const warned: string[] = []
   const warn = (line: string): void => {

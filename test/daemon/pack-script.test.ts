@@ -38,7 +38,7 @@ function pack(t: TestContext, names: readonly string[], prelude = '') {
     'mkdir "$0/proc" && mount -t proc proc "$0/proc" && exec chroot "$0" /bin/sh -c "$1" sh /bin /run /dev /proc'
   const { status, stdout, stderr } = spawnSync('unshare', [
     ...asNamespaceRoot,
-    '-m',
+    ...['--mount', '--pid', '--fork'],
     'sh',
     '-c',
     inside,

@@ -3,7 +3,6 @@ import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { asNamespaceRoot, fileNeeds } from '../abilities.ts'
-import { timeoutSignal } from './nodes.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { MeshEvent } from '#mesh/contract.ts'
 
@@ -34,29 +33,24 @@ function inNamespace(setUp: string): { lines: AsyncIterable<string>; end: () => 
   }
 }
 
-test('two members on one LAN find each other without an address', async () => {
+test('two members on one LAN find each other without an address', async (t) => {
   const { lines, end } = inNamespace(`ip link set lo up
     ip link add lan0 type veth peer name lan1
     ip addr add 192.0.2.1/24 dev lan0
     ip link set lan0 up
     ip link set lan1 up
     ip route add 224.0.0.0/4 dev lan0`)
-  const timeout = timeoutSignal()
-  timeout.addEventListener('abort', () => void end())
-  try {
-    const ids = new Set<HostId>()
-    const connected = new Set<HostId>()
-    for await (const line of lines) {
-      const message = JSON.parse(line) as { id: HostId } | MeshEvent
-      if ('id' in message) ids.add(message.id)
-      else if (message.kind === 'member-connected') connected.add(message.peer)
-      if (connected.size === 2) break
-    }
-    assert.equal(ids.size, 2)
-    assert.deepEqual(connected, ids)
-  } finally {
-    await end()
+  t.after(end)
+  const ids = new Set<HostId>()
+  const connected = new Set<HostId>()
+  for await (const line of lines) {
+    const message = JSON.parse(line) as { id: HostId } | MeshEvent
+    if ('id' in message) ids.add(message.id)
+    else if (message.kind === 'member-connected') connected.add(message.peer)
+    if (connected.size === 2) break
   }
+  assert.equal(ids.size, 2)
+  assert.deepEqual(connected, ids)
 })
 
 test('a node with mDNS also runs without a LAN', async () => {

@@ -17,7 +17,7 @@ const path = new URL('durations.txt', import.meta.url)
 const header =
   '# Seconds of each job, and its part of the whole run. Written by `npm run test:all -- --record`.'
 /** Assumed for a job that was never measured. */
-const usual: Duration = { seconds: 180, costSeconds: 60 }
+const usual: Duration = { seconds: 360, costSeconds: 120 }
 
 export function readDurations(): Durations {
   const lines = readFileSync(path, 'utf8').matchAll(/^(\S+) (\d+) (\d+)$/gm)

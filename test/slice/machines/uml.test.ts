@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { closeSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -146,6 +146,11 @@ test('stopping a machine leaves only its folder, at any stage of its life', pati
 test('an unprivileged user can run machines, even inside a bubblewrap', patience, () => {
   const program = fileURLToPath(new URL('./uml-one.ts', import.meta.url))
   const nobody = ['--reuid=65534', '--regid=65534', '--clear-groups']
+  // Only root can become that user, who cannot read a checkout in a private folder.
+  const [launcher, options] =
+    spawnSync('setpriv', [...nobody, 'test', '-r', program]).status === 0
+      ? ['setpriv', nobody]
+      : ['unshare', ['--map-user=1000', '--map-group=1000']]
   const outer = [
     'bwrap',
     '--unshare-all',
@@ -161,7 +166,7 @@ test('an unprivileged user can run machines, even inside a bubblewrap', patience
   // The project may be below /tmp.
   const root = fileURLToPath(new URL('../../..', import.meta.url))
   for (const prefix of [[], [...outer, '--tmpfs', '/tmp', '--ro-bind', root, root]]) {
-    const out = execFileSync('setpriv', [...nobody, ...prefix, process.execPath, program], {
+    const out = execFileSync(launcher, [...options, ...prefix, process.execPath, program], {
       env: { TMPDIR: '/tmp' }
     })
     assert.equal(out.toString(), 'uid=0(root) gid=0(root)\nstopped\n')
