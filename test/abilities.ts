@@ -7,7 +7,6 @@ import { existsSync } from 'node:fs'
 import { test } from 'node:test'
 import { allowCommand, restrictsUserNamespaces } from '#process/apparmor.ts'
 import { busyboxPath, systemFiles, systemFolder } from '#process/guest-system.ts'
-import { systemFolders } from '#process/programs.ts'
 
 /** Options of `unshare` that let an ordinary user mount and configure in the new namespaces. */
 export const asNamespaceRoot: readonly string[] = process.getuid?.() === 0 ? [] : ['--map-root-user']
@@ -76,6 +75,5 @@ export async function fileNeeds(...all: readonly Need[]): Promise<void> {
 }
 
 function succeeds(name: string, ...args: readonly string[]): boolean {
-  const env = { PATH: [process.env['PATH'], ...systemFolders].join(':') }
-  return spawnSync(name, args, { stdio: 'ignore', env }).status === 0
+  return spawnSync(name, args, { stdio: 'ignore' }).status === 0
 }

@@ -10,7 +10,7 @@ import { spawnSync } from 'node:child_process'
 export function offlineLauncher(user: readonly string[], ...namespaces: readonly string[]): string[] {
   const [keep, drop] =
     user.length > 0 ? [['--keep-caps'], 'setpriv --inh-caps=-all --ambient-caps=-all'] : [[], '']
-  const script = `PATH=$PATH:/usr/sbin:/sbin ip link set lo up && exec ${drop} "$@"`
+  const script = `ip link set lo up && exec ${drop} "$@"`
   return ['unshare', ...user, ...keep, '--net', ...namespaces, 'sh', '-c', script, 'sh']
 }
 

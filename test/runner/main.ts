@@ -22,6 +22,8 @@ const chosen = chooseJobs(positionals.length > 0 || values.all ? positionals : [
 
 // Each test process would otherwise strip the types of the same sources again.
 process.env['NODE_COMPILE_CACHE'] = resolve('.scratch/compile-cache')
+// The PATH of an ordinary user can lack `ip` and `nft`.
+process.env['PATH'] += ':/usr/sbin:/sbin'
 // Tests behave the same on computers with and without KVM.
 process.env['VIOLIN_ACCEL'] = 'tcg'
 // The exit interrupts the running jobs, each of which waits for it.
