@@ -30,7 +30,8 @@ for (const host of [h2, h3])
 async function doorOf(host: LabHost): Promise<string> {
   const script =
     'ip -oneline address | grep violin; ip link | grep violin; ip route | grep violin; nft -a list ruleset'
-  return (await host.run(['sh', '-c', script])).stdout
+  // The kernel checks a new link-local address for a moment.
+  return (await host.run(['sh', '-c', script])).stdout.replace(' tentative', '')
 }
 /** Returns the processes that keep the rules and the lease of the interface. */
 const guardsOf = (host: LabHost): ProcessId[] =>
