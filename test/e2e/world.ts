@@ -5,8 +5,9 @@
 import assert from 'node:assert/strict'
 import type { Show } from '#api/results.ts'
 import { serviceOf } from '#cli/base/context.ts'
+import { resolvePart } from '#cli/input/names.ts'
 import { Client } from '#cli/library/client.ts'
-import { parseTarget, unreachableStatus } from '#cli/streams/session.ts'
+import { unreachableStatus } from '#cli/streams/session.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { LabHost, type Outcome, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
@@ -80,9 +81,10 @@ export async function remove(host: LabHost, name: string): Promise<void> {
 /** Runs a command inside an entity. The status is 125 if the entity is not reached, as that of `violin exec`. */
 export async function exec(host: LabHost, target: string, ...argv: readonly string[]): Promise<Outcome> {
   if (isEarlierRelease(host)) return host.runViolin(['exec', target, '--', ...argv])
-  const { violin, entity } = parseTarget(target)
+  const client = clientOf(host)
   try {
-    return await clientOf(host).violin(violin).exec(entity, argv, { check: false })
+    const { violin, entity } = await resolvePart(client.api, target)
+    return await client.violin(violin).exec(entity, argv, { check: false })
   } catch (error: unknown) {
     if (!(error instanceof ViolinError)) throw error
     return { status: unreachableStatus, stdout: '', stderr: `violin: ${error.message}; ${error.remedy}\n` }
