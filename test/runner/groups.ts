@@ -133,8 +133,8 @@ export const groups: Readonly<Record<string, Group>> = {
   }
 }
 
-/** Their hosts measure paths, or count lost datagrams. They run one by one after all other jobs. */
+/** These measure paths, count lost datagrams, or load all processors. They run one by one after all other jobs. */
 export const runAlone: readonly string[] = [
   ...tests('test/e2e', 'sites timed-examples'),
-  'test/net/nat.test.ts'
+  ...tests('test/net', 'attacks nat')
 ]
