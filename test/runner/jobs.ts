@@ -1,6 +1,6 @@
 /** Lists all checks of the project as jobs, each with its group. */
 import { globSync, readFileSync } from 'node:fs'
-import { groups } from './groups.ts'
+import { groups, runAlone } from './groups.ts'
 
 /** The jobs of `npm test`. */
 export const quickGroup = 'quick'
@@ -33,6 +33,15 @@ export function listJobs(): Job[] {
 export function jobsNamed(word: string, jobs: readonly Job[]): Job[] {
   const folder = `${word.replace(/\/$/, '')}/`
   return jobs.filter(({ name, group }) => group === word || name === word || name.startsWith(folder))
+}
+
+/** Returns whether a job boots emulated machines, which takes minutes of a whole processor. */
+export function isEmulated({ group }: Job): boolean {
+  return group === 'qemu'
+}
+
+export function runsAlone(job: Job): boolean {
+  return isEmulated(job) || runAlone.includes(job.name)
 }
 
 /** Returns the group that a change of a source selects; null: none. */

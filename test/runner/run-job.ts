@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { appendFileSync, closeSync, openSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
-import type { Job } from './jobs.ts'
+import { isEmulated, type Job } from './jobs.ts'
 import type { ResultLine } from './reporter.ts'
 
 export interface Result {
@@ -28,7 +28,7 @@ export interface RunOptions {
 const testMs = 300_000
 /** A test file may report nothing for this long: before its first test it may build an image. */
 const maxSilenceMs = 900_000
-/** Time limit of a program, such as one that boots a system under emulation. */
+/** Time limit of a program, and of a test that boots a system under emulation. */
 const programMs = 3_600_000
 
 export async function runJob(job: Job, options: RunOptions): Promise<Result> {
@@ -36,7 +36,9 @@ export async function runJob(job: Job, options: RunOptions): Promise<Result> {
   const isFile = job.kind === 'file'
   const [program = '', ...args] = [
     ...launcher,
-    ...(isFile ? testFileArgv(job.path) : ['sh', '-c', `exec ${job.command}`])
+    ...(isFile
+      ? testFileArgv(job.path, isEmulated(job) ? programMs : testMs)
+      : ['sh', '-c', `exec ${job.command}`])
   ]
   const output = openSync(log, 'w')
   const child = spawn(program, args, {
@@ -53,14 +55,15 @@ export async function runJob(job: Job, options: RunOptions): Promise<Result> {
     signalGroup(child, 'SIGKILL')
     appendFileSync(log, `\n${job.name} did not end, and was killed\n`)
   }
-  let timer = setTimeout(kill, isFile ? maxSilenceMs : programMs)
+  const silenceMs = isFile && !isEmulated(job) ? maxSilenceMs : programMs
+  let timer = setTimeout(kill, silenceMs)
   const lines: ResultLine[] = []
   if (isFile)
     createInterface({ input: child.stdio[3] as Readable }).on('line', (text) => {
       const line = JSON.parse(text) as ResultLine
       lines.push(line)
       clearTimeout(timer)
-      timer = setTimeout(kill, line.kind === 'ended' ? exitMs : maxSilenceMs)
+      timer = setTimeout(kill, line.kind === 'ended' ? exitMs : silenceMs)
     })
   const [status] = (await once(child, 'close').finally(() => {
     clearTimeout(timer)
@@ -81,12 +84,12 @@ function signalGroup({ pid, exitCode, signalCode }: ChildProcess, signal: NodeJS
   if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, signal)
 }
 
-function testFileArgv(path: string): string[] {
+function testFileArgv(path: string, timeoutMs: number): string[] {
   return [
     process.execPath,
     `--import=${import.meta.resolve('../seed.ts')}`,
     `--test-reporter=${import.meta.resolve('./reporter.ts')}`,
-    `--test-timeout=${testMs}`,
+    `--test-timeout=${timeoutMs}`,
     // A test that is cut off leaves what it opened; its file would never end by itself.
     '--test-force-exit',
     path

@@ -3,10 +3,9 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'nod
 import { availableParallelism } from 'node:os'
 import { lacking } from '../abilities.ts'
 import { type Duration, durationOf, type Durations, Stopwatch } from './durations.ts'
-import { runAlone } from './groups.ts'
 import { findOfflineLauncher } from './isolation.ts'
 import { runJobs } from './job-slots.ts'
-import { type Job, quickGroup } from './jobs.ts'
+import { type Job, quickGroup, runsAlone } from './jobs.ts'
 import type { Meshes } from './meshes.ts'
 import { type Result, runJob } from './run-job.ts'
 
@@ -39,13 +38,11 @@ export async function runAll(
   }
   // The long jobs start first, so that the short ones keep all processors busy until the end.
   const seconds = ({ name }: Job): number => durationOf(name, durations).seconds
-  const parallel = jobs
-    .filter(({ name }) => !runAlone.includes(name))
-    .toSorted((a, b) => seconds(b) - seconds(a))
+  const parallel = jobs.filter((job) => !runsAlone(job)).toSorted((a, b) => seconds(b) - seconds(a))
   const processors = availableParallelism()
   await runJobs(parallel.map(startOf), { min: processors + 1, max: 3 * processors })
   await meshes?.[Symbol.asyncDispose]()
-  for (const job of jobs.filter(({ name }) => runAlone.includes(name))) await startOf(job)()
+  for (const job of jobs.filter(runsAlone)) await startOf(job)()
   return results
 }
 
