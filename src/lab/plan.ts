@@ -7,7 +7,7 @@ import { isName } from '#core/base/name.ts'
 import { linkParameters, type LinkSettings } from '#core/spec/link.ts'
 import type { ProcessScope } from './processes.ts'
 import type { ProcessId } from '#process/process-id.ts'
-import { labsFolder } from '#process/labs-folder.ts'
+import { labsFolder, labStateName } from '#process/labs-folder.ts'
 
 /** A host and the one-way delay of its link to the underlay. */
 export interface HostSite {
@@ -42,7 +42,6 @@ export interface LabState extends LabPlan {
 /** Maximum number of hosts in a lab: the underlay is one /24. */
 export const maxHosts = 200
 
-const stateName = 'lab.json'
 /** The fields read from `lab.json`; folders and namespaces are derived from the names. */
 const storedState = z.object({
   hosts: z.array(z.object({ name: z.string().refine(isName), delayMs: z.number() })).max(maxHosts),
@@ -88,7 +87,7 @@ export function processScopeOf(lab: LabPlan, host: HostPlan): ProcessScope {
 
 /** Writes the state for the keeper and for later commands. */
 export function writeState(state: LabState): void {
-  const path = join(state.folder, stateName)
+  const path = join(state.folder, labStateName)
   writeFileSync(`${path}.new`, JSON.stringify(state))
   renameSync(`${path}.new`, path)
 }
@@ -101,7 +100,7 @@ export function readStates(): LabState[] {
 
 /** Returns a lab on this machine; null: there is none with this name. */
 export function readState(name: string): LabState | null {
-  const stored = storedState.safeParse(parsed(read(join(labsFolder, name, stateName))))
+  const stored = storedState.safeParse(parsed(read(join(labsFolder, name, labStateName))))
   if (!stored.success || !isName(name)) return null
   const { hosts, ...state } = stored.data
   return { ...planLab(name, hosts), ...state }

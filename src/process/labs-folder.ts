@@ -1,12 +1,16 @@
+import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 
 const labsName = 'violin-labs'
+/** The file that describes a lab, in its folder. */
+export const labStateName = 'lab.json'
 
 /** Folder of all labs on this machine; only root can write to it. */
 export const labsFolder: string = join(tmpdir(), labsName)
 
 /** Returns whether a folder is that of a lab's host. Its daemon can have another TMPDIR than the creator of the lab. */
 export function isLabHost(dir: string): boolean {
-  return resolve(dir).includes(`/${labsName}/`)
+  const lab = new RegExp(`^.*/${labsName}/[^/]+/`).exec(resolve(dir))?.[0]
+  return lab !== undefined && existsSync(join(lab, labStateName))
 }
