@@ -155,7 +155,7 @@ export function mmdebstrapError(status: number | null, output: readonly string[]
   return new ViolinError(
     'boot-failed',
     `mmdebstrap ended with status ${status}: ${last.join(' | ')}`,
-    'check that this host reaches its Debian mirror (apt-get update), and try again'
+    'check that this host reaches http://deb.debian.org, and try again'
   )
 }
 
