@@ -76,8 +76,8 @@ test('captures a namespace on another host into a pipe', async () => {
       ['reply', 'outbound']
     ])
   )
-  // Captured at the machine, before the delay of its link.
-  assert.ok((seen[1] as Echo).atNs - (seen[0] as Echo).atNs < 10_000_000n)
+  // Captured at the machine: behind the delay of its link, every reply would come 10 ms after its request.
+  assert.ok([0, 2].some((at) => (seen[at + 1] as Echo).atNs - (seen[at] as Echo).atNs < 10_000_000n))
   counted(capture, complaint, 0n)
 })
 

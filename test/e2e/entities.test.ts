@@ -9,6 +9,7 @@ import { setTimeout } from 'node:timers/promises'
 import { criuProblem } from '#daemon/slices/frozen-machine.ts'
 import type { LabHost } from '#lab/host.ts'
 import { RunningPing } from '#lab/gap.ts'
+import { lacking } from '../abilities.ts'
 import { recordTime } from '../time-limits.ts'
 import { apply, inside, meshOf, show, succeeded, until } from './world.ts'
 
@@ -82,7 +83,7 @@ async function copied(dead: LabHost, since: number): Promise<void> {
 
 test('programs of a migrated entity keep their memory and TCP connections', async (t) => {
   const problem = await criuProblem()
-  if (problem !== null) return t.skip(problem)
+  if (problem !== null) return t.skip(lacking('criu', problem).skip)
   // A restart applies the settings at once; otherwise this can take a minute.
   for (const host of lab.hosts) {
     writeFileSync(join(host.folder, 'settings.json'), '{"moveMemory": true}')

@@ -22,6 +22,7 @@ import type { LabHost } from '#lab/host.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { commonMap, inNewUsers } from '#process/ids/user-namespace.ts'
 import { maxOwnedCopies } from '#slice/machines/netns/accounts.ts'
+import { lacking } from '../abilities.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { dockerArchive, type Entry, layerOf } from '../images/saved-image.ts'
 import { apply, exec, inside, meshOf, refused, remove, show, until, workload } from './world.ts'
@@ -180,7 +181,7 @@ test('private files of users count towards the limit, and are deleted', async ()
 
 test('a program that moves with its memory keeps its user', async (t) => {
   const problem = await criuProblem()
-  if (problem !== null) return t.skip(problem)
+  if (problem !== null) return t.skip(lacking('criu', problem).skip)
   await apply(home, topology('  x: { lan: a, on: p1 }'))
   await apply(home, topology('  x: { lan: a }'))
   await sh(

@@ -84,7 +84,11 @@ test('disposing a lab removes its processes, namespaces and files', async () => 
 
 test(
   'removing a lab removes the control groups of hosts whose processes have all ended',
-  { skip: existsSync('/sys/fs/cgroup/cpu/cgroup.procs') ? false : 'needs control groups of version 1' },
+  {
+    skip: existsSync('/sys/fs/cgroup/cpu/cgroup.procs')
+      ? false
+      : 'this computer has only control groups of version 2'
+  },
   async () => {
     const lab = await Lab.create(places)
     const [{ folder }] = lab.hosts as [Lab['hosts'][number]]

@@ -28,7 +28,7 @@ import { hostsFile } from '#slice/machines/hosts-file.ts'
 import { close } from '#syscalls/libc.ts'
 import { inNetworkNamespaceFd } from '#syscalls/netns.ts'
 import { configureInterface, openTap } from '#syscalls/tap.ts'
-import { forMachines, needs } from '../../abilities.ts'
+import { lacking, forMachines, needs } from '../../abilities.ts'
 import { specEntity } from '../../core/topologies.ts'
 
 const options = { ...needs(...forMachines), timeout: 60_000 }
@@ -669,7 +669,7 @@ function twoHosts(machine: Machine, folder: string): TwoHosts {
 
 test('programs and their connections continue in a machine on another host', withTaps, async (context) => {
   const problem = await criuProblem()
-  if (problem !== null) return context.skip(problem)
+  if (problem !== null) return context.skip(lacking('criu', problem).skip)
   // The client keeps its number of lines, and the server its own: both must continue over the same connection.
   const serve = 'n=0; while read line; do n=$((n + 1)); echo $line $n; done'
   const ask = 'n=0; while sleep 0.05; do n=$((n + 1)); echo $n; done'
