@@ -50,7 +50,7 @@ test('the change begins at its base, else a day before the last commit', needs(p
   const commit = (file: string, hour: number): void => {
     const date = `${1_700_000_000 + 3_600 * hour} +0000`
     const env = { PATH: process.env['PATH'], GIT_AUTHOR_DATE: date, GIT_COMMITTER_DATE: date }
-    writeFileSync(join(folder, file), '')
+    writeFileSync(join(folder, file), 'text')
     const script = 'git init -q && git add . && git -c user.name=a -c user.email=a@a.test commit -qm "$0"'
     execFileSync('sh', ['-c', script, file], { cwd: folder, env })
   }
@@ -62,6 +62,9 @@ test('the change begins at its base, else a day before the last commit', needs(p
   assert.deepEqual(findChange(folder, 'HEAD~').files, ['morning'])
   for (const base of [undefined, '', '0'.repeat(40)])
     assert.deepEqual(findChange(folder, base).files, ['evening', 'morning'])
+  rmSync(join(folder, 'morning'))
+  commit('renamed', 41)
+  assert.deepEqual(findChange(folder, 'HEAD~').files, ['morning', 'renamed'])
 })
 
 test('jobs that run at once divide their time', () => {

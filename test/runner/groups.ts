@@ -66,7 +66,7 @@ export const groups: Readonly<Record<string, Group>> = {
   networks: {
     sources:
       src(`core/access/ core/doors/ core/ip/ daemon/networks/ daemon/doors/ daemon/exits/ daemon/devices/
-      daemon/dns/`),
+      daemon/dns/ cli/verbs/network cli/verbs/attach.ts`),
     tests: tests(
       'e2e',
       `access-devices access-rules attach exits jetway network-dns network-faults network-restart
@@ -96,11 +96,14 @@ export const groups: Readonly<Record<string, Group>> = {
     ]
   },
   upgrades: {
-    sources: src('core/records/ api/'),
+    sources: src('core/records/ core/spec/capabilities.ts mesh/protocols.ts api/'),
     tests: ['upgrade/', 'core/records/sync.test.ts']
   },
   packages: {
-    sources: ['bin/', 'config/', 'tools/', 'package.json', 'package-lock.json', 'Dockerfile'],
+    sources: [
+      ...['bin/', 'config/', 'tools/', 'package.json', 'package-lock.json', 'Dockerfile'],
+      ...['docs/tutorials/partition-test.md', 'test/library/tutorial.ts']
+    ],
     tests: ['bench/'],
     programs: {
       advisories: 'bin/run tools/advisories.ts',
@@ -125,9 +128,12 @@ export const groups: Readonly<Record<string, Group>> = {
     }
   },
   attacks: { sources: [], tests: ['net/', 'fuzz/'] },
-  qemu: { sources: src('slice/machines/qemu/ images/disk/'), tests: ['qemu/'] },
+  qemu: { sources: src('slice/machines/qemu/ images/disk/ images/qemu-kernel.ts'), tests: ['qemu/'] },
   systems: {
-    sources: ['config/debian/', 'config/violin.apparmor', 'docs/install.md', 'test/machines/'],
+    sources: [
+      ...inFolder('bin/', 'allow-userns apparmor.sh setup-host'),
+      ...['config/debian/', 'config/violin.apparmor', 'docs/install.md', 'test/machines/']
+    ],
     tests: ['recursion/'],
     programs: systems('quick newest-systemd npm debian13 debian12 network first-ping restricted-userns mesh')
   }

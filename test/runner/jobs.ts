@@ -1,5 +1,6 @@
 /** Lists all checks of the project as jobs, each with its group. */
 import { globSync, readFileSync } from 'node:fs'
+import { relative } from 'node:path'
 import { groups, runAlone } from './groups.ts'
 
 /** The jobs of `npm test`. */
@@ -31,8 +32,8 @@ export function listJobs(): Job[] {
 
 /** Returns the jobs that a word names: a group, a job, or a folder or file of tests. Empty: it names nothing. */
 export function jobsNamed(word: string, jobs: readonly Job[]): Job[] {
-  const folder = `${word.replace(/\/$/, '')}/`
-  return jobs.filter(({ name, group }) => group === word || name === word || name.startsWith(folder))
+  const path = relative('.', word)
+  return jobs.filter(({ name, group }) => group === word || name === path || name.startsWith(`${path}/`))
 }
 
 /** Returns whether a job boots emulated machines, which takes minutes of a whole processor. */

@@ -1,6 +1,7 @@
 /** Prints Node's usual report of a test file, and sends the results to the runner as lines of JSON on descriptor 3. */
 import { writeSync } from 'node:fs'
 import { Readable } from 'node:stream'
+import { pathToFileURL } from 'node:url'
 import { spec, type TestEvent } from 'node:test/reporters'
 
 export type ResultLine =
@@ -13,8 +14,17 @@ export default async function* report(events: AsyncIterable<TestEvent>): AsyncGe
 }
 
 async function* withResults(events: AsyncIterable<TestEvent>): AsyncGenerator<TestEvent> {
+  let [isLoaded, hasPassed] = [false, false]
+  const loaded = (): void => void (isLoaded = true)
+  import(pathToFileURL(process.argv[1] ?? '').href).then(loaded, loaded)
   for await (const event of events) {
     const line = resultOf(event)
+    hasPassed ||= line?.kind === 'passed'
+    // Node ends the process when the tests that it knows have ended. `fileNeeds` relies on that.
+    if (line?.kind === 'ended' && hasPassed && !isLoaded) {
+      writeSync(2, 'the file still waits after its last test; move each `await` above the first test\n')
+      process.exitCode = 1
+    }
     if (line !== null) writeSync(3, `${JSON.stringify(line)}\n`)
     yield event
   }

@@ -37,6 +37,13 @@ test('a file fails if it throws while it loads, or exits before its last test', 
     assert.ok((await resultOf(text)).failed > 0, text)
 })
 
+test('a file fails if its later tests would come after the end of the first ones', async () => {
+  const text =
+    "test('a', () => {})\nawait new Promise((done) => setTimeout(done, 60_000))\ntest('b', () => {})"
+  assert.equal((await resultOf(text)).failed, 1)
+  assert.match(readFileSync(log, 'utf8'), /move each `await` above the first test/)
+})
+
 test('more results than a pipe holds are all reported, also where the file leaves a timer', async () => {
   const many = "for (let i = 0; i < 500; i++) test(`${i} ${'x'.repeat(1000)}`, () => undefined)"
   assert.equal((await resultOf(`${many}\nsetInterval(() => undefined, 1000)`)).passed, 500)

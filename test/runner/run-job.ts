@@ -45,7 +45,8 @@ export async function runJob(job: Job, options: RunOptions): Promise<Result> {
     // Linux divides the processors among sessions. In a shared one, tests that compute would starve the nice machines.
     detached: true,
     stdio: ['ignore', output, output, isFile ? 'pipe' : 'ignore'],
-    env: { ...process.env, ...env, ...(isFile ? job.env : {}) }
+    // Below `node --test`, this variable would replace the reporter.
+    env: { ...process.env, NODE_TEST_CONTEXT: undefined, ...env, ...(isFile ? job.env : {}) }
   })
   closeSync(output)
   const interrupt = (): void => signalGroup(child, 'SIGINT')

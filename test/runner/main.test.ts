@@ -1,0 +1,38 @@
+/** Runs the runner in a checkout that has a single test file. */
+import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { needs } from '../abilities.ts'
+
+const checkout = mkdtempSync(join(tmpdir(), 'violin-runner-'))
+after(() => rmSync(checkout, { recursive: true }))
+for (const folder of ['bin', 'test/core']) mkdirSync(join(checkout, folder), { recursive: true })
+// This checkout has nothing to bundle.
+writeFileSync(join(checkout, 'bin/run'), '#!/bin/sh\n', { mode: 0o755 })
+
+function statusOf(text: string, { args = [] as string[], CI = '' } = {}): number | null {
+  writeFileSync(join(checkout, 'test/core/some.test.ts'), `import { test } from 'node:test'\n${text}\n`)
+  const main = join(import.meta.dirname, 'main.ts')
+  return spawnSync(process.execPath, [main, ...args], { cwd: checkout, env: { ...process.env, CI } }).status
+}
+
+test('the exit status is 1 if a test fails, and in CI also if one lacks an ability', () => {
+  const lacking = "test('a', { skip: 'needs wings (grow some)' })"
+  assert.equal(statusOf("test('a', () => { throw new Error() })"), 1)
+  assert.equal(statusOf(lacking), 0)
+  assert.equal(statusOf(lacking, { CI: 'true' }), 1)
+})
+
+test('a path names tests in any spelling, and an unknown one is refused', () => {
+  const statuses = ['./test/core/', 'test/cor'].map((path) => statusOf("test('a')", { args: [path] }))
+  assert.deepEqual(statuses, [0, 2])
+})
+
+test('a test of `npm test` runs in a network namespace of its own', needs('namespaces'), () => {
+  const text = `import { readlinkSync } from 'node:fs'
+    test('a', (t) => t.assert.notEqual(readlinkSync('/proc/self/ns/net'), '${readlinkSync('/proc/self/ns/net')}'))`
+  assert.equal(statusOf(text), 0)
+})
