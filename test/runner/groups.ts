@@ -18,6 +18,9 @@ const systems = (names: string): Record<string, string> =>
     names.split(' ').map((one) => [`system:${one}`, `bin/run test/machines/main.ts --no-build ${one}`])
   )
 
+/** Systems that boot under QEMU with two processors. Beside other jobs, commands miss their time limits in them. */
+const emulatedSystems = systems('debian13 debian12 network first-ping restricted-userns mesh')
+
 export const groups: Readonly<Record<string, Group>> = {
   forwarding: {
     sources:
@@ -135,12 +138,13 @@ export const groups: Readonly<Record<string, Group>> = {
       ...['config/debian/', 'config/violin.apparmor', 'docs/install.md', 'test/machines/']
     ],
     tests: ['recursion/'],
-    programs: systems('quick newest-systemd npm debian13 debian12 network first-ping restricted-userns mesh')
+    programs: { ...systems('quick newest-systemd npm'), ...emulatedSystems }
   }
 }
 
 /** These measure paths, count lost datagrams, or load all processors. They run one by one after all other jobs. */
 export const runAlone: readonly string[] = [
   ...tests('test/e2e', 'sites timed-examples'),
-  ...tests('test/net', 'attacks nat')
+  ...tests('test/net', 'attacks nat'),
+  ...Object.keys(emulatedSystems)
 ]
