@@ -44,6 +44,8 @@ export const meshSteps: readonly Step<Pair>[] = [
       await princeton.run('violin init')
       const { token } = JSON.parse(await princeton.run('violin invite --json')) as { token: string }
       await purdue.run(`violin join ${token}`)
+      // The new daemon answers before it has fetched the records of the mesh.
+      await purdue.run('for _ in $(seq 10); do violin hosts | grep princeton && break; sleep 1; done')
       const hosts = JSON.parse(await purdue.run('violin hosts --json')) as { name: string }[]
       assert.deepEqual(hosts.map(({ name }) => name).toSorted(), names)
     }
