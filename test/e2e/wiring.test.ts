@@ -16,7 +16,7 @@ lans:
 hosts:
   a: { lan: wire, on: p1, ip: 10.0.0.1 }
   b: { lan: wire, on: p2, ip: 10.0.0.2, keep: true }
-  c: { lan: wire, on: p1, ip: 10.0.0.3, driver: ${vmDriver} }
+  c: { lan: wire, on: p1, ip: 10.0.0.3, driver: ${vmDriver}, run: 'cat /sys/class/net/eth0/operstate >/state' }
   d: { lan: wire, on: p3, ip: 10.0.0.4 }
 `
 before(() => apply(home, topology('direct')))
@@ -54,6 +54,7 @@ async function listenersOf(from: string, to: string, others: readonly string[]):
 test('an interface has the state UP, also after it was down', async () => {
   const state = 'cat /sys/class/net/eth0/operstate'
   for (const name of ['a', 'c']) assert.equal(await shell(name, state), 'up', name)
+  assert.equal(await shell('c', 'cat /state'), 'up', 'already for the commands of `run`')
   const cycle = `ip link set eth0 down; ${state}; ip link set eth0 up; ${state}`
   assert.equal(await shell('a', cycle), 'down\nup')
 })

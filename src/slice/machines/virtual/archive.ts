@@ -137,12 +137,16 @@ export function namingScript({ entity, macs }: Pick<ArchiveInput, 'entity' | 'ma
   return `${lines.join('\n')}\n`
 }
 
-/** Returns a script that waits up to 5 s for the carriers of emulated cards, which drop frames while they negotiate. */
-export function negotiationScript({ nics, nicModel }: Pick<SpecEntity, 'nics' | 'nicModel'>): string {
-  const connected = nics.filter(({ link }) => link?.carrier !== false)
-  if (nicModel === undefined || connected.length === 0) return ''
-  const states = connected.map(({ name }) => quote(`/sys/class/net/${name}/operstate`)).join(' ')
-  return `for _ in $(seq 25); do grep -qsvx up ${states} || break; sleep 0.2; done\n`
+/** Returns a script after which the cards of a QEMU machine have the state UP. */
+export function negotiationScript(entity: Pick<SpecEntity, 'driver' | 'nics' | 'nicModel'>): string {
+  const connected = entity.nics.filter(({ link }) => link?.carrier !== false)
+  if (entity.driver !== 'qemu' || connected.length === 0) return ''
+  const files = (file: string): string =>
+    connected.map(({ name }) => quote(`/sys/class/net/${name}/${file}`)).join(' ')
+  // Linux updates the state of a virtio card up to a second after its carrier, or when the carrier is read.
+  if (entity.nicModel === undefined) return `cat ${files('carrier')} >/dev/null 2>&1 || :\n`
+  // Emulated cards drop frames while they negotiate.
+  return `for _ in $(seq 25); do grep -qsvx up ${files('operstate')} || break; sleep 0.2; done\n`
 }
 
 /** Interval at which a virtual machine checks its interfaces on cables. Busybox cannot wait for their changes. */
