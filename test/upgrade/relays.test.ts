@@ -1,9 +1,9 @@
 /** Hosts of release 0.1.0 in a mesh with hosts behind NATs: members as before, and no relays. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { HostPing, HostRow } from '#api/results.ts'
+import type { HostRow } from '#api/results.ts'
 import { until } from '../e2e/world.ts'
-import { tryPair } from '../net/nat/pairs.ts'
+import { pingMember, tryPair } from '../net/nat/pairs.ts'
 import { Sites } from '../net/nat/sites.ts'
 import { unpackRelease } from './release.ts'
 
@@ -28,14 +28,10 @@ test('a host of release 0.1.0 relays nothing, and works with relayed hosts in on
   }
   await join('home')
   await join('cafe')
-  const before = await host('home').runViolin(['ping', 'cafe', '--json'])
-  assert.equal((JSON.parse(before.stdout) as HostPing).path, 'none')
+  const ping = () => pingMember(host('home'), host('cafe'))
+  assert.equal((await ping()).path, 'none')
   await join('office')
-  const after = await until(
-    'a connection by the new member',
-    async () => JSON.parse((await host('home').runViolin(['ping', 'cafe', '--json'])).stdout) as HostPing,
-    ({ path }) => path !== 'none'
-  )
+  const after = await until('a connection by the new member', ping, ({ path }) => path !== 'none')
   assert.deepEqual([after.path, after.via], ['relayed', 'office'])
   const pair = await tryPair(host('home'), host('former'))
   assert.deepEqual([pair.connection, pair.exec, pair.frames], ['direct', true, 'direct'])

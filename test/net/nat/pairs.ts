@@ -1,6 +1,7 @@
 /** Measures the connection between two hosts through the command line. */
-import type { HostPing } from '#api/results.ts'
+import type { HostPing, HostRow } from '#api/results.ts'
 import type { LabHost, Outcome } from '#lab/host.ts'
+import { until } from '../../until.ts'
 import { measureRate } from './rate.ts'
 import type { Sites } from './sites.ts'
 
@@ -39,6 +40,16 @@ export async function startMesh(sites: Sites, announcing: readonly string[] = []
   await sites.lab.waitUntilConverged([first])
 }
 
+/** Pings a member. Waits for its record first: a host that has just joined is unknown to the others for a moment. */
+export async function pingMember(from: LabHost, to: LabHost): Promise<HostPing> {
+  await until(
+    `the record of ${to.name}`,
+    () => from.json('hosts') as Promise<HostRow[]>,
+    (rows) => rows.some(({ name }) => name === to.name)
+  )
+  return JSON.parse((await from.runViolin(['ping', to.name, '--json'])).stdout) as HostPing
+}
+
 /** Runs a VIOLIN on two hosts, and on a third one if there is any, and deletes it. */
 export async function tryPair(
   one: LabHost,
@@ -46,7 +57,7 @@ export async function tryPair(
   options: { readonly third?: LabHost; readonly rate?: boolean } = {}
 ): Promise<PairResult> {
   const name = `${one.name}-${other.name}`
-  const connection = JSON.parse((await one.runViolin(['ping', other.name, '--json'])).stdout) as HostPing
+  const connection = await pingMember(one, other)
   const began = performance.now()
   const applied = await applyPair(one, other, options.third)
   const applyMs = applied.status === 0 ? Math.round(performance.now() - began) : null
