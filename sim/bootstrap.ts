@@ -5,21 +5,11 @@ import { maxSlots } from '#core/admission/link.ts'
 import { type Token, mintToken } from '#core/admission/token.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { WallTime } from '#core/base/ids.ts'
-import { trunkPeers } from '#core/run/reconcile.ts'
 import type { Host, World } from './contract.ts'
 import { signerNamed, signerFromSeed, virtualCrypto } from './keys.ts'
 
 const yearMs = 365 * 24 * 3600_000
 const dayMs = 24 * 3600_000
-
-/** Creates the trunks that the scenario's vLANs need. */
-export function createTrunks(world: World): void {
-  for (const { hosts, candidates } of world.scenario.lans) {
-    const all = [...new Set([...candidates, ...hosts])]
-    for (const hostIndex of all)
-      for (const peer of trunkPeers(hostIndex, candidates, all)) world.createTrunk(hostIndex, peer)
-  }
-}
 
 /** Admits the initial members and creates the scenario's invites. */
 export function admitInitialMembers(world: World): void {

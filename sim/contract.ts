@@ -348,6 +348,9 @@ export interface Lan {
   readonly owners: Map<ViolinId, ReadonlyMap<Mac, MacOwner>>
   /** Time at which the election last received the owners. */
   ownersSetAt: number
+  readonly startedAt: number
+  /** The hosts to which the election needs a trunk. */
+  readonly trunkPeers: ReadonlySet<HostKey>
   role: ForwardingRole
   view: SwitchView
   /** Joins the vLAN, and opens the port of the host's own machine. */
@@ -390,6 +393,11 @@ export interface Trunk {
   stableFor(ms: number): boolean
   /** Whether frames can pass, directly or through a relay. */
   readonly isLinked: boolean
+  /** Whether one of its hosts requests it. */
+  readonly isNeeded: boolean
+  /** Handles that a vLAN begins or ceases to need it. */
+  needChanged(): void
+  noteShortcut(): void
   /** Handles a change of reachability. */
   refresh(): void
   /** Tells the end of a host that its slice began or ended to rest. */

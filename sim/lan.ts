@@ -41,6 +41,8 @@ export class VirtualLan implements Lan {
   readonly ports: Map<Mac, OpenPort> = new Map()
   readonly owners: Map<ViolinId, ReadonlyMap<Mac, MacOwner>> = new Map()
   ownersSetAt = 0
+  readonly startedAt: number
+  trunkPeers: ReadonlySet<HostKey> = new Set()
   role: ForwardingRole = { kind: 'edge', uplink: null }
   view: SwitchView = { active: null, standby: null, term: 0, role: 'edge' }
   readonly #world: World
@@ -63,8 +65,9 @@ export class VirtualLan implements Lan {
     this.#slice = slice
     this.#incarnation = host.incarnation
     this.index = index
+    this.startedAt = world.clock.now
     this.plan = world.scenario.lans[index] as LanPlan
-    this.#replication = new Replication(world, host, this.plan.candidates)
+    this.#replication = new Replication(world, host)
     const draws = world.random.election(host.index, host.incarnation, index)
     this.election = new Election({
       self: host.key,
@@ -131,11 +134,11 @@ export class VirtualLan implements Lan {
     const base = ownersOf(world, plan)
     const owners =
       this.owners.size === 0 ? base : new Map([base, ...this.owners.values()].flatMap((one) => [...one]))
-    const [candidates, members] = [keysOf(plan.candidates), keysOf(plan.hosts)]
-    this.#shortcuts?.run((one) => one.setMembers(new Set([...candidates, ...members])))
+    const [eligible, members] = [keysOf(plan.candidates), keysOf(plan.hosts)]
+    this.#shortcuts?.run((one) => one.setMembers(new Set([...eligible, ...members])))
     this.handle({
       kind: 'configure',
-      candidates,
+      eligible,
       members,
       owners,
       mayRest: world.scenario.pauses !== undefined
@@ -310,6 +313,9 @@ export class VirtualLan implements Lan {
         return this.#preload(world.hostByKey(effect.peer), effect.macs)
       case 'superseded':
         return this.#closeSuperseded(effect)
+      case 'candidates':
+        this.#replication.candidates = new Set(effect.candidates)
+        return this.#setTrunkPeers(effect.peers)
       case 'view': {
         const before = this.view
         this.view = effect.view
@@ -318,6 +324,17 @@ export class VirtualLan implements Lan {
       }
       default:
         unreachable(effect)
+    }
+  }
+
+  #setTrunkPeers(peers: readonly HostKey[]): void {
+    const former = this.trunkPeers
+    this.trunkPeers = new Set(peers)
+    for (const key of [...former, ...peers]) {
+      if (former.has(key) && this.trunkPeers.has(key)) continue
+      const peer = this.#world.hostByKey(key)
+      this.#world.createTrunk(this.#host.index, peer.index)
+      this.#world.trunk(this.#host, peer)?.needChanged()
     }
   }
 

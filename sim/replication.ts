@@ -13,19 +13,18 @@ import type { Host, World } from './contract.ts'
 const checkMs = 100
 
 export class Replication {
+  candidates: ReadonlySet<HostKey> = new Set()
   readonly #world: World
   readonly #host: Host
-  readonly #candidates: ReadonlySet<HostKey>
   #downlinks: ReadonlyMap<HostKey, number> = new Map()
   #sites: readonly Site[] = []
   /** Numbers of their hosts. */
   #distant: ReadonlySet<number> = new Set()
   #checkedAt = -Infinity
 
-  constructor(world: World, host: Host, candidates: readonly number[]) {
+  constructor(world: World, host: Host) {
     this.#world = world
     this.#host = host
-    this.#candidates = new Set(candidates.map((index) => world.host(index).key))
   }
 
   /** Applies a new role; returns the hosts at distant sites. */
@@ -44,7 +43,7 @@ export class Replication {
     const neighboursOf = (key: HostKey): ReadonlySet<HostKey> => this.#neighboursOf(world.hostByKey(key))
     const input = {
       hosts: [...this.#downlinks.keys()],
-      candidates: this.#candidates,
+      candidates: this.candidates,
       ownNeighbours: neighboursOf(this.#host.key),
       neighboursOf
     }

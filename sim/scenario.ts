@@ -1,10 +1,9 @@
 /** A scenario as data: a world and its faults. Together with a seed it determines a run, bit for bit. */
-import { switchCandidates } from '#core/run/reconcile.ts'
 import type { RestartPolicy } from '#core/spec/words.ts'
 import type { Step } from './faults.ts'
 import type { NetworkPlan } from './network.ts'
 
-/** One vLAN: the hosts with a port, and the candidates for its vSwitch in order. */
+/** One vLAN: the hosts with a port, and the hosts that may become its vSwitch, in order. */
 export interface LanPlan {
   readonly hosts: readonly number[]
   readonly candidates: readonly number[]
@@ -100,7 +99,7 @@ export function scenario(name: string, why: string, hosts: number, change: Parti
     newcomers: 0,
     invites: [],
     network: { delayMs: [[0.3]], jitterMs: 0.2, loss: 0 },
-    lans: [{ hosts: all, candidates: switchCandidates(all, all) }],
+    lans: [{ hosts: all, candidates: all }],
     violins: [],
     traffic: { kind: 'broadcast', everyMs: 100 },
     stalls: null,

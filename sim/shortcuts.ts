@@ -49,9 +49,8 @@ export class VirtualShortcuts {
       roundTripMs: (peer) => trunkTo(peer)?.roundTripMs(host) ?? null,
       isDirect: (peer) => trunkTo(peer)?.isDirect(host) === true,
       needTrunk: (peer) => {
-        if (trunkTo(peer) !== undefined) return
         world.createTrunk(host.index, world.hostByKey(peer).index)
-        trunkTo(peer)?.refresh()
+        trunkTo(peer)?.noteShortcut()
       }
     })
   }

@@ -284,10 +284,11 @@ export function swarm(
   count: number,
   hosts: number,
   bugs: ReadonlySet<Bug>,
-  goOn: (seed: number, outcome: Outcome) => boolean = () => true
+  goOn: (seed: number, outcome: Outcome) => boolean = () => true,
+  createScenario: (seed: number, hosts: number) => Scenario = randomScenario
 ): FailingRun | null {
   for (let seed = from; seed < from + count; seed++) {
-    const scenario = randomScenario(seed, hosts)
+    const scenario = createScenario(seed, hosts)
     const outcome = runScenario(scenario, { seed, bugs })
     const more = goOn(seed, outcome)
     if (outcome.violation !== null) return { seed, scenario, outcome }

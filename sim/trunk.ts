@@ -2,6 +2,7 @@
  * The trunk between two hosts: a session that their daemons agree on, and its datagrams on a direct path or through a
  * relay. Each end chooses its path (trunk-end.ts). Invariants ask here which paths would work.
  */
+import { spareTrunkMs } from '#core/election/settings.ts'
 import { isEnclosed } from '#frame/paths/underlay-paths.ts'
 import type { Host, Trunk, World } from './contract.ts'
 import { wireBytes } from './meter.ts'
@@ -45,6 +46,10 @@ export class VirtualTrunk implements Trunk, Wire {
   readonly #ends: [TrunkEnd | null, TrunkEnd | null] = [null, null]
   #session: Session | null = null
   #isAgreeing = false
+  /** When a vLAN last began or ceased to need the trunk, or a shortcut or a relay used it. */
+  #usedAt = -Infinity
+  #shortcutAt = -Infinity
+  #hasEndTimer = false
   /** Messages sent by one end at the same instant share a datagram. */
   readonly #datagrams = [0, 1].map(() => ({ sentAt: -1, arrivesAt: 0 }))
   readonly #world: World
@@ -85,9 +90,40 @@ export class VirtualTrunk implements Trunk, Wire {
     )
   }
 
+  get isNeeded(): boolean {
+    const needs = (host: Host): boolean =>
+      host.running &&
+      [...host.slice.lans.values()].some(({ trunkPeers }) => trunkPeers.has(this.other(host).key))
+    return this.#world.clock.now < this.#shortcutAt + spareTrunkMs || this.hosts.some(needs)
+  }
+
+  needChanged(): void {
+    this.#usedAt = this.#world.clock.now
+    this.#endWhenSpare()
+    if (!this.#hasSession()) this.refresh()
+  }
+
+  noteShortcut(): void {
+    this.#shortcutAt = this.#world.clock.now
+    this.needChanged()
+  }
+
+  #endWhenSpare(): void {
+    const { clock } = this.#world
+    if (this.#hasEndTimer) return
+    this.#hasEndTimer = true
+    clock.at(this.#usedAt + spareTrunkMs, () => {
+      this.#hasEndTimer = false
+      if (clock.now < this.#usedAt + spareTrunkMs) return this.#endWhenSpare()
+      if (this.isNeeded) return
+      this.#session = null
+      for (const host of this.hosts) host.threads.worker.run('command', () => this.#endOf(host)?.close())
+    })
+  }
+
   refresh(): void {
     const { clock, random } = this.#world
-    if (!this.#hasSession() && !this.#isAgreeing && this.#canAgreeSession()) {
+    if (!this.#hasSession() && !this.#isAgreeing && this.isNeeded && this.#canAgreeSession()) {
       this.#isAgreeing = true
       clock.after(sessionMs * random.trunks.between(0.5, 1.5), () => this.#agreeSession())
     }
@@ -137,7 +173,9 @@ export class VirtualTrunk implements Trunk, Wire {
 
   enclose(from: Host, what: string, arrive: () => void): void {
     const end = this.#endOf(from)
-    if (end?.isDirect === true) this.transmit(end, sourceThrough(null), what, arrive)
+    if (end?.isDirect !== true) return
+    this.#usedAt = this.#world.clock.now
+    this.transmit(end, sourceThrough(null), what, arrive)
   }
 
   /** Without loss, the probes of a working direct path change nothing. Leaving them out keeps large worlds fast. */

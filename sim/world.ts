@@ -9,7 +9,7 @@ import { Ring } from '#core/liveness/ring.ts'
 import { type InvalidRecord, type SignedRecord, maxVersion } from '#core/records/record.ts'
 import { RecordSet, type RecordSetOptions } from '#core/records/set.ts'
 import { nodeCache } from '#core/records/tree.ts'
-import { admitInitialMembers, createTrunks } from './bootstrap.ts'
+import { admitInitialMembers } from './bootstrap.ts'
 import { injectFault } from './inject-fault.ts'
 import type { Bug } from './bugs.ts'
 import { Clock } from './clock.ts'
@@ -122,7 +122,6 @@ export class VirtualWorld implements World {
     this.signs = new SignColumns(places)
     this.ring = new Ring(this.root.publicKey, virtualCrypto)
     if (scenario.liveness) for (const host of this.hosts.slice(0, scenario.hosts)) this.ring.add(host.id)
-    createTrunks(this)
   }
 
   get wallNow(): WallTime {

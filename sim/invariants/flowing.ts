@@ -1,3 +1,4 @@
+import { fullMeshHosts } from '#core/base/trunk-limits.ts'
 import type { Host } from '../contract.ts'
 import { flowingSince } from '../traffic.ts'
 import type { Invariant } from './invariant.ts'
@@ -7,6 +8,8 @@ const calmMs = 5_000
 const gapMs = 1_500
 /** The same after a pause, in which a fault may have gone unnoticed. */
 const wakeMs = 3_000
+/** A host that has had no vSwitch since its start searches more slowly. This is enough for `maxHosts`. */
+const firstSearchMs = 15_000
 /** Larger vLANs are skipped, because every pair of hosts is checked. */
 const maxHosts = 64
 
@@ -32,7 +35,12 @@ export const flowing: Invariant = {
           for (const group of connectedGroups(plan.hosts.map((hostIndex) => world.host(hostIndex)))) {
             // Two revoked hosts can still accept each other, but no vLAN has them.
             const awake = group.filter(({ threads, daemon }) => !threads.worker.stalled && !daemon.isRevoked)
-            if (!awake.some((host) => plan.candidates.includes(host.index))) continue
+            const first = plan.candidates.map((one) => world.host(one)).find((host) => awake.includes(host))
+            const isNew = (host: Host): boolean => {
+              const startedAt = host.slice.lans.get(index)?.startedAt ?? 0
+              return plan.hosts.length > fullMeshHosts && startedAt > 0 && now - startedAt < firstSearchMs
+            }
+            if (first === undefined || isNew(first)) continue
             for (const a of awake) for (const b of awake) if (a !== b) check(index, a, b)
           }
         }
@@ -52,7 +60,11 @@ export const flowing: Invariant = {
 
     /** Whether two hosts can exchange frames, directly or through a relay. */
     function linked(a: Host, b: Host): boolean {
-      return world.trunk(a, b)?.isLinked ?? world.network.connects(a.index, b.index)
+      const trunk = world.trunk(a, b)
+      // Two edges of a large vLAN have no trunk, but could open one.
+      return (
+        trunk?.isLinked === true || (trunk?.isNeeded !== true && world.network.connects(a.index, b.index))
+      )
     }
 
     /** Returns groups of hosts that all reach one another. Stalled hosts count as reachable. */

@@ -28,6 +28,7 @@ function run(options: Options): number | Promise<number> {
     case 'run':
       return runCommand(options)
     case 'swarm':
+    case 'absences':
       return swarmCommand(options)
     case 'years':
       return yearsCommand(options)

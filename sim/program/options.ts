@@ -20,7 +20,7 @@ export class UsageError extends Error {
 }
 
 export interface Options {
-  readonly command: 'run' | 'swarm' | 'years' | 'members' | 'idle' | 'report' | 'list' | 'help'
+  readonly command: 'run' | 'swarm' | 'absences' | 'years' | 'members' | 'idle' | 'report' | 'list' | 'help'
   /** Name or file of the scenario, for `run`. */
   readonly scenario: string
   /** Null: random. */
@@ -40,6 +40,7 @@ export interface Options {
 const allowedOptions: Record<Options['command'], readonly string[]> = {
   run: ['hosts', 'seed', 'runs', 'plant'],
   swarm: ['hosts', 'seed', 'seeds', 'seconds', 'plant'],
+  absences: ['hosts', 'seed', 'seeds', 'seconds', 'plant'],
   years: ['hosts', 'seed'],
   members: ['hosts', 'seed'],
   idle: ['hosts', 'seed'],
@@ -54,6 +55,7 @@ export function parseOptions(args: readonly string[]): Options {
   const [word, ...more] = positionals
   const isCommand =
     word === 'swarm' ||
+    word === 'absences' ||
     word === 'years' ||
     word === 'members' ||
     word === 'idle' ||
@@ -119,7 +121,16 @@ function parseNumber(option: string, text: string, least = 1, most = maxNumber):
 
 function checkScenario(name: string): void {
   if (name.endsWith('.json') || families.some((one) => one.name === name)) return
-  const words = [...families.map((one) => one.name), 'swarm', 'years', 'members', 'idle', 'report', 'list']
+  const words = [
+    ...families.map((one) => one.name),
+    'swarm',
+    'absences',
+    'years',
+    'members',
+    'idle',
+    'report',
+    'list'
+  ]
   throw new UsageError(`unknown scenario "${name}"${suggestion(name, words)}`)
 }
 
@@ -145,6 +156,8 @@ export const help: string = `violin-sim: virtual meshes that run VIOLIN's own co
       Run a scenario, check all invariants and print its figures.
   violin-sim swarm [--seconds N | --seeds N] [--seed N|random] [--hosts N] [--plant BUG]... [--json]
       Run random scenarios with consecutive seeds until one violates an invariant (default: 100 seeds).
+  violin-sim absences [--seconds N | --seeds N] [--seed N|random] [--hosts N] [--plant BUG]... [--json]
+      The same for one vLAN of 9 to N hosts, any of which are off, cut away or restarted.
   violin-sim years [--hosts N] [--seed N|random] [--json]
       Play five years of a mesh that loses its founder, with partitions and hostile members.
   violin-sim members [--hosts N] [--seed N|random] [--json]

@@ -1,5 +1,7 @@
-/** `violin-sim swarm`: runs random scenarios until one violates an invariant or the time is over. */
-import { swarm } from '../swarm.ts'
+/** `violin-sim swarm` and `absences`: run random scenarios until one violates an invariant or the time is over. */
+import { absenceScenario } from '../absences.ts'
+import type { Outcome } from '../run.ts'
+import { randomScenario, swarm } from '../swarm.ts'
 import { replayCommand, describeFailure } from './failure.ts'
 import { randomSeed, printRows } from './run.ts'
 import { type Row, cpuMs } from './rows.ts'
@@ -10,12 +12,12 @@ const usualHosts = 20
 const usualSeeds = 100
 
 export function swarmCommand(options: Options): number {
-  const { seconds, bugs } = options
+  const { command, seconds, bugs } = options
   const hosts = options.hosts ?? usualHosts
   const seed = options.seed ?? randomSeed()
   const seeds = options.seeds ?? (seconds === null ? usualSeeds : Infinity)
   const replay = (one: number): string =>
-    replayCommand(`swarm --seed ${one} --seeds 1 --hosts ${hosts}`, bugs)
+    replayCommand(`${command} --seed ${one} --seeds 1 --hosts ${hosts}`, bugs)
   process.stderr.write(
     `random worlds of ${hosts} hosts, starting with seed ${seed}; repeat one with: ${replay(seed)}\n`
   )
@@ -23,17 +25,25 @@ export function swarmCommand(options: Options): number {
   const from = cpuMs()
   let simulatedMs = 0
   let runs = 0
-  const found = swarm(seed, seeds, hosts, bugs, (_seed, outcome) => {
+  const goOn = (_seed: number, outcome: Outcome): boolean => {
     simulatedMs += outcome.ms
     runs++
     return performance.now() < endsAt
-  })
+  }
+  const found = swarm(
+    seed,
+    seeds,
+    hosts,
+    bugs,
+    goOn,
+    command === 'absences' ? absenceScenario : randomScenario
+  )
   const tookMs = cpuMs() - from
   const failure = found === null ? null : describeFailure(shrink(found, bugs), bugs, replay(found.seed))
   const about = {
     runs,
     seed,
-    command: replayCommand(`swarm --seed ${seed} --seeds ${runs} --hosts ${hosts}`, bugs)
+    command: replayCommand(`${command} --seed ${seed} --seeds ${runs} --hosts ${hosts}`, bugs)
   }
   const rows: Row[] = [
     { name: 'random worlds', unit: '', values: [runs], ...about },

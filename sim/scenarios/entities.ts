@@ -1,5 +1,4 @@
 /** Faults of the host that runs an entity: measures the failover, and checks that the entity stays there. */
-import { switchCandidates } from '#core/run/reconcile.ts'
 import type { Fault } from '../faults.ts'
 import { scenario } from '../scenario.ts'
 import type { Family } from './family.ts'
@@ -27,7 +26,7 @@ function again(name: string, why: string, faults: readonly Fault[]): Family {
         return faults.map((fault) => ({ atMs, fault }))
       }).flat()
       return scenario(name, why, hosts, {
-        lans: [{ hosts: members, candidates: switchCandidates(members, members) }],
+        lans: [{ hosts: members, candidates: members }],
         violins: [
           { owner: random.below(hosts), hosts: members, entities: { lan: 0, count, bootMs, failures: 0 } }
         ],

@@ -105,6 +105,10 @@ export interface SliceSpec {
   readonly lans: readonly (SpecLan & {
     /** Hosts with a port or a candidacy; absent: the candidates, the peers and this host. */
     readonly members?: readonly HostId[]
+    /** All hosts that may become the vSwitch, if `hosts` has only the first of them. */
+    readonly eligible?: readonly HostId[]
+    /** A member follows only `hosts` (core/election/older-hosts.ts). */
+    readonly hasOlderHosts?: true
     /**
      * All vNICs of the vLAN with the hosts that may run their entity, in order: only these may announce its MAC.
      * Absent: all members may announce any MAC.
@@ -131,7 +135,7 @@ export interface SliceSpec {
   readonly relays?: false
   /** Most space for the files of a machine with `keep:` that starts from now on, MiB. */
   readonly keptMiB?: number
-  /** Hosts to which this host maintains trunks. */
+  /** Hosts to which this host always maintains trunks. Elections and shortcuts add others. */
   readonly peers: readonly HostId[]
 }
 

@@ -32,7 +32,6 @@ import type { LanReport } from './forwarder/base/contract.ts'
 import type { StartMachine } from './machines/contract.ts'
 import { type LanSpec, ForwarderClient } from './forwarder-client/client.ts'
 import type { ForwarderStatus } from './forwarder-client/merged-status.ts'
-import { ShortcutPeers } from './shortcut-peers.ts'
 import { TapLeases } from './tap-leases.ts'
 import { TapRequests } from './tap-requests.ts'
 
@@ -55,7 +54,6 @@ export class Slice {
   readonly #self: HostKey
   readonly #forwarder: ForwarderClient
   readonly #trunks: TrunkSessions
-  readonly #shortcutPeers = new ShortcutPeers(() => this.#updatePeers())
   readonly #trunkPaths = new TrunkPaths()
   readonly #tapRequests: TapRequests
   readonly #tapLeases = new TapLeases((entity) => {
@@ -71,6 +69,7 @@ export class Slice {
   readonly #lanNames = new Map<LanKey, string>()
   #spec: SliceSpec | null = null
   #stopping: Promise<void> | null = null
+  #peersUpdate: NodeJS.Immediate | undefined
 
   /** Starts serving the control socket. */
   constructor(parts: SliceParts) {
@@ -82,7 +81,8 @@ export class Slice {
       self: start.self,
       keyOf: (host) => this.#keyOf(host),
       candidates: () => start.candidates,
-      request: (peer) => this.#control.emit({ kind: 'trunk-wanted', peer })
+      request: (peer) => this.#control.emit({ kind: 'trunk-wanted', peer }),
+      removeTrunk: (peer) => this.#forwarder.removeTrunk(this.#keyOf(peer))
     })
     this.#tapRequests = new TapRequests({
       violin: start.violin,
@@ -159,8 +159,9 @@ export class Slice {
         },
         shortcutWanted: (key) => {
           const peer = this.#hosts.get(key)
-          if (peer !== undefined) this.#shortcutPeers.keep(peer)
+          if (peer !== undefined) this.#trunks.use(peer)
         },
+        peersChanged: () => this.#schedulePeersUpdate(),
         port: (port, up, reason) => this.#entities.handlePortState(port, up, reason),
         carrier: (port, up) => this.#entities.handleCarrier(port, up),
         superseded: (port, claim, key) => {
@@ -275,19 +276,26 @@ export class Slice {
     this.#entities.configure(spec)
   }
 
+  /** Many vLANs report their peers at once. */
+  #schedulePeersUpdate(): void {
+    clearImmediate(this.#peersUpdate)
+    this.#peersUpdate = setImmediate(() => this.#updatePeers())
+  }
+
   #updatePeers(): void {
     if (this.#spec === null || this.#stopping !== null) return
     const { lans, peers } = this.#spec
     const members = new Set(lans.flatMap((lan) => lan.members ?? []))
-    const all = [...peers, ...this.#shortcutPeers.hosts.filter((host) => members.has(host))]
-    for (const peer of this.#trunks.setPeers(all)) this.#forwarder.removeTrunk(this.#keyOf(peer))
+    const elected = this.#forwarder.electionPeers().flatMap((key) => this.#hosts.get(key) ?? [])
+    this.#trunks.setPeers(new Set([...peers, ...elected.filter((host) => members.has(host))]), members)
   }
 
   #lanSpec(spec: SliceSpec, lan: SliceSpec['lans'][number]): LanSpec {
     const members = new Set(lan.members ?? [...lan.hosts, ...spec.peers, this.#parts.start.self])
     return {
       lan: this.#lanKey(lan.name),
-      candidates: lan.hosts.map((host) => this.#keyOf(host)),
+      candidates: (lan.eligible ?? lan.hosts).map((host) => this.#keyOf(host)),
+      ...(lan.hasOlderHosts && { olderCandidates: lan.hosts.map((host) => this.#keyOf(host)) }),
       members: Array.from(members, (host) => this.#keyOf(host)),
       ...(lan.ports === undefined ? {} : { owners: this.#owners(lan.ports) }),
       ...(lan.access === undefined ? {} : { access: this.#access(lan.access) }),
@@ -397,7 +405,7 @@ export class Slice {
       const shortcuts = (lansByPeer.get(report.peer) ?? []).flatMap(
         ({ lan }) => this.#lanNames.get(lan) ?? []
       )
-      // Frames do not need a trunk that is only for shortcuts, so its failure is no fault.
+      // Shortcuts and elections try further trunks, whose failure is no fault.
       return peer === undefined || (!report.up && this.#spec?.peers.includes(peer) === false)
         ? []
         : [{ ...this.#trunkPaths.statusOf(peer, report, this.#hosts), shortcuts }]

@@ -1,8 +1,12 @@
 /**
  * Requests trunk sessions with peers and completes them. A request is repeated with back-off until the daemons have
  * exchanged both key shares.
+ *
+ * Hosts may disagree on the trunks that they need. So every member of a common vLAN can open a session. A session that
+ * this host does not need is spare: it is never repaired, and ends a while after its last use.
  */
 import { ViolinError } from '#core/base/errors.ts'
+import { spareTrunkMs } from '#core/election/settings.ts'
 import type { HostId, HostKey, ViolinId } from '#core/base/ids.ts'
 import type { KeyShare } from './status.ts'
 import type { TrunkSessionParams } from './forwarder/base/contract.ts'
@@ -26,6 +30,7 @@ export interface TrunkSessionsOptions {
   /** Returns the addresses of this slice's socket. */
   readonly candidates: () => KeyShare['candidates']
   readonly request: (peer: HostId) => void
+  readonly removeTrunk: (peer: HostId) => void
 }
 
 interface SessionRequest {
@@ -45,30 +50,41 @@ export class TrunkSessions {
   readonly #requests = new Map<HostId, SessionRequest>()
   /** Pending key shares by own index. */
   readonly #pending = new Map<number, PendingHalf>()
+  /** The spare sessions, with the timers that end them. */
+  readonly #spare = new Map<HostId, NodeJS.Timeout>()
+  #members: ReadonlySet<HostId> = new Set()
 
   constructor(options: TrunkSessionsOptions) {
     this.#options = options
   }
 
-  /** Sets all peers; returns the removed ones. */
-  setPeers(peers: readonly HostId[]): HostId[] {
-    const { self } = this.#options
-    const removed = [...this.#requests.keys()].filter((peer) => !peers.includes(peer))
-    for (const peer of removed) {
+  /** Sets the hosts to which this host needs trunks, and the further ones that may have one. */
+  setPeers(needed: ReadonlySet<HostId>, members: ReadonlySet<HostId>): void {
+    this.#members = members
+    for (const [peer, { timer }] of this.#requests) {
+      if (needed.has(peer)) continue
       this.#stopRetries(peer)
       this.#requests.delete(peer)
+      if (timer === null && members.has(peer)) this.#keepSpare(peer)
+      else this.#options.removeTrunk(peer)
     }
-    for (const peer of peers) if (peer !== self && !this.#requests.has(peer)) this.request(peer, true)
-    return removed
+    for (const peer of needed) {
+      if (peer === this.#options.self || this.#requests.has(peer)) continue
+      this.#requests.set(peer, { delayMs: firstRetryMs, timer: null })
+      if (!this.#forgetSpare(peer)) this.request(peer)
+    }
+    for (const peer of this.#spare.keys()) if (!members.has(peer)) this.#endSpare(peer)
   }
 
-  has(peer: HostId): boolean {
-    return this.#requests.has(peer)
+  /** Keeps the trunk to a member for a while, or requests it once. */
+  use(peer: HostId): void {
+    if (this.#spare.has(peer)) this.#keepSpare(peer)
+    else if (!this.#requests.has(peer) && this.#members.has(peer)) this.#options.request(peer)
   }
 
-  /** Requests a new session with a peer. Ignores unknown peers unless `isNew` is set, which adds the peer. */
-  request(peer: HostId, isNew = false): void {
-    if (!isNew && !this.#requests.has(peer)) return
+  /** Replaces a session that has ended or has no path, if this host needs it. */
+  request(peer: HostId): void {
+    if (!this.#requests.has(peer)) return this.#endSpare(peer)
     this.#stopRetries(peer)
     const request: SessionRequest = { delayMs: firstRetryMs, timer: null }
     this.#requests.set(peer, request)
@@ -82,12 +98,12 @@ export class TrunkSessions {
 
   /** Requests new sessions with all peers. */
   requestAll(): void {
-    for (const peer of this.#requests.keys()) this.request(peer)
+    for (const peer of [...this.#requests.keys(), ...this.#spare.keys()]) this.request(peer)
   }
 
   /** Creates a key share (see {@link createKeyShare}). Throws ViolinError `refused` for an unknown peer. */
   createHalf(peer: HostId, answers?: KeyShare | null): KeyShare {
-    if (!this.#requests.has(peer))
+    if (!this.#accepts(peer))
       throw new ViolinError(
         'refused',
         `this host has no trunk to ${peer}`,
@@ -105,7 +121,7 @@ export class TrunkSessions {
   /** Completes a session. Throws ViolinError `refused` for a key share that is invalid or not pending. */
   completeSession(peer: HostId, ownIndex: number, half: KeyShare, authForMs: number): TrunkSessionParams {
     const pending = this.#pending.get(ownIndex)
-    if (pending?.peer !== peer || !this.#requests.has(peer))
+    if (pending?.peer !== peer || !this.#accepts(peer))
       throw new ViolinError('refused', `the key agreement with ${peer} has expired`, 'request a new session')
     const { violin, self, keyOf } = this.#options
     const session = deriveTrunkSession({
@@ -118,14 +134,36 @@ export class TrunkSessions {
       authForMs
     })
     this.#dropHalf(ownIndex)
-    this.#stopRetries(peer)
+    if (this.#requests.has(peer)) this.#stopRetries(peer)
+    else this.#keepSpare(peer)
     return session
   }
 
   close(): void {
     for (const peer of this.#requests.keys()) this.#stopRetries(peer)
     for (const index of this.#pending.keys()) this.#dropHalf(index)
+    for (const peer of this.#spare.keys()) this.#forgetSpare(peer)
     this.#requests.clear()
+    this.#members = new Set()
+  }
+
+  #accepts(peer: HostId): boolean {
+    return this.#requests.has(peer) || (peer !== this.#options.self && this.#members.has(peer))
+  }
+
+  #keepSpare(peer: HostId): void {
+    this.#forgetSpare(peer)
+    this.#spare.set(peer, setTimeout(() => this.#endSpare(peer), spareTrunkMs).unref())
+  }
+
+  #endSpare(peer: HostId): void {
+    if (this.#forgetSpare(peer)) this.#options.removeTrunk(peer)
+  }
+
+  /** Returns whether the peer had a spare session. */
+  #forgetSpare(peer: HostId): boolean {
+    clearTimeout(this.#spare.get(peer))
+    return this.#spare.delete(peer)
   }
 
   #send(peer: HostId, request: SessionRequest): void {

@@ -5,7 +5,7 @@
  *
  * Run: `bin/run test/bench/replication.ts`.
  */
-import { fullMeshHosts } from '#core/layout/limits.ts'
+import { fullMeshHosts } from '#core/base/trunk-limits.ts'
 import { areNeighbours, groupBySite } from '#core/layout/replication.ts'
 import { bySwitchDelay } from '#core/layout/placement/shorten-paths.ts'
 import type { HostId, HostKey } from '#core/base/ids.ts'

@@ -95,6 +95,7 @@ class Host implements Disposable {
     }
     const view = { violins: new Map([[violin, { spec }]]), members: { get: recordOf } }
     this.#agreement = new TrunkAgreement({
+      connect: () => undefined,
       isAwaited: () => false,
       self: this.id,
       signer: this.signer,

@@ -27,7 +27,10 @@ export const groups: Readonly<Record<string, Group>> = {
       src(`frame/ packet/ syscalls/ slice/forwarder/ slice/forwarder-client/ slice/trunk- core/election/
       core/shortcuts/ core/trace/ daemon/trunks/ daemon/trace/`),
     tests: [
-      ...tests('e2e', 'busy-router capture failover frames isolation links mtu shortcuts sites trace wiring'),
+      ...tests(
+        'e2e',
+        'absences busy-router capture failover frames isolation links mtu shortcuts sites trace wiring'
+      ),
       ...tests(
         'slice/forwarder',
         'access clock-jumps failover forged-frames forwarder tap-port threads trunk'
@@ -125,6 +128,7 @@ export const groups: Readonly<Record<string, Group>> = {
       swarm: 'bin/violin-sim swarm --hosts 12 --seeds 60 --seed 1',
       'swarm:commit':
         'bin/violin-sim swarm --hosts 12 --seeds 20 --seed $((0x$(git rev-parse HEAD | cut -c 1-7)))',
+      absences: 'bin/violin-sim absences --hosts 60 --seeds 100 --seed 1',
       'model:21': 'unshare --mount bin/run test/model/main.ts 21 --steps 11',
       'model:10': 'unshare --mount bin/run test/model/main.ts 10 --steps 11',
       overlaps: 'bin/run test/model/overlaps.ts 1 3'
@@ -144,7 +148,7 @@ export const groups: Readonly<Record<string, Group>> = {
 
 /** These measure paths, count lost datagrams, or load all processors. They run one by one after all other jobs. */
 export const runAlone: readonly string[] = [
-  ...tests('test/e2e', 'sites timed-examples'),
+  ...tests('test/e2e', 'absences sites timed-examples'),
   ...tests('test/net', 'attacks nat'),
   ...Object.keys(emulatedSystems)
 ]

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Bug } from '../../sim/bugs.ts'
+import type { Step } from '../../sim/faults.ts'
 import { Random } from '../../sim/random.ts'
 import { lastEvents, runScenario } from '../../sim/run.ts'
 import { families } from '../../sim/scenarios/list.ts'
@@ -20,7 +21,13 @@ function longestGapMs(bugs: readonly Bug[]): number {
   const arrivedAt = new Map<string, number>()
   let longest = 0
   let changedAt = 0
-  const { violation, world } = runScenario(family.make(hosts, new Random(2, 'scenario')), {
+  // Every host dies once, whichever is the replicator.
+  const steps = Array.from({ length: hosts }, (_, turn): Step => ({
+    atMs: 8_000 * turn,
+    fault: { kind: 'kill', host: hosts - 1 - turn, forMs: 3_000 }
+  }))
+  const scenario = { ...family.make(hosts, new Random(2, 'scenario')), steps }
+  const { violation, world } = runScenario(scenario, {
     seed: 2,
     bugs: new Set(bugs),
     onWorld: (one) =>

@@ -28,6 +28,7 @@ function startThreads(count: number, program?: URL): { client: ForwarderClient; 
       port: () => undefined,
       trunk: add('trunk'),
       shortcutWanted: () => undefined,
+      peersChanged: () => undefined,
       sessionNeeded: add('session needed'),
       carrier: add('carrier'),
       superseded: add('superseded'),

@@ -63,9 +63,9 @@ export class ActiveRole {
 
   /** Handles the active's request to take over: gives out tags and waits for the active to retire. */
   offerSuccession(from: HostKey, counter: number): void {
-    const { followed, activeTerm, isCandidate } = this.#context
-    const isRequested = followed?.peer === from && followed.term.counter === counter && isCandidate
-    if (!isRequested || activeTerm !== null) return
+    const { followed, activeTerm, self } = this.#context
+    const isRequested = followed?.peer === from && followed.term.counter === counter
+    if (!isRequested || !this.#context.isEligible(self) || activeTerm !== null) return
     this.#startTerm('offer')
     this.beats.sendToAll()
   }
@@ -77,13 +77,14 @@ export class ActiveRole {
     const follows = (host: HostKey | null): host is HostKey =>
       host !== null && host !== self && activeTerm.peers.get(host)?.isFollowing === true
     const target = to ?? (follows(activeTerm.standby) ? activeTerm.standby : candidates.find(follows))
-    if (target === undefined || !follows(target) || !candidates.includes(target)) return
+    if (target === undefined || !follows(target) || !this.#context.isEligible(target)) return
     this.#startHandover(activeTerm, {
       successor: target,
       term: null,
       since: now,
       forced: false,
-      optional: false
+      // A host that is no candidate has yet to open its trunks.
+      optional: !candidates.includes(target)
     })
   }
 
@@ -163,7 +164,7 @@ export class ActiveRole {
     if (activeTerm === null) return
     if (activeTerm.state === 'active') {
       if (this.beats.isDue || activeTerm.standby === null) activeTerm.chooseStandby(context.candidates, now)
-      if (!context.isCandidate) this.handoff(null)
+      if (!context.isEligible(context.self)) this.handoff(null)
       this.#returnToFirstCandidate(activeTerm)
       this.#resolveRivals(activeTerm)
       this.#advanceHandover(activeTerm)

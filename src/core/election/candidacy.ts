@@ -61,7 +61,7 @@ export class Candidacy {
   }
 
   /** Returns whether to claim now; otherwise requests a tick for when the answer may change. */
-  shouldClaim(): boolean {
+  shouldClaim(notBefore: number): boolean {
     const context = this.#context
     const { followed } = context
     if (context.activeTerm?.state === 'active' || !this.#follower.hasNoActive) {
@@ -70,7 +70,9 @@ export class Candidacy {
     }
     if (followed === null) this.#probeCandidates()
     if (!context.isCandidate) return false
-    const at = followed === null ? this.#initialClaimAt() : this.#takeoverAt(followed.lostAt ?? context.now)
+    const dueAt =
+      followed === null ? this.#initialClaimAt() : this.#takeoverAt(followed.lostAt ?? context.now)
+    const at = Math.max(dueAt, notBefore)
     if (context.now >= at) return true
     context.requestTick(at, 'claim')
     return false
@@ -154,8 +156,8 @@ export class Candidacy {
     const context = this.#context
     const ownRank = context.rank(context.self)
     let ahead = 0
-    for (const [index, host] of context.candidates.entries()) {
-      const isAhead = index < ownRank || host === this.#follower.standby
+    for (const host of context.candidates) {
+      const isAhead = context.rank(host) < ownRank || host === this.#follower.standby
       if (!isAhead || host === context.self || host === context.followed?.peer) continue
       if ((context.peers.get(host)?.lastContactAt ?? -Infinity) >= since) ahead++
     }

@@ -46,6 +46,7 @@ export class ElectionContext {
   readonly random: () => number
   readonly instanceId: number
   now: Instant
+  /** The eligible hosts that may claim, in order (candidates.ts). */
   candidates: readonly HostKey[] = []
   readonly peers: Map<HostKey, Peer> = new Map()
   /** Highest term counter seen in any message or used by this host. */
@@ -57,6 +58,8 @@ export class ElectionContext {
   ports: readonly Port[] = []
   portsVersion = 0
   effects: ElectionEffect<ElectionMessage>[] = []
+  #eligible: readonly HostKey[] = []
+  #ranks = new Map<HostKey, number>()
   #tickAt = Infinity
   #tickReason = ''
   #stamp = 0
@@ -80,10 +83,23 @@ export class ElectionContext {
     return this.candidates.includes(this.self)
   }
 
-  /** Returns the host's position in the record's candidate list; all other hosts rank last. */
+  /** The hosts that may be the vSwitch, in the order of the record. */
+  get eligible(): readonly HostKey[] {
+    return this.#eligible
+  }
+
+  set eligible(hosts: readonly HostKey[]) {
+    this.#eligible = hosts
+    this.#ranks = new Map(hosts.map((host, index) => [host, index]))
+  }
+
+  isEligible(host: HostKey): boolean {
+    return this.#ranks.has(host)
+  }
+
+  /** Returns the host's position among the eligible hosts; all other hosts rank last. */
   rank(host: HostKey): number {
-    const index = this.candidates.indexOf(host)
-    return index < 0 ? this.candidates.length : index
+    return this.#ranks.get(host) ?? this.#eligible.length
   }
 
   /**

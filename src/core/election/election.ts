@@ -2,12 +2,14 @@
  * Elects the host that switches one vLAN: one active and one standby, in terms that only increase. A pure
  * state machine: inputs and time go in, effects come out, and equal inputs give equal effects.
  *
- * follower.ts follows an active and detects its loss, candidacy.ts decides when to take over, active.ts
- * switches, sends beats and hands over. They share context.ts. rest.ts stops their clock.
+ * candidates.ts chooses the hosts that may take over, follower.ts follows an active and detects its loss, candidacy.ts
+ * decides when to take over, active.ts switches, sends beats and hands over. They share context.ts. rest.ts stops their
+ * clock.
  */
 import type { HostKey, Instant } from '../base/ids.ts'
 import { unreachable } from '../base/ids.ts'
 import { Candidacy } from './candidacy.ts'
+import { Candidates } from './candidates.ts'
 import { FollowerRole } from './follower.ts'
 import { ElectionContext } from './context.ts'
 import {
@@ -17,6 +19,7 @@ import {
   type ActiveState,
   type ClosePorts
 } from './message.ts'
+import { reachesOlderCandidate } from './older-hosts.ts'
 import { Peer } from './peer.ts'
 import { type MacOwners, type Port, PortTable } from './ports.ts'
 import type { ActiveTerm } from './active-term.ts'
@@ -63,11 +66,14 @@ export class Election {
   readonly #follower: FollowerRole
   readonly #active: ActiveRole
   readonly #candidacy: Candidacy
+  readonly #candidates: Candidates
   readonly #rest: Rest
   readonly #announcements = new Map<HostKey, Announcement>()
   readonly #ports: PortTable
   readonly #clock = new SlowClock()
   #configured = false
+  #eligible: readonly HostKey[] = []
+  #olderCandidates: readonly HostKey[] = []
   #role: ForwardingRole = { kind: 'edge', uplink: null }
   /** Inputs of the current role. */
   readonly #roleInputs: RoleInputs = { activeTerm: null, state: null, revision: 0, peer: null, tag: null }
@@ -78,6 +84,7 @@ export class Election {
     this.#follower = new FollowerRole(this.#context)
     this.#active = new ActiveRole(this.#context, this.#follower)
     this.#candidacy = new Candidacy(this.#context, this.#follower)
+    this.#candidates = new Candidates(this.#context, this.#follower)
     this.#rest = new Rest(this.#context, this.#follower)
     this.#ports = new PortTable(options.self)
   }
@@ -119,13 +126,15 @@ export class Election {
     this.#checkTimeouts(input.kind === 'tick')
     this.#sendClosePorts(effects)
     this.#emitChanges()
-    this.#rest.finish(now, this.#active.isSettled && !this.#ports.isContested)
+    const isSettled = this.#active.isSettled && !this.#ports.isContested && !this.#candidates.isSearching
+    this.#rest.finish(now, isSettled)
     return effects
   }
 
   #checkTimeouts(ticked: boolean): void {
     this.#follower.checkTimeouts()
-    if (this.#candidacy.shouldClaim()) this.#active.takeOver()
+    this.#candidates.update()
+    if (this.#candidacy.shouldClaim(this.#candidates.claimsFrom)) this.#active.takeOver()
     const { activeTerm } = this.#context
     this.#active.checkTimeouts(ticked)
     // A host whose term has just ended needs a deadline: if its rival is dead, no message will wake it.
@@ -147,7 +156,10 @@ export class Election {
         return
       case 'configure':
         this.#rest.isPermitted = input.mayRest === true
-        this.#configure(input.candidates, input.members)
+        this.#eligible = input.eligible
+        this.#olderCandidates = input.olderCandidates ?? []
+        this.#setHosts([...input.eligible, ...input.members])
+        this.#updateEligible()
         this.#setOwners(input.owners ?? null)
         return
       case 'ports':
@@ -174,14 +186,24 @@ export class Election {
     }
   }
 
-  #configure(candidates: readonly HostKey[], members: readonly HostKey[]): void {
+  #updateEligible(): void {
     const context = this.#context
-    const former = context.candidates
-    context.candidates = candidates
-    // The beats of a former candidate are ignored, so its followers would never learn of a successor.
-    const current = new Set(candidates)
-    for (const key of former) if (!current.has(key)) this.#follower.peerRestarted(key)
-    const hosts = new Set([...candidates, ...members])
+    const former = context.eligible
+    const isLimited = reachesOlderCandidate(context, this.#olderCandidates)
+    const eligible = isLimited ? this.#olderCandidates : this.#eligible
+    this.#candidates.invalidate()
+    if (eligible === former) return
+    context.eligible = eligible
+    // An older host cannot take part in a handover from this one.
+    if (isLimited && !context.isEligible(context.self) && this.#eligible.includes(context.self))
+      this.#active.stop()
+    // The beats of a host that is no longer eligible are ignored, so its followers would never learn of a successor.
+    for (const key of former) if (!context.isEligible(key)) this.#follower.peerRestarted(key)
+  }
+
+  #setHosts(all: readonly HostKey[]): void {
+    const context = this.#context
+    const hosts = new Set(all)
     hosts.delete(context.self)
     for (const key of Array.from(context.peers.keys())) {
       if (hosts.has(key)) continue
@@ -213,6 +235,7 @@ export class Election {
     const peer = context.peers.get(input.peer)
     if (peer === undefined) return
     peer.up = input.up
+    this.#updateEligible()
     if (input.rttMs !== null) peer.rttMs = input.rttMs / this.#clock.slowdown
     if (!input.up) {
       // A session that ended regularly counts like a refusal by the kernel.
@@ -247,10 +270,12 @@ export class Election {
       case 'status':
         this.#follower.checkFollowedTerm(from, message.followedTerm)
         this.#candidacy.recordVote(from, message.followedTerm !== null && !message.lostActive)
+        if (message.followedTerm !== null && !message.lostActive)
+          this.#candidates.noteActive(message.followedTerm.host)
         this.#active.receiveStatus(message, peer)
         return
       case 'beat':
-        if (!context.candidates.includes(from)) return
+        if (!context.isEligible(from)) return
         context.observeCounter(message.counter)
         this.#candidacy.recordVote(from, message.state === 'active')
         this.#active.receiveBeat(message.state, { counter: message.counter, host: from }, message.followers)

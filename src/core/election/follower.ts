@@ -41,6 +41,8 @@ export class FollowerRole {
   #lastBeat: Beat | null = null
   /** Another active that this host saw while the followed active still worked. */
   #otherActive: { readonly term: Term; readonly at: Instant } | null = null
+  /** Since when this host gets every beat. The echoes of earlier, slow beats are too old for its time-out. */
+  #everyBeatSince = -Infinity
 
   constructor(context: ElectionContext) {
     this.#context = context
@@ -81,6 +83,8 @@ export class FollowerRole {
     const formerBeat = this.#beats.get(from.key)
     const isSameTerm = formerBeat !== undefined && formerBeat.term.counter === beat.counter
     const term = isSameTerm ? formerBeat.term : { counter: beat.counter, host: from.key }
+    if (followed?.peer === from.key && beat.everyBeat && !this.#getsEveryBeat())
+      this.#everyBeatSince = context.now
     if (beat.state === 'ended') this.#endTerm(from.key, beat.successor)
     else {
       this.#beats.set(from.key, { beat, term, at: context.now })
@@ -211,7 +215,7 @@ export class FollowerRole {
   /** Returns when the active counts as lost if it does not echo our messages: it cannot receive them. */
   #echoTimeoutAt(followed: FollowedActive, peer: Peer): number {
     const timeoutMs = this.#getsEveryBeat() ? echoTimeoutMs : 2 * (slowSuspectMs + slowProbeTimeoutMs)
-    return Math.max(peer.echoedAt, followed.since) + timeoutMs
+    return Math.max(peer.echoedAt, followed.since, this.#everyBeatSince) + timeoutMs
   }
 
   /** After another host claimed to be the active, checks whether the followed active answers in time. */

@@ -88,6 +88,16 @@ export const maxRepeatedBeats = 3
 export const maxWitnesses = 8
 /** Maximum number of hosts probed during a suspicion. */
 export const maxProbed = 16
+/** Interval at which a host extends its search for candidates: enough for a new trunk on a busy host. */
+export const searchStepMs = 2_000
+/** The same after it has lost the active and all candidates. Six steps then cover 63 hosts within two seconds. */
+export const urgentSearchStepMs = 350
+/** Most hosts that one step adds. All living ones among them open trunks to every host, until they meet each other. */
+export const maxSearchStride = 64
+/** Time for the first trunks of a new candidate, before it claims. */
+export const newCandidateWaitMs = 400
+/** A trunk that this host does not need ends after this time. */
+export const spareTrunkMs = 60_000
 /** Time without frames after which a vLAN can rest (rest.ts). Each single frame costs beats for this long. */
 export const restAfterMs = 5_000
 /** The forwarder reports frames at most once in this time. */

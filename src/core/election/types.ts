@@ -47,10 +47,12 @@ export interface SwitchView {
 export type ElectionInput<M> =
   /** Time has passed; required when `deadline` is reached. */
   | { readonly kind: 'tick' }
-  /** The desired state: candidates in order, and all hosts with a port on the vLAN (members). */
+  /** The desired state: the hosts that may become the vSwitch, in order, and all hosts with a port on the vLAN (members). */
   | {
       readonly kind: 'configure'
-      readonly candidates: readonly HostKey[]
+      readonly eligible: readonly HostKey[]
+      /** The only hosts that some members can follow (older-hosts.ts); absent: all follow any eligible host. */
+      readonly olderCandidates?: readonly HostKey[]
       readonly members: readonly HostKey[]
       /** Hosts that may announce a MAC; absent: every member may announce any. */
       readonly owners?: MacOwners
@@ -92,6 +94,12 @@ export type ElectionEffect<M> =
   | { readonly kind: 'fdb'; readonly peer: HostKey; readonly macs: readonly Mac[] }
   /** A local port must be closed at once: another host runs the entity under a higher claim. */
   | ({ readonly kind: 'superseded' } & SupersededPort)
+  /** The candidates as this host sees them, and all hosts to which the vLAN needs a trunk. */
+  | {
+      readonly kind: 'candidates'
+      readonly candidates: readonly HostKey[]
+      readonly peers: readonly HostKey[]
+    }
   | { readonly kind: 'view'; readonly view: SwitchView }
 
 /** When the next `tick` is due, and the reason (for the diagram of a failed run). */

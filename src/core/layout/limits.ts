@@ -7,12 +7,6 @@ import { maxHostNics } from '../spec/limits.ts'
 import type { Jetway, SpecEntity } from '../spec/spec.ts'
 import { isAttached } from './doors.ts'
 
-/**
- * On a vLAN with up to this number of hosts, every pair has a trunk. On a larger one, edges have trunks only to the
- * first candidates for the vSwitch.
- */
-export const fullMeshHosts = 8
-
 /** Limits that the operator sets for this host and for individual owners. */
 export interface Limits {
   /** Entities at once. */

@@ -10,17 +10,15 @@ import type { MachineSpec } from './machine-change.ts'
 import type { HostId, ViolinId } from '../base/ids.ts'
 import type { MacOf } from '../routing/dnsmasq.ts'
 import { servicesOf } from '../routing/services.ts'
+import { hasCapability } from '../spec/capabilities.ts'
 import { isDeepEqual } from '../spec/equality.ts'
 import { slowdownOf } from './slowdown.ts'
 import { holderNeighbours } from '../records/holders.ts'
 import { mayRest } from '../records/quiet.ts'
 import { hostsNamedIn, type MeshView } from '../records/view.ts'
-import { fullMeshHosts } from '../layout/limits.ts'
+import { edgeTrunks, fullMeshHosts } from '../base/trunk-limits.ts'
 import { hostsRowsOf } from '../layout/addresses.ts'
 import type { Spec, SpecEntity, SpecLan, SpecNic } from '../spec/spec.ts'
-
-/** Candidates of a large vLAN to which every edge has a trunk. */
-const edgeTrunks = 3
 
 export interface DesiredViolin {
   readonly violin: ViolinId
@@ -39,6 +37,9 @@ export interface LocalPart {
   /** vLANs, each with the hosts that have a port on it or are candidates for its vSwitch. */
   readonly lans: readonly (SpecLan & {
     readonly members: readonly HostId[]
+    /** As in slice/contract.ts. */
+    readonly eligible?: readonly HostId[]
+    readonly hasOlderHosts?: true
     /** Its vNICs, the hosts that may run them, and the highest valid claim of each. */
     readonly ports: readonly {
       readonly entity: string
@@ -95,7 +96,10 @@ function isSamePart(part: LocalPart, applied: LocalPart | null): boolean {
     applied.entities[index]?.name === name && applied.entities[index].claim === claim
   if (part.entities.length !== applied.entities.length || !part.entities.every(hasClaim)) return false
   if (part.lans === applied.lans && part.peers === applied.peers) return true
-  const hosts = ({ peers, lans }: LocalPart): unknown => [peers, lans.map((lan) => [lan.hosts, lan.members])]
+  const hosts = ({ peers, lans }: LocalPart): unknown => [
+    peers,
+    lans.map((lan) => [lan.hosts, lan.members, lan.hasOlderHosts === true])
+  ]
   return isDeepEqual(hosts(part), hosts(applied))
 }
 
@@ -127,7 +131,8 @@ export function localPart(
       const ports = portsOn(spec, lan.name)
       const hosts = switchCandidates(lan.hosts, members)
       const access = lanAccessOf(spec, lan)
-      return { ...withoutUnknownFields(lan), hosts, members, ports, ...(access && { access }) }
+      const eligible = hosts.length < lan.hosts.length && { eligible: lan.hosts }
+      return { ...withoutUnknownFields(lan), hosts, ...eligible, members, ports, ...(access && { access }) }
     }),
     entities,
     names: hostsRowsOf(spec),
@@ -174,9 +179,24 @@ export function withoutHosts(part: LocalPart, out: ReadonlySet<HostId>): LocalPa
     lans: part.lans.map((lan) => ({
       ...lan,
       hosts: lan.hosts.filter(stays),
+      ...(lan.eligible && { eligible: lan.eligible.filter(stays) }),
       members: lan.members.filter(stays)
     }))
   }
+}
+
+/** Returns whether a host has a release before 0.4.0, or still runs a slice of one. */
+export function followsFirstCandidatesOnly({ members }: MeshView, host: HostId): boolean {
+  const member = members.get(host)
+  return member !== undefined && !hasCapability(member.body, 'livingCandidates')
+}
+
+/** Returns the configuration with the large vLANs marked in which a host follows only the first candidates. */
+export function withOlderHosts(part: LocalPart, view: MeshView): LocalPart {
+  const isMixed = ({ eligible, members }: LocalPart['lans'][number]): boolean =>
+    eligible !== undefined && members.some((host) => followsFirstCandidatesOnly(view, host))
+  if (!part.lans.some(isMixed)) return part
+  return { ...part, lans: part.lans.map((lan) => (isMixed(lan) ? { ...lan, hasOlderHosts: true } : lan)) }
 }
 
 /** Returns the hosts that have, or may get, a port on the vLAN or its vSwitch. */
@@ -194,15 +214,12 @@ function portsOn(spec: Spec, lan: string): LocalPart['lans'][number]['ports'] {
   )
 }
 
-/**
- * Returns the hosts that can switch a vLAN: the candidates to which all of its hosts have trunks. Another candidate
- * could win only some of the votes, and the remaining hosts could not reach it.
- */
+/** Returns the candidates for the vSwitch while all hosts live. The election replaces lost ones (election/candidates.ts). */
 export function switchCandidates<T>(candidates: readonly T[], members: readonly unknown[]): readonly T[] {
   return members.length <= fullMeshHosts ? candidates : candidates.slice(0, edgeTrunks)
 }
 
-/** Returns the hosts to which a host has trunks for a vLAN. */
+/** Returns the hosts to which a host always has trunks for a vLAN. */
 export function trunkPeers<T>(self: T, candidates: readonly T[], members: readonly T[]): T[] {
   const others = members.filter((member) => member !== self)
   const switches = switchCandidates(candidates, members)

@@ -65,6 +65,8 @@ export const hostCapabilities = {
   equalAdmins: { release: '0.3.0', name: 'admins', version: 1 },
   /** It watches its ports and trunks for the probes of `violin trace`. */
   probes: { release: '0.3.0', name: 'probe', version: 1 },
+  /** It follows any eligible vSwitch of a large vLAN. A host announces this only while all its slices do. */
+  livingCandidates: { release: '0.4.0', name: 'election', version: 1 },
   /** It has written a recovery file. Only such a host announces this. */
   backedUp: { release: '0.3.0', name: 'backup', version: 1 },
   /** Its operator has disabled IPv6, so it has no such address in a private network. Only such a host announces this. */
@@ -102,7 +104,8 @@ export const sliceCapabilities = {
   /** It adds and removes a vNIC with an MTU while the machine runs. Older slices restart the machine. */
   hotplugMtu: { release: '0.3.0', flag: 'hotplugsMtu' },
   /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */
-  storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' }
+  storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' },
+  livingCandidates: { release: '0.4.0', flag: 'followsEligibleHosts' }
 } as const
 
 export type SliceCapability = keyof typeof sliceCapabilities

@@ -20,6 +20,7 @@ interface Parts {
   readonly mesh: Mesh
   readonly peers: Peers
   readonly departure: Pick<HostState, 'draining' | 'left'>
+  readonly slices: { all(): readonly { supports(capability: 'livingCandidates'): boolean | null }[] }
   readonly log: Log
 }
 
@@ -45,14 +46,17 @@ export class OwnRecord {
 
   /** Publishes the record if it changed, and stores it in the DHT; returns whether it changed. */
   async publish(): Promise<boolean> {
-    const { host, records, mesh, departure } = this.#parts
+    const { host, records, mesh, departure, slices } = this.#parts
     const { id, host: signer } = host.identity
     const now = performance.now()
     const isSettled = now - this.#startedAt >= quietAfterMs
+    // Null: the slice has not answered yet.
+    const support = slices.all().map((slice) => slice.supports('livingCandidates'))
     const hasChanged = await publishHostRecord(host, records, {
       addresses: mesh.addresses(),
       draining: departure.draining,
       left: departure.left,
+      ...(support.includes(null) ? {} : { hasOlderSlices: support.includes(false) }),
       isQuiet: (isSettled || records.isQuiet) && mayBeQuiet(records.view, id)
     })
     const record = records.set.get('host', signer.publicKey, '')

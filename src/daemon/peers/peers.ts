@@ -135,6 +135,14 @@ export class Peers {
     await Promise.allSettled(living.map(({ host }) => this.connect(host)))
   }
 
+  /** Connects to the peer of a trunk in the background. In a small mesh a common neighbour relays the keys instead. */
+  connectForTrunk(host: HostId): void {
+    if (this.#options.records.view.members.size <= maxFullMesh || this.stateOf(host) === 'dead') return
+    this.connect(host).catch((error: unknown) =>
+      this.#options.log.debug('host not reached', { host, reason: errorData(error).message })
+    )
+  }
+
   /** Returns the display name of a host, also of a former member; its id if no name is known. */
   nameOf(host: HostId): string {
     const { records } = this.#options

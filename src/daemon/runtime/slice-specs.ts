@@ -3,7 +3,7 @@ import { ascii, hex, macOf } from '#core/base/derive.ts'
 import type { HostId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { MacOf } from '#core/routing/dnsmasq.ts'
-import { type LocalPart, localPart, withoutHosts } from '#core/run/reconcile.ts'
+import { type LocalPart, localPart, withOlderHosts, withoutHosts } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import { crypto } from '../local/crypto.ts'
 import type { TopologyFiles } from '../images/topology-files.ts'
@@ -54,7 +54,8 @@ export class SliceSpecs {
     // A blocked owner gets no ports, votes or trunks.
     if (this.#claims.refusesOwnerOf(violin)) return { ...part, entities: [], lans: [], peers: [] }
     const hosts = part.lans.flatMap(({ members }) => members)
-    const current = withoutHosts(part, this.#records.membership.revokedAmong(hosts))
+    const { membership, view } = this.#records
+    const current = withOlderHosts(withoutHosts(part, membership.revokedAmong(hosts)), view)
     return this.#relays() ? current : { ...current, relays: false }
   }
 }

@@ -43,6 +43,7 @@ export function createTrunks(needs: Needs, cleanup: AsyncDisposableStack): Trunk
       mesh,
       relay,
       relays,
+      connect: (host) => peers.connectForTrunk(host),
       isAwaited: (host) => peers.isAwaited(host),
       log
     }),

@@ -54,6 +54,8 @@ interface TrunkAgreementOptions {
   readonly relays: () => boolean
   /** Returns whether a host is dead, and not worth a search through other hosts. */
   readonly isAwaited: (host: HostId) => boolean
+  /** Connects to a host in the background. */
+  readonly connect: (host: HostId) => void
   readonly log: Log
 }
 
@@ -169,6 +171,7 @@ export class TrunkAgreement {
       return
     }
     if (this.#agreeing.has(key) || !(mayRelay || this.#options.mesh.isMember(peer))) return
+    this.#options.connect(peer)
     this.#agreeing.add(key)
     this.#agree(violin, peer)
       .then(

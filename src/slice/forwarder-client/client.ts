@@ -41,6 +41,8 @@ export interface ForwarderClientEvents {
   trunk(peer: HostKey, up: boolean, direct: boolean): void
   sessionNeeded(peer: HostKey): void
   shortcutWanted(peer: HostKey): void
+  /** The result of `electionPeers` changed. */
+  peersChanged(): void
   port(port: number, up: boolean, reason: string): void
   carrier(port: number, up: boolean): void
   /** The port was closed: another host runs its machine under a higher claim. */
@@ -84,6 +86,7 @@ export class ForwarderClient {
   /** By peer: the state of the trunk of each thread. */
   readonly #trunks = new Map<HostKey, { readonly up: boolean; readonly direct: boolean }[]>()
   readonly #reports = new Map<LanKey, LanReport>()
+  readonly #peers = new Map<LanKey, readonly HostKey[]>()
   readonly #ports = new Map<number, PortCommand>()
   readonly #statusRequests = new Map<number, (report: WorkerStatus | null) => void>()
   readonly #watchers = new Set<(report: LanReport) => void>()
@@ -139,6 +142,7 @@ export class ForwarderClient {
       this.#leaving.delete(lan)
       this.#lans.delete(lan)
       this.#reports.delete(lan)
+      this.#peers.delete(lan)
       this.#post(lan, { kind: 'lan-remove', lan })
     }
   }
@@ -259,6 +263,11 @@ export class ForwarderClient {
     return this.#reports.get(lan) ?? null
   }
 
+  /** Returns the hosts to which the elections need trunks. */
+  electionPeers(): HostKey[] {
+    return [...this.#peers.values()].flat()
+  }
+
   /** Hands over the vSwitch; resolves with the report of the new term, or null after a time-out. */
   async handoff(lan: LanKey, to: HostKey | null): Promise<LanReport | null> {
     const before = this.#reports.get(lan)
@@ -337,6 +346,9 @@ export class ForwarderClient {
         return this.#leaving.has(report.report.lan) ? undefined : events.lan(report.report)
       case 'trunk':
         return this.#handleTrunk(thread, report)
+      case 'peers':
+        if (this.#lans.has(report.lan)) this.#peers.set(report.lan, report.peers)
+        return events.peersChanged()
       case 'trunk-wanted':
         return events.sessionNeeded(report.peer)
       case 'shortcut-wanted':

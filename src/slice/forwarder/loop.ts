@@ -113,7 +113,8 @@ export class ForwarderLoop implements DescriptorWatcher {
       this.#trunks,
       seeded(start.seed),
       (report) => env.report({ kind: 'lan', report }),
-      (lan, port) => this.#superseded(lan, port)
+      (lan, port) => this.#superseded(lan, port),
+      (lan, peers) => env.report({ kind: 'peers', lan, peers })
     )
     this.#probes = new WorkerProbes(this.#buffers.memory.bytes, env)
     this.#ports = new MachinePorts(this.#buffers, this, env.openPort, seeded(~start.seed), {

@@ -51,12 +51,29 @@ test('a single candidate becomes the active at once, and members follow when the
 test('becomes the active within 1.5 s when the other candidates never start', () => {
   fc.assert(
     fc.property(seeds, fc.integer({ min: 2, max: 12 }), fc.nat(), (seed, hosts, only) => {
-      const network = new Network({ hosts, seed, started: [only % hosts] })
+      const candidates = hosts <= 8 ? hosts : 3
+      const network = new Network({ hosts, seed, started: [only % candidates] })
       network.until('an active', 1_500, () => network.settled)
       assertConnected(network)
     }),
     { numRuns: 40 }
   )
+})
+
+test('any one of 60 hosts becomes the active within 14 s when no other starts', () => {
+  for (const only of [3, 4, 20, 59]) {
+    const network = new Network({ hosts: 60, seed: only, started: [only] })
+    network.until('an active', 14_000, () => network.settled)
+  }
+})
+
+test('beside hosts of an older release, the vSwitch moves to one of the first three as soon as it returns', () => {
+  const network = new Network({ hosts: 9, seed: 1, started: [3, 4, 5, 6, 7, 8], olderCandidates: [0, 1, 2] })
+  network.until('an active', 5_000, () => network.settled)
+  assert.deepEqual(network.actives, [network.host(3)])
+  network.start(2)
+  network.until('host 2', 3_000, () => network.settled && network.actives[0] === network.host(2))
+  assertConnected(network)
 })
 
 test('hosts that start together agree on the first candidate, with never more than one active', () => {

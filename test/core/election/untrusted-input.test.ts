@@ -70,7 +70,8 @@ const input: fc.Arbitrary<ElectionInput<ElectionMessage>> = fc.oneof(
   fc.record({ kind: fc.constant('handoff' as const), to: fc.option(host) }),
   fc.record({
     kind: fc.constant('configure' as const),
-    candidates: fc.uniqueArray(host),
+    eligible: fc.uniqueArray(host),
+    olderCandidates: fc.uniqueArray(host),
     members: fc.uniqueArray(host)
   }),
   fc.constant({ kind: 'tick' as const })
@@ -111,12 +112,12 @@ test('any sequence of inputs neither throws, leaks tags, nor leaves a past deadl
         assert.notEqual(step.kind, 'tick', deadline.reason)
         take({ kind: 'tick' })
       }
-      take({ kind: 'configure', candidates: hosts, members: hosts })
+      take({ kind: 'configure', eligible: hosts, members: hosts })
       for (const { input: step, afterMs } of all) {
         now += afterMs
         take(step)
       }
-      take({ kind: 'configure', candidates: [self], members: [self] })
+      take({ kind: 'configure', eligible: [self], members: [self] })
       take({ kind: 'leave' })
       assert.equal(given.size, 0)
       assert.deepEqual([...accepted], [])

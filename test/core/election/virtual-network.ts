@@ -29,6 +29,8 @@ export interface NetworkOptions {
   readonly loss?: number
   /** Indices of the candidates; default: all hosts. */
   readonly candidates?: readonly number[]
+  /** The only candidates for members of an older release; default: there are no such members. */
+  readonly olderCandidates?: readonly number[]
   /** Hosts that may announce each MAC; default: any host, any MAC. */
   readonly owners?: MacOwners
   /** Hosts that start at once; default: all. */
@@ -159,7 +161,8 @@ export class Network {
     const { slowdown } = this.host(index)
     this.#feed(this.host(index), {
       kind: 'configure',
-      candidates: this.#candidates,
+      eligible: this.#candidates,
+      olderCandidates: (this.#options.olderCandidates ?? []).map((one) => this.host(one).key),
       members,
       owners,
       slowdown
@@ -383,6 +386,8 @@ export class Network {
         return
       case 'superseded':
         host.superseded.push(effect)
+        return
+      case 'candidates':
         return
       case 'view':
         if (effect.view.active === host.key && host.view.active !== host.key) {

@@ -27,7 +27,7 @@ class FixedElection implements Elector {
 
   handle(input: ElectionInput<ElectionMessage>): readonly ElectionEffect<ElectionMessage>[] {
     if (input.kind !== 'configure') return []
-    const active = input.candidates[0] as HostKey
+    const active = input.eligible[0] as HostKey
     const others = input.members.filter((member) => member !== this.#self)
     const own = active === this.#self
     const peers = own ? others : [active]

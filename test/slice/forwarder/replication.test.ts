@@ -35,8 +35,8 @@ class Site implements Disposable {
       tag: this.#tags.get(node) as number,
       isReplicator: i === 0
     }))
-    const candidates = new Set<HostKey>([this.vswitch.key, this.near[0].key])
-    this.#lan = { hosts: new Set(all.map(({ key }) => key)), candidates, sites: [links] } as unknown as Lan
+    const eligible = new Set<HostKey>([this.vswitch.key, this.near[0].key])
+    this.#lan = { hosts: new Set(all.map(({ key }) => key)), eligible, sites: [links] } as unknown as Lan
     for (const node of all) this.#receive(node)
   }
 

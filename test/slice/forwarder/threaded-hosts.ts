@@ -85,6 +85,7 @@ export class ThreadedHosts implements AsyncDisposable {
         lan: ignore,
         trunk: ignore,
         shortcutWanted: () => undefined,
+        peersChanged: () => undefined,
         sessionNeeded: ignore,
         port: ignore,
         carrier: ignore,

@@ -16,7 +16,8 @@ import {
   type ImageSupport,
   qemuObjection
 } from './image-needs.ts'
-import { fullMeshHosts, memoryOf, type EntitySize } from '../limits.ts'
+import { fullMeshHosts } from '../../base/trunk-limits.ts'
+import { memoryOf, type EntitySize } from '../limits.ts'
 import { closestMatch } from '../../base/suggest.ts'
 import type { Placement } from '../resolve.ts'
 import { describeGap, describeLack, type DriverGap } from '../../spec/driver-gaps.ts'

@@ -88,7 +88,9 @@ export type Command =
   | {
       readonly kind: 'lan'
       readonly lan: LanKey
+      /** The hosts that may become the vSwitch, in order. */
       readonly candidates: readonly HostKey[]
+      readonly olderCandidates?: readonly HostKey[]
       readonly members: readonly HostKey[]
       /** MACs and the hosts that may announce them; absent: every member may announce any MAC. */
       readonly owners?: readonly (readonly [Mac, MacOwner])[]
@@ -225,7 +227,9 @@ export type Report =
   | { readonly kind: 'trunk'; readonly peer: HostKey; readonly up: boolean; readonly direct: boolean }
   /** A new session is needed: the last one expired, was closed or is exhausted, or the peer does not answer. */
   | { readonly kind: 'trunk-wanted'; readonly peer: HostKey }
-  /** A shortcut needs a trunk to this peer. Repeated while it does. */
+  /** All hosts to which the election of a vLAN needs a trunk. */
+  | { readonly kind: 'peers'; readonly lan: LanKey; readonly peers: readonly HostKey[] }
+  /** A shortcut or a relayed path needs a trunk to this peer. Repeated while it does. */
   | { readonly kind: 'shortcut-wanted'; readonly peer: HostKey }
   /** The machine of a port connected or disconnected. */
   | { readonly kind: 'port'; readonly port: number; readonly up: boolean; readonly reason: string }

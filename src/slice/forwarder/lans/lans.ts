@@ -52,6 +52,8 @@ export interface Lan {
   readonly shortcuts: Shortcuts
   /** Candidates and members. */
   hosts: ReadonlySet<HostKey>
+  eligible: ReadonlySet<HostKey>
+  /** The eligible hosts to which all hosts have trunks. */
   candidates: ReadonlySet<HostKey>
   owners: MacOwners
   /** The hosts to which this host sends frames as the vSwitch, and its tags for them. */
@@ -82,6 +84,7 @@ export class Lans {
   readonly #random: () => number
   readonly #changed: (report: LanReport) => void
   readonly #superseded: (lan: LanKey, port: SupersededPort) => void
+  readonly #needsTrunks: (lan: LanKey, peers: readonly HostKey[]) => void
   readonly #byKey = new Map<LanKey, Lan>()
   /** Time of this turn on the stall-compensated clock. */
   now: Instant = 0 as Instant
@@ -99,7 +102,8 @@ export class Lans {
     trunks: Trunks,
     random: () => number,
     changed: (report: LanReport) => void,
-    superseded: (lan: LanKey, port: SupersededPort) => void
+    superseded: (lan: LanKey, port: SupersededPort) => void,
+    needsTrunks: (lan: LanKey, peers: readonly HostKey[]) => void
   ) {
     this.#self = self
     this.#elections = elections
@@ -107,6 +111,7 @@ export class Lans {
     this.#random = random
     this.#changed = changed
     this.#superseded = superseded
+    this.#needsTrunks = needsTrunks
   }
 
   get(key: LanKey): Lan | undefined {
@@ -135,7 +140,8 @@ export class Lans {
   configure(command: Extract<Command, { kind: 'lan' }>): void {
     const {
       lan: key,
-      candidates,
+      candidates: eligible,
+      olderCandidates = [],
       members,
       usesFec = false,
       mayRest = false,
@@ -147,8 +153,8 @@ export class Lans {
     const known = lan !== undefined
     lan ??= this.#make(key)
     const before = lan.hosts
-    lan.hosts = new Set([...candidates, ...members])
-    lan.candidates = new Set(candidates)
+    lan.hosts = new Set([...eligible, ...members])
+    lan.eligible = new Set(eligible)
     lan.owners = owners
     if (command.access === undefined) lan.filter = null
     else if (lan.filter === null) lan.filter = new LanFilter(this.#trunks.buffers.memory, command.access)
@@ -163,7 +169,7 @@ export class Lans {
     if (usedFec || usesFec) this.#updateRepairs(new Set([...before, ...lan.hosts]))
     // Of two hosts, one is the vSwitch.
     this.#permitShortcuts(lan, command.hasShortcuts === true && lan.hosts.size > 2)
-    this.#feed(lan, { kind: 'configure', candidates, members, owners, mayRest, slowdown })
+    this.#feed(lan, { kind: 'configure', eligible, olderCandidates, members, owners, mayRest, slowdown })
     for (const peer of lan.hosts) {
       if (peer === this.#self || (known && before.has(peer))) continue
       const trunk = this.#trunks.toPeer(peer)
@@ -336,6 +342,7 @@ export class Lans {
         now: this.now
       }),
       hosts: new Set(),
+      eligible: new Set(),
       candidates: new Set(),
       owners: null,
       downlinks: new Map(),
@@ -390,6 +397,11 @@ export class Lans {
         return
       case 'superseded':
         this.#superseded(lan.key, effect)
+        return
+      case 'candidates':
+        lan.candidates = new Set(effect.candidates)
+        if (lan.switches) this.#updateSites(lan)
+        this.#needsTrunks(lan.key, effect.peers)
         return
       case 'view':
         lan.report = { lan: lan.key, ...effect.view }

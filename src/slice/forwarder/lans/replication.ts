@@ -71,7 +71,7 @@ export class Replication {
       return null
     }
     // Only hosts that can switch the vLAN may send on the frames of its vSwitch.
-    if (from !== vswitch && !lan.candidates.has(from.peer)) {
+    if (from !== vswitch && !lan.eligible.has(from.peer)) {
       drops.add(dropReason['forged-source'])
       return null
     }

@@ -470,6 +470,8 @@ export class Trunks implements TrunkEnvironment {
   #forwardRelay(from: Trunk, at: number, length: number): void {
     if (length <= relayKeyBytes) return this.buffers.drops.add(dropReason['bad-datagram'])
     const to = this.#byPeer.get(readKey(this.buffers.memory.view, at))
+    // Both trunks of a relayed path stay open, because answers come the other way.
+    if (this.relays && to?.up === true) this.noteShortcut(from.peer)
     if (this.relays && to !== undefined && to !== from)
       sendEnclosed(to, null, at + relayKeyBytes, length - relayKeyBytes)
     else if (this.buffers.memory.bytes[at + relayKeyBytes] === datagramType.data)
@@ -479,6 +481,7 @@ export class Trunks implements TrunkEnvironment {
   /** Handles a datagram that a third host sealed. Nothing is relayed twice. */
   #handleRelayed(relay: Trunk, ip: Ip, at: number, length: number): void {
     const type = this.buffers.memory.bytes[at]
+    this.noteShortcut(relay.peer)
     const isEnclosed = type === datagramType.relay || type === datagramType.relayed
     if (ip !== relayIp && !isEnclosed) this.#handleSingle(at, length, relayIp, relay.index)
     else this.buffers.drops.add(dropReason['bad-datagram'])
