@@ -397,7 +397,7 @@ export interface Trunk {
   readonly isNeeded: boolean
   /** Handles that a vLAN begins or ceases to need it. */
   needChanged(): void
-  noteShortcut(): void
+  noteUse(): void
   /** Handles a change of reachability. */
   refresh(): void
   /** Tells the end of a host that its slice began or ended to rest. */

@@ -50,7 +50,7 @@ export class VirtualShortcuts {
       isDirect: (peer) => trunkTo(peer)?.isDirect(host) === true,
       needTrunk: (peer) => {
         world.createTrunk(host.index, world.hostByKey(peer).index)
-        trunkTo(peer)?.noteShortcut()
+        trunkTo(peer)?.noteUse()
       }
     })
   }

@@ -55,6 +55,11 @@ export class TrunkEnd {
         const nonce = new Uint8Array(probeBytes)
         new DataView(nonce.buffer).setUint32(0, this.#probes++)
         return nonce
+      },
+      (after) => {
+        const direct = world.trunksOf(host).filter((trunk) => trunk.isDirect(host))
+        const relays = direct.map((trunk) => trunk.other(host).index).toSorted((a, b) => a - b)
+        return relays.find((index) => index > after) ?? relays[0] ?? null
       }
     )
   }

@@ -103,7 +103,7 @@ export class VirtualTrunk implements Trunk, Wire {
     if (!this.#hasSession()) this.refresh()
   }
 
-  noteShortcut(): void {
+  noteUse(): void {
     this.#shortcutAt = this.#world.clock.now
     this.needChanged()
   }
@@ -263,6 +263,8 @@ export class VirtualTrunk implements Trunk, Wire {
       this.#isAgreeing = true
       return this.#world.clock.after(sessionRetryMs, () => this.#agreeSession())
     }
+    // The two hosts count as linked only from now on.
+    if (relay !== undefined) this.#world.topologyChangedAt = this.#world.clock.now
     const endOf = (host: Host): TrunkEnd =>
       this.#endOf(host) ?? new TrunkEnd(this.#world, this, host, this.other(host))
     const session = [endOf(a), endOf(b)] as const

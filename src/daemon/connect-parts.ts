@@ -60,6 +60,8 @@ export function connectParts(
   const slices = openSlices(open, doors, (event) => {
     if (event.kind === 'died') reconciler.handleSliceEnd(event.violin, event.reason)
     else if (event.event.kind === 'trunk-wanted') trunks.want(event.violin, event.event.peer)
+    else if (event.event.kind === 'datagram')
+      trunks.streams.receive(event.violin, event.event.peer, event.event.datagram)
     else {
       const { violin, event: sliceEvent } = event
       if (sliceEvent.kind === 'trunk')

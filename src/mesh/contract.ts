@@ -122,11 +122,17 @@ export interface Mesh {
   dial(addresses: readonly string[], signal: AbortSignal): Promise<HostId>
   /**
    * Connects to a member directly. While none of its addresses answers, a member that is connected to both relays
-   * the connection. Throws as {@link dial} does.
+   * the connection, or else a trunk carries it. Throws as {@link dial} does.
    */
   connect(peer: HostId, addresses: readonly string[], signal: AbortSignal): Promise<void>
-  /** Returns the member that relays the connection to a peer; null: it is direct, or there is none. */
+  /** Returns the member that relays the connection to a peer; null: no member does, or there is none. */
   relayOf(peer: HostId): HostId | null
+  /** Returns whether a trunk carries the connection to a peer. */
+  isInTrunk(peer: HostId): boolean
+  /** Sets the function that opens a byte stream inside a trunk to a member. It returns null without such a trunk. */
+  useTrunks(open: (peer: HostId) => Duplex | null): void
+  /** Takes over a byte stream that a member has opened inside a trunk. */
+  acceptInTrunk(stream: Duplex, from: HostId): void
   /** Returns the multiaddr of a member at the other end of a direct connection; null: there is none. */
   directAddressOf(peer: HostId): string | null
   /** Closes all connections to a peer and does not redial it. */

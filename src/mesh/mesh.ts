@@ -21,7 +21,7 @@ import { PlainSockets } from './connections/plain-sockets.ts'
 import { PingMonitor } from './connections/ping-monitor.ts'
 import { Redial } from './connections/redial.ts'
 import { Relay } from './connections/relay.ts'
-import { newestConnection, RelayedConnections, relayOf } from './connections/relayed-connections.ts'
+import { isDirect, newestConnection, RelayedConnections, relayOf } from './connections/relayed-connections.ts'
 import { Requests, requestError } from './streams/requests.ts'
 import { Traffic } from './traffic.ts'
 import type { Socket } from 'node:net'
@@ -126,7 +126,8 @@ class Libp2pMesh implements Mesh {
       upgrader: node.services.upgrader,
       membership: this.membership,
       protocols: { relay: this.#protocol('relay'), relayed: this.#protocol('relayed') },
-      log: options.log
+      log: options.log,
+      logger: node.logger.forComponent('violin:trunk')
     })
   }
 
@@ -241,6 +242,21 @@ class Libp2pMesh implements Mesh {
     return connection === undefined ? null : relayOf(connection)
   }
 
+  isInTrunk(peer: HostId): boolean {
+    const connection = newestConnection(this.membership.connectionsOf(peer))
+    return connection !== undefined && !isDirect(connection) && relayOf(connection) === null
+  }
+
+  useTrunks(open: (peer: HostId) => Duplex | null): void {
+    this.#relayed.openInTrunk = open
+  }
+
+  acceptInTrunk(stream: Duplex, from: HostId): void {
+    this.#relayed.acceptInTrunk(stream, from).catch((error: unknown) => {
+      this.#options.log('connection in a trunk failed', { peer: from, reason: asError(error).message })
+    })
+  }
+
   directAddressOf(peer: HostId): string | null {
     return this.#relayed.directConnection(peer)?.remoteAddr.toString() ?? null
   }
@@ -257,7 +273,7 @@ class Libp2pMesh implements Mesh {
         connections: () => this.membership.members().length,
         knownPeers: this.#options.knownPeers,
         connected: (peer) => peer === this.self || this.membership.isMember(peer),
-        relayed: (peer) => this.relayOf(peer) !== null,
+        relayed: (peer) => this.isMember(peer) && this.directAddressOf(peer) === null,
         addressesOf: (peer) => this.addressesOf(peer),
         dial: (addresses, signal) => this.dial(addresses, signal),
         connect: (peer, addresses, signal) => this.connect(peer, addresses, signal),
@@ -280,7 +296,7 @@ class Libp2pMesh implements Mesh {
     const id = peerIdOf(peer)
     const dialled = this.#node
       .getConnections(id)
-      .filter((connection) => connection.direction === 'outbound' && relayOf(connection) === null)
+      .filter((connection) => connection.direction === 'outbound' && isDirect(connection))
     const storedAddresses = (await this.#node.peerStore.has(id))
       ? (await this.#node.peerStore.get(id)).addresses
       : []
@@ -407,7 +423,7 @@ class Libp2pMesh implements Mesh {
   }
 
   #memberChanged(peer: HostId, isMember: boolean, connection: Connection): void {
-    const isDialled = connection.direction === 'outbound' && relayOf(connection) === null
+    const isDialled = connection.direction === 'outbound' && isDirect(connection)
     const addresses = isDialled ? [connection.remoteAddr.toString()] : []
     if (!isMember) {
       this.#recordLastReceived(peer, this.#lastReceived.at(connection))

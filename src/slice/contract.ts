@@ -206,6 +206,8 @@ export interface SliceMethods {
    * `measureRate`.
    */
   measureRate: [{ readonly peer: HostId }, Record<string, never>]
+  /** Sends a datagram to the daemon of `peer`, unless the trunk is down. Needs the capability `trunkStreams`. */
+  sendDatagram: [{ readonly peer: HostId; readonly datagram: Uint8Array }, Record<string, never>]
   /** Asks for shortcuts to these hosts, as frames to them would. Needs the capability `shortcuts`. */
   tryShortcuts: [{ readonly peers: readonly HostId[] }, Record<string, never>]
   /** Hands the vSwitch of `lan` over to `to`, or to the next candidate. Replies when the new term is active. */

@@ -189,6 +189,7 @@ const methods: ReadonlySet<string> = new Set<Method>([
   'trunkJoin',
   'trunkRenew',
   'measureRate',
+  'sendDatagram',
   'tryShortcuts',
   'handoff',
   'tapReady',

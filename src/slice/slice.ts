@@ -69,6 +69,7 @@ export class Slice {
   readonly #lanNames = new Map<LanKey, string>()
   #spec: SliceSpec | null = null
   #stopping: Promise<void> | null = null
+  #hasDaemon = false
   #peersUpdate: NodeJS.Immediate | undefined
 
   /** Starts serving the control socket. */
@@ -157,10 +158,11 @@ export class Slice {
           const peer = this.#hosts.get(key)
           if (peer !== undefined) this.#trunks.request(peer)
         },
-        shortcutWanted: (key) => {
+        trunkUsed: (key) => {
           const peer = this.#hosts.get(key)
           if (peer !== undefined) this.#trunks.use(peer)
         },
+        datagram: (key, datagram) => this.#receiveDatagram(key, datagram),
         peersChanged: () => this.#schedulePeersUpdate(),
         port: (port, up, reason) => this.#entities.handlePortState(port, up, reason),
         carrier: (port, up) => this.#entities.handleCarrier(port, up),
@@ -237,6 +239,10 @@ export class Slice {
       },
       measureRate: ({ peer }) => {
         this.#forwarder.measureRate(this.#keyOf(peer))
+        return none
+      },
+      sendDatagram: ({ peer, datagram }) => {
+        this.#forwarder.sendDatagram(this.#keyOf(peer), datagram)
         return none
       },
       tryShortcuts: ({ peers }) => {
@@ -430,7 +436,15 @@ export class Slice {
     void this.stop()
   }
 
+  /** Passes a datagram to the daemon. Without one, the sender gets an empty datagram, and need not wait for a time-out. */
+  #receiveDatagram(key: HostKey, datagram: Uint8Array): void {
+    const peer = this.#hosts.get(key)
+    if (this.#hasDaemon && peer !== undefined) this.#control.emit({ kind: 'datagram', peer, datagram })
+    else if (datagram.length > 0) this.#forwarder.sendDatagram(key, new Uint8Array())
+  }
+
   #handleDaemonConnected(connected: boolean): void {
+    this.#hasDaemon = connected
     this.#parts.daemonConnected(connected)
     this.#entities.setDaemonConnected(connected)
     if (!connected) return

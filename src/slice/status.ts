@@ -213,6 +213,12 @@ export const sliceEvent = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('trunk'), peer: hostId, up: z.boolean(), direct: z.boolean().exactOptional() }),
   // The slice needs a new session with a peer.
   z.object({ kind: z.literal('trunk-wanted'), peer: hostId }),
+  // A datagram from the daemon of a peer.
+  z.object({
+    kind: z.literal('datagram'),
+    peer: hostId,
+    datagram: z.custom<Uint8Array>((one) => one instanceof Uint8Array)
+  }),
   // An entity needs a TAP, which only the daemon can create. For a netns entity, the slice has sent the network namespace
   // to the daemon's `fd.sock` with the text `netns VIOLIN ENTITY`. A daemon that connects later gets the event again.
   z.object({

@@ -58,7 +58,8 @@ class Host implements Disposable {
   }
 
   start(all: readonly Host[]): void {
-    const mesh: Pick<Mesh, 'isMember' | 'request' | 'serve' | 'on' | 'members'> = {
+    const mesh: Pick<Mesh, 'isMember' | 'request' | 'serve' | 'on' | 'members' | 'useTrunks'> = {
+      useTrunks: () => undefined,
       isMember: (peer) => [...this.near].some(({ id }) => id === peer),
       members: () => [...this.near].map(({ id }) => id),
       serve: (protocol, _options, handler) => void this.serves.set(protocol, handler),
@@ -75,6 +76,7 @@ class Host implements Disposable {
     }
     const slice = {
       violin,
+      supports: () => false,
       call: async (method: 'status' | 'trunkJoin' | 'trunkRenew', joined: Joined) => {
         if (method === 'trunkJoin') this.joined.push({ peer: joined.peer, half: joined.half })
         return { trunks: this.joined.map(({ peer }) => ({ peer })) }
@@ -96,6 +98,7 @@ class Host implements Disposable {
     const view = { violins: new Map([[violin, { spec }]]), members: { get: recordOf } }
     this.#agreement = new TrunkAgreement({
       connect: () => undefined,
+      connectNow: () => Promise.resolve(),
       isAwaited: () => false,
       self: this.id,
       signer: this.signer,

@@ -19,7 +19,13 @@ const far = { ip: 0x0a000002, port: 2000 }
 
 /** Simulates addresses that answer after a round trip, on a virtual clock. */
 class Network {
-  readonly paths = new UnderlayPaths(() => 0.5, randomNonce)
+  readonly paths = new UnderlayPaths(
+    () => 0.5,
+    randomNonce,
+    (after) => this.relays.find((one) => one > after) ?? this.relays[0] ?? null
+  )
+  /** The other trunks that have a direct path. */
+  relays: number[] = []
   readonly rtt = new Map<number, number>()
   /** Ports that do not answer. */
   readonly silent = new Set<number>()
@@ -242,6 +248,23 @@ test('replaces a relay that stops forwarding', () => {
   network.run(25_000)
   assert.equal(network.paths.current?.ip, relayIp)
   assert.notEqual(network.paths.current?.port, first)
+})
+
+test('finds the only host that relays among forty, without more probes than for eight', () => {
+  const probes = [8, 40].map((count) => {
+    const network = new Network()
+    network.rtt.set(relayIp, 2)
+    network.relays = Array.from({ length: count }, (_, index) => index)
+    for (const relay of network.relays) network.paths.addRelay(relay, 0)
+    for (const relay of network.relays) network.silent.add(relay)
+    network.run(60_000)
+    const sent = network.probes
+    network.silent.delete(count - 1)
+    network.run(72_000)
+    assert.equal(network.paths.current?.port, count - 1)
+    return sent
+  })
+  assert.equal(probes[1], probes[0])
 })
 
 test('probes other relays at once when the one in use is lost', () => {

@@ -36,6 +36,7 @@ export const groups: Readonly<Record<string, Group>> = {
         'access clock-jumps failover forged-frames forwarder tap-port threads trunk'
       ),
       ...tests('slice/forwarder', 'uplink-queue'),
+      'net/without-public.test.ts',
       'syscalls/network-errors.test.ts',
       'core/election/election.test.ts'
     ]

@@ -19,7 +19,7 @@ export function fromFields<T extends object, Given extends Partial<T> = object>(
   ) as T
 }
 
-export type DeepReadonly<T> = T extends string
+export type DeepReadonly<T> = T extends string | Uint8Array
   ? T
   : unknown extends T
     ? T

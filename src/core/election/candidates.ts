@@ -2,8 +2,9 @@
  * Chooses the candidates for the vSwitch among the eligible hosts, and the trunks that this host needs for them.
  *
  * In a large vLAN the candidates are the first three eligible hosts that this host reaches. It searches a prefix of their
- * list, and extends the prefix in doubling steps while hosts are missing. A candidate opens trunks to all hosts, so a
- * host that returns makes itself known. Hosts may disagree on the candidates: each follows any eligible active.
+ * list, and extends the prefix in doubling steps while hosts are missing, or while none of them relays to the active. A
+ * candidate opens trunks to all hosts, so a host that returns makes itself known. Hosts may disagree on the
+ * candidates: each follows any eligible active.
  */
 import type { HostKey } from '../base/ids.ts'
 import { edgeTrunks, fullMeshHosts } from '../base/trunk-limits.ts'
@@ -13,6 +14,7 @@ import {
   echoMaxAgeMs,
   maxSearchStride,
   newCandidateWaitMs,
+  relaySearchStepMs,
   searchStepMs,
   slowProbeTimeoutMs,
   urgentSearchStepMs
@@ -108,11 +110,12 @@ export class Candidates {
       return
     }
     const isUrgent = this.#hasLostAll()
-    const isNeeded = this.#reach < eligible.length && (isUrgent || last === undefined)
+    const needsRelay = last !== undefined && this.#reportedActive !== null
+    const isNeeded = this.#reach < eligible.length && (isUrgent || last === undefined || needsRelay)
     if (isNeeded) this.#search ??= { from: this.#reach, steppedAt: now, stride: 1 }
     const search = this.#search
     if (search === null) return
-    const stepMs = isNeeded && isUrgent ? urgentSearchStepMs : searchStepMs
+    const stepMs = isNeeded && isUrgent ? urgentSearchStepMs : needsRelay ? relaySearchStepMs : searchStepMs
     const isFirstUrgentStep = isNeeded && isUrgent && search.from === this.#reach
     if (now < search.steppedAt + stepMs && !isFirstUrgentStep)
       return context.requestTick(search.steppedAt + stepMs, 'search for candidates')

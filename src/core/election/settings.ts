@@ -92,6 +92,11 @@ export const maxProbed = 16
 export const searchStepMs = 2_000
 /** The same after it has lost the active and all candidates. Six steps then cover 63 hosts within two seconds. */
 export const urgentSearchStepMs = 350
+/**
+ * The same while only the active is out of reach, and another host could relay to it. The steps are slow, because a busy
+ * active looks the same, and more trunks would add to the load.
+ */
+export const relaySearchStepMs = 10_000
 /** Most hosts that one step adds. All living ones among them open trunks to every host, until they meet each other. */
 export const maxSearchStride = 64
 /** Time for the first trunks of a new candidate, before it claims. */

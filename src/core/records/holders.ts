@@ -79,9 +79,10 @@ export function chooseSyncPartner(
   owners: ReadonlySet<HostId>,
   self: HostId,
   randomNumber: number,
-  isQuiet = false
+  isQuiet = false,
+  isDead?: (host: HostId) => boolean
 ): HostId | null {
-  const neighbours = holderNeighbours(holders, self)
+  const neighbours = holderNeighbours(holders, self, isDead)
   const isPartner = (host: HostId): boolean =>
     host !== self && (!isQuiet || neighbours.includes(host) || owners.has(host))
   const others = holders.size > maxDirectHolders ? neighbours : [...holders].filter(isPartner)
@@ -130,17 +131,26 @@ export function provesHolder(record: SignedRecord, host: HostId): boolean {
  * Returns the holders to which a host connects, so that the VIOLIN's topic reaches all. The holders form a ring, sorted
  * by id. Each connects to the holders 1, s and s² places away, where s is the cube root of their number. A message
  * reaches all holders after about 3/2 s hops. Both ends agree on every connection, and VIOLINs on the same hosts share
- * the connections.
+ * the connections. The next living holder replaces a dead one.
  */
-export function holderNeighbours(holders: ReadonlySet<HostId>, self: HostId): readonly HostId[] {
+export function holderNeighbours(
+  holders: ReadonlySet<HostId>,
+  self: HostId,
+  isDead: (host: HostId) => boolean = () => false
+): readonly HostId[] {
   const ring = rings.get(holders) ?? [...holders].toSorted((a, b) => (a < b ? -1 : 1))
   rings.set(holders, ring)
   const ownIndex = ring.indexOf(self)
   if (ownIndex < 0) return []
   if (ring.length <= fullyConnectedHolders) return ring.filter((host) => host !== self)
   const step = Math.round(Math.cbrt(ring.length))
-  const away = [1, step, step * step].flatMap((places) => [ownIndex + places, ownIndex - places])
-  const chosen = new Set(away.map((index) => ring[(index + ring.length) % ring.length] as HostId))
+  const living = (places: number): HostId => {
+    for (let at = ownIndex + places; ; at += Math.sign(places)) {
+      const host = ring.at(at % ring.length) as HostId
+      if (host === self || !isDead(host)) return host
+    }
+  }
+  const chosen = new Set([1, step, step * step].flatMap((places) => [living(places), living(-places)]))
   chosen.delete(self)
   return [...chosen]
 }

@@ -44,6 +44,8 @@ export const hostCapabilities = {
   delayedStarts: { release: '0.3.0', name: 'record', version: 19 },
   /** Key shares have an ML-KEM part, and relayed ones a nonce. Older hosts refuse such a key share. */
   hybridKeys: { release: '0.2.0', name: 'trunk', version: 2 },
+  /** Its daemon accepts connections inside trunks. */
+  trunkStreams: { release: '0.4.0', name: 'trunk', version: 3 },
   /** Images have hard links, times and capabilities of files. */
   linkedImages: { release: '0.3.0', name: 'image', version: 2 },
   diskImages: { release: '0.3.0', name: 'image', version: 3 },
@@ -105,7 +107,8 @@ export const sliceCapabilities = {
   hotplugMtu: { release: '0.3.0', flag: 'hotplugsMtu' },
   /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */
   storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' },
-  livingCandidates: { release: '0.4.0', flag: 'followsEligibleHosts' }
+  livingCandidates: { release: '0.4.0', flag: 'followsEligibleHosts' },
+  trunkStreams: { release: '0.4.0', flag: 'carriesStreams' }
 } as const
 
 export type SliceCapability = keyof typeof sliceCapabilities

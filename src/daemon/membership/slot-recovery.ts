@@ -6,6 +6,7 @@ import { type SlotAction, nextSlotAction } from '#core/admission/slot.ts'
 import { type Token, parseToken } from '#core/admission/token.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import type { Log } from '#core/base/log.ts'
+import { shuffled } from '#mesh/connections/redial.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { crypto, publicKeyOfSeed } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
@@ -83,7 +84,7 @@ export class SlotRecovery {
   async #takeFreeSlot(token: Token): Promise<void> {
     const { host, records, dir, eventLog, mesh, onMembershipChanged } = this.#parts
     const { identity } = host
-    const memberAddresses = [...records.view.members.values()]
+    const memberAddresses = shuffled([...records.view.members.values()])
       .filter((member) => member.host !== identity.id && !member.body.left)
       .flatMap((member) =>
         member.body.addresses.map((address) => `${address.replace(/\/p2p\/[^/]+$/, '')}/p2p/${member.host}`)

@@ -51,7 +51,8 @@ export class HolderConnections {
   /** Connects to the holders that are this host's neighbours in the gossip topic. */
   #connectNeighbours(violin: ViolinId): void {
     const holders = this.#options.records.view.violins.get(violin)?.holders ?? new Set<HostId>()
-    for (const host of holderNeighbours(holders, this.#options.self)) this.#connect(host, () => undefined)
+    for (const host of holderNeighbours(holders, this.#options.self, this.#isDead))
+      this.#connect(host, () => undefined)
   }
 
   #syncSome(): void {
@@ -66,12 +67,15 @@ export class HolderConnections {
         owners,
         this.#options.self,
         Math.random(),
-        this.#options.records.isQuiet
+        this.#options.records.isQuiet,
+        this.#isDead
       )
       if (host !== null && !this.#options.peers.isAwaited(host))
         this.#connect(host, () => this.#options.records.sync.runInBackground(host))
     }
   }
+
+  readonly #isDead = (host: HostId): boolean => this.#options.peers.stateOf(host) === 'dead'
 
   /** Connects to a host unless it left or was revoked. */
   #connect(host: HostId, onConnected: () => unknown): void {

@@ -263,7 +263,9 @@ export class Confirmation {
     const others = [...holders].filter(
       (one) => one !== host.identity.id && one !== savedHost && !peers.isFormerMember(one)
     )
-    return others.length > 0 ? others : this.#otherMembers(savedHost)
+    const all = others.length > 0 ? others : this.#otherMembers(savedHost)
+    // Only the first ones are asked.
+    return all.toSorted((a, b) => Number(peers.isConnected(b)) - Number(peers.isConnected(a)))
   }
 
   /** Returns the known members except this host and a lost one. */

@@ -283,7 +283,8 @@ export class DatagramRelay {
   async #open(outlet: Outlet): Promise<void> {
     const { mesh, log } = this.#options
     const { peer } = outlet
-    if (outlet.isOpening || this.#isClosed || !mesh.isMember(peer)) return
+    // A tunnel inside a trunk could carry that very trunk.
+    if (outlet.isOpening || this.#isClosed || !mesh.isMember(peer) || mesh.isInTrunk(peer)) return
     outlet.isOpening = true
     try {
       const relay = mesh.relayOf(peer)

@@ -51,6 +51,8 @@ export class Slice {
   /** Events that arrived before the first listener. */
   #buffered: SliceEvent[] = []
   #hello: SliceStatus | null = null
+  /** The peers whose trunks are up. */
+  #peers = new Set<HostId>()
   #isEnding = false
 
   constructor(options: SliceOptions, jail: JailRecord) {
@@ -85,6 +87,11 @@ export class Slice {
   /** Returns whether the slice's release has a capability. Null: the daemon reconnects, and does not know. */
   supports(capability: SliceCapability): boolean | null {
     return this.#hello === null ? null : this.#hello[sliceCapabilities[capability].flag] === true
+  }
+
+  /** Returns whether the slice's trunk to a host is up. */
+  hasTrunkTo(peer: HostId): boolean {
+    return this.#peers.has(peer)
   }
 
   /** Whether the slice is being removed, or its connection is closed for good. */
@@ -241,6 +248,9 @@ export class Slice {
 
   #receive(event: SliceMessage): void {
     if (event.kind === 'tap-wanted') return this.#makeTap(event)
+    if (event.kind === 'status')
+      this.#peers = new Set(event.status.trunks.flatMap(({ peer, up }) => (up ? peer : [])))
+    else if (event.kind === 'trunk') this.#peers[event.up ? 'add' : 'delete'](event.peer)
     if (this.#listener !== null) this.#listener.event(event)
     // The answer to the first hello is kept for {@link hello}.
     else if (event.kind !== 'status') this.#buffered.push(event)

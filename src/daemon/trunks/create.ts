@@ -44,6 +44,7 @@ export function createTrunks(needs: Needs, cleanup: AsyncDisposableStack): Trunk
       relay,
       relays,
       connect: (host) => peers.connectForTrunk(host),
+      connectNow: (host) => peers.connect(host),
       isAwaited: (host) => peers.isAwaited(host),
       log
     }),

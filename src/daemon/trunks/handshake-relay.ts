@@ -32,6 +32,8 @@ export interface TrunkRelayOptions {
   readonly log: Log
   /** Returns whether the operator lets this host relay for others. */
   readonly isPermitted: () => boolean
+  /** Connects to a host if a trunk to it is up. So a dead host costs no attempt. Throws ViolinError. */
+  readonly connectInTrunk: (host: HostId) => Promise<void>
   /** Returns the hosts with which this host may have a trunk. */
   readonly coHosts: (violin: ViolinId) => ReadonlySet<HostId>
   /**
@@ -129,11 +131,13 @@ export class HandshakeRelay {
   }
 
   /** Relays a request between two members that both may have trunks with this host. A request is relayed only once. */
-  #forward(request: RelayedKeyShare, from: HostId, signal: AbortSignal): Promise<RelayedKeyShare> {
-    const { mesh, coHosts, isPermitted } = this.#options
+  async #forward(request: RelayedKeyShare, from: HostId, signal: AbortSignal): Promise<RelayedKeyShare> {
+    const { mesh, coHosts, isPermitted, connectInTrunk } = this.#options
     const { violin, to } = request
     const hosts = coHosts(violin)
-    if (!isPermitted() || request.from !== from || !hosts.has(from) || !hosts.has(to) || !mesh.isMember(to))
+    const mayRelay = isPermitted() && request.from === from && hosts.has(from) && hosts.has(to)
+    if (mayRelay) await connectInTrunk(to)
+    if (!mayRelay || !mesh.isMember(to))
       throw new ViolinError(
         'refused',
         `this host cannot relay from ${from} to ${to}`,

@@ -21,6 +21,7 @@ import { jsonProtocol } from '../local/wire.ts'
 import { withOutsideCandidates } from './outside-candidates.ts'
 import type { DatagramRelay } from '../relay/datagram-relay.ts'
 import { TrunkPathFinder } from './trunk-paths.ts'
+import { TrunkStreams } from './trunk-streams.ts'
 import { HandshakeRelay, withoutKem } from './handshake-relay.ts'
 
 /**
@@ -56,10 +57,13 @@ interface TrunkAgreementOptions {
   readonly isAwaited: (host: HostId) => boolean
   /** Connects to a host in the background. */
   readonly connect: (host: HostId) => void
+  /** Connects to a host. Throws ViolinError. */
+  readonly connectNow: (host: HostId) => Promise<void>
   readonly log: Log
 }
 
 export class TrunkAgreement {
+  readonly streams: TrunkStreams
   readonly #options: TrunkAgreementOptions
   readonly #relay: HandshakeRelay
   readonly #paths: TrunkPathFinder
@@ -77,12 +81,22 @@ export class TrunkAgreement {
     protocol.serve(mesh, async ({ violin, half }, from) => ({
       half: await this.#answer(violin as ViolinId, half, from)
     }))
+    this.streams = new TrunkStreams({
+      slices: options.slices,
+      accepts: (violin, host) =>
+        options.records.hasCapability(host, 'trunkStreams') && this.#coHosts(violin).has(host),
+      onStream: (stream, from) => mesh.acceptInTrunk(stream, from)
+    })
+    mesh.useTrunks((peer) => this.streams.open(peer))
     this.#relay = new HandshakeRelay({
       self,
       signer,
       mesh,
       log,
       isPermitted: options.relays,
+      connectInTrunk: async (host) => {
+        if (this.streams.reaches(host)) await options.connectNow(host)
+      },
       coHosts: (violin) => this.#coHosts(violin),
       hasHybridKeys: (host) => this.#hasHybridKeys(host),
       answer: (violin, offered, from) => this.#answer(violin, offered, from)
@@ -128,6 +142,7 @@ export class TrunkAgreement {
   }
 
   close(): void {
+    this.streams.close()
     this.#paths.close()
     clearInterval(this.#timer)
     clearInterval(this.#renewal)

@@ -220,7 +220,9 @@ export class Moves {
     }
     const target = to === undefined ? null : findMember(to, records).id
     const members = lanMembers(violin.spec as Spec, lan)
-    const candidates = switchCandidates(trustedCandidates(violin.spec as Spec, specLan, members), members)
+    const eligible = trustedCandidates(violin.spec as Spec, specLan, members)
+    const living = eligible.filter((host) => peers.stateOf(host) !== 'dead')
+    const candidates = [...new Set([eligible, living].flatMap((hosts) => switchCandidates(hosts, members)))]
     if (target !== null && !candidates.includes(target)) {
       throw new ViolinError(
         'no-placement',

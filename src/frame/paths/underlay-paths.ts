@@ -27,7 +27,7 @@ export type PathKind = (typeof pathKind)[keyof typeof pathKind]
 
 /** Maximum number of candidates of one trunk: announced addresses, sources of datagrams, and relays. */
 export const maxCandidates = 24
-/** Maximum number of relays ({@link pathKind.enclosed}) among the candidates of one trunk. */
+/** Maximum number of relays ({@link pathKind.enclosed}) among the candidates of one trunk. Others take turns. */
 export const maxRelays = 8
 /** Pseudo-address of candidates that are relays; no host has it. Their port is the index of the trunk to the relay. */
 export const relayIp = 0
@@ -84,11 +84,20 @@ export class UnderlayPaths {
   readonly #candidates: PathCandidate[] = []
   readonly #probes: PendingProbes<PathCandidate>
   readonly #random: () => number
+  readonly #relayAfter: (trunk: number) => number | null
   /** Cached, because the worker reads it in every turn; null after a change. */
   #deadlineMs: number | null = null
   #isResting = false
+  /** The relay that had the latest turn. */
+  #lastRelay = -1
 
-  constructor(random: () => number, nonces: Nonces) {
+  /** `relayAfter` returns the next trunk that could relay now, in a cycle over all of them; null: there is none. */
+  constructor(
+    random: () => number,
+    nonces: Nonces,
+    relayAfter: (trunk: number) => number | null = () => null
+  ) {
+    this.#relayAfter = relayAfter
     this.#random = random
     this.#probes = new PendingProbes(nonces)
   }
@@ -173,6 +182,7 @@ export class UnderlayPaths {
       if (nowMs >= candidate.sentMs + timeoutOf(candidate)) this.#miss(candidate, nowMs)
     }
     this.#choose(nowMs)
+    if (this.current === null) this.#rotateRelays(nowMs)
     for (const candidate of this.#candidates) {
       if (nowMs < candidate.nextMs) continue
       if (Number.isNaN(candidate.sentMs)) candidate.sentMs = nowMs
@@ -203,6 +213,26 @@ export class UnderlayPaths {
     this.#choose(nowMs)
     if (candidate.nextMs < Infinity) candidate.nextMs = nowMs + this.#interval(candidate)
     return true
+  }
+
+  /** Gives the next probe of each silent relay to a host that is no candidate. So the rate of probes stays the same. */
+  #rotateRelays(nowMs: number): void {
+    for (const [index, silent] of this.#candidates.entries()) {
+      if (!isEnclosed(silent) || nowMs < silent.nextMs || silent.probesSent <= searchFastProbes) continue
+      const port = this.#nextRelay()
+      if (port === null) return
+      this.#candidates[index] = { ...silent, port, learned: false, rttMs: null, sentMs: Number.NaN }
+    }
+  }
+
+  #nextRelay(): number | null {
+    for (let tries = 0; tries <= maxCandidates; tries++) {
+      const relay = this.#relayAfter(this.#lastRelay)
+      if (relay === null) return null
+      this.#lastRelay = relay
+      if (this.#find(relayIp, relay) === null) return relay
+    }
+    return null
   }
 
   #miss(candidate: PathCandidate, nowMs: number): void {

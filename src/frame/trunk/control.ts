@@ -35,7 +35,9 @@ export const controlType = {
   /** A message about the vLAN's shortcuts (core/shortcuts/message.ts). */
   shortcut: 13,
   /** One byte: 0 while an end of the cable on the sender's host is down, 1 when it is up again. */
-  cableEnd: 14
+  cableEnd: 14,
+  /** A segment from daemon to daemon (reliable-stream.ts). Empty: the sender has no daemon. */
+  daemon: 16
 } as const
 
 export const controlItemHeaderBytes = 7

@@ -6,7 +6,7 @@ import { addressHeadStartMs, dialSpreadMs, maxDialledAddresses } from '../bounds
 import { parseAddress, peerOfAddress } from '../addresses.ts'
 import { firstSuccess } from './first-success.ts'
 import { peerIdOf } from '../peer.ts'
-import { relayOf } from './relayed-connections.ts'
+import { isDirect } from './relayed-connections.ts'
 import type { Connection, PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Libp2p } from 'libp2p'
@@ -55,5 +55,5 @@ async function open(node: Libp2p<Services>, target: Multiaddr, signal: AbortSign
 
 /** Returns the open direct connections to a peer, oldest first. */
 function directConnections(node: Libp2p<Services>, peer: PeerId): Connection[] {
-  return node.getConnections(peer).filter((one) => one.status === 'open' && relayOf(one) === null)
+  return node.getConnections(peer).filter((one) => one.status === 'open' && isDirect(one))
 }

@@ -1,7 +1,9 @@
 /**
  * Connects to members that cannot be dialled directly: a third member, which is connected to both, relays the
- * connection. As on a direct connection, noise and the membership exchange run end to end.
+ * connection. If no member does, a trunk between the two hosts carries it. As on a direct connection, noise and the
+ * membership exchange run end to end.
  */
+import type { Duplex } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { AbstractMultiaddrConnection, lpStream } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -19,25 +21,31 @@ import { asError, hostIdOfPeer } from '../peer.ts'
 import { onFlushed, sendOrBuffer } from '../streams/backpressure.ts'
 import { shuffled } from './redial.ts'
 import { relayResponse, setupLimits } from './relay.ts'
-import type { AbortOptions, Connection, Stream, Upgrader } from '@libp2p/interface'
+import { TrunkTransport } from './trunk-transport.ts'
+import type { AbortOptions, Connection, Logger, Stream, Upgrader } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 import type { HostId } from '#core/base/ids.ts'
 import type { MeshOptions } from '../contract.ts'
 import type { Membership } from '../membership/membership.ts'
 
-/** Separates the relay's address from the peer's id in the multiaddr of a relayed connection. */
+/** Separates the relay's address from the peer's id in the multiaddr of a relayed connection. A trunk has no address. */
 const marker = '/p2p-circuit'
 
-/** Returns the member that relays a connection; null: the connection is direct. */
+/** Returns whether a connection has a socket of its own. */
+export function isDirect({ remoteAddr }: Pick<Connection, 'remoteAddr'>): boolean {
+  return !remoteAddr.toString().includes(marker)
+}
+
+/** Returns the member that relays a connection; null: the connection is direct, or inside a trunk. */
 export function relayOf({ remoteAddr }: Pick<Connection, 'remoteAddr'>): HostId | null {
   const [before = '', after] = remoteAddr.toString().split(marker)
-  return after === undefined ? null : (before.slice(before.lastIndexOf('/') + 1) as HostId)
+  return after === undefined || before === '' ? null : (before.slice(before.lastIndexOf('/') + 1) as HostId)
 }
 
 /** Returns the newest open direct connection, or the newest relayed one if none is direct. */
 export function newestConnection(connections: readonly Connection[]): Connection | undefined {
   const open = connections.filter(({ status }) => status === 'open')
-  return open.findLast((connection) => relayOf(connection) === null) ?? open.at(-1)
+  return open.findLast(isDirect) ?? open.at(-1)
 }
 
 export interface RelayedConnectionsOptions {
@@ -50,9 +58,13 @@ export interface RelayedConnectionsOptions {
    */
   readonly protocols: { readonly relay: string; readonly relayed: string }
   readonly log: MeshOptions['log']
+  /** The logger of libp2p. */
+  readonly logger: Logger
 }
 
 export class RelayedConnections {
+  /** Opens a byte stream inside a trunk to a member; null: there is no such trunk. */
+  openInTrunk: (peer: HostId) => Duplex | null = () => null
   readonly #options: RelayedConnectionsOptions
   readonly #timer: NodeJS.Timeout
 
@@ -69,12 +81,12 @@ export class RelayedConnections {
   directConnection(peer: HostId): Connection | undefined {
     return this.#options.membership
       .connectionsOf(peer)
-      .findLast((connection) => connection.status === 'open' && relayOf(connection) === null)
+      .findLast((connection) => connection.status === 'open' && isDirect(connection))
   }
 
   /**
    * Connects to a member. `direct` is the pending attempt to dial the member. If it is slow or fails, relays are tried
-   * too. Throws the error of `direct` if no attempt succeeds.
+   * too, and then a trunk. Throws the error of `direct` if no attempt succeeds.
    */
   async connect(peer: HostId, direct: Promise<unknown>, signal: AbortSignal): Promise<void> {
     const failed = direct.then(
@@ -83,8 +95,43 @@ export class RelayedConnections {
     )
     const needsRelay = await Promise.race([delay(directHeadStartMs, true), failed])
     if (!needsRelay || this.#options.membership.isMember(peer)) return
+    const indirect = this.dial(peer, signal).catch(() => this.#dialInTrunk(peer, signal))
     // Throw the error of the direct attempt, because it tells the user what to check.
-    await Promise.any([direct, this.dial(peer, signal)]).catch(() => direct)
+    await Promise.any([direct, indirect]).catch(() => direct)
+  }
+
+  /** Accepts a connection that a member has opened inside a trunk. */
+  async acceptInTrunk(stream: Duplex, from: HostId): Promise<void> {
+    await this.#upgradeInTrunk(stream, from, 'inbound', answerTimeout(relaySetupMs))
+  }
+
+  async #dialInTrunk(peer: HostId, signal: AbortSignal): Promise<void> {
+    const { membership } = this.#options
+    if (membership.isMember(peer)) return
+    const stream = signal.aborted ? null : this.openInTrunk(peer)
+    if (stream === null) throw new Error(`no trunk leads to ${peer}`)
+    await membership.verify((await this.#upgradeInTrunk(stream, peer, 'outbound', signal)) as Connection)
+  }
+
+  async #upgradeInTrunk(
+    stream: Duplex,
+    peer: HostId,
+    direction: 'inbound' | 'outbound',
+    signal: AbortSignal
+  ): Promise<Connection | void> {
+    const { upgrader, logger } = this.#options
+    const remoteAddr = multiaddr(`${marker}/p2p/${peer}`)
+    const transport = new TrunkTransport(stream, { remoteAddr, direction, log: logger })
+    // Only holders of the network key can have agreed on the keys of a trunk.
+    const options = { signal, skipProtection: true }
+    try {
+      return await (direction === 'inbound'
+        ? upgrader.upgradeInbound(transport, options)
+        : upgrader.upgradeOutbound(transport, options))
+    } catch (error: unknown) {
+      transport.abort(asError(error))
+      throw error
+    }
   }
 
   /** Connects to a member through a relay. Tries several relays until one reaches the member; throws if none does. */
@@ -139,10 +186,10 @@ export class RelayedConnections {
     const { self, membership, log } = this.#options
     for (const peer of membership.members()) {
       const open = membership.connectionsOf(peer).filter(({ status }) => status === 'open')
-      if (open.every((connection) => relayOf(connection) === null)) continue
+      if (open.every(isDirect)) continue
       const best = preferred(self < peer ? 'outbound' : 'inbound', open)
       const ageMs = Date.now() - best.timeline.open
-      const isOld = relayOf(best) !== null && ageMs > relayLifetimeMs / 2
+      const isOld = !isDirect(best) && ageMs > relayLifetimeMs / 2
       if (isOld && best.direction === 'outbound')
         this.dial(peer, answerTimeout(relayedCheckMs)).catch((error: unknown) =>
           log('relayed connection not replaced', { peer, reason: asError(error).message })
@@ -150,7 +197,7 @@ export class RelayedConnections {
       // The peer may not have verified a new connection yet.
       if (ageMs < relayedCheckMs) continue
       for (const connection of open) {
-        if (connection === best || relayOf(connection) === null || isInUse(connection)) continue
+        if (connection === best || isDirect(connection) || isInUse(connection)) continue
         log('relayed connection replaced', { peer })
         connection.close().catch((error: unknown) => connection.abort(asError(error)))
       }
@@ -164,7 +211,7 @@ export class RelayedConnections {
  */
 function preferred(lowerDialled: 'inbound' | 'outbound', open: readonly Connection[]): Connection {
   const newest = newestConnection(open) as Connection
-  if (relayOf(newest) === null) return newest
+  if (isDirect(newest)) return newest
   return open.findLast(({ direction }) => direction === lowerDialled) ?? newest
 }
 

@@ -40,7 +40,8 @@ export interface ForwarderClientEvents {
   lan(report: LanReport): void
   trunk(peer: HostKey, up: boolean, direct: boolean): void
   sessionNeeded(peer: HostKey): void
-  shortcutWanted(peer: HostKey): void
+  trunkUsed(peer: HostKey): void
+  datagram(peer: HostKey, datagram: Uint8Array): void
   /** The result of `electionPeers` changed. */
   peersChanged(): void
   port(port: number, up: boolean, reason: string): void
@@ -216,6 +217,10 @@ export class ForwarderClient {
     this.#threads.post(0, { kind: 'trunk-rate', peer })
   }
 
+  sendDatagram(peer: HostKey, datagram: Uint8Array): void {
+    this.#threads.post(0, { kind: 'datagram', peer, datagram })
+  }
+
   tryShortcuts(peers: readonly HostKey[]): void {
     this.#threads.postAll({ kind: 'shortcuts', peers })
   }
@@ -351,8 +356,10 @@ export class ForwarderClient {
         return events.peersChanged()
       case 'trunk-wanted':
         return events.sessionNeeded(report.peer)
-      case 'shortcut-wanted':
-        return events.shortcutWanted(report.peer)
+      case 'trunk-used':
+        return events.trunkUsed(report.peer)
+      case 'datagram':
+        return events.datagram(report.peer, report.datagram)
       case 'port':
         return events.port(report.port, report.up, report.reason)
       case 'carrier':

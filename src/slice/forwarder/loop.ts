@@ -94,16 +94,13 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#wire = start.udpFd >= 0 ? wire : null
     this.#trunks = new Trunks(start.self, this.#buffers, wire, Math.random, {
       frame: (trunk, tag, at, length) => this.#fromTrunk(trunk, tag, at, length),
-      message: (peer, item) =>
-        item.type === controlType.cableEnd
-          ? this.#cables.receive(peer, item, this.#now)
-          : this.#lans.handleMessage(peer, item),
+      message: (peer, item) => this.#receiveControl(peer, item),
       alive: (peer) => this.#lans.peerAlive(peer),
       refused: (peer) => this.#lans.peerRefused(peer),
       changed: (trunk, up, fresh) => this.#trunkChanged(trunk, up, fresh),
       directnessChanged: (trunk) => this.#reportTrunk(trunk),
       sessionNeeded: (peer) => env.report({ kind: 'trunk-wanted', peer }),
-      shortcutWanted: (peer) => env.report({ kind: 'shortcut-wanted', peer }),
+      trunkUsed: (peer) => env.report({ kind: 'trunk-used', peer }),
       neighboursChanged: () => this.#lans.neighboursChanged()
     })
     this.#replication = new Replication(start.self, this.#trunks)
@@ -279,6 +276,8 @@ export class ForwarderLoop implements DescriptorWatcher {
       case 'trunk-remove':
         this.#trunks.remove(command.peer)
         return
+      case 'datagram':
+        return this.#sendControl(command.peer, { type: controlType.daemon, lan: 0, body: command.datagram })
       case 'shortcuts':
         return this.#lans.tryShortcuts(command.peers)
       case 'handoff':
@@ -337,6 +336,13 @@ export class ForwarderLoop implements DescriptorWatcher {
     for (const entry of ids) this.#removePort(entry.id)
     this.#lans.remove(command.lan)
     this.#cables.remove(command.lan)
+  }
+
+  #receiveControl(peer: HostKey, item: ControlItem): void {
+    if (item.type === controlType.cableEnd) this.#cables.receive(peer, item, this.#now)
+    else if (item.type === controlType.daemon)
+      this.#env.report({ kind: 'datagram', peer, datagram: item.body })
+    else this.#lans.handleMessage(peer, item)
   }
 
   #sendControl(host: HostKey, { type, lan, body }: ControlItem): void {

@@ -34,6 +34,21 @@ test('neighbours among holders are mutual, and each holder has at most six', () 
   )
 })
 
+test('whichever holders are dead, the living ones are connected, also when they are quiet', () => {
+  fc.assert(
+    fc.property(fc.subarray([...hostsOf(60)], { minLength: 2 }), (living) => {
+      const holders = hostsOf(60)
+      const isDead = (host: HostId): boolean => !living.includes(host)
+      const reached = new Set(living.slice(0, 1))
+      for (const host of reached) for (const one of holderNeighbours(holders, host, isDead)) reached.add(one)
+      assert.deepEqual(reached, new Set(living))
+      for (const host of living)
+        assert.ok(living.includes(chooseSyncPartner(holders, new Set(), host, 0.7, true, isDead) as HostId))
+    }),
+    { seed: 1 }
+  )
+})
+
 test('up to seven holders are fully connected, and a thousand within fifteen hops', () => {
   assert.equal(hopsToAll(hostsOf(1)), 0)
   assert.equal(hopsToAll(hostsOf(7)), 1)

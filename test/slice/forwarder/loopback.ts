@@ -44,7 +44,7 @@ export class Node {
         refused: () => undefined,
         changed: () => undefined,
         directnessChanged: () => undefined,
-        shortcutWanted: () => undefined,
+        trunkUsed: () => undefined,
         sessionNeeded: (peer) => this.wanted.push(peer),
         neighboursChanged: () => undefined
       }

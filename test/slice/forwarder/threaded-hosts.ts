@@ -84,7 +84,8 @@ export class ThreadedHosts implements AsyncDisposable {
       events: {
         lan: ignore,
         trunk: ignore,
-        shortcutWanted: () => undefined,
+        trunkUsed: () => undefined,
+        datagram: () => undefined,
         peersChanged: () => undefined,
         sessionNeeded: ignore,
         port: ignore,

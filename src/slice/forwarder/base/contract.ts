@@ -155,6 +155,8 @@ export type Command =
   | { readonly kind: 'trunk-remove'; readonly peer: HostKey }
   /** Measures the rate of the path to the peer, for its next reports. */
   | { readonly kind: 'trunk-rate'; readonly peer: HostKey }
+  /** Sends a datagram to the peer's daemon, or drops it without a path. */
+  | { readonly kind: 'datagram'; readonly peer: HostKey; readonly datagram: Uint8Array }
   /** Asks for shortcuts to these hosts. */
   | { readonly kind: 'shortcuts'; readonly peers: readonly HostKey[] }
   | { readonly kind: 'handoff'; readonly lan: LanKey; readonly to: HostKey | null }
@@ -230,7 +232,9 @@ export type Report =
   /** All hosts to which the election of a vLAN needs a trunk. */
   | { readonly kind: 'peers'; readonly lan: LanKey; readonly peers: readonly HostKey[] }
   /** A shortcut or a relayed path needs a trunk to this peer. Repeated while it does. */
-  | { readonly kind: 'shortcut-wanted'; readonly peer: HostKey }
+  | { readonly kind: 'trunk-used'; readonly peer: HostKey }
+  /** A datagram for this host's daemon. */
+  | { readonly kind: 'datagram'; readonly peer: HostKey; readonly datagram: Uint8Array }
   /** The machine of a port connected or disconnected. */
   | { readonly kind: 'port'; readonly port: number; readonly up: boolean; readonly reason: string }
   /** The carrier of a port has changed, and only the driver of its machine can show that. */

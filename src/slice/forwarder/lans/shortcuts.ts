@@ -33,6 +33,6 @@ export function createShortcuts(
     takeUse: (peer) => table.takeUse(trunks.toPeer(peer).index),
     roundTripMs: (host) => trunks.find(host)?.paths.current?.rttMs ?? null,
     isDirect: (host) => trunks.find(host)?.direct === true,
-    needTrunk: (host) => trunks.noteShortcut(host)
+    needTrunk: (host) => trunks.noteUse(host)
   })
 }

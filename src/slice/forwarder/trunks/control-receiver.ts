@@ -16,12 +16,12 @@ export interface DatagramOrigin {
   readonly receivedMs: number
 }
 
-/** Handles items in order, but not those of vLANs, which it passes to `handleLanItem`. */
+/** Handles items in order, but passes those of vLANs and of the daemon to `passOn`. */
 export function handleControl(
   trunk: Trunk,
   items: readonly ControlItem[],
   { session, ip, port, bytes, receivedMs }: DatagramOrigin,
-  handleLanItem: (item: ControlItem) => void
+  passOn: (item: ControlItem) => void
 ): void {
   let hasReply = false
   for (const item of items) {
@@ -35,7 +35,10 @@ export function handleControl(
       case controlType.election:
       case controlType.shortcut:
       case controlType.cableEnd:
-        handleLanItem(item)
+        passOn(item)
+        break
+      case controlType.daemon:
+        if (trunk.admitsDaemonDatagram()) passOn(item)
         break
       case controlType.probe:
       case controlType.challenge:

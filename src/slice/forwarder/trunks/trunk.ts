@@ -28,6 +28,8 @@ import { randomNonce } from '../crypto/nonce.ts'
 export const sessionRetryMs = 5_000
 /** Missed probes in a row after which a peer is no longer a neighbour. A single probe may get lost. */
 const missedByNeighbours = 2
+/** Each datagram for the daemon waits in a queue of the main thread, which a peer must not flood. */
+const maxDaemonDatagramsPerSecond = 4_096
 
 /** The services of a worker, and its notifications by trunks. */
 export interface TrunkEnvironment extends TrunkServices {
@@ -42,6 +44,8 @@ export interface TrunkEnvironment extends TrunkServices {
   /** Adds or removes a receiver index, which assigns received datagrams to their session. */
   addReceiver(index: number, trunk: Trunk, session: TrunkSession): void
   removeReceiver(index: number): void
+  /** Returns the next trunk after an index that has a direct path, in a cycle; null: none has. */
+  nextDirect(after: number): number | null
   /** The neighbours of a peer changed. */
   neighboursChanged(): void
 }
@@ -61,7 +65,8 @@ export class Trunk implements FrameSink, TrunkContext {
   aliveReportedMs: number = -Infinity
   /** Whether a datagram arrived since that report. */
   received = false
-  shortcutReportedMs: number = -Infinity
+  /** When the main thread last learnt that the trunk is in use. */
+  useReportedMs: number = -Infinity
   /** When the last datagram arrived, on the stall-compensated clock; -Infinity: the peer's kernel refused one since. */
   lastContactMs: number = -Infinity
   /** The hosts at the peer's site; null: the peer has not reported them, or has an older release. */
@@ -76,6 +81,7 @@ export class Trunk implements FrameSink, TrunkContext {
   #rxFrames = 0
   #rxBytes = 0
   #rejected = 0
+  #daemonDatagrams = { second: 0, count: 0 }
 
   constructor(index: number, self: HostKey, peer: HostKey, env: TrunkEnvironment) {
     this.index = index
@@ -83,7 +89,7 @@ export class Trunk implements FrameSink, TrunkContext {
     this.tags = new TagSpace(self, peer, env.random)
     this.env = env
     this.sessions = new SessionSet(({ localIndex }) => env.removeReceiver(localIndex))
-    this.paths = new UnderlayPaths(env.random, randomNonce)
+    this.paths = new UnderlayPaths(env.random, randomNonce, (after) => env.nextDirect(after))
     this.control = new ControlSender(this)
     this.measurements = new PathMeasurements(this.control)
     this.repairs = new TrunkFec(env.buffers.memory)
@@ -95,6 +101,13 @@ export class Trunk implements FrameSink, TrunkContext {
   /** Whether the trunk has a current or a pending session. */
   get hasSession(): boolean {
     return !this.sessions.isEmpty
+  }
+
+  /** Counts a datagram for the daemon, and returns whether it is within the limit. */
+  admitsDaemonDatagram(): boolean {
+    const second = Math.floor(this.env.nowMs / 1_000)
+    if (second !== this.#daemonDatagrams.second) this.#daemonDatagrams = { second, count: 0 }
+    return ++this.#daemonDatagrams.count <= maxDaemonDatagramsPerSecond
   }
 
   /** Adds a new session, which replaces the current one when the peer uses it. */

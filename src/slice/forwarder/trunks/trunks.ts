@@ -38,20 +38,20 @@ const maxBatches = 8
 const maxErrors = 64
 /** Retry interval for frames that wait for the uplink: no event reports free space. */
 const uplinkPollMs = 1
-/** Interval at which the main thread learns that a shortcut still needs its trunk. */
-const shortcutReportMs = 5_000
+/** Interval at which the main thread learns that a shortcut or a relayed path still needs its trunk. */
+const useReportMs = 5_000
 
 /** Notifications of the trunks to the loop. */
 export interface TrunkEvents {
   frame(trunk: Trunk, tag: number, at: number, length: number): void
-  /** A message of a vLAN's election or shortcuts. */
+  /** A message of a vLAN, or for the daemon. */
   message(peer: HostKey, item: ControlItem): void
   alive(peer: HostKey): void
   refused(peer: HostKey): void
   changed(trunk: Trunk, up: boolean, fresh: boolean): void
   directnessChanged(trunk: Trunk): void
   sessionNeeded(peer: HostKey): void
-  shortcutWanted(peer: HostKey): void
+  trunkUsed(peer: HostKey): void
   /** The neighbours of this host or of a peer changed. */
   neighboursChanged(): void
 }
@@ -169,11 +169,11 @@ export class Trunks implements TrunkEnvironment {
     this.deadlineChanged()
   }
 
-  noteShortcut(peer: HostKey): void {
+  noteUse(peer: HostKey): void {
     const trunk = this.toPeer(peer)
-    if (this.nowMs - trunk.shortcutReportedMs < shortcutReportMs) return
-    trunk.shortcutReportedMs = this.nowMs
-    this.#events.shortcutWanted(peer)
+    if (this.nowMs - trunk.useReportedMs < useReportMs) return
+    trunk.useReportedMs = this.nowMs
+    this.#events.trunkUsed(peer)
   }
 
   /** Lets all trunks probe rarely while all vLANs rest. */
@@ -375,6 +375,15 @@ export class Trunks implements TrunkEnvironment {
     if (trunk !== undefined) sendEnclosed(trunk, to, at, length)
   }
 
+  nextDirect(after: number): number | null {
+    const all = this.#all
+    for (let step = 1; step <= all.length; step++) {
+      const trunk = all[(after + step) % all.length] as Trunk
+      if (trunk.up && trunk.direct) return trunk.index
+    }
+    return null
+  }
+
   peerOf(trunk: number): HostKey {
     return this.byIndex(trunk).peer
   }
@@ -471,7 +480,7 @@ export class Trunks implements TrunkEnvironment {
     if (length <= relayKeyBytes) return this.buffers.drops.add(dropReason['bad-datagram'])
     const to = this.#byPeer.get(readKey(this.buffers.memory.view, at))
     // Both trunks of a relayed path stay open, because answers come the other way.
-    if (this.relays && to?.up === true) this.noteShortcut(from.peer)
+    if (this.relays && to?.up === true) this.noteUse(from.peer)
     if (this.relays && to !== undefined && to !== from)
       sendEnclosed(to, null, at + relayKeyBytes, length - relayKeyBytes)
     else if (this.buffers.memory.bytes[at + relayKeyBytes] === datagramType.data)
@@ -481,7 +490,7 @@ export class Trunks implements TrunkEnvironment {
   /** Handles a datagram that a third host sealed. Nothing is relayed twice. */
   #handleRelayed(relay: Trunk, ip: Ip, at: number, length: number): void {
     const type = this.buffers.memory.bytes[at]
-    this.noteShortcut(relay.peer)
+    this.noteUse(relay.peer)
     const isEnclosed = type === datagramType.relay || type === datagramType.relayed
     if (ip !== relayIp && !isEnclosed) this.#handleSingle(at, length, relayIp, relay.index)
     else this.buffers.drops.add(dropReason['bad-datagram'])

@@ -1,0 +1,51 @@
+/** A host of release 0.3.0 on a large vLAN follows only the first three hosts. */
+import { after, test } from 'node:test'
+import type { LabHost } from '#lab/host.ts'
+import { Lab } from '#lab/lab.ts'
+import { apply, exec, nearMs, until } from '../e2e/world.ts'
+import { unpackRelease } from './release.ts'
+
+const names = Array.from({ length: 9 }, (_, index) => `h${index + 1}`)
+const release = unpackRelease('0.3.0')
+const lab = await Lab.create(names.map((name) => ({ name, delayMs: nearMs })))
+after(async () => {
+  await lab[Symbol.asyncDispose]()
+  release[Symbol.dispose]()
+})
+const [h1, h2, h3, older, h5] = lab.hosts as [LabHost, LabHost, LabHost, LabHost, LabHost]
+older.program = release.program
+await lab.foundMesh()
+await apply(
+  h1,
+  `
+name: net
+driver: netns
+lans: { lan1: { subnet: 10.0.0.0/24, vswitch: [${names.join()}] } }
+hosts:
+${names.map((name, index) => `  m${name}: { lan: lan1, on: ${name}, ip: 10.0.0.${index + 1} }`).join('\n')}
+`
+)
+
+/** Waits until the machine of a host reaches the last one. Its ARP request needs a vSwitch. */
+const reachesLast = (host: LabHost): Promise<unknown> =>
+  until(
+    `an answer on ${host.name}`,
+    () => exec(host, `net/m${host.name}`, 'sh', '-c', 'ip neigh flush all; ping -c 1 -W 1 10.0.0.9'),
+    ({ status }) => status === 0
+  )
+
+test('the older host fails over with the others while one of the first three hosts lives', async () => {
+  await reachesLast(older)
+  await Promise.all([h1.killAll(), h2.killAll()])
+  await reachesLast(older)
+})
+
+test('the other hosts keep a vSwitch without the first three', async () => {
+  await h3.killAll()
+  await reachesLast(h5)
+})
+
+test('the older host takes part again when one of the first three is back', async () => {
+  await h2.startDaemon()
+  await Promise.all([reachesLast(older), reachesLast(h5)])
+})
