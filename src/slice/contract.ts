@@ -7,6 +7,7 @@
  */
 import type { LanAccess } from '#core/access/policy.ts'
 import type { MachineSpec } from '#core/run/machine-change.ts'
+import type { PingOutcome, PingRoute } from '#core/run/ping.ts'
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { SliceSessionRequest } from '#core/base/session.ts'
@@ -210,6 +211,8 @@ export interface SliceMethods {
   sendDatagram: [{ readonly peer: HostId; readonly datagram: Uint8Array }, Record<string, never>]
   /** Asks for shortcuts to these hosts, as frames to them would. Needs the capability `shortcuts`. */
   tryShortcuts: [{ readonly peers: readonly HostId[] }, Record<string, never>]
+  /** Sends frames from a local port to another one until a reply arrives. Needs the capability `pingFrames`. */
+  ping: [PingRoute & { readonly timeoutMs: number }, PingOutcome]
   /** Hands the vSwitch of `lan` over to `to`, or to the next candidate. Replies when the new term is active. */
   handoff: [
     { readonly lan: string; readonly to: HostId | null },

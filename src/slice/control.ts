@@ -191,6 +191,7 @@ const methods: ReadonlySet<string> = new Set<Method>([
   'measureRate',
   'sendDatagram',
   'tryShortcuts',
+  'ping',
   'handoff',
   'tapReady',
   'tapRefused',

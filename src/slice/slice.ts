@@ -9,6 +9,7 @@ import { hostKeyOf, lanKeyOf, macOf } from '#core/base/derive.ts'
 import { errorFrom, ViolinError } from '#core/base/errors.ts'
 import type { HostId, HostKey, LanKey, Mac } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
+import type { PingOutcome, PingPort } from '#core/run/ping.ts'
 import type { DriverName } from '#core/spec/drivers.ts'
 import { sliceFlags } from '#core/spec/capabilities.ts'
 import { close } from '#syscalls/libc.ts'
@@ -21,6 +22,7 @@ import { Control, type Handlers } from './control.ts'
 import {
   contractVersion,
   sliceFiles,
+  type SliceMethods,
   type SliceStart,
   type SliceSpec,
   type ThreadSockets
@@ -249,6 +251,7 @@ export class Slice {
         this.#forwarder.tryShortcuts(peers.map((peer) => this.#keyOf(peer)))
         return none
       },
+      ping: (request) => this.#ping(request),
       handoff: ({ lan, to }) => this.#handoff(lan, to),
       tapReady: ({ entity, nic }) => {
         this.#tapRequests.handleReady(entity, nic)
@@ -333,6 +336,11 @@ export class Slice {
         hosts: hosts.map((host) => this.#keyOf(host))
       }))
     }
+  }
+
+  #ping({ lan, source, destination, timeoutMs }: SliceMethods['ping'][0]): Promise<PingOutcome> {
+    const mac = ({ entity, nic }: PingPort): Mac => macOf(hash, this.#parts.start.violin, entity, nic)
+    return this.#forwarder.ping(this.#lanKey(lan), mac(source), mac(destination), timeoutMs)
   }
 
   async #handoff(lan: string, to: HostId | null): Promise<{ active: HostId; term: number }> {

@@ -238,6 +238,16 @@ export const sliceAnswers = {
   status: sliceStatus,
   counters: sliceCounters,
   trunkOffer: keyShare,
+  ping: z.union([
+    z.object({ kind: z.enum(['no-port', 'no-reply']) }),
+    z.object({
+      kind: z.literal('reply'),
+      rttMs: count,
+      isSourceDown: z.boolean(),
+      isDown: z.boolean(),
+      deniedBy: z.int().nullable()
+    })
+  ]),
   hold: z.object({ isDone: z.boolean() }),
   handoff: z.object({ active: hostId, term: count })
 }

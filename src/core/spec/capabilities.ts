@@ -69,6 +69,8 @@ export const hostCapabilities = {
   probes: { release: '0.3.0', name: 'probe', version: 1 },
   /** It follows any eligible vSwitch of a large vLAN. A host announces this only while all its slices do. */
   livingCandidates: { release: '0.4.0', name: 'election', version: 1 },
+  /** It answers the frames of `violin ping`. A host announces this only while all its slices do. */
+  pingFrames: { release: '0.4.0', name: 'probe', version: 2 },
   /** It has written a recovery file. Only such a host announces this. */
   backedUp: { release: '0.3.0', name: 'backup', version: 1 },
   /** Its operator has disabled IPv6, so it has no such address in a private network. Only such a host announces this. */
@@ -108,7 +110,8 @@ export const sliceCapabilities = {
   /** It installs files from the disk, and mounts shared folders. Older slices would write empty files. */
   storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' },
   livingCandidates: { release: '0.4.0', flag: 'followsEligibleHosts' },
-  trunkStreams: { release: '0.4.0', flag: 'carriesStreams' }
+  trunkStreams: { release: '0.4.0', flag: 'carriesStreams' },
+  pingFrames: { release: '0.4.0', flag: 'answersPings' }
 } as const
 
 export type SliceCapability = keyof typeof sliceCapabilities

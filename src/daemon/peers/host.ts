@@ -150,7 +150,7 @@ export function hostBody({ identity, ...host }: Host, records: Records, state: H
         ...(host.hasBackup() ? [] : (['backedUp'] as const)),
         ...(isIpv6Off() ? [] : (['ipv6Off'] as const)),
         ...((state.isQuiet ?? records.isQuiet) ? [] : (['quiet'] as const)),
-        ...(hasOlderSlices ? (['livingCandidates'] as const) : [])
+        ...(hasOlderSlices ? (['livingCandidates', 'pingFrames'] as const) : [])
       ]),
       announceArchitecture(hostArchitecture),
       ...driverProtocols(missing)

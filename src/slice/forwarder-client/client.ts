@@ -5,6 +5,7 @@
  */
 import { unreachable } from '#core/base/ids.ts'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
+import type { PingOutcome } from '#core/run/ping.ts'
 import type { Mark } from '#core/trace/packet.ts'
 import type { ThreadSockets } from '../contract.ts'
 import type { CaptureEvents } from '../captures.ts'
@@ -18,6 +19,7 @@ import type {
   TrunkSessionParams
 } from '../forwarder/base/contract.ts'
 import { type ForwarderStatus, mergeStatuses, type WorkerStatus } from './merged-status.ts'
+import { Pings } from './pings.ts'
 import { ForwarderThreads, sendingThreads } from './threads.ts'
 import { deriveThreadSession } from '../trunk-keys.ts'
 
@@ -93,6 +95,7 @@ export class ForwarderClient {
   readonly #watchers = new Set<(report: LanReport) => void>()
   readonly #captures = new Map<number, RunningCapture>()
   readonly #probes = new Map<number, ProbeEvents>()
+  readonly #pings = new Pings()
   /** Times of the latest failures, by thread. */
   readonly #failures: readonly number[][]
   /** vLANs that are no longer wanted, but still have the port of a virtual machine. */
@@ -263,6 +266,13 @@ export class ForwarderClient {
     }
   }
 
+  /** Pings a port from a local one. */
+  ping(lan: LanKey, source: Mac, destination: Mac, timeoutMs: number): Promise<PingOutcome> {
+    return this.#pings.run(timeoutMs, (id) => {
+      if (!this.#stopped) this.#post(lan, { kind: 'ping', id, lan, source, destination })
+    })
+  }
+
   /** Returns the vSwitch of a vLAN; null before the first result of its election. */
   lanReport(lan: LanKey): LanReport | null {
     return this.#reports.get(lan) ?? null
@@ -375,6 +385,8 @@ export class ForwarderClient {
       }
       case 'sighting':
         return this.#probes.get(report.id)?.sighting(report)
+      case 'ping':
+        return this.#pings.finish(report.id, report.outcome)
       case 'status':
         return this.#statusRequests.get(report.id)?.(report)
       case 'failed':

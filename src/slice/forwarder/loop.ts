@@ -16,11 +16,13 @@ import type { HostKey, Instant, LanKey } from '#core/base/ids.ts'
 import { unreachable } from '#core/base/ids.ts'
 import { type ControlItem, controlType } from '#frame/trunk/control.ts'
 import { dropReason } from '#frame/drops.ts'
+import { isPing } from '#frame/ping.ts'
 import { Epoll, epollEvents } from '#syscalls/epoll.ts'
 import { drain } from '#syscalls/eventfd.ts'
 import { bootClockMs, sleepMicroseconds, threadCpuMs } from '#syscalls/clock.ts'
 import { WorkerCaptures } from './ports/captures.ts'
 import { FloodQueue, minFloodedPorts } from './ports/flood-queue.ts'
+import { WorkerPings } from './ports/pings.ts'
 import { WorkerProbes } from './ports/probes.ts'
 import { ClockJumps } from './crypto/clock-jumps.ts'
 import type { Command, ForwarderStart, Report } from './base/contract.ts'
@@ -69,6 +71,7 @@ export class ForwarderLoop implements DescriptorWatcher {
   readonly #cables: Cables
   readonly #captures: WorkerCaptures
   readonly #probes: WorkerProbes
+  readonly #pings: WorkerPings
   /**
    * Ports whose machine disconnected in this turn. They are closed at the end of the turn, when no code iterates over
    * ports.
@@ -123,6 +126,7 @@ export class ForwarderLoop implements DescriptorWatcher {
         this.#captures.copy(entry.captures.machine, direction, at, length)
     })
     this.#floods = new FloodQueue(this.#buffers, () => env.now(), this.#flood.bind(this))
+    this.#pings = new WorkerPings(this.#buffers, this.#ports, env, this.#fromPort.bind(this))
     this.#cables = new Cables(this.#ports, (host, item) => this.#sendControl(host, item))
     this.#captures = new WorkerCaptures(this.#buffers.memory.bytes, (id) =>
       env.report({ kind: 'captured', id })
@@ -178,6 +182,7 @@ export class ForwarderLoop implements DescriptorWatcher {
     this.#received = this.#isInboxReadable = this.#failed = false
     this.#ports.receive(this.#now)
     this.#ports.release(this.#now)
+    this.#pings.sendReplies()
     if (this.#now >= this.#cables.deadlineMs) this.#cables.check(this.#now)
     this.#trunks.tick()
     this.#lans.tick()
@@ -234,11 +239,9 @@ export class ForwarderLoop implements DescriptorWatcher {
         this.#lans.configure(command)
         return this.#cables.configure(command)
       case 'lan-remove':
-        this.#removeLan(command)
-        return
+        return this.#removeLan(command)
       case 'port':
-        this.#addPort(command)
-        return
+        return this.#addPort(command)
       case 'port-claim':
         this.#openPort(command.port, command.claim)
         return
@@ -254,6 +257,8 @@ export class ForwarderLoop implements DescriptorWatcher {
         return this.#captures.start(command, this.#ports)
       case 'probe':
         return this.#probes.set(command.id, command.mark)
+      case 'ping':
+        return this.#pings.request(command)
       case 'capture-end':
         this.#captures.end(command.id, this.#ports)
         this.#env.report({ kind: 'capture-ended', id: command.id })
@@ -452,14 +457,16 @@ export class ForwarderLoop implements DescriptorWatcher {
   /** Sends a frame to the fabric's targets. `source` is its port or trunk, numbered as these targets. */
   #deliver(lan: Lan, count: number, at: number, length: number, source: number): void {
     const { targets, targetTags } = lan.fabric
-    const isFlooded = count >= minFloodedPorts && (targets[minFloodedPorts - 1] as number) >= 0
+    const isForPings = isPing(this.#buffers.memory.view, at, length)
+    const isFlooded = !isForPings && count >= minFloodedPorts && (targets[minFloodedPorts - 1] as number) >= 0
     if (isFlooded) this.#floods.send(lan.key, at, length, source)
     for (let i = 0; i < count; i++) {
       const location = targets[i] as number
       if (location < 0) {
         const trunk = this.#trunks.byIndex(~location)
         this.#trunks.sendFrame(trunk, targetTags[i] as number, at, length, source, lan.threads)
-      } else if (!isFlooded) this.#ports.send(location, at, length, this.#now, lan.filter)
+      } else if (isForPings) this.#pings.receive(lan, location, at)
+      else if (!isFlooded) this.#ports.send(location, at, length, this.#now, lan.filter)
     }
     if (lan.fabric.toSites) this.#replication.send(lan, at, length, source)
     if (this.#lans.now >= lan.reportBusyAt) this.#lans.reportBusy(lan)

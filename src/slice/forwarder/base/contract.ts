@@ -8,6 +8,7 @@ import type { Frame, Mark } from '#core/trace/packet.ts'
 import type { Place } from '#core/trace/sighting.ts'
 import type { MacOwner, SupersededPort } from '#core/election/ports.ts'
 import type { HostKey, LanKey, Mac } from '#core/base/ids.ts'
+import type { PingOutcome } from '#core/run/ping.ts'
 import type { DropCount } from '#frame/drops.ts'
 import type { LinkDirectionName } from '#core/spec/link.ts'
 import type { QueueReport } from '#frame/links/direction.ts'
@@ -142,6 +143,14 @@ export type Command =
   | { readonly kind: 'capture-end'; readonly id: number }
   /** Reports the frames of probes with this mark; null: no longer. */
   | { readonly kind: 'probe'; readonly id: number; readonly mark: Mark | null }
+  /** Sends one frame of `violin ping` from a local port. */
+  | {
+      readonly kind: 'ping'
+      readonly id: number
+      readonly lan: LanKey
+      readonly source: Mac
+      readonly destination: Mac
+    }
   | { readonly kind: 'trunk'; readonly session: TrunkSessionParams }
   /** Sets whether datagrams of one peer for another are forwarded; at first they are. */
   | { readonly kind: 'relaying'; readonly relays: boolean }
@@ -248,6 +257,7 @@ export type Report =
   /** A capture adds no more frames. */
   | { readonly kind: 'capture-ended'; readonly id: number }
   | SightingReport
+  | { readonly kind: 'ping'; readonly id: number; readonly outcome: PingOutcome }
   | {
       readonly kind: 'status'
       readonly id: number

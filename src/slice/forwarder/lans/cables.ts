@@ -5,7 +5,7 @@
 import type { HostKey, LanKey } from '#core/base/ids.ts'
 import { type ControlItem, controlType } from '#frame/trunk/control.ts'
 import type { Command } from '../base/contract.ts'
-import { type PortEntry, updateCarrier } from '../ports/ports.ts'
+import { isDown, type PortEntry, updateCarrier } from '../ports/ports.ts'
 
 /** Interval at which the ends are checked: a TAP has no notification for an interface that goes down. */
 export const cableCheckMs = 50
@@ -76,11 +76,6 @@ export class Cables {
       for (const host of cable.hosts) this.#send(host, { type: controlType.cableEnd, lan, body })
     }
   }
-}
-
-/** A closed port does not count: its machine still boots, or runs on another host now. */
-function isDown({ claim, isUnplugged, isReportedUp, port }: PortEntry): boolean {
-  return claim !== null && (isUnplugged || !(port?.isInterfaceUp?.() ?? isReportedUp))
 }
 
 function setOtherEnd(entry: PortEntry, isOtherEndDown: boolean): void {

@@ -6,6 +6,7 @@ import type { HostKey } from '#core/base/ids.ts'
 import { type DropIndex, dropReason } from '#frame/drops.ts'
 import { macAt } from '#frame/ethernet.ts'
 import { PacketFilter } from '#frame/filter/filter.ts'
+import { ipProtocol } from '#frame/filter/headers.ts'
 import type { AccessReport } from '../base/contract.ts'
 
 interface Port {
@@ -66,6 +67,15 @@ export class LanFilter {
     if (verdict === 'forged') this.#forged++
     if (verdict === 'unsupported') this.#unsupported++
     return dropReason[verdict === 'forged' ? 'forged-source' : 'access-denied']
+  }
+
+  /** Returns the rule that denies ICMP between two ports, negative if none matches; null: the rules allow it. */
+  ruleAgainstPing(sourceMac: number, destinationMac: number): number | null {
+    const policy = this.#policy
+    const [source, destination] = [policy.firstAddress(sourceMac), policy.firstAddress(destinationMac)]
+    if (source === undefined || destination === undefined) return noRule
+    const rule = policy.decide(source, destination, ipProtocol.icmp, 0)
+    return policy.allows(rule) ? null : rule
   }
 
   report(): AccessReport {

@@ -148,6 +148,10 @@ export class MachinePorts {
     return this.#byId.get(id)
   }
 
+  atIndex(index: number): PortEntry | null {
+    return this.#entries[index] ?? null
+  }
+
   *[Symbol.iterator](): Iterator<PortEntry> {
     yield* this.#byId.values()
   }
@@ -465,6 +469,11 @@ function settingsOf(link: PortImpairment, direction: LinkDirectionName): LinkImp
     trace: trace === undefined ? null : { key: trace, ...decodeTrace(trace) },
     seed: seed === null || direction === 'send' ? seed : seedFor(seed, 'back')
   }
+}
+
+/** Returns whether a link is cut, or its interface is down. A closed port does not count: its machine still boots, or has moved. */
+export function isDown({ claim, isUnplugged, isReportedUp, port }: PortEntry): boolean {
+  return claim !== null && (isUnplugged || !(port?.isInterfaceUp?.() ?? isReportedUp))
 }
 
 /** Shows the machine the carrier that results from its link and from the other end of its cable. */
