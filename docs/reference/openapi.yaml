@@ -106,8 +106,9 @@ paths:
   /ping:
     post:
       operationId: ping
-      summary: Pings a member, after connecting to it if necessary
-      description: Pings a member, after connecting to it if necessary.
+      summary: Sends frames to a member in each common VIOLIN, and pings its daemon
+      description: Sends frames to a member in each common VIOLIN, and pings its daemon. With `entity`, the frames
+        go only to that entity of the member; `violin` is an id.
       requestBody:
         required: true
         content:
@@ -119,6 +120,21 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
+                entity:
+                  type: object
+                  properties:
+                    violin:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                    name:
+                      type: string
+                      minLength: 1
+                      maxLength: 256
+                  required:
+                    - violin
+                    - name
+                  additionalProperties: false
               required:
                 - host
               additionalProperties: false
@@ -1809,8 +1825,8 @@ paths:
   /network:
     post:
       operationId: network
-      summary: Shows a network with its members, and pings them
-      description: Shows a network with its members, and pings them.
+      summary: Shows a network with its members, and the ways of frames to them
+      description: Shows a network with its members, and the ways of frames to them.
       requestBody:
         required: true
         content:
@@ -5790,6 +5806,9 @@ components:
           type: array
           items:
             type: string
+        isRevoked:
+          description: "Absent: this host is not revoked."
+          const: true
     AccessExplanation:
       type: object
       required:
@@ -5836,12 +5855,14 @@ components:
         name:
           type: string
         state:
-          description: "`displaced`: another host has taken the invite slot of this host. `revoked` and `displaced`
-            occur only for this host itself, which then does not know the states of other hosts."
+          description: "`frames-only`: its frames pass, but the daemons have no connection. `displaced`: another host
+            has taken the invite slot of this host. `revoked` and `displaced` occur only for this host itself,
+            which then does not know the states of other hosts."
           enum:
             - alive
             - dead
             - displaced
+            - frames-only
             - left
             - revoked
             - suspect
@@ -6318,6 +6339,7 @@ components:
         name:
           type: string
         path:
+          description: The connection of the two daemons. Frames can pass without one.
           enum:
             - direct
             - none
@@ -6399,6 +6421,66 @@ components:
                   - type: "null"
               violin:
                 type: string
+              ping:
+                description: Absent in output of older daemons.
+                anyOf:
+                  - type: object
+                    required:
+                      - result
+                      - lan
+                      - from
+                      - to
+                      - rttMs
+                    properties:
+                      result:
+                        const: passed
+                      lan:
+                        type: string
+                      from:
+                        type: string
+                      to:
+                        type: string
+                      rttMs:
+                        type: number
+                  - type: object
+                    required:
+                      - result
+                      - lan
+                      - from
+                      - to
+                      - step
+                      - reason
+                      - remedy
+                    properties:
+                      result:
+                        const: failed
+                      lan:
+                        type: string
+                      from:
+                        type: string
+                      to:
+                        type: string
+                      step:
+                        description: The first step that failed.
+                        enum:
+                          - access-rule
+                          - other-port
+                          - own-port
+                          - path
+                          - vswitch
+                      reason:
+                        type: string
+                      remedy:
+                        type: string
+                  - type: object
+                    required:
+                      - result
+                      - reason
+                    properties:
+                      result:
+                        const: untested
+                      reason:
+                        type: string
     HostRow:
       type: object
       required:
@@ -6420,12 +6502,14 @@ components:
         name:
           type: string
         state:
-          description: "`displaced`: another host has taken the invite slot of this host. `revoked` and `displaced`
-            occur only for this host itself, which then does not know the states of other hosts."
+          description: "`frames-only`: its frames pass, but the daemons have no connection. `displaced`: another host
+            has taken the invite slot of this host. `revoked` and `displaced` occur only for this host itself,
+            which then does not know the states of other hosts."
           enum:
             - alive
             - dead
             - displaced
+            - frames-only
             - left
             - revoked
             - suspect
@@ -6629,7 +6713,7 @@ components:
           description: "Its IPv6 address; absent: the network has no IPv6, or the host has disabled it."
           type: string
         path:
-          description: "Path of the frames to this member; null: it is this host, or was not probed in a large network."
+          description: "Path of the frames to this member; null: it is this host, or an older daemon did not probe it."
           anyOf:
             - enum:
                 - direct
@@ -6651,6 +6735,9 @@ components:
           anyOf:
             - type: number
             - type: "null"
+        framesOnly:
+          description: Its frames pass, but the daemons have no connection.
+          const: true
         routes:
           description: Networks at its site to which it routes packets of the other members.
           type: array
@@ -6690,6 +6777,9 @@ components:
           anyOf:
             - type: string
             - type: "null"
+        trouble:
+          description: "Why no frames pass between this host and the others, with the remedy; absent: its vSwitch works."
+          type: string
         members:
           description: "Number of members; null: unknown, because this host is not a member."
           anyOf:
@@ -6828,6 +6918,9 @@ components:
           anyOf:
             - type: string
             - type: "null"
+        trouble:
+          description: "Why no frames pass between this host and the others, with the remedy; absent: its vSwitch works."
+          type: string
         open:
           description: Whether this host can join by itself.
           type: boolean
@@ -7204,6 +7297,17 @@ components:
           type: array
           items:
             type: string
+        framesOnly:
+          description: Those of `stale` whose frames pass. Their entities have the state that they last published.
+            Absent in output of older daemons.
+          type: array
+          items:
+            type: string
+        restrictions:
+          description: "What hosts of an older release prevent, each with its remedy; absent: nothing."
+          type: array
+          items:
+            type: string
         drops:
           description: Frames dropped since the slices started; absent in output of older daemons.
           type: array
@@ -7221,7 +7325,7 @@ components:
           items:
             type: string
         trouble:
-          description: Why the VIOLIN is degraded although its entities run; otherwise absent.
+          description: Why the VIOLIN is degraded, apart from the state of its entities; otherwise absent.
           type: string
     ShowDrops:
       description: Frames dropped on one host for one of the reasons in docs/guides/troubleshooting.md.
@@ -8075,6 +8179,17 @@ components:
                   type: array
                   items:
                     type: string
+                framesOnly:
+                  description: Those of `stale` whose frames pass. Their entities have the state that they last published.
+                    Absent in output of older daemons.
+                  type: array
+                  items:
+                    type: string
+                restrictions:
+                  description: "What hosts of an older release prevent, each with its remedy; absent: nothing."
+                  type: array
+                  items:
+                    type: string
                 drops:
                   description: Frames dropped since the slices started; absent in output of older daemons.
                   type: array
@@ -8092,7 +8207,7 @@ components:
                   items:
                     type: string
                 trouble:
-                  description: Why the VIOLIN is degraded although its entities run; otherwise absent.
+                  description: Why the VIOLIN is degraded, apart from the state of its entities; otherwise absent.
                   type: string
   responses:
     Failed:

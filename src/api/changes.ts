@@ -11,7 +11,13 @@ import type { ChangeEvent, Show, ShowEntity, ShowLan, WatchRow } from './results
 export function watchRow(before: Show | null, after: Show, at: string): WatchRow | null {
   if (before === null) return { kind: 'state', at, events: [], show: after }
   const events = changeEvents(before, after)
-  if (!hasSameNames(before.entities, after.entities) || !hasSameNames(before.lans, after.lans))
+  // A change cannot remove a field.
+  const hasFewerFields = Object.keys(before).some((key) => !(key in after))
+  if (
+    hasFewerFields ||
+    !hasSameNames(before.entities, after.entities) ||
+    !hasSameNames(before.lans, after.lans)
+  )
     return { kind: 'state', at, events, show: after }
   const { lans, entities, ...rest } = after
   const fields = Object.entries(rest).filter(([key, value]) => !isEqual(before[key as keyof Show], value))

@@ -99,8 +99,14 @@ export interface Service extends DeviceService {
   hosts(request: Record<string, never>): Promise<readonly HostRow[]>
   /** Asks members how they see this host: its NAT, and what others can reach. */
   checkNetwork(request: Record<string, never>): Promise<readonly Finding[]>
-  /** Pings a member, after connecting to it if necessary. */
-  ping(request: { readonly host: string }): Promise<HostPing>
+  /**
+   * Sends frames to a member in each common VIOLIN, and pings its daemon. With `entity`, the frames go only to that entity of
+   * the member; `violin` is an id.
+   */
+  ping(request: {
+    readonly host: string
+    readonly entity?: { readonly violin: string; readonly name: string }
+  }): Promise<HostPing>
   /** Creates an invite, with which hosts join the mesh. */
   invite(request: InviteRequest): Promise<{ readonly token: string; readonly expiresAt: string }>
   /** Cancels an invite that this mesh created. */
@@ -236,7 +242,7 @@ export interface Service extends DeviceService {
   }): AsyncIterable<AttachRow>
   /** Lists the networks of this host, and the networks of connected members that this host could join. */
   networks(request: Record<string, never>): Promise<readonly NetworkRow[]>
-  /** Shows a network with its members, and pings them. */
+  /** Shows a network with its members, and the ways of frames to them. */
   network(request: { readonly name: string }): Promise<NetworkShow>
   /** Returns the access rules of a network, with the counters of this host. */
   networkRules(request: { readonly name: string }): Promise<NetworkRules>

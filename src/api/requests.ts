@@ -169,7 +169,7 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   about: noFields,
   hosts: noFields,
   checkNetwork: noFields,
-  ping: z.strictObject({ host: name }),
+  ping: z.strictObject({ host: name, entity: z.strictObject({ violin: name, name }).exactOptional() }),
   invite: z.strictObject({
     // The daemon checks the limits of validity and uses, with readable errors.
     expiresMs: z.number(),

@@ -13,16 +13,19 @@ export interface About {
   readonly version: string
   readonly pid: number
   readonly listen: readonly string[]
+  /** Absent: this host is not revoked. */
+  readonly isRevoked?: true
 }
 
 export interface HostRow {
   readonly id: string
   readonly name: string
   /**
+   * `frames-only`: its frames pass, but the daemons have no connection.
    * `displaced`: another host has taken the invite slot of this host. `revoked` and `displaced` occur only for this
    * host itself, which then does not know the states of other hosts.
    */
-  readonly state: 'alive' | 'suspect' | 'dead' | 'left' | 'revoked' | 'displaced' | 'unknown'
+  readonly state: 'alive' | 'frames-only' | 'suspect' | 'dead' | 'left' | 'revoked' | 'displaced' | 'unknown'
   readonly self: boolean
   readonly rttMs: number | null
   /**
@@ -73,6 +76,7 @@ export type AdminRow = Pick<HostRow, 'id' | 'name' | 'self' | 'state'>
 export interface HostPing {
   readonly id: string
   readonly name: string
+  /** The connection of the two daemons. Frames can pass without one. */
   readonly path: 'direct' | 'relayed' | 'none'
   /** Name of the relaying member. */
   readonly via: string | null
@@ -80,8 +84,34 @@ export interface HostPing {
   /** Why there is no connection. */
   readonly reason: string | null
   /** Paths of the frames of each VIOLIN that runs on both hosts; absent in output of older daemons. */
-  readonly frames?: readonly (FrameWay & { readonly violin: string })[]
+  readonly frames?: readonly (FrameWay & {
+    readonly violin: string
+    /** Absent in output of older daemons. */
+    readonly ping?: FramePing
+  })[]
 }
+
+/** The test of a way with a frame from the entity `from` on this host to the entity `to`. */
+export type FramePing =
+  | {
+      readonly result: 'passed'
+      readonly lan: string
+      readonly from: string
+      readonly to: string
+      readonly rttMs: number
+    }
+  | {
+      readonly result: 'failed'
+      readonly lan: string
+      readonly from: string
+      readonly to: string
+      /** The first step that failed. */
+      readonly step: 'own-port' | 'vswitch' | 'path' | 'other-port' | 'access-rule'
+      readonly reason: string
+      readonly remedy: string
+    }
+  /** No frame was sent. */
+  | { readonly result: 'untested'; readonly reason: string }
 
 export interface FrameWay extends Omit<ShowPath, 'hosts'> {
   /** The third host whose vSwitch the frames pass. The path then leads to that host. Null: they pass none. */
@@ -186,6 +216,8 @@ export interface NetworkRow {
   readonly address: string | null
   /** Why this member is not attached, so that its address does not work; null: it is attached, or no member. */
   readonly detached: string | null
+  /** Why no frames pass between this host and the others, with the remedy; absent: its vSwitch works. */
+  readonly trouble?: string
   /** Number of members; null: unknown, because this host is not a member. */
   readonly members: number | null
   /** Whether this host can join by itself. */
@@ -201,13 +233,15 @@ export interface NetworkMember {
   readonly address: string | null
   /** Its IPv6 address; absent: the network has no IPv6, or the host has disabled it. */
   readonly ipv6?: string
-  /** Path of the frames to this member; null: it is this host, or was not probed in a large network. */
+  /** Path of the frames to this member; null: it is this host, or an older daemon did not probe it. */
   readonly path: ShowPath['path'] | null
   /** Name of the relaying member. */
   readonly via: string | null
   /** The third member whose vSwitch the frames pass; `path` then leads to it. Null: they pass none. */
   readonly vswitch?: string | null
   readonly rttMs: number | null
+  /** Its frames pass, but the daemons have no connection. */
+  readonly framesOnly?: true
   /** Networks at its site to which it routes packets of the other members. */
   readonly routes: readonly string[]
 }
@@ -365,13 +399,20 @@ export interface Show {
   readonly roles?: readonly RoleRow[]
   /** Hosts that did not answer; fields known only to them are null. */
   readonly stale: readonly string[]
+  /**
+   * Those of `stale` whose frames pass. Their entities have the state that they last published. Absent in output of older
+   * daemons.
+   */
+  readonly framesOnly?: readonly string[]
+  /** What hosts of an older release prevent, each with its remedy; absent: nothing. */
+  readonly restrictions?: readonly string[]
   /** Frames dropped since the slices started; absent in output of older daemons. */
   readonly drops?: readonly ShowDrops[]
   /** Absent in output of older daemons. */
   readonly paths?: readonly ShowPath[]
   /** What threatens this host's membership or its mesh, each with its remedy; absent in output of older daemons. */
   readonly warnings?: readonly string[]
-  /** Why the VIOLIN is degraded although its entities run; otherwise absent. */
+  /** Why the VIOLIN is degraded, apart from the state of its entities; otherwise absent. */
   readonly trouble?: string
 }
 

@@ -9,7 +9,7 @@ import { formatMetrics, type HostMetrics, type ViolinMetrics } from './metrics.t
 
 type Parts = Pick<
   DaemonParts,
-  'host' | 'violins' | 'records' | 'mesh' | 'peers' | 'reconciler' | 'slices' | 'settings'
+  'host' | 'frameContacts' | 'violins' | 'records' | 'mesh' | 'peers' | 'reconciler' | 'slices' | 'settings'
 >
 
 export class MetricsServer {
@@ -71,8 +71,10 @@ const contentType = 'text/plain; version=0.0.4; charset=utf-8'
 async function readMetrics(parts: Parts): Promise<HostMetrics> {
   const { host, records, mesh, peers } = parts
   const members = new Map<string, number>()
-  for (const id of records.view.members.keys()) {
-    const state = id === host.identity.id ? 'alive' : peers.stateOf(id)
+  const ids = [...records.view.members.keys()]
+  const framesOnly = await parts.frameContacts.amongLost(ids)
+  for (const id of ids) {
+    const state = id === host.identity.id ? 'alive' : framesOnly.has(id) ? 'frames-only' : peers.stateOf(id)
     members.set(state, (members.get(state) ?? 0) + 1)
   }
   const names = parts.violins.distinctNames()
@@ -102,11 +104,16 @@ async function readViolin(
   const slice = slices.get(id)
   const counters =
     slice?.supports('counters') === true ? await slice.call('counters', {}).catch(() => null) : null
+  const running = reconciler.violins.get(id)
+  // An election that has never had a vSwitch has not reported yet.
+  const switches = (running?.part?.lans ?? []).map(
+    ({ name: lan }) => running?.switches.get(lan) ?? { lan, active: null, standby: null, term: 0 }
+  )
   return {
     id,
     name,
     entities: reconciler.violins.entities(id),
-    switches: [...(reconciler.violins.get(id)?.switches.values() ?? [])],
+    switches,
     counters
   }
 }

@@ -45,6 +45,7 @@ const families = {
     '1 while the mesh has neither a second admin nor a recovery file of its admin, else 0'
   ],
   violin_entities: ['gauge', 'Entities on this host by state'],
+  violin_vswitch_up: ['gauge', '1 if this host is or reaches a vSwitch of the vLAN, else 0'],
   violin_vswitch_active: ['gauge', '1 if this host is the active vSwitch of the vLAN, else 0'],
   violin_vswitch_term: ['gauge', 'Term of the active vSwitch; it grows with each change'],
   violin_nic_receive_bytes_total: ['counter', 'Bytes of the frames to the entity'],
@@ -114,6 +115,9 @@ function samplesOf(host: HostMetrics): Readonly<Record<Family, readonly Sample[]
     violin_membership_end_seconds: [[{}, host.membershipEndsAt / 1_000]],
     violin_mesh_depends_on_one_host: [[{}, Number(host.dependsOnOneHost)]],
     violin_entities: ofViolins(({ entities }) => countStates(entities)),
+    violin_vswitch_up: ofViolins(({ switches }) =>
+      switches.map(({ lan, active }) => [{ lan }, Number(active !== null)])
+    ),
     violin_vswitch_active: ofViolins(({ switches }) =>
       switches.map(({ lan, active }) => [{ lan }, Number(active === self)])
     ),

@@ -29,7 +29,6 @@ import type { Departure } from './violins/departure.ts'
 import type { Images } from './images/images.ts'
 import type { Loads } from './peers/loads.ts'
 import type { Reachability } from './nat/reachability.ts'
-import { pingHost } from './peers/ping.ts'
 import type { Peers } from './peers/peers.ts'
 import type { NetworkAdmission } from './networks/network-admission.ts'
 import type { NetworkMemberships } from './networks/network-memberships.ts'
@@ -41,7 +40,8 @@ import type { Networks } from './networks/networks.ts'
 import type { OwnEntries } from './networks/own-entries.ts'
 import { renameHost } from './networks/rename.ts'
 import type { PathRates } from './trunks/path-rates.ts'
-import { framePaths } from './status/paths.ts'
+import type { FrameContacts } from './status/frame-contacts.ts'
+import { pingHost } from './status/ping.ts'
 import type { Offers } from './networks/offers.ts'
 import type { Records } from './records/records.ts'
 import type { Confirmation, ConfirmationParts } from './recovery/confirmation.ts'
@@ -103,6 +103,7 @@ export interface ServiceParts extends ConfirmationParts {
   readonly violinEvents: ViolinEvents
   readonly images: Images
   readonly statuses: Statuses
+  readonly frameContacts: FrameContacts
   readonly slices: Slices
   readonly pathRates: PathRates
 }
@@ -113,10 +114,7 @@ export function createService(parts: ServiceParts): Service {
     about: () => Promise.resolve(about(parts)),
     hosts: () => hosts(parts),
     checkNetwork: () => parts.reachability.findings(),
-    ping: async ({ host }) => {
-      const answer = await pingHost(parts, host)
-      return { ...answer, frames: await framePaths(parts, answer.id as HostId) }
-    },
+    ping: (request) => pingHost(parts, request),
     invite: (request) => invites.create(request),
     async cancelInvite({ token }) {
       await invites.cancel(token)
@@ -318,7 +316,7 @@ async function wait(
   }
 }
 
-function about({ host, mesh }: ServiceParts): About {
+function about({ host, mesh, records }: ServiceParts): About {
   const { identity } = host
   return {
     id: identity.id,
@@ -326,7 +324,8 @@ function about({ host, mesh }: ServiceParts): About {
     mesh: identity.mesh,
     version: softwareVersion,
     pid: process.pid,
-    listen: mesh.addresses()
+    listen: mesh.addresses(),
+    ...(localMembership(host, records) === 'revoked' && { isRevoked: true })
   }
 }
 
@@ -336,8 +335,11 @@ export async function hosts({
   mesh,
   records,
   peers,
-  loads
-}: Pick<ServiceParts, 'host' | 'mesh' | 'records' | 'peers' | 'loads'>): Promise<HostRow[]> {
+  loads,
+  frameContacts
+}: Pick<ServiceParts, 'host' | 'mesh' | 'records' | 'peers' | 'loads' | 'frameContacts'>): Promise<
+  HostRow[]
+> {
   const self = host.identity.id
   const membership = localMembership(host, records)
   const listed = records.membership
@@ -345,9 +347,14 @@ export async function hosts({
     .map(({ body, chain }) => ({ id: body.host, body, chain: chain as Chain }))
   if (!records.view.members.has(self))
     listed.push({ id: self, body: hostBody(host, records, unknownState), chain: host.chain })
-  const live = await loads.ofAll(listed.map(({ id }) => id).filter((id) => peers.isConnected(id)))
+  const ids = listed.map(({ id }) => id)
+  const [live, framesOnly] = await Promise.all([
+    loads.ofAll(ids.filter((id) => peers.isConnected(id) && !frameContacts.isLost(id))),
+    frameContacts.amongLost(ids)
+  ])
   const visibleState = (id: HostId): HostRow['state'] => {
     if (id === self && membership !== 'member') return membership
+    if (framesOnly.has(id)) return 'frames-only'
     // If this host is no longer a member, it receives no liveness reports, and so does not know the state of
     // disconnected hosts.
     return membership === 'member' || peers.isConnected(id) ? peers.stateOf(id) : 'unknown'

@@ -109,3 +109,9 @@ test('a reader of all rows has the state of the daemon', () => {
     })
   )
 })
+
+test('a reader loses a field that the daemon no longer reports', () => {
+  const after = { lans: [], entities: [], stale: [] } as unknown as Show
+  const before = { ...after, trouble: 'lan1 has no vSwitch' }
+  assert.deepEqual(applyWatchRow(before, watchRow(before, after, at) ?? assert.fail()), after)
+})

@@ -51,7 +51,10 @@ describe('the output', () => {
     const reached = await bench.violin(['ping', 'net/a'])
     assert.deepEqual(
       [reached.stdout, reached.status],
-      ['a: running on princeton\neth0 on lan1: vSwitch on the same host\n', 0]
+      [
+        'a: running on princeton\neth0 on lan1: vSwitch on the same host\nno frame sent: a runs on this host\n',
+        0
+      ]
     )
     await bench.violin(['stop', 'net/a'])
     const stopped = await bench.violin(['ping', 'net/a'])

@@ -224,6 +224,18 @@ test('a revocation lists the hosts that the revoked one countersigned, before an
   assert.match(events[0] ?? '', /purdue \(.*\) was revoked; also revoked: washington \(/)
 })
 
+test('a revoked host ends its slices, and `list` and `show` say why', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [owner, goes] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
+  await collect(owner.changes.apply(oneLan('net', ['princeton', 'purdue']), true, 20_000))
+  await owner.revocations.revoke('purdue')
+  await goes.reconciled(() => goes.slices.specs.size === 0)
+  const { state, trouble, entities } = await goes.violins.show('net')
+  assert.deepEqual([state, entities[1]?.state], ['degraded', 'refused'])
+  assert.match(trouble ?? '', /^this host was revoked, so it runs no machines/)
+  assert.equal((await goes.violins.list())[0]?.running, 0)
+})
+
 test('`show` and `delete` name a revoked host and the reason for its missing entities', async () => {
   await using stack = new AsyncDisposableStack()
   const [owner, goes] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]

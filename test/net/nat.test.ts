@@ -22,7 +22,8 @@ before(() => startMesh(sites, ['cafe']))
 
 /** Returns how frames pass from one host to another. */
 async function framesBetween(from: LabHost, to: LabHost): Promise<string> {
-  const { frames = [] } = (await from.json('ping', to.name)) as HostPing
+  // While the path changes, the command can fail.
+  const { frames = [] } = JSON.parse((await from.runViolin(['ping', to.name, '--json'])).stdout) as HostPing
   return frames.map(describePath).join()
 }
 
@@ -103,8 +104,8 @@ test('frames pass directly while the public member is down', async () => {
 })
 
 test('a host that no member reaches is named with the reason', async () => {
-  await cafe.killDaemon()
+  await cafe.killAll()
   const { status, stderr } = await home.runViolin(['ping', 'cafe'])
   assert.notEqual(status, 0)
-  assert.match(stderr, /^violin: no connection to cafe: .+; .+$/m)
+  assert.match(stderr, /^violin: ping of cafe in home-cafe failed: this host has no path to .+; .+$/m)
 })

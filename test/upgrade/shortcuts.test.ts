@@ -46,6 +46,8 @@ hosts:
     ]
   )
   refused(await user.runViolin(['trace', 'net/c', 'a']), /its host old runs a release before 0\.3\.0/)
+  assert.match(await user.violin('ping', 'old'), /^ {2}no frame sent: old runs a release before 0\.4\.0$/m)
+  assert.match(await user.violin('ping', 'p2'), /^ {2}reply from b to a /m)
   const { paths = [] } = await show(user, 'net')
   await remove(user, 'net')
   return paths.flatMap(({ hosts, shortcuts = [] }) => shortcuts.map(() => hosts.toSorted().join(' ')))

@@ -5,6 +5,7 @@ import type { Check } from '#api/tasks.ts'
 import { soleAdminWarning } from '#core/admission/sole-host.ts'
 import { unblockRemedy } from '#core/doors/exit-guard.ts'
 import { maxClockErrorMs } from '#core/records/clock.ts'
+import { revokedHostProblem } from '#core/run/revoked-host.ts'
 import { profileOf } from '#process/apparmor.ts'
 import { listeningProcess } from '#process/socket-owner.ts'
 import { columnsOf, emphasis, printLine, type Styled } from '#terminal/print.ts'
@@ -67,8 +68,12 @@ function meshChecks(rows: readonly HostRow[]): readonly Check[] {
 /** Returns a check for each private network of which this host is a member. */
 async function privateNetworkChecks({ service }: Context): Promise<readonly Check[]> {
   const networks = await service.networks({}).catch(() => [])
-  return networks.flatMap(({ name, address, detached }): Check[] => {
+  return networks.flatMap(({ name, address, detached, trouble }): Check[] => {
     const check = { name: `private network ${name}`, ok: true, detail: `attached as ${address}`, remedy: '' }
+    if (trouble !== undefined) {
+      const [detail = '', remedy = ''] = trouble.split('; ')
+      return [{ ...check, ok: false, detail, remedy }]
+    }
     if (detached == null) return address === null ? [] : [check]
     return [
       {
@@ -109,9 +114,9 @@ async function networkKeyChecks({ service }: Context, rows: readonly HostRow[]):
 }
 
 function membershipCheck({ state, membershipEndsAt }: HostRow): Check {
-  const remedy = 'ask an admin of the mesh for a new invite, and join in a new folder'
+  const { what, remedy } = revokedHostProblem
   const failed = { name: 'membership', ok: false, remedy }
-  if (state === 'revoked') return { ...failed, detail: 'this host was revoked (see `violin events`)' }
+  if (state === 'revoked') return { ...failed, detail: what }
   if (state === 'displaced') return { ...failed, detail: 'another host holds the invite slot of this host' }
   return {
     name: 'membership',

@@ -3,6 +3,7 @@ import type { ExitUse, HostRow, ListRow, NetworkRow, Show } from '#api/results.t
 import type { Check } from '#api/tasks.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { errorData, errorFrom } from '#core/base/errors.ts'
+import { describeFramesOnly } from '#picture/silence.ts'
 import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'
 import { findDaemon } from '../base/setup.ts'
@@ -70,7 +71,10 @@ export async function readStatus(context: Context): Promise<Status> {
     ...hostProblems(hosts),
     ...violins.flatMap((row, index) => {
       const show = shows[index] ?? null
-      return show === null ? [] : violinProblems({ ...show, name: distinctName(row, violins) })
+      // The check of the membership or of the private network has named the cause.
+      const isReported =
+        about.isRevoked === true || networks.some(({ id, trouble }) => id === row.id && trouble !== undefined)
+      return show === null || isReported ? [] : violinProblems({ ...show, name: distinctName(row, violins) })
     })
   ]
   const daemon = { pid: about.pid, version: about.version, isService: isStartedBySystemd(dir) }
@@ -88,11 +92,22 @@ function problemsOf(checks: readonly Check[]): Problem[] {
 
 export function hostProblems(hosts: readonly HostRow[]): Problem[] {
   const lost = hosts.filter(({ state }) => state === 'dead' || state === 'suspect').map(({ name }) => name)
-  const names = `${lost.slice(0, maxNamed).join(', ')}${lost.length > maxNamed ? ' and others' : ''}`
+  const framesOnly = hosts.filter(({ state }) => state === 'frames-only').map(({ name }) => name)
+  const names = (all: readonly string[]): string =>
+    `${all.slice(0, maxNamed).join(', ')}${all.length > maxNamed ? ' and others' : ''}`
   return [
     ...(lost.length === 0
       ? []
-      : [{ name: 'mesh', detail: `no contact with ${names}`, remedy: `violin ping ${lost[0]}` }]),
+      : [{ name: 'mesh', detail: `no contact with ${names(lost)}`, remedy: `violin ping ${lost[0]}` }]),
+    ...(framesOnly.length === 0
+      ? []
+      : [
+          {
+            name: 'mesh',
+            detail: describeFramesOnly(names(framesOnly)),
+            remedy: `run on ${framesOnly[0]}: violin status`
+          }
+        ]),
     ...(hosts.some(({ self, draining }) => self && draining)
       ? [{ name: 'drain', detail: 'this host accepts no entities', remedy: 'violin drain --off' }]
       : [])

@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import { type MachineDriver, machineDrivers } from '#core/spec/drivers.ts'
+import { line, paragraph, type Styled } from '#terminal/print.ts'
 import type { ParseOptions } from '#topology/parse.ts'
 import { parseDuration } from '../base/duration.ts'
 import { pullPolicies, type PullPolicy } from '../input/lab-images.ts'
@@ -288,6 +289,12 @@ export function endDay(endsAt: string): string | null {
 export function warningLines(warning: string): readonly string[] {
   const at = warning.indexOf('; ')
   return at < 0 ? [warning] : [warning.slice(0, at), `  → ${warning.slice(at + 2)}`]
+}
+
+/** Formats a problem for standard output. A line break in its remedy would split a command that the user copies. */
+export function problemLines(problem: string): readonly Styled[] {
+  const [what = '', ...remedy] = warningLines(problem)
+  return [paragraph(what, process.stdout), ...remedy.map((text) => line(text))]
 }
 
 export interface LabRootFlag {

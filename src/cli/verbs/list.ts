@@ -1,9 +1,10 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { ListRow } from '#api/results.ts'
-import { print, printJson, type Styled } from '#terminal/print.ts'
+import { revokedHostProblem } from '#core/run/revoked-host.ts'
+import { line, print, printJson, styled, type Styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { table } from '#terminal/table.ts'
-import { type JsonFlag, jsonFlag } from './common.ts'
+import { type JsonFlag, jsonFlag, problemLines } from './common.ts'
 
 export const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
   docs: { brief: 'List the VIOLINs of this host' },
@@ -12,6 +13,9 @@ export const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
     const rows = await this.service.list({})
     if (json === true) return printJson(rows)
     print(violinTable(rows))
+    const { what, remedy } = revokedHostProblem
+    if ((await this.service.about({})).isRevoked === true)
+      print(styled(line(), ...problemLines(`${what}; ${remedy}`)))
   }
 })
 

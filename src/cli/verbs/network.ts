@@ -1,16 +1,17 @@
 import { buildCommand, buildRouteMap, type Command, type RouteMap } from '@stricli/core'
-import type { NetworkMember, NetworkShow, Progress } from '#api/results.ts'
+import type { NetworkMember, NetworkRow, NetworkShow, Progress } from '#api/results.ts'
 import { tokenPrefix } from '#core/admission/text.ts'
 import { errorData } from '#core/base/errors.ts'
-import { line, print, printJson, printLine, reportLine, styled } from '#terminal/print.ts'
+import { line, print, printJson, printLine, reportLine, styled, type Styled } from '#terminal/print.ts'
 import { milliseconds, table } from '#terminal/table.ts'
+import { describeFramesOnly } from '#picture/silence.ts'
 import type { Context } from '../base/context.ts'
 import { describePath } from '../base/path.ts'
 import { showProgress } from '../base/progress.ts'
 import { assertRoot, ensureHost, joinMesh, warnOfOtherName } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
 import { device, portal, printDevices } from './network-device.ts'
-import { warningLines, announceFlag, type JsonFlag, jsonFlag, nameFlag, networkArgument } from './common.ts'
+import { problemLines, announceFlag, type JsonFlag, jsonFlag, nameFlag, networkArgument } from './common.ts'
 import { explain, exportNetwork, rules } from './network-rules.ts'
 import { exitLines, networkExit, reportUnwatchedExit } from './network-exit.ts'
 
@@ -196,7 +197,7 @@ const list: Command<Context> = buildCommand<JsonFlag, [], Context>({
       owner
     ])
     print(table(['network', 'this host', 'subnet', 'members', 'owner'], cells))
-    for (const row of rows) print(styled(...detachedLines(row)))
+    for (const row of rows) print(styled(...troubleLines(row)))
   }
 })
 
@@ -236,26 +237,14 @@ export const network: RouteMap<Context> = buildRouteMap({
   docs: { brief: 'Connect hosts by a permanent private network' }
 })
 
-/** A daemon of an older release does not report the reason. */
-function detachedLines({
-  name,
-  detached
-}: Pick<NetworkShow, 'name' | 'detached'>): ReturnType<typeof line>[] {
-  return detached == null ? [] : [line(`this host is not attached to ${name}: ${detached}`)]
+/** A daemon of an older release reports neither. */
+function troubleLines({ name, detached, trouble }: Omit<NetworkRow, 'members'>): readonly Styled[] {
+  if (detached != null) return [line(`this host is not attached to ${name}: ${detached}`)]
+  return trouble === undefined ? [] : problemLines(trouble)
 }
 
-function textOf({
-  name,
-  subnet,
-  ipv6,
-  owner,
-  members,
-  acceptsRoutes,
-  detached,
-  warnings = [],
-  exits = [],
-  exitUse
-}: NetworkShow): ReturnType<typeof styled> {
+function textOf(shown: NetworkShow): Styled {
+  const { name, subnet, ipv6, owner, members, acceptsRoutes, warnings = [], exits = [], exitUse } = shown
   const cells = members.map((member) => [
     member.name,
     member.address,
@@ -265,12 +254,14 @@ function textOf({
     milliseconds(member.rttMs),
     member.routes.join(' ') || null
   ])
+  const framesOnly = members.flatMap((member) => (member.framesOnly === true ? [member.name] : []))
   const isOffered = members.some(({ self, routes }) => !self && routes.length > 0)
   const hint = `routes of other members are not used; to use them: violin network join ${name} --accept-routes`
   return styled(
     line(`${name} (${[subnet, ipv6].filter(Boolean).join(', ')}), owned by ${owner}`),
-    ...detachedLines({ name, detached }),
-    ...warnings.flatMap(warningLines).map((text) => line(text)),
+    ...troubleLines(shown),
+    ...(framesOnly.length === 0 ? [] : problemLines(describeFramesOnly(framesOnly.join(', ')))),
+    ...warnings.flatMap(problemLines),
     line(),
     table(
       ['member', 'address', ...(ipv6 === undefined ? [] : ['ipv6']), 'connection', 'rtt', 'routes'],

@@ -1,5 +1,5 @@
 import { buildCommand, type Command } from '@stricli/core'
-import type { HostPing } from '#api/results.ts'
+import type { FramePing, HostPing } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import { milliseconds } from '#terminal/table.ts'
@@ -10,10 +10,10 @@ import { entityArgument, type JsonFlag, jsonFlag, memberArgument } from './commo
 
 export const ping: Command<Context> = buildCommand<JsonFlag, [target: string], Context>({
   docs: {
-    brief: 'Show the path to another host or to an entity, and the round trip',
+    brief: 'Send a frame to another host or to an entity, and show its path',
     customUsage: ['[--json] HOST', '[--json] NAME/ENTITY'],
     fullDescription:
-      'For a host, shows whether it is connected directly or through another member, and the path of the frames of each common VIOLIN. For an entity, shows each step to it: its host, its state, and the path from each vNIC to the vSwitch. If a step fails, the exit status is not 0.'
+      'For a host, sends a frame in each VIOLIN in which both hosts have a port on one vLAN. Access rules treat it as ICMP. If no frame can be sent, the connection of the daemons decides. For an entity, also shows its state, and the path from each vNIC to the vSwitch. If a step fails, it is named, and the exit status is not 0.'
   },
   parameters: {
     flags: jsonFlag,
@@ -47,14 +47,21 @@ export const ping: Command<Context> = buildCommand<JsonFlag, [target: string], C
       return pingEntity(this, entity, json === true)
     }
     if (json === true) printJson(answer)
-    else if (answer.path !== 'none') {
-      printLine(describe(answer))
-      for (const frames of answer.frames ?? [])
-        printLine(`frames of ${frames.violin}: ${describeFigures(frames)}`)
-    }
-    if (answer.path === 'none') throw unreachable(answer)
+    else printHostPing(answer)
+    const error = pingError(answer)
+    if (error !== null) throw error
   }
 })
+
+function printHostPing(answer: HostPing): void {
+  const { frames = [], path } = answer
+  if (path !== 'none' || frames.length > 0) printLine(describeConnection(answer))
+  if (path !== 'none' && frames.length === 0) printLine('frames: not tested, because the hosts share no vLAN')
+  for (const row of frames) {
+    printLine(`frames of ${row.violin}: ${describeFigures(row)}`)
+    if (row.ping !== undefined) printLine(`  ${describePing(row.ping)}`)
+  }
+}
 
 /** Follows the path to an entity. Throws ViolinError at the first step that fails. */
 async function pingEntity(
@@ -71,18 +78,36 @@ async function pingEntity(
       `choose one of ${show.entities.map((one) => one.name).join(', ')}`
     )
   const isHere = (await service.hosts({})).some((host) => host.self && host.id === entity.hostId)
-  const host = isHere || entity.hostId === null ? null : await service.ping({ host: entity.hostId })
+  // An older daemon reports no `framesOnly`, and rejects a request with an entity.
+  const only = show.framesOnly === undefined ? {} : { entity: { violin: show.id, name } }
+  const host = isHere || entity.hostId === null ? null : await service.ping({ host: entity.hostId, ...only })
   const steps = entitySteps(show, entity)
+  const ping = host?.frames?.[0]?.ping
   if (json) printJson({ entity: name, host, steps })
-  if (host?.path === 'none') throw unreachable(host)
-  if (!json && host !== null) printLine(describe(host))
-  const failed = steps.find(({ works }) => !works)
+  const error = host === null ? null : pingError(host)
+  if (error !== null) throw error
+  if (!json && host !== null) printLine(describeConnection(host))
+  // Hosts that do not answer report no paths, which a reply outweighs.
+  const isProven = (nic: number): boolean => ping?.result === 'passed' && entity.nics[nic]?.lan === ping.lan
+  const failed = steps.find(({ works }, index) => !works && !isProven(index - 1))
   if (!json) for (const { of, text, works } of steps) if (works) printLine(`${of}: ${text}`)
   if (failed !== undefined)
     throw new ViolinError('refused', `${failed.of}: ${failed.text}`, `see violin show ${show.name}`)
+  if (json) return
+  const reason = isHere ? `${name} runs on this host` : `this host has no port on a vLAN of ${name}`
+  printLine(describePing(ping ?? { result: 'untested', reason }))
 }
 
-function unreachable({ name, reason }: HostPing): ViolinError {
+/** Frames decide the result. The connection of the daemons counts only if no frame was sent. */
+function pingError({ name, path, reason, frames = [] }: HostPing): ViolinError | null {
+  for (const { violin, ping } of frames)
+    if (ping?.result === 'failed')
+      return new ViolinError(
+        ping.step === 'access-rule' ? 'refused' : 'nobody-reachable',
+        `ping of ${name} in ${violin} failed: ${ping.reason}`,
+        ping.remedy
+      )
+  if (path !== 'none' || frames.some(({ ping }) => ping?.result === 'passed')) return null
   return new ViolinError(
     'nobody-reachable',
     `no connection to ${name}: ${reason ?? 'it does not answer'}`,
@@ -90,7 +115,13 @@ function unreachable({ name, reason }: HostPing): ViolinError {
   )
 }
 
-function describe({ name, via, rttMs }: HostPing): string {
-  const path = via === null ? 'direct' : `relayed by ${via}`
-  return `${name}: ${path}, ${milliseconds(rttMs) ?? 'no answer'}`
+function describeConnection({ name, path, via, rttMs }: HostPing): string {
+  if (path === 'none') return `${name}: the daemons have no connection`
+  return `${name}: ${via === null ? 'direct' : `relayed by ${via}`}, ${milliseconds(rttMs) ?? 'no answer'}`
+}
+
+function describePing(ping: FramePing): string {
+  if (ping.result === 'untested') return `no frame sent: ${ping.reason}`
+  if (ping.result === 'failed') return `failed: ${ping.reason}`
+  return `reply from ${ping.to} to ${ping.from} on ${ping.lan} in ${milliseconds(ping.rttMs)}`
 }

@@ -82,7 +82,7 @@ export const save: Command<Context> = buildCommand<
     lab.keepInSync(this.dir)
     if (lab.hasFolders && isLab()) return saveLab(lab, name, json)
     const file = info?.isFile() === true ? place : findTopologyFile(place, `violin save ${name}`)
-    const { entities, name: running } = await this.service.show({ name })
+    const { entities, stale, name: running } = await this.service.show({ name })
     const variables = new Map([...readVariablesOfName(file, running), ...(set ?? [])])
     const { topology, paths } = readTopologyPaths(file, variables)
     if (topology.name !== running && force !== true)
@@ -92,7 +92,9 @@ export const save: Command<Context> = buildCommand<
         'choose its folder, repeat the --set of `apply`, or add --force if you applied this file with --name'
       )
     const isRunning = (entity: string): boolean =>
-      entities.some((one) => one.name === entity && one.state === 'running')
+      entities.some(
+        (one) => one.name === entity && one.state === 'running' && !stale.includes(one.host ?? '')
+      )
     const stopped = topology.entities.filter(({ name: one, kind }) => kind !== 'jetway' && !isRunning(one))
     const own = await saveFiles(this.service, name, paths, file, isRunning)
     const generated = await saveGeneratedFrr(this.service, name, paths, file, isRunning)
@@ -100,7 +102,7 @@ export const save: Command<Context> = buildCommand<
       files: [...own.files, ...generated.files],
       skipped: [
         ...stopped.map(({ name: one }) =>
-          entities.some((shown) => shown.name === one && shown.state === 'unreachable')
+          entities.some((shown) => shown.name === one && stale.includes(shown.host ?? ''))
             ? `the host of ${one} does not answer`
             : `${one} is not running`
         ),

@@ -3,6 +3,7 @@ import { describeChange } from '#api/changes.ts'
 import type { DroppedFrames, EntityConfig, Show, Stats, Traffic } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { formatRate } from '#picture/rates.ts'
+import { describeFramesOnly, silentHosts } from '#picture/silence.ts'
 import {
   emphasis,
   line,
@@ -21,6 +22,7 @@ import { isLabHost } from '#process/labs-folder.ts'
 import { resolvePart } from '../input/names.ts'
 import { describePath, formatLoss } from '../base/path.ts'
 import {
+  problemLines,
   warningLines,
   endDay,
   type JsonFlag,
@@ -172,16 +174,14 @@ function statsText({ nics, lans, trunks }: Stats): Styled {
 
 /** Formats a VIOLIN: state and entities first, ids last. */
 function showText(show: Show, wide: boolean): Styled {
-  const { name, id, owner, ownerKey, version, expiresAt, stale, hosts } = show
+  const { name, id, owner, ownerKey, version, expiresAt, hosts } = show
   const colour = show.state === 'running' ? 'green' : show.state === 'degraded' ? 'red' : 'yellow'
   const isElsewhere = show.lans.length === 0 && show.entities.length === 0
   return styled(
     line(emphasis('bold', name), ' is ', emphasis(colour, show.state)),
-    ...(show.trouble === undefined ? [] : [paragraph(show.trouble, process.stdout)]),
+    ...(show.trouble === undefined ? [] : problemLines(show.trouble)),
     ...(show.lost === null ? [] : [paragraph(show.lost, process.stdout)]),
-    ...(stale.length === 0
-      ? []
-      : [line(`no answer from ${stale.join(', ')}: the state there may be outdated`)]),
+    ...staleLines(show).map((text) => paragraph(text, process.stdout)),
     ...(isElsewhere
       ? [line(`runs on ${hosts.join(', ')}; run \`violin show\` there for its entities`)]
       : [
@@ -195,10 +195,19 @@ function showText(show: Show, wide: boolean): Styled {
           line()
         ]),
     ...reasonsOf(show).map((reason) => paragraph(reason, process.stdout)),
+    ...(show.restrictions ?? []).flatMap(problemLines),
     line(`version ${version}, owned by ${owner}, signed until ${endDay(expiresAt) ?? 'it is deleted'}`),
     ...roleLines(show),
     ...(wide ? [line(`id ${id}`), line(`owner key ${ownerKey}`)] : [])
   )
+}
+
+function staleLines(show: Show): string[] {
+  const [silent, framesOnly] = [silentHosts(show).join(', '), show.framesOnly?.join(', ') ?? '']
+  return [
+    ...(silent === '' ? [] : [`no answer from ${silent}`]),
+    ...(framesOnly === '' ? [] : [describeFramesOnly(framesOnly)])
+  ].map((text) => `${text}: the state there may be outdated`)
 }
 
 /** Returns one line for the operators, and one for the viewers. */

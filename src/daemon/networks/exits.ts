@@ -2,6 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ExitRow, NetworkShow, Progress } from '#api/results.ts'
 import { ViolinError } from '#core/base/errors.ts'
+import type { HostId } from '#core/base/ids.ts'
 import { unblockRemedy } from '#core/doors/exit-guard.ts'
 import { anyExit, type Exit, wantedExits, withExit } from '#core/layout/exits.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -116,15 +117,19 @@ export class Exits {
     }
   }
 
-  /** Tests the exits of a network, and returns them with this host's use of them. */
-  async show({ id, name }: ViolinView): Promise<Pick<NetworkShow, 'exits' | 'exitUse'>> {
+  /** Tests the exits of a network but the `silent` ones, and returns them with this host's use of them. */
+  async show(
+    { id, name }: ViolinView,
+    silent: ReadonlySet<HostId>
+  ): Promise<Pick<NetworkShow, 'exits' | 'exitUse'>> {
     await this.upkeep.update()
     const network = this.upkeep.network(id)
     const others = (network?.exits ?? []).map(async (exit): Promise<ExitRow> => {
       const from = network?.attachment ?? ''
       if (typeof from === 'string') return { name: exit.name, self: false, problem: 'not tested' }
       if (network?.mayUseExit === false) return { name: exit.name, self: false, problem: noRuleIn(name) }
-      return { name: exit.name, self: false, problem: (await probe(from, exit)) ? null : 'does not answer' }
+      const answers = !silent.has(exit.host) && (await probe(from, exit))
+      return { name: exit.name, self: false, problem: answers ? null : 'does not answer' }
     })
     const exits = [...(network === null ? [] : this.#ownRow(network)), ...(await Promise.all(others))]
     const use = await this.upkeep.use()

@@ -1,5 +1,4 @@
 /** Lists networks, and shows the paths from this host to the members of a network. */
-import { maxDirectHolders } from '#core/records/holders.ts'
 import { accessWarnings, missingVswitch } from '#core/access/bind.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
@@ -7,11 +6,12 @@ import { isIpv6, withoutPrefixLength } from '#core/layout/addresses.ts'
 import { exitWarnings } from '#core/layout/devices.ts'
 import { isAttached } from '#core/layout/doors.ts'
 import { entryOf, offeredRoutes } from '#core/layout/networks.ts'
+import type { RunState } from '#core/records/format/bodies.ts'
+import { missingVswitchProblem } from '#core/run/vswitch-problems.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import type { NetworkMember, NetworkRow, NetworkShow } from '#api/results.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { pingHost } from '../peers/ping.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { SliceStatus } from '#slice/status.ts'
@@ -25,6 +25,8 @@ import type { Exits } from './exits.ts'
 import { knownNetworks } from './find-network.ts'
 import type { JoinedNetworks } from './joined-networks.ts'
 import { type Detours, findDetours } from '../status/detours.ts'
+import type { Reconciler } from '../runtime/reconciler.ts'
+import type { FrameContacts } from '../status/frame-contacts.ts'
 import { meshWarnings } from '../status/mesh-warnings.ts'
 import { wayTo } from '../status/paths.ts'
 import { ownerOf } from '../status/show.ts'
@@ -38,6 +40,8 @@ interface Parts {
   readonly memberships: NetworkMemberships
   readonly admission: NetworkAdmission
   readonly slices: Slices
+  readonly reconciler: Reconciler
+  readonly frameContacts: FrameContacts
   readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'dnsFailure'>
   readonly exits: Pick<Exits, 'show'>
 }
@@ -63,9 +67,9 @@ export async function listNetworks(parts: Parts): Promise<readonly NetworkRow[]>
   return rows.toSorted((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : a.id < b.id ? -1 : 1))
 }
 
-/** Shows a network of this host, and pings its members. Throws ViolinError `not-running-here`. */
+/** Shows a network of this host, with the ways to its members. Throws ViolinError `not-running-here`. */
 export async function showNetwork(parts: Parts, name: string): Promise<NetworkShow> {
-  const { memberships, records, slices } = parts
+  const { memberships } = parts
   const matches = knownNetworks(parts).filter((violin) => violin.name === name || violin.id === name)
   const [violin] = matches
   if (violin === undefined || matches.length > 1)
@@ -77,18 +81,17 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
       violin === undefined ? `join it: violin network join ${name}` : 'use an id: violin network list --json'
     )
   const attached = (violin.spec?.entities ?? []).filter(isAttached)
-  const slice = slices.get(violin.id)
-  // A large private network has trunks only between the members that exchange frames.
-  const hasTrunk = (host: HostId, { trunks }: SliceStatus): boolean =>
-    trunks.some(({ peer, path }) => peer === host && path === 'direct')
-  const detours = slice === null ? null : await findDetours(slice, parts.mesh.self, records.view, hasTrunk)
-  const [exits, ...members] = await Promise.all([
-    parts.exits.show(violin),
-    ...attached.map((entity) => memberOf(parts, entity, detours, attached.length <= maxDirectHolders))
-  ])
+  const ways = await findWays(
+    parts,
+    violin,
+    attached.flatMap(({ hosts }) => hosts)
+  )
+  const members = attached.map((entity) => memberOf(parts, violin, entity, ways))
+  const exits = await parts.exits.show(violin, ways.silent)
   const dnsFailure = parts.joined.dnsFailure(violin.id, memberships.get(violin.id)?.entity ?? '')
   const warnings = [
     ...meshWarnings(parts, violin),
+    ...parts.violins.restrictionsOf(violin),
     ...accessWarnings(violin.spec as Spec),
     ...exitWarnings(violin.spec as Spec),
     ...(dnsFailure === null ? [] : [dnsFailure])
@@ -104,7 +107,8 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
   }
 }
 
-function rowOf(violin: ViolinView, { peers, joined, memberships, host }: Parts): NetworkRow {
+function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
+  const { peers, joined, memberships, host } = parts
   const entities = violin.spec?.entities ?? []
   const row = memberships.get(violin.id)
   const ownEntity = row?.entity === null ? undefined : entryOf(violin.spec, host.identity.id)
@@ -112,6 +116,8 @@ function rowOf(violin: ViolinView, { peers, joined, memberships, host }: Parts):
     row === undefined
       ? `it has no settings for it, as after a restore; run \`violin network join ${violin.name}\``
       : (joined.detachedReason(violin.id, name) ?? missingVswitch(violin.spec as Spec))
+  const detached = ownEntity === undefined ? null : detachedReason(ownEntity)
+  const trouble = detached === null ? vswitchTrouble(violin, parts) : null
   return {
     name: violin.name,
     id: violin.id,
@@ -122,50 +128,78 @@ function rowOf(violin: ViolinView, { peers, joined, memberships, host }: Parts):
     ),
     subnet: violin.spec?.lans[0]?.subnet ?? null,
     address: ownEntity === undefined ? null : addressOf(ownEntity),
-    detached: ownEntity === undefined ? null : detachedReason(ownEntity),
+    detached,
+    ...(trouble === null ? {} : { trouble }),
     members: entities.filter(isAttached).length,
     open: true
   }
 }
 
-/** Returns the way of frames to a member. Without one, returns the path to the member's daemon. */
-async function memberOf(
+/** Returns why this host exchanges no frames with the other members; null: it has a vSwitch, or no slice. */
+function vswitchTrouble({ id, spec }: ViolinView, { reconciler, peers }: Parts): string | null {
+  const running = reconciler.violins.get(id)
+  const lan = running?.part?.lans[0]?.name
+  if (spec === null || lan === undefined || running?.switches.get(lan)?.active != null) return null
+  const { what, remedy } = missingVswitchProblem(spec, lan, (host) => peers.nameOf(host))
+  return `${what}; ${remedy}`
+}
+
+/** What this host knows of the ways to all members. */
+interface Ways {
+  /** Null: no frame leaves this host. */
+  readonly detours: Detours | null
+  readonly framesOnly: ReadonlySet<HostId>
+  /** The members whose daemon is lost, and that do not reply to a frame. */
+  readonly silent: ReadonlySet<HostId>
+}
+
+/** Dials no member, so that those that are off cause no delay. */
+async function findWays(parts: Parts, violin: ViolinView, hosts: readonly HostId[]): Promise<Ways> {
+  const { frameContacts, slices, mesh, records } = parts
+  const framesOnly = await frameContacts.amongLost(hosts)
+  const silent = new Set(hosts.filter((host) => frameContacts.isLost(host) && !framesOnly.has(host)))
+  const slice = slices.get(violin.id)
+  if (slice === null || vswitchTrouble(violin, parts) !== null) return { detours: null, framesOnly, silent }
+  // A large private network has trunks only between the members that exchange frames.
+  const tries = (host: HostId, { trunks }: SliceStatus): boolean =>
+    !silent.has(host) && trunks.some(({ peer, up, path }) => peer === host && up && path === 'direct')
+  return { detours: await findDetours(slice, mesh.self, records.view, tries), framesOnly, silent }
+}
+
+/** Returns a member with the way of frames to it. */
+function memberOf(
   { mesh, records, peers }: Parts,
+  { runs }: ViolinView,
   entity: SpecEntity,
-  detours: Detours | null,
-  mayDial: boolean
-): Promise<NetworkMember> {
+  { detours, framesOnly, silent }: Ways
+): NetworkMember {
   const host = entity.hosts[0] as HostId
   const self = host === mesh.self
   const ipv6 = records.hasCapability(host, 'ipv6Off') ? undefined : entity.nics[0]?.ips.find(isIpv6)
-  const knownMember = {
+  const member = {
     name: entity.name,
     host: peers.nameOf(host),
     self,
     address: addressOf(entity),
-    ...(ipv6 === undefined ? {} : { ipv6: withoutPrefixLength(ipv6) })
+    ...(ipv6 === undefined ? {} : { ipv6: withoutPrefixLength(ipv6) }),
+    routes: offeredRoutes(entity)
   }
-  const routes = offeredRoutes(entity)
-  if (self) return { ...knownMember, path: null, via: null, rttMs: null, routes }
+  if (self) return { ...member, path: null, via: null, rttMs: null }
+  const isDetached = runs
+    .get(host)
+    ?.body.entities.every(({ name, state }) => name !== entity.name || !isAlive(state))
   const way =
-    detours === null ? null : wayTo(host, detours, detours.status.trunks, (one) => peers.nameOf(one))
-  const isThere =
-    way?.vswitch == null || detours?.status.trunks.some(({ peer, up }) => peer === host && up) === true
-  if (way !== null && way.path !== 'none' && isThere)
-    return {
-      ...knownMember,
-      path: way.path,
-      via: way.via,
-      vswitch: way.vswitch ?? null,
-      rttMs: way.rttMs,
-      routes
-    }
-  if (!mayDial && !mesh.isMember(host)) return { ...knownMember, path: null, via: null, rttMs: null, routes }
-  // The ping throws if the host left the mesh and so has no record.
-  const answer = await pingHost({ mesh, records, peers }, host).catch(() => null)
-  const { path = 'none', via = null, rttMs = null } = answer ?? {}
-  const vswitch = path === 'none' ? null : (way?.vswitch ?? null)
-  return { ...knownMember, path, via, vswitch, rttMs: vswitch === null ? rttMs : null, routes }
+    detours === null || silent.has(host) || isDetached === true || peers.isFormerMember(host)
+      ? null
+      : wayTo(host, detours, detours.status.trunks, (one) => peers.nameOf(one))
+  if (way === null || way.path === 'none')
+    return { ...member, path: 'none', via: null, vswitch: null, rttMs: null }
+  const { path, via, vswitch = null, rttMs } = way
+  return { ...member, path, via, vswitch, rttMs, ...(framesOnly.has(host) && { framesOnly: true }) }
+}
+
+function isAlive(state: RunState): boolean {
+  return state === 'running' || state === 'booting' || state === 'pending'
 }
 
 function addressOf({ nics }: SpecEntity): string | null {

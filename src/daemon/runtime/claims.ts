@@ -92,8 +92,14 @@ export class Claims {
       view
     )
     const refused = this.#refusals(pending, decisions)
+    const revoked = this.#isRevoked ? 'this host was revoked' : undefined
     for (const [index, { violin, entity }] of pending.entries())
-      this.#apply(violin.id, entity, decisions[index] as Decision, refused.get(violin.id)?.get(entity.name))
+      this.#apply(
+        violin.id,
+        entity,
+        decisions[index] as Decision,
+        revoked ?? refused.get(violin.id)?.get(entity.name)
+      )
     for (const violin of this.#ledger.violins()) if (!this.#mayHaveSpec(violin)) this.#ledger.forget(violin)
     const retries = decisions.flatMap(({ retryInMs }) => (retryInMs === null ? [] : [retryInMs]))
     return {
@@ -153,6 +159,11 @@ export class Claims {
     else if (trunks.up.delete(violin) && trunks.up.size === 0) trunks.lostAt = performance.now()
   }
 
+  /** Returns whether any slice has a trunk with a path to a host. */
+  hasTrunk(host: HostId): boolean {
+    return (this.#trunks.get(host)?.up.size ?? 0) > 0
+  }
+
   /** Returns the entities that run here, and that other limits would refuse. */
   refusedBy(limits: Limits): { readonly violin: ViolinId; readonly entity: string }[] {
     const already = refusals(this.#resourceClaims, this.#limits())
@@ -163,8 +174,13 @@ export class Claims {
     )
   }
 
-  /** Returns whether this host's operator blocks the owner of a VIOLIN. */
-  refusesOwnerOf(violin: ViolinView): boolean {
+  get #isRevoked(): boolean {
+    return this.#records.set.isRevoked(this.#host.chain)
+  }
+
+  /** Returns whether this host runs nothing of a VIOLIN: it was revoked, or its operator blocks the owner. */
+  refusesAllOf(violin: ViolinView): boolean {
+    if (this.#isRevoked) return true
     return ownerRefusal(ownersOf(violin, this.#records.view, this.#host.identity.id), this.#limits()) !== null
   }
 

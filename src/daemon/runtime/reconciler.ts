@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorData } from '#core/base/errors.ts'
 import { findByName } from '#core/base/find-by-name.ts'
-import type { ViolinId } from '#core/base/ids.ts'
+import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { SliceCapability } from '#core/spec/capabilities.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import {
@@ -138,6 +138,10 @@ export class Reconciler {
   /** Returns whether the slice of a VIOLIN has a release without a capability. */
   sliceLacks(violin: ViolinId, capability: SliceCapability): boolean {
     return this.#parts.slices.get(violin)?.supports(capability) === false
+  }
+
+  hasTrunk(host: HostId): boolean {
+    return this.#parts.claims.hasTrunk(host)
   }
 
   refusedBy(limits: Limits): ReturnType<Claims['refusedBy']> {

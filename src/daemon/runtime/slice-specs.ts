@@ -51,8 +51,8 @@ export class SliceSpecs {
     }
     const { part } = cached
     if (part === null) return null
-    // A blocked owner gets no ports, votes or trunks.
-    if (this.#claims.refusesOwnerOf(violin)) return { ...part, entities: [], lans: [], peers: [] }
+    // A revoked host or a blocked owner has no ports, votes or trunks.
+    if (this.#claims.refusesAllOf(violin)) return { ...part, entities: [], lans: [], peers: [] }
     const hosts = part.lans.flatMap(({ members }) => members)
     const { membership, view } = this.#records
     const current = withOlderHosts(withoutHosts(part, membership.revokedAmong(hosts)), view)

@@ -9,6 +9,7 @@ import type { Records } from '../records/records.ts'
 import type { Reconciler } from '../runtime/reconciler.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { PathRates } from '../trunks/path-rates.ts'
+import { FrameContacts } from './frame-contacts.ts'
 import { Pointers } from './pointers.ts'
 import { countersProtocol, dropsProtocol, SliceReports, trunksProtocol } from './slice-reports.ts'
 import { StateWaiter } from './state-waiter.ts'
@@ -31,6 +32,7 @@ interface Needs {
 
 export interface Status {
   readonly statuses: Statuses
+  readonly frameContacts: FrameContacts
   readonly violins: Violins
   readonly waiting: StateWaiter
   readonly pointers: Pointers
@@ -59,9 +61,21 @@ export function createStatus(needs: Needs, cleanup: AsyncDisposableStack): Statu
     read: async (slice) => (slice.supports('counters') === true ? [await slice.call('counters', {})] : [])
   })
   const files = needs.images.topologyFiles
-  const violins = new Violins({ files, host, records, peers, statuses, drops, trunks, counters })
+  const frameContacts = new FrameContacts({ ...needs, statuses })
+  const violins = new Violins({
+    files,
+    host,
+    records,
+    peers,
+    statuses,
+    frameContacts,
+    drops,
+    trunks,
+    counters
+  })
   return {
     statuses,
+    frameContacts,
     violins,
     waiting: new StateWaiter({ violins, records, peers, statuses }),
     pointers: cleanup.adopt(new Pointers({ host, records, mesh, peers, violins, log }), (one) => one.close()),

@@ -1,13 +1,8 @@
 /** Formats the status of trunks for people: the path of frames between the hosts of a VIOLIN. */
 import type { HostId } from '#core/base/ids.ts'
-import type { FrameWay, HostPing, ShowLan, ShowPath } from '#api/results.ts'
+import type { FrameWay, ShowLan, ShowPath } from '#api/results.ts'
 import type { TrunkStatus } from '#slice/status.ts'
-import type { Host } from '../peers/host.ts'
-import type { Peers } from '../peers/peers.ts'
-import type { Records } from '../records/records.ts'
-import type { PathRates } from '../trunks/path-rates.ts'
-import type { Slices } from '../slices/slices.ts'
-import { type Detours, findDetours } from './detours.ts'
+import type { Detours } from './detours.ts'
 
 /** Returns the path of a trunk. Slices of release 0.1.0 report only whether a host of the VIOLIN relays. */
 export function trunkPathOf(
@@ -40,30 +35,6 @@ export function wayTo(
   return vswitch === undefined
     ? { ...path, vswitch: null }
     : { ...path, rttMs: null, vswitch: nameOf(vswitch) }
-}
-
-interface Parts {
-  readonly host: Host
-  readonly slices: Slices
-  readonly pathRates: PathRates
-  readonly records: Records
-  readonly peers: Peers
-}
-
-/** Returns the way of each VIOLIN's frames from this host to another one. */
-export async function framePaths(
-  { host, slices, pathRates, records, peers }: Parts,
-  peer: HostId
-): Promise<NonNullable<HostPing['frames']>> {
-  const all = slices.all().map(async (slice) => {
-    const detours = await findDetours(slice, host.identity.id, records.view, (one) => one === peer)
-    const way = wayTo(peer, detours, pathRates.share(detours.status.trunks), (one) => peers.nameOf(one))
-    return way === null
-      ? []
-      : [{ violin: records.view.violins.get(slice.violin)?.name ?? slice.violin, ...way }]
-  })
-  // A slice that ended during the request has no path.
-  return (await Promise.all(all.map((one) => one.catch(() => [])))).flat()
 }
 
 /** Returns a function for the round trip of the frames between two hosts, in either direction; null: none is known. */

@@ -16,6 +16,7 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { MacOf } from '#core/routing/dnsmasq.ts'
 import { servicePaths } from '#core/routing/config-paths.ts'
 import { servicesOf } from '#core/routing/services.ts'
+import { eligibleHosts, missingVswitchProblem } from '#core/run/vswitch-problems.ts'
 import type { Jetway, Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import type { EntityConfig, Show, ShowEntity, ShowJetway, ShowLan, ViolinState } from '#api/results.ts'
 import { crypto } from '../local/crypto.ts'
@@ -57,6 +58,12 @@ export function buildShow(
           }
     })
   const lans = spec?.lans.map((lan) => showLan(violin, spec, lan, statuses, nameOf)) ?? []
+  const [dark, ...others] = lansWithoutCandidate(violin, statuses)
+  const problem = spec === null || dark === undefined ? null : missingVswitchProblem(spec, dark, nameOf)
+  const more =
+    others.length === 0
+      ? ''
+      : `, nor ${others.length === 1 ? 'has 1 other vLAN' : `have ${others.length} other vLANs`}`
   return {
     name: violin.name,
     id: violin.id,
@@ -73,8 +80,32 @@ export function buildShow(
     offers: (spec?.offers ?? []).map(({ lan, to }) => ({ lan, to: nameOf(to) })),
     stale: [...statuses]
       .filter(([host, status]) => status === null && goneOf(host) === null)
-      .map(([host]) => nameOf(host))
+      .map(([host]) => nameOf(host)),
+    ...(problem && { trouble: `${problem.what}${more}; ${problem.remedy}` })
   }
+}
+
+/** Replaces the missing statuses of some hosts by the states of entities that these hosts last published. */
+export function withPublishedStates(
+  violin: ViolinView,
+  statuses: StatusMap,
+  hosts: ReadonlySet<HostId>
+): StatusMap {
+  const { version, runs, spec } = violin
+  const published = Array.from(hosts, (host): [HostId, HostStatus] => {
+    const entities = (runs.get(host)?.body.entities ?? []).map(({ name, claim, state, reason }) => ({
+      ...{ name, claim, superseded: null, again: false, bootMs: null },
+      ...(state === 'refused'
+        ? { state: 'failed' as const, reason: refusedMark + reason }
+        : { state, reason }),
+      nics: (findByName(spec?.entities ?? [], name)?.nics ?? []).map(({ name: nic, lan }) => ({
+        ...{ name: nic, lan, up: state === 'running' },
+        mac: macOf(crypto, violin.id, name, nic)
+      }))
+    }))
+    return [host, { holds: version, runs: version, trouble: '', entities, switches: [], digest: '' }]
+  })
+  return new Map([...statuses, ...published])
 }
 
 /** Returns the generated configuration of each entity's services. */
@@ -94,7 +125,10 @@ export function configOf(violin: ViolinView): EntityConfig[] {
 }
 
 /** Returns the part of the output that a guest host may see: the vLANs offered to it, and its own entities. */
-export function guestView(show: Show, guest: string): Show {
+export function guestView(whole: Show, guest: string): Show {
+  // The trouble can name other vLANs.
+  const show = { ...whole }
+  delete show.trouble
   const offers = show.offers.filter(({ to }) => to === guest)
   const entities = show.entities.filter(({ by }) => by === guest)
   return {
@@ -138,11 +172,21 @@ export function stateOf(violin: ViolinView, statuses: StatusMap): ViolinState {
     (lan) => lan.hosts.length === 0 || switchOf(lan.name, statuses).active !== null
   )
   if (states.every(isReady) && switched) return 'running'
+  if (lansWithoutCandidate(violin, statuses).length > 0) return 'degraded'
   return states.some(
     ({ state }) => state === 'failed' || state === 'refused' || state === 'unreachable' || state === 'stopped'
   )
     ? 'degraded'
     : 'starting'
+}
+
+/** Returns the vLANs that have no vSwitch and will get none, because no eligible host answers. */
+function lansWithoutCandidate({ spec }: ViolinView, statuses: StatusMap): string[] {
+  const isDark = ({ name, hosts }: SpecLan): boolean =>
+    hosts.length > 0 &&
+    switchOf(name, statuses).active === null &&
+    eligibleHosts(spec as Spec, name).every((host) => statuses.get(host) === null)
+  return (spec?.lans ?? []).filter(isDark).map(({ name }) => name)
 }
 
 /** Returns the vLANs, by host, on which running entities have a vNIC although their host follows no vSwitch. */

@@ -12,6 +12,8 @@ import { includesRole } from '#core/records/sharing/grants.ts'
 import { missingRoleError } from '#core/records/sharing/missing-role.ts'
 import { describeMissingPaths, missingPaths } from '#core/run/paths.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
+import { revokedHostProblem } from '#core/run/revoked-host.ts'
+import { olderHostProblems } from '#core/run/vswitch-problems.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import type { EntityConfig, ListRow, RoleRow, Show, ShowPath, Stats } from '#api/results.ts'
@@ -27,10 +29,12 @@ import {
   ownerOf,
   buildShow,
   stateOf,
-  type StatusMap
+  type StatusMap,
+  withPublishedStates
 } from './show.ts'
 import type { DropStatus, SliceCounters, TrunkStatus } from '#slice/status.ts'
 import { mergeCounters } from './counters.ts'
+import type { FrameContacts } from './frame-contacts.ts'
 import type { SliceReports } from './slice-reports.ts'
 import { meshWarnings } from './mesh-warnings.ts'
 import { showPaths, withDetours } from './paths.ts'
@@ -44,6 +48,7 @@ export interface ViolinsParts {
   readonly records: Records
   readonly peers: Peers
   readonly statuses: Statuses
+  readonly frameContacts: FrameContacts
   readonly files: Pick<TopologyFiles, 'specOf' | 'problemOf'>
   readonly drops: SliceReports<DropStatus>
   readonly trunks: SliceReports<TrunkStatus>
@@ -193,7 +198,8 @@ export class Violins {
       [...this.#parts.records.view.violins.values()]
         .filter(({ spec }) => spec !== null)
         .map(async (violin): Promise<ListRow> => {
-          const statuses = await this.statusesOf(violin)
+          const answers = await this.statusesOf(violin)
+          const statuses = withPublishedStates(violin, answers, await this.#framesOnly(answers))
           const entities = expectedEntities({ entities: this.#visibleEntities(violin) })
           const running = entities.filter(
             (entity) => entityState(violin, entity, statuses).state === 'running'
@@ -206,7 +212,7 @@ export class Violins {
               (host) => this.#parts.peers.nameOf(host),
               (host) => this.#parts.peers.isFormerMember(host)
             ),
-            state: stateOf(violin, statuses),
+            state: this.#revocation()?.state ?? stateOf(violin, statuses),
             entities: entities.length,
             running: running.length,
             mine: this.isMine(violin),
@@ -226,13 +232,26 @@ export class Violins {
       this.#parts.drops.of(hosts, violin.id),
       this.#parts.trunks.of(hosts, violin.id)
     ])
-    const shown = this.showWith(violin, statuses)
+    const shown = await this.showWith(violin, statuses)
     if (this.#isGuest(violin)) return shown
     const rows = [...drops].flatMap(([host, counts]) =>
       counts.map(({ reason, frames }) => ({ host: this.#parts.peers.nameOf(host), reason, frames }))
     )
     const warnings = meshWarnings(this.#parts)
-    return { ...(await this.#withPaths(violin, shown, trunks)), drops: rows, warnings }
+    const restrictions = this.restrictionsOf(violin)
+    return {
+      ...(await this.#withPaths(violin, shown, trunks)),
+      drops: rows,
+      warnings,
+      ...(restrictions.length === 0 ? {} : { restrictions })
+    }
+  }
+
+  /** Returns what hosts of an older release prevent, each with its remedy. */
+  restrictionsOf({ spec }: ViolinView): string[] {
+    const { records, peers } = this.#parts
+    const problems = spec === null ? [] : olderHostProblems(spec, records.view, (host) => peers.nameOf(host))
+    return problems.map(({ what, remedy }) => `${what}; ${remedy}`)
   }
 
   /** Adds the paths of frames between hosts. A running VIOLIN whose hosts find no path to each other is degraded. */
@@ -263,7 +282,9 @@ export class Violins {
   }
 
   /** Returns the state of a VIOLIN from the answers of its hosts, without the counters. */
-  showWith(violin: ViolinView, statuses: StatusMap): Show {
+  async showWith(violin: ViolinView, answers: StatusMap): Promise<Show> {
+    const passing = await this.#framesOnly(answers)
+    const statuses = withPublishedStates(violin, answers, passing)
     const missingHost = (host: HostId): MissingHost | null =>
       this.#parts.peers.stateOf(host) === 'left'
         ? 'left'
@@ -272,10 +293,28 @@ export class Violins {
           : null
     const lost = this.#parts.records.superseded.lost(violin)
     const built = buildShow(violin, statuses, (host) => this.#parts.peers.nameOf(host), missingHost, lost)
-    const show = { ...built, lost: built.lost ?? this.#lostChanges(violin), roles: this.roles(violin) }
-    return this.#isGuest(violin)
-      ? guestView(show, this.#parts.peers.nameOf(this.#parts.host.identity.id))
-      : show
+    const framesOnly = Array.from(passing, (host) => this.#parts.peers.nameOf(host))
+    const show = {
+      ...built,
+      lost: built.lost ?? this.#lostChanges(violin),
+      roles: this.roles(violin),
+      stale: [...built.stale, ...framesOnly],
+      framesOnly
+    }
+    const self = this.#parts.peers.nameOf(this.#parts.host.identity.id)
+    return { ...(this.#isGuest(violin) ? guestView(show, self) : show), ...this.#revocation() }
+  }
+
+  /** Returns the state of every VIOLIN on a revoked host; null: this host is not revoked. */
+  #revocation(): Pick<Show, 'state' | 'trouble'> | null {
+    const { what, remedy } = revokedHostProblem
+    const { host, records } = this.#parts
+    return records.set.isRevoked(host.chain) ? { state: 'degraded', trouble: `${what}; ${remedy}` } : null
+  }
+
+  /** Returns the hosts that have not answered, but whose frames pass. */
+  #framesOnly(answers: StatusMap): Promise<ReadonlySet<HostId>> {
+    return this.#parts.frameContacts.among([...answers.keys()].filter((host) => answers.get(host) === null))
   }
 
   /** Describes the changes of a shared VIOLIN that are not in force; null: there are none. */

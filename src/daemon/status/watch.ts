@@ -35,12 +35,12 @@ async function* follow(
   let versionSeenAt = 0
   let version = 0
   /** Returns what changed; null: nothing, or hosts still apply a new version. */
-  const next = (violin: ViolinView, latest: StatusMap): WatchRow | null => {
+  const next = async (violin: ViolinView, latest: StatusMap): Promise<WatchRow | null> => {
     if (violin.version !== version) versionSeenAt = performance.now()
     version = violin.version
     const mayWait = previous !== null && performance.now() - versionSeenAt < maxApplyMs
     if (mayWait && isApplying(violin, latest)) return null
-    const shown = violins.showWith(violin, latest)
+    const shown = await violins.showWith(violin, latest)
     const row = watchRow(previous, shown, new Date().toISOString())
     previous = shown
     return row
@@ -50,13 +50,13 @@ async function* follow(
     if (violin === undefined || violin.spec === null) return
     const hosts = hostsOf(violin)
     const initialStatuses = await violins.statusesOf(violin)
-    const first = next(violin, initialStatuses)
+    const first = await next(violin, initialStatuses)
     if (first !== null) yield first
     for await (const latest of statuses.follow(hosts, id, signal, initialStatuses)) {
       const current = records.view.violins.get(id)
       // A new version may use other hosts.
       if (current?.spec == null || hostsOf(current).join() !== hosts.join()) break
-      const row = next(current, latest)
+      const row = await next(current, latest)
       if (row === null) continue
       yield row
       await new Promise((resolve) => setTimeout(resolve, gatherMs))

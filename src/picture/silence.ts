@@ -1,0 +1,12 @@
+/** Distinguishes the hosts that are out of reach from those whose daemon alone is. */
+import type { Show } from '#api/results.ts'
+
+/** Returns the hosts that neither answer nor pass frames. */
+export function silentHosts({ stale, framesOnly = [] }: Pick<Show, 'stale' | 'framesOnly'>): string[] {
+  return stale.filter((host) => !framesOnly.includes(host))
+}
+
+/** `names` is a list of hosts as text. */
+export function describeFramesOnly(names: string): string {
+  return `frames of ${names} pass, but the daemons have no connection`
+}
