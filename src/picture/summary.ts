@@ -1,6 +1,7 @@
 /** Describes the state of a VIOLIN in one sentence: the cause first, then its effects. Pure. */
 import type { Show, ShowEntity } from '#api/results.ts'
 import { isCut } from './conditions.ts'
+import { describeFramesOnly, silentHosts } from './silence.ts'
 
 export type Health = 'good' | 'starting' | 'broken'
 
@@ -16,7 +17,9 @@ export function healthOf({ state }: Pick<ShowEntity, 'state'>): Health {
   return state === 'pending' || state === 'booting' ? 'starting' : 'good'
 }
 
-export function summarize({ entities, lans, stale }: Show): Summary {
+export function summarize(show: Show): Summary {
+  const { entities, lans, framesOnly = [] } = show
+  const stale = silentHosts(show)
   const broken = entities.filter((entity) => healthOf(entity) === 'broken')
   const starting = entities.filter((entity) => healthOf(entity) === 'starting')
   const dark = lans.filter(({ vswitch, ports }) => vswitch.active === null && ports.length > 0)
@@ -60,6 +63,7 @@ export function summarize({ entities, lans, stale }: Show): Summary {
     details: [
       ...(cut.length > 0 ? [`${list(cut)} ${verb(cut, 'is', 'are')} cut`] : []),
       ...(stopped.length > 0 ? [`${names(stopped)} ${verb(stopped, 'is', 'are')} stopped`] : []),
+      ...(framesOnly.length > 0 ? [describeFramesOnly(list(framesOnly))] : []),
       ...(stale.length > 0
         ? [`${list(stale)} ${verb(stale, 'does', 'do')} not answer; this VIOLIN does not need it`]
         : [])

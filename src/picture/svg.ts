@@ -4,6 +4,7 @@ import { light as colour } from './colours.ts'
 import { arrange, type Board, columnHosts, shortAddress } from './layout.ts'
 import { arcsOf, shortcutsOf } from './shortcuts.ts'
 import { healthOf, summarize } from './summary.ts'
+import { silentHosts } from './silence.ts'
 
 /** Width of a column with room for names. */
 const columnWidth = 210
@@ -40,9 +41,9 @@ export function networkSvg(show: Show): string {
   ].join('\n')
 }
 
-function columnsOf({ stale }: Show, { columns, height }: Board): string[] {
+function columnsOf(show: Show, { columns, height }: Board): string[] {
   return columns.map(({ host, x, width }) => {
-    const isSilent = stale.includes(host)
+    const isSilent = silentHosts(show).includes(host)
     const foot = `<text x="${x + 14}" y="${height + 24}" class="bold${isSilent ? ' broken' : ''}">`
     const name = `${foot}${escape(host)}${isSilent ? ' does not answer' : ''}</text>`
     return `<rect x="${x + 4}" width="${width - 8}" height="${height + 34}" rx="8" fill="${colour.column}"/>${name}`

@@ -58,6 +58,11 @@ test('the summary names the cause first', () => {
     text: 'chicago does not answer',
     details: 'r-dc, bob and db ran there'
   })
+  assert.deepEqual(summarize({ ...campus, stale: ['chicago'], framesOnly: ['chicago'] }), {
+    health: 'good',
+    text: 'All 12 entities run',
+    details: 'frames of chicago pass, but the daemons have no connection'
+  })
   assert.equal(summarize(booting ?? campus).text, 'r-dc, bob and db start')
 })
 

@@ -9,6 +9,7 @@ import { conditionsOf, isCut } from '#picture/conditions.ts'
 import { arcsOf, type Shortcut, shortcutKey } from '#picture/shortcuts.ts'
 import { healthOf } from '#picture/summary.ts'
 import type { Trail } from '../state/history.ts'
+import { silentHosts } from '#picture/silence.ts'
 import { Icon, stateIcon } from './icons.tsx'
 import { formatRate, type Rates } from '#picture/rates.ts'
 import { pure } from './pure.ts'
@@ -46,7 +47,7 @@ export function BoardView({ board, show, selection, select, trails, shortcuts }:
       {board.columns.map(({ host, x, width: columnWidth }) => (
         <div
           key={host}
-          class={`column${show.stale.includes(host) ? ' silent' : ''}`}
+          class={`column${silentHosts(show).includes(host) ? ' silent' : ''}`}
           style={{ left: px(x + 4), width: px(columnWidth - 8) }}
         />
       ))}
@@ -225,7 +226,8 @@ export function HostFloor({ board, show, hosts, selection, select }: FloorProps)
       {!board.isNarrow && <span class="caption">Hosts</span>}
       {board.columns.map(({ host, width }) => {
         const row = hosts.find(({ name }) => name === host)
-        const isSilent = show.stale.includes(host)
+        const isSilent = silentHosts(show).includes(host)
+        const lack = isSilent ? 'no answer' : show.stale.includes(host) ? 'frames only' : null
         const running = show.entities.filter((one) => one.host === host && one.state === 'running').length
         const isSelected = selection?.kind === 'host' && selection.name === host
         const facts = [
@@ -243,7 +245,7 @@ export function HostFloor({ board, show, hosts, selection, select }: FloorProps)
               {isSilent && <Icon name="lost" />}
               {host} {row?.self === true && width > factsWidth && <i>here</i>}
             </b>
-            <span>{isSilent ? 'no answer' : width > factsWidth ? facts.join(' · ') : facts[0]}</span>
+            <span>{lack ?? (width > factsWidth ? facts.join(' · ') : facts[0])}</span>
           </button>
         )
       })}

@@ -17,6 +17,7 @@ interface MembersProps {
 
 const stateLooks: Readonly<Record<HostRow['state'], readonly [icon: IconName, style: string]>> = {
   alive: ['running', ''],
+  'frames-only': ['running', 'starting'],
   suspect: ['starting', 'starting'],
   dead: ['lost', 'broken'],
   revoked: ['failed', 'broken'],
@@ -33,7 +34,7 @@ export function Members({ hosts, isAdmin, refresh }: MembersProps): VNode {
   const found = hosts.filter((host) => words.every((word) => matches(host, word)))
   // Hosts that need attention come first, because a long table shows only its beginning.
   const rank = ({ self, state }: HostRow): number =>
-    self ? 0 : state === 'dead' || state === 'suspect' ? 1 : 2
+    self ? 0 : ['dead', 'suspect', 'frames-only'].includes(state) ? 1 : 2
   const { rows, more } = useFirstRows(found.toSorted((a, b) => rank(a) - rank(b)))
   const revoked = (text: string): void => {
     setResult(text)
@@ -105,8 +106,9 @@ function stateOf({ state, draining }: HostRow): string {
   return `${state === 'displaced' ? 'no slot' : state}${draining ? ', draining' : ''}`
 }
 
-function pathOf({ self, rttMs, via = null }: HostRow): string {
+function pathOf({ self, state, rttMs, via = null }: HostRow): string {
   if (self) return 'this host'
+  if (state === 'frames-only') return 'daemons not connected'
   if (via === null && rttMs === null) return 'not connected'
   return describePath({ path: via === null ? 'direct' : 'relayed', via })
 }

@@ -1,4 +1,4 @@
-/** The private networks. The daemon pings the members of a network, so they are requested only while it is expanded. */
+/** The private networks. Listing the members of a network can cause traffic, so they are requested only while it is expanded. */
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { NetworkMember, NetworkRow } from '#api/results.ts'
@@ -31,7 +31,7 @@ export function Networks(): VNode {
 }
 
 function Network({ network }: { readonly network: NetworkRow }): VNode {
-  const { name, subnet, owner, members, detached, open } = network
+  const { name, subnet, owner, members, detached, trouble, open } = network
   const [isExpanded, setExpanded] = useState(false)
   const size = members === null ? (open ? 'can join' : 'needs approval') : counted(members, 'member')
   return (
@@ -40,8 +40,9 @@ function Network({ network }: { readonly network: NetworkRow }): VNode {
         <b>{printable(name)}</b>{' '}
         <span class="dim">{printable(`${subnet ?? ''} · ${size} · of ${owner}`)}</span>
         {detached !== null && <span class="broken"> not attached</span>}
+        {trouble !== undefined && <span class="broken"> no vSwitch</span>}
       </summary>
-      <Problem text={detached ?? ''} />
+      <Problem text={detached ?? trouble ?? ''} />
       {isExpanded && members !== null && <NetworkMembers id={network.id} />}
       {members === null && (
         <>

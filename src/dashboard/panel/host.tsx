@@ -10,9 +10,13 @@ export function HostPanel({ show, hosts, name, select }: PanelProps & { readonly
   return (
     <>
       <h2>{name}</h2>
-      <p class={show.stale.includes(name) ? 'state broken' : 'state'}>
-        {show.stale.includes(name) ? 'Does not answer' : row?.self === true ? 'This host' : 'Answers'}
-      </p>
+      {show.framesOnly?.includes(name) === true ? (
+        <p class="state starting">Its frames pass, but the daemons have no connection</p>
+      ) : show.stale.includes(name) ? (
+        <p class="state broken">Does not answer</p>
+      ) : (
+        <p class="state">{row?.self === true ? 'This host' : 'Answers'}</p>
+      )}
       {row !== undefined && (
         <dl>
           <dt>Load</dt>

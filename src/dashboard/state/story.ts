@@ -16,7 +16,7 @@ export interface Story {
  */
 export function describeMoment({ events, show }: Moment): Story | null {
   const story =
-    tellHosts(events) ??
+    tellHosts(events, show.framesOnly ?? []) ??
     tellSwitches(events) ??
     tellEntities(events) ??
     tellMoves(events) ??
@@ -26,9 +26,13 @@ export function describeMoment({ events, show }: Moment): Story | null {
   return { icon: 'good', health: 'good', title: `Version ${show.version}`, text: 'the topology changed' }
 }
 
-function tellHosts(events: readonly ChangeEvent[]): Story | null {
+function tellHosts(events: readonly ChangeEvent[], framesOnly: readonly string[]): Story | null {
   const hosts = events.filter(({ kind }) => kind === 'host')
   const silent = hosts.filter(({ to }) => to === 'silent')
+  if (silent.length > 0 && silent.every(({ host = '' }) => framesOnly.includes(host))) {
+    const title = `No connection to the daemon of ${names(silent, 'host')}`
+    return { icon: 'starting', health: 'starting', title, text: 'frames pass' }
+  }
   if (silent.length > 0) {
     const lost = entitiesIn(events, 'unreachable')
     const text = lost.length === 0 ? 'this VIOLIN does not need it' : `${names(lost, 'entity')} ran there`
