@@ -68,6 +68,7 @@ function admit(world: World, founder: Chain, token: Token, slot: number, host: H
     signer: world.host(0).signer,
     chainOf: () => founder,
     usedSlots: () => new Map(),
+    usedNames: () => new Set<string>(),
     isRevoked: () => false
   }
   const answer = answerJoinRequest(request, host.id, witness, world.wallNow, virtualCrypto)

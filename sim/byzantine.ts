@@ -140,6 +140,7 @@ function mintMembers(world: World, admin: Host): void {
     signer: admin.signer,
     chainOf: () => chain,
     usedSlots: () => new Map(),
+    usedNames: () => new Set<string>(),
     isRevoked: () => false
   }
   for (let slot = 0; slot < mintedPerAct; slot++) {

@@ -245,6 +245,8 @@ export interface Repair {
 }
 
 export interface Joining {
+  /** The name that this host asks for, and after its join the one that it got. */
+  name: string
   /** Redeems an invite at a member, and retries until admitted or refused. */
   join(token: Token, via: number): void
   /** If another host holds this host's slot by the rules of admission, claims the next free slot. */

@@ -166,13 +166,16 @@ export class VirtualDaemon implements Daemon {
       issuedAt: this.wallNow,
       expiresAt: (this.wallNow + maxLifetimeMs.host) as WallTime,
       chain,
-      body: hostBody(
-        id,
-        index,
-        this.owner.copiedKey,
-        this.draining,
-        this.#world.scenario.quiet === true && mayBeQuiet(this.view, id)
-      )
+      body: {
+        ...hostBody(
+          id,
+          index,
+          this.owner.copiedKey,
+          this.draining,
+          this.#world.scenario.quiet === true && mayBeQuiet(this.view, id)
+        ),
+        name: this.joining.name
+      }
     })
   }
 

@@ -5,12 +5,13 @@ import {
   answerJoinRequest,
   decodeJoinAnswer,
   encodeJoinAnswer,
+  type JoinAnswer,
   preferredSlot,
   encodeJoinRequest
 } from '#core/admission/join.ts'
 import type { Token } from '#core/admission/token.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import type { PublicKey } from '#core/base/ids.ts'
+import { JoinGrants } from '#core/records/join-grants.ts'
 import type { SignedRecord } from '#core/records/record.ts'
 import { linkNewcomer } from './bootstrap.ts'
 import type { Host, Joining, World } from './contract.ts'
@@ -21,15 +22,16 @@ const joinRetryMs = 2_000
 const maxJoinAttempts = 40
 
 export class VirtualJoining implements Joining {
+  name: string
   readonly #world: World
   readonly #host: Host
-  /** Slots granted by this host whose host record has not arrived yet. */
-  readonly #granted = new Map<PublicKey, Map<number, PublicKey>>()
+  readonly #grants = new JoinGrants()
   #token: Token | null = null
 
   constructor(world: World, host: Host) {
     this.#world = world
     this.#host = host
+    this.name = `host-${host.index}`
   }
 
   join(token: Token, via: number): void {
@@ -42,19 +44,13 @@ export class VirtualJoining implements Joining {
   #requestSlot(token: Token, via: number, slot: number, tries: number, gaveUp: () => void): void {
     if (this.#host.daemon.chain !== null || !this.#host.running) return
     if (tries === 0) return gaveUp()
-    const { signer, index } = this.#host
+    const { signer } = this.#host
     const { clock, random } = this.#world
     let answered = false
     clock.after(joinRetryMs * random.mesh.between(1, 1.5), () => {
       if (!answered) this.#requestSlot(token, this.#otherMember(via), slot, tries - 1, gaveUp)
     })
-    const request = encodeJoinRequest(
-      token,
-      signerFromSeed(token.seed),
-      signer.publicKey,
-      slot,
-      `host-${index}`
-    )
+    const request = encodeJoinRequest(token, signerFromSeed(token.seed), signer.publicKey, slot, this.name)
     const member = this.#world.host(via)
     this.#host.daemon.connections.call(member, 'join', (reply) => {
       const bytes = (member.daemon.joining as VirtualJoining).#admit(request, this.#host)
@@ -64,8 +60,8 @@ export class VirtualJoining implements Joining {
         answered = true
         const answer = decodeJoinAnswer(bytes)
         if (answer.kind === 'slot-taken') this.#requestSlot(token, via, answer.free, tries - 1, gaveUp)
-        else if (answer.kind === 'granted') this.#becomeMember(token, answer.chain, via)
-        else this.#world.log(`refused by ${via}: ${answer.error.code}`, index)
+        else if (answer.kind === 'granted') this.#becomeMember(token, answer, via)
+        else this.#world.log(`refused by ${via}: ${answer.error.code}`, this.#host.index)
       })
     })
   }
@@ -76,7 +72,8 @@ export class VirtualJoining implements Joining {
   }
 
   #admit(request: Uint8Array, from: Host): Uint8Array | null {
-    const { chain, set } = this.#host.daemon
+    const { daemon, wallNow } = this.#host
+    const { chain, set } = daemon
     // This member has lost its own slot: the newcomer times out and tries another member.
     if (chain === null) return null
     const answer = answerJoinRequest(
@@ -86,29 +83,33 @@ export class VirtualJoining implements Joining {
         chain,
         signer: this.#host.signer,
         chainOf: (host) => set.chainOf(host),
-        usedSlots: (token) => new Map([...(this.#granted.get(token) ?? []), ...set.usedSlots(token)]),
+        usedSlots: (token) => new Map([...this.#grants.slots(token, wallNow), ...set.usedSlots(token)]),
+        usedNames: (except) =>
+          this.#grants.usedNames(
+            set,
+            Array.from(daemon.view.members.values(), ({ record }) => record),
+            except,
+            wallNow
+          ),
         isRevoked: (target) => set.isRevoked(target)
       },
-      this.#host.wallNow,
+      wallNow,
       virtualCrypto
     )
     if (answer.kind === 'granted') {
       const granted = verifyChain(answer.chain, this.#world.root.publicKey, virtualCrypto)
-      const claim = 'reason' in granted ? null : slotOf(granted)
-      if (claim !== null) {
-        const slots = this.#granted.get(claim.token) ?? new Map<number, PublicKey>()
-        this.#granted.set(claim.token, slots.set(claim.slot, from.signer.publicKey))
-      }
+      if (!('reason' in granted)) this.#grants.add(granted, answer.name ?? null, wallNow)
       this.#world.admitted.add(from.signer.publicKey)
     }
     return encodeJoinAnswer(answer)
   }
 
-  #becomeMember(token: Token, granted: Uint8Array, via: number): void {
-    const chain = verifyGrant(token, this.#host.signer.publicKey, granted, virtualCrypto)
+  #becomeMember(token: Token, granted: Extract<JoinAnswer, { kind: 'granted' }>, via: number): void {
+    const chain = verifyGrant(token, this.#host.signer.publicKey, granted.chain, virtualCrypto)
     if (chain instanceof ViolinError) throw chain
     const { index, daemon } = this.#host
     daemon.chain = chain
+    this.name = granted.name ?? this.name
     this.#world.emit({ kind: 'joined', host: index, at: via, slot: slotOf(chain)?.slot ?? -1 })
     linkNewcomer(this.#world, this.#host, via)
     daemon.publish()

@@ -2,9 +2,8 @@
  * A private network of all hosts of a world. Its owner admits a host, changes a link and removes a host. Then the owner is
  * off while several hosts join at once with the same name, and adopts their entries when it is back.
  */
-import type { ViolinId, WallTime } from '#core/base/ids.ts'
-import { attachedEntity, freeName } from '#core/layout/attached-entity.ts'
-import { withEntity } from '#core/layout/doors.ts'
+import type { HostId, ViolinId, WallTime } from '#core/base/ids.ts'
+import { withAdmissions } from '#core/layout/admissions.ts'
 import { withLink } from '#core/layout/edits.ts'
 import { entryOf, networkLan, withoutAttachedHosts } from '#core/layout/networks.ts'
 import {
@@ -95,7 +94,7 @@ class PrivateNetwork {
     const nameOf = (spec: Spec): string => entryOf(spec, leaving.id)?.name as string
     clock.at(0, () => foundNetwork(this.#world, hosts.slice(0, -statingHosts)))
     at(0, () => this.#measure('no change', null))
-    at(1, () => this.#measure('one join', (spec) => admit(spec, late)))
+    at(1, () => this.#measure('one join', (spec) => admit(spec, late, this.#owner.id)))
     at(2, () =>
       this.#measure('one link', (spec) => withLink(spec, { entity: nameOf(spec), nic: 'eth0', down: true }))
     )
@@ -191,14 +190,17 @@ export function foundNetwork(world: World, members: readonly Host[]): void {
   }
   const { id, owner } = world.violin(0)
   const resume = world.suspendGossip()
-  owner.daemon.owner.publishSpec(0, members.reduce(admit, empty), false)
+  owner.daemon.owner.publishSpec(
+    0,
+    members.reduce((spec, host) => admit(spec, host, owner.id), empty),
+    false
+  )
   const { record } = owner.daemon.view.violins.get(id) as ViolinView
   for (const host of members) host.daemon.merge(record.bytes)
   resume()
 }
 
 /** Adds a member as the daemon of an owner does. */
-function admit(spec: Spec, { id, index }: Host): Spec {
-  const name = freeName(spec, `host-${index % distinctNames}`)
-  return withEntity(spec, attachedEntity(spec, { name, host: id, by: id, lan: networkLan }))
+function admit(spec: Spec, { id, index }: Host, owner: HostId): Spec {
+  return withAdmissions(spec, [{ host: id, name: `host-${index % distinctNames}`, routes: [] }], owner).spec
 }

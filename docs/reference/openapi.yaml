@@ -177,6 +177,8 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
+                ephemeralMs:
+                  type: number
                 withoutNetworkKey:
                   type: boolean
               required:
@@ -203,6 +205,38 @@ paths:
                       token:
                         type: string
                       expiresAt:
+                        type: string
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /finishJoin:
+    post:
+      operationId: finishJoin
+      summary: Waits until a host that has just joined has exchanged records with a member, and returns its name then
+      description: Waits until a host that has just joined has exchanged records with a member, and returns its name then.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties: {}
+              additionalProperties: false
+      responses:
+        "200":
+          description: The answer
+          content:
+            application/json:
+              schema:
+                type: object
+                required:
+                  - ok
+                properties:
+                  ok:
+                    type: object
+                    required:
+                      - name
+                    properties:
+                      name:
                         type: string
         4XX:
           $ref: "#/components/responses/Failed"
@@ -1997,7 +2031,8 @@ paths:
     post:
       operationId: joinNetwork
       summary: Attaches this host to a network permanently, or changes its options there
-      description: "Attaches this host to a network permanently, or changes its options there. Default: the only network."
+      description: Attaches this host to a network permanently, or changes its options there. The daemon finishes
+        the join if the caller leaves.
       requestBody:
         required: true
         content:
@@ -2006,6 +2041,10 @@ paths:
               type: object
               properties:
                 name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                ip:
                   type: string
                   minLength: 1
                   maxLength: 256

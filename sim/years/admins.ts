@@ -25,6 +25,7 @@ export function admit(mesh: Mesh, admin: Host, token: Token, slot: number, name:
     ...admin,
     chainOf: () => admin.chain,
     usedSlots: () => new Map(),
+    usedNames: () => new Set<string>(),
     isRevoked: isRevokedAt(admin)
   }
   const joined = grantedChain(

@@ -47,6 +47,8 @@ export interface InviteRequest {
   readonly role: 'member' | 'admin'
   /** The only peer id that may redeem the invite. */
   readonly for?: string
+  /** Its members leave the mesh after this absence; `uses` then limits the members at a time. */
+  readonly ephemeralMs?: number
   /** Omits the network key: the invite contains only its fingerprint. */
   readonly withoutNetworkKey?: boolean
 }
@@ -57,6 +59,13 @@ export interface NetworkOptions {
   readonly routes?: readonly string[]
   /** Uses the routes that other members offer; absent: unchanged, initially false. */
   readonly acceptRoutes?: boolean
+}
+
+export interface JoinNetworkRequest extends NetworkOptions {
+  /** Default: the only network. */
+  readonly name?: string
+  /** The IPv4 address of this host. Default: the next free one. */
+  readonly ip?: string
 }
 
 /** A section of a content. */
@@ -109,6 +118,8 @@ export interface Service extends DeviceService {
   }): Promise<HostPing>
   /** Creates an invite, with which hosts join the mesh. */
   invite(request: InviteRequest): Promise<{ readonly token: string; readonly expiresAt: string }>
+  /** Waits until a host that has just joined has exchanged records with a member, and returns its name then. */
+  finishJoin(request: Record<string, never>): Promise<{ readonly name: string }>
   /** Cancels an invite that this mesh created. */
   cancelInvite(request: { readonly token: string }): Promise<Record<string, never>>
   /** Lists the open invites that this host created. With `cancel`, first cancels the invite with that id. */
@@ -260,8 +271,8 @@ export interface Service extends DeviceService {
       readonly ipv6?: boolean
     }
   ): AsyncIterable<Progress>
-  /** Attaches this host to a network permanently, or changes its options there. Default: the only network. */
-  joinNetwork(request: NetworkOptions & { readonly name?: string }): AsyncIterable<Progress>
+  /** Attaches this host to a network permanently, or changes its options there. The daemon finishes the join if the caller leaves. */
+  joinNetwork(request: JoinNetworkRequest): AsyncIterable<Progress>
   /**
    * Detaches this host from a network. Deletes the network if it belongs to this host's owner and has no other member.
    */

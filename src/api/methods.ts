@@ -29,6 +29,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   checkNetwork: 'value',
   ping: 'value',
   invite: 'value',
+  finishJoin: 'value',
   cancelInvite: 'value',
   invites: 'value',
   admins: 'value',

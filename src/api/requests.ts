@@ -176,8 +176,10 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     uses: z.number(),
     role: z.enum(['member', 'admin']),
     for: name.exactOptional(),
+    ephemeralMs: z.number().exactOptional(),
     withoutNetworkKey: z.boolean().exactOptional()
   } satisfies Shape<Request<'invite'>>),
+  finishJoin: noFields,
   cancelInvite: z.strictObject({ token: z.string().max(65_536) } satisfies Shape<Request<'cancelInvite'>>),
   invites: z.strictObject({ cancel: name.exactOptional() } satisfies Shape<Request<'invites'>>),
   admins: z.strictObject({ add: name.exactOptional() } satisfies Shape<Request<'admins'>>),
@@ -281,9 +283,11 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     ipv6: z.boolean().exactOptional(),
     ...networkOptions
   } satisfies Shape<Request<'createNetwork'>>),
-  joinNetwork: z.strictObject({ name: name.exactOptional(), ...networkOptions } satisfies Shape<
-    Request<'joinNetwork'>
-  >),
+  joinNetwork: z.strictObject({
+    name: name.exactOptional(),
+    ip: name.exactOptional(),
+    ...networkOptions
+  } satisfies Shape<Request<'joinNetwork'>>),
   leaveNetwork: z.strictObject({ name } satisfies Shape<Request<'leaveNetwork'>>),
   enableNetworkIpv6: z.strictObject({ name } satisfies Shape<Request<'enableNetworkIpv6'>>),
   addDevice: z.strictObject({

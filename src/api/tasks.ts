@@ -2,6 +2,7 @@
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
 import type { DiskFormat, ImageHash } from '#core/spec/image.ts'
+import type { JoinNetworkRequest } from './contract.ts'
 import type { BackupResult, Recovery, RecoverySummary, StoredState } from './recovery.ts'
 
 export interface Tasks {
@@ -59,6 +60,8 @@ export interface Founded {
 export interface JoinOptions extends FoundOptions {
   /** Addresses of members to try before those of the invite. */
   readonly via?: readonly string[] | undefined
+  /** The private network that the daemon of the new host joins. */
+  readonly network?: JoinNetworkRequest | undefined
 }
 
 export interface Joined {
@@ -68,6 +71,8 @@ export interface Joined {
   /** The member that admitted this host. */
   readonly through: HostId
   readonly listen: readonly string[]
+  /** The host had already joined with this invite. `through` may then be the inviter. */
+  readonly repeated?: true
 }
 
 export interface BackupOptions {

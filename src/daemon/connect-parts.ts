@@ -10,7 +10,7 @@ import { createDeviceService } from './devices/create.ts'
 import { Portals } from './devices/portals.ts'
 import { Doors } from './doors/doors.ts'
 import { HolderConnections } from './peers/holder-connections.ts'
-import { createNetworks, type HostNetworks } from './networks/create.ts'
+import { createJoining, createNetworks, type HostNetworks } from './networks/create.ts'
 import { Reachability } from './nat/reachability.ts'
 import type { OpenHost } from './open-host.ts'
 import { PathRates } from './trunks/path-rates.ts'
@@ -86,6 +86,7 @@ export function connectParts(
     plane,
     cleanup
   )
+  const departure = new Departure({ ...open, ...plane, mesh, slices, ...callbacks })
   return {
     ...open,
     ...plane,
@@ -94,7 +95,8 @@ export function connectParts(
     deviceService: createDeviceService({ ...open, ...plane, mesh, portals }),
     confirmation: new Confirmation({ ...open, ...plane, ...networks, mesh }),
     reachability: new Reachability({ mesh, peers }),
-    departure: new Departure({ ...open, ...plane, mesh, slices, ...callbacks }),
+    departure,
+    ...createJoining({ ...open, ...plane, ...networks, mesh, departure }, cleanup),
     sessions: new Sessions(host, records, slices, mesh, () => settings.limits, { ...plane, records })
   }
 }

@@ -80,6 +80,8 @@ export async function startDaemon(dir: string, options: DaemonOptions): Promise<
   parts.reconciler.reconcile()
   parts.upkeep.check()
   parts.confirmation.start(running)
+  parts.ownName.start()
+  void parts.pendingJoins.start()
   void parts.attachments.removeStale((violin) => parts.memberships.get(violin)?.entity === null)
   void parts.images.sweep(Date.now())
   void parts.pointers.publishAll()

@@ -12,6 +12,7 @@ import { runProgram } from '#process/program.ts'
 import { printable } from '#core/base/printable.ts'
 import { builtInImages } from '#images/container/import.ts'
 import { buildImage, buildKernelImage, importFromFile, pullContainer, pullLabImages } from './local/build.ts'
+import { joinNetworkRequest } from './local/pending-joins-file.ts'
 import { settingsTask } from './local/settings-task.ts'
 import { removeGuard, resumeGuard } from './exits/guard.ts'
 import { markMeshSockets } from './local/bypass.ts'
@@ -47,7 +48,11 @@ const importing = z.strictObject({
 const checking = z.strictObject({ full: z.boolean().default(false) })
 const pulling = z.strictObject({ image: z.string() })
 const pullingLab = z.strictObject({ images: z.array(z.string()) })
-const joining = founding.extend({ token: z.string().max(64 * 1024), via: z.array(z.string()).optional() })
+const joining = founding.extend({
+  token: z.string().max(64 * 1024),
+  via: z.array(z.string()).optional(),
+  network: joinNetworkRequest.optional()
+})
 const changingSettings = z.strictObject({
   change: z.strictObject({ name: z.string(), value: z.string().nullable() }).optional()
 })

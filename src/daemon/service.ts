@@ -38,7 +38,9 @@ import type { JoinedNetworks } from './networks/joined-networks.ts'
 import type { Exits } from './networks/exits.ts'
 import type { Networks } from './networks/networks.ts'
 import type { OwnEntries } from './networks/own-entries.ts'
-import { renameHost } from './networks/rename.ts'
+import { finishJoin } from './networks/finish-join.ts'
+import type { OwnName } from './networks/own-name.ts'
+import type { PendingJoins } from './networks/pending-joins.ts'
 import type { PathRates } from './trunks/path-rates.ts'
 import type { FrameContacts } from './status/frame-contacts.ts'
 import { pingHost } from './status/ping.ts'
@@ -91,6 +93,8 @@ export interface ServiceParts extends ConfirmationParts {
   readonly entityChanges: EntityChanges
   readonly attachments: Attachments
   readonly networks: Networks
+  readonly ownName: OwnName
+  readonly pendingJoins: PendingJoins
   readonly joined: JoinedNetworks
   readonly exits: Exits
   readonly admission: NetworkAdmission
@@ -116,6 +120,7 @@ export function createService(parts: ServiceParts): Service {
     checkNetwork: () => parts.reachability.findings(),
     ping: (request) => pingHost(parts, request),
     invite: (request) => invites.create(request),
+    finishJoin: () => finishJoin(parts),
     async cancelInvite({ token }) {
       await invites.cancel(token)
       return {}
@@ -155,10 +160,10 @@ export function createService(parts: ServiceParts): Service {
     ...networkReports(parts),
     ...exitMethods(parts.exits),
     createNetwork: (request) => parts.networks.create(request),
-    joinNetwork: (request) => parts.networks.join(request),
-    leaveNetwork: ({ name }) => unlessCloned(parts, parts.networks.leave(name)),
+    joinNetwork: (request) => parts.pendingJoins.join(request),
+    leaveNetwork: ({ name }) => unlessCloned(parts, parts.pendingJoins.leave(name)),
     enableNetworkIpv6: ({ name }) => parts.networks.enableIpv6(name),
-    rename: ({ name }) => unlessCloned(parts, renameHost(parts, name)),
+    rename: ({ name }) => unlessCloned(parts, parts.ownName.rename(name)),
     detach: async ({ violin, lan }) => ({ from: await parts.attachments.detach(violin, lan) }),
     drain: ({ off, timeoutMs }) => (off ? parts.departure.undrain() : parts.departure.drain(timeoutMs)),
     events: ({ follow, violin }) =>

@@ -126,6 +126,7 @@ export function createMemoryService(): MemoryService {
     succeed: ({ file }) =>
       Promise.reject(new ViolinError('refused', `${file} is of another mesh`, 'choose another')),
     restoredViolins: () => Promise.resolve({ violins: [], waiting: [] }),
+    finishJoin: () => Promise.resolve({ name: 'princeton' }),
     cancelInvite: ({ token }) => {
       if (token.startsWith('token-')) return Promise.resolve({})
       return Promise.reject(new ViolinError('token-malformed', 'that is not a token', 'copy all of it'))

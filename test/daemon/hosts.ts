@@ -16,7 +16,7 @@ import { foundMesh, joinMesh } from '#daemon/membership/founding.ts'
 import { Doors } from '#daemon/doors/doors.ts'
 import { withSettings } from '#daemon/peers/drivers.ts'
 import { hostMemoryMiB, loadHost, publishHostRecord, type Host } from '#daemon/peers/host.ts'
-import { loadIdentity } from '#daemon/local/identity.ts'
+import { loadIdentity, saveName } from '#daemon/local/identity.ts'
 import { createControlPlane, createHostMesh, type ControlPlane } from '#daemon/control-plane.ts'
 import { PathRates } from '#daemon/trunks/path-rates.ts'
 import type { Reconciler } from '#daemon/runtime/reconciler.ts'
@@ -180,10 +180,10 @@ export async function meshOf(
   const hosts: TestHost[] = []
   let token = ''
   for (const [index, name] of names.entries()) {
-    // Several hosts can have the same name.
+    // Several hosts can have the same name, as after joins in a partition.
     const dir = joinPath(folder, `${index}-${name}`)
     if (index === 0) await foundMesh(dir, { name, listen })
-    else await joinMesh(dir, token, { name, listen })
+    else await joinMesh(dir, token, { name, listen }).then(() => saveName(dir, name))
     // The default of this setting depends on the user.
     await writeFile(joinPath(dir, 'settings.json'), '{ "netns": true }')
     const host = await startHost(dir)

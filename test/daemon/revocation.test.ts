@@ -78,8 +78,8 @@ async function quietHost(
   const mesh = await createMesh({
     hostSeed: seed,
     listen: [],
-    meshId: answer.root,
-    presentation: () => answer.bytes,
+    meshId: answer.chain.root,
+    presentation: () => answer.chain.bytes,
     admit: () => true,
     knownPeers: () => [],
     mdns: false,

@@ -30,7 +30,7 @@ async function joinAt(dir: string, text: string, member: TestHost, slot: number)
   )
   const invite = hasOtherSlots(token.invite) ? { invite: text } : {}
   const identity = { name, mesh: token.root, listen, ports: defaultPorts, hostSeed: seed, ...invite }
-  await saveIdentity(dir, { ...identity, ownerSeed: freshSeed(), membership: answer.bytes })
+  await saveIdentity(dir, { ...identity, ownerSeed: freshSeed(), membership: answer.chain.bytes })
   return publicKeyOfSeed(seed)
 }
 

@@ -76,7 +76,7 @@ export const groups: Readonly<Record<string, Group>> = {
       daemon/dns/ cli/verbs/network cli/verbs/attach.ts`),
     tests: tests(
       'e2e',
-      `access-devices access-rules attach exits jetway network-dns network-faults network-restart
+      `access-devices access-rules attach exits jetway join-storm joins joins-tutorial network-dns network-faults network-restart
       network-without-owner offer private-network quiet`
     )
   },
@@ -149,7 +149,7 @@ export const groups: Readonly<Record<string, Group>> = {
 
 /** These measure paths, count lost datagrams, or load all processors. They run one by one after all other jobs. */
 export const runAlone: readonly string[] = [
-  ...tests('test/e2e', 'absences sites timed-examples'),
+  ...tests('test/e2e', 'absences join-storm sites timed-examples'),
   ...tests('test/net', 'attacks nat'),
   ...Object.keys(emulatedSystems)
 ]

@@ -1,5 +1,5 @@
 /** Starts the daemon in the background and waits until it answers. */
-import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { isServing } from '#api/client.ts'
@@ -39,6 +39,22 @@ export async function waitUntilServing(dir: string, hasFailed: () => boolean): P
     await setTimeout(pollIntervalMs)
   }
   return true
+}
+
+/** Returns whether a process has opened the store of a folder (proc_locks(5)). */
+export function isStoreLocked(dir: string): boolean {
+  try {
+    const { ino } = statSync(join(dir, 'store', 'LOCK'), { bigint: true })
+    const holders = readFileSync('/proc/locks', 'latin1').matchAll(
+      new RegExp(` (\\d+) \\w+:\\w+:${ino} `, 'g')
+    )
+    // Another file system can have the same inode number.
+    return [...holders].some(([, pid]) =>
+      readFileSync(`/proc/${pid}/cmdline`, 'latin1').includes(`\0${dir}\0`)
+    )
+  } catch {
+    return false
+  }
 }
 
 /** Returns the daemon's own error, which it wrote last: `violin: MESSAGE; REMEDY`. */

@@ -2,12 +2,14 @@
 import { join } from 'node:path'
 import { isAbsence, isServing } from '#api/client.ts'
 import type { About } from '#api/results.ts'
-import { ViolinError } from '#core/base/errors.ts'
+import type { JoinOptions } from '#api/tasks.ts'
+import { errorData, ViolinError } from '#core/base/errors.ts'
+import { isNumbered } from '#core/base/name.ts'
 import { findProcess, kill, waitForExit } from '#process/process-id.ts'
 import { listeningProcess } from '#process/socket-owner.ts'
 import { reportLine } from '#terminal/print.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
-import { startInBackground } from './background.ts'
+import { isStoreLocked, startInBackground, waitUntilServing } from './background.ts'
 import type { Context } from './context.ts'
 import { runDaemonTask, programCommand } from './program.ts'
 import { isMember, isStartedBySystemd, startService, stopService, sudoHint } from './systemd.ts'
@@ -37,26 +39,38 @@ export async function ensureHost(context: Context, options: NewHost): Promise<vo
 
 /** Warns if the options name a member differently. It keeps its name, so that a script can repeat its command. */
 export async function warnOfOtherName({ service }: Context, { name }: NewHost): Promise<void> {
-  const current = name === undefined ? name : (await service.about({})).name
-  if (current !== name)
+  if (name === undefined) return
+  const { name: current } = await service.about({})
+  if (current !== name && !isNumbered(current, name))
     reportLine(
       `warning: this host keeps its name ${current}, because --name names only a new host; to rename it: violin rename ${name}`
     )
 }
 
-/** Joins the mesh of an invite, and starts the daemon. Throws ViolinError. */
-export async function joinMesh(context: Context, token: string, options: NewHost): Promise<void> {
-  if (isMember(context.dir))
-    throw new ViolinError(
-      'already-initialised',
-      'this host is already a member of a mesh',
-      'join by the name of the private network: violin network join NAME; a clone first needs `violin rejoin TOKEN --name NAME`'
-    )
+/**
+ * Joins the mesh of an invite unless this host has joined with it, and starts the daemon, which joins the private network.
+ * Throws ViolinError.
+ */
+export async function joinMesh(
+  context: Context,
+  token: string,
+  options: NewHost & Pick<JoinOptions, 'network'>
+): Promise<void> {
   await assertRoot(context)
   const joining = runDaemonTask('join', context.dir, { token, ...options })
-  const { name } = await withProgressLine('contacting members of the mesh', joining)
-  reportLine(`${name} joined the mesh`)
+  const { name, repeated } = await withProgressLine('contacting members of the mesh', joining).catch(
+    (error: unknown) => {
+      if (errorData(error).code !== 'already-initialised') throw error
+      throw new ViolinError(
+        'already-initialised',
+        'this host is already a member of a mesh, by another invite',
+        'join by the name of the private network: violin network join NAME; a clone first needs `violin rejoin TOKEN --name NAME`'
+      )
+    }
+  )
+  if (repeated !== true) reportLine(`${name} joined the mesh`)
   await ensureDaemon(context)
+  await warnOfOtherName(context, options)
 }
 
 /** Starts the service of a host that `init` or `join` has created, if it has one. Throws ViolinError `not-running`. */
@@ -68,7 +82,10 @@ export async function startNewHost(dir: string): Promise<void> {
 
 /** Starts the daemon unless it runs. Throws ViolinError `not-running`, `needs-root`. */
 export async function ensureDaemon(context: Context): Promise<void> {
-  if ((await findDaemon(context)) === null) await startDaemon(context.dir)
+  if ((await findDaemon(context)) !== null) return
+  const { dir } = context
+  // The daemon of a command that was killed may still be starting.
+  if (!(await waitUntilServing(dir, () => !isStoreLocked(dir)))) await startDaemon(dir)
 }
 
 /** Returns the daemon of the folder; null: none runs. Throws ViolinError if it does not answer, or is another user's. */

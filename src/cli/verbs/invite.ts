@@ -3,6 +3,7 @@ import qrcode from 'qrcode-terminal'
 import { columnsOf, lines, printJson, printLine, report, reportLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { maxSlots } from '#core/admission/link.ts'
+import { formatDuration } from '#core/base/duration.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import { parseDuration } from '../base/duration.ts'
 import { readToken } from '../input/token.ts'
@@ -11,6 +12,7 @@ import { type JsonFlag, jsonFlag } from './common.ts'
 interface Flags extends JsonFlag {
   readonly expires?: number
   readonly uses?: number
+  readonly ephemeral?: number
   readonly role?: 'member' | 'admin'
   readonly for?: string
   readonly cancel?: string
@@ -18,7 +20,7 @@ interface Flags extends JsonFlag {
 }
 
 /** Flags that apply only to new invites. */
-const creationFlags = ['expires', 'uses', 'role', 'for', 'without-network-key'] as const
+const creationFlags = ['expires', 'uses', 'ephemeral', 'role', 'for', 'without-network-key'] as const
 const defaultValidityMs = 24 * 3600_000
 
 export const invite: Command<Context> = buildCommand<Flags, [], Context>({
@@ -30,7 +32,7 @@ export const invite: Command<Context> = buildCommand<Flags, [], Context>({
         parse: parseDuration,
         optional: true,
         placeholder: 'TIME',
-        brief: 'Validity of the invite (default: 24h)'
+        brief: 'Validity of the invite (default: 24h; at most 366d)'
       },
       uses: {
         kind: 'parsed',
@@ -38,6 +40,13 @@ export const invite: Command<Context> = buildCommand<Flags, [], Context>({
         optional: true,
         placeholder: 'N',
         brief: 'Number of hosts that may join with it (default: 1)'
+      },
+      ephemeral: {
+        kind: 'parsed',
+        parse: parseDuration,
+        optional: true,
+        placeholder: 'TIME',
+        brief: 'Its hosts leave after this absence, and free their name, address and use'
       },
       role: {
         kind: 'enum',
@@ -87,6 +96,7 @@ export const invite: Command<Context> = buildCommand<Flags, [], Context>({
       expiresMs: expires,
       uses,
       role,
+      ...(flags.ephemeral === undefined ? {} : { ephemeralMs: flags.ephemeral }),
       ...(flags.for === undefined ? {} : { for: flags.for }),
       ...(flags['without-network-key'] === true ? { withoutNetworkKey: true } : {})
     })
@@ -98,7 +108,14 @@ export const invite: Command<Context> = buildCommand<Flags, [], Context>({
       if (rows <= (process.stdout.rows || rows)) report(lines(`${picture}\n`))
       else reportLine(`a window of ${rows} lines also shows a QR code`)
     })
-    reportLine(`${uses === 1 ? '1 host' : `${uses} hosts`} may join until ${created.expiresAt}:`)
+    const hosts = uses === 1 ? '1 host' : `${uses} hosts`
+    if (flags.ephemeral !== undefined)
+      reportLine(
+        `each host leaves ${formatDuration(flags.ephemeral)} after it went off, or after the invite expired`
+      )
+    reportLine(
+      `${hosts}${flags.ephemeral === undefined ? '' : ' at a time'} may join until ${created.expiresAt}:`
+    )
     printLine(command)
   }
 })

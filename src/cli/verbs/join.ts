@@ -1,9 +1,9 @@
 import { buildCommand, type Command } from '@stricli/core'
+import { isServing } from '#api/client.ts'
 import { withProgressLine } from '#terminal/progress-line.ts'
 import { printJson, printLine } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { runDaemonTask } from '../base/program.ts'
-import { isStartedBySystemd } from '../base/systemd.ts'
 import { startNewHost } from '../base/setup.ts'
 import { readToken } from '../input/token.ts'
 import { viaFlag, jsonFlag, networkKeyOption, type NewHostFlags, newHostFlags } from './common.ts'
@@ -14,7 +14,11 @@ interface Flags extends NewHostFlags {
 }
 
 export const join: Command<Context> = buildCommand<Flags, [token?: string], Context>({
-  docs: { brief: 'Join a mesh with an invite' },
+  docs: {
+    brief: 'Join a mesh with an invite',
+    fullDescription:
+      'If another host has the name, this host gets it with a number. Repeating the command with the same invite changes nothing.'
+  },
   parameters: {
     flags: {
       ...newHostFlags,
@@ -51,9 +55,13 @@ export const join: Command<Context> = buildCommand<Flags, [token?: string], Cont
       'contacting members of the mesh',
       runDaemonTask('join', this.dir, joinOptions)
     )
-    if (json === true) printJson(joined)
-    else printLine(`${joined.name} (${joined.id}) joined the mesh`)
     await startNewHost(this.dir)
-    if (json !== true && !isStartedBySystemd(this.dir)) printLine('next: run `violin daemon`')
+    const isRunning = await isServing(this.dir)
+    const { name } = isRunning
+      ? await withProgressLine('fetching the records of the mesh', this.service.finishJoin({}))
+      : joined
+    if (json === true) return printJson({ ...joined, name })
+    printLine(`${name} (${joined.id}) ${joined.repeated === true ? 'has already joined' : 'joined'} the mesh`)
+    if (!isRunning) printLine('next: run `violin daemon`')
   }
 })

@@ -118,13 +118,14 @@ async function printInvite({ service }: Context, name: string, json: boolean): P
 
 interface JoinFlags extends OptionFlags {
   readonly via?: readonly string[]
+  readonly ip?: string
 }
 
 const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>({
   docs: {
     brief: 'Join a private network permanently',
     fullDescription:
-      'With an invite, this host first joins its mesh. Run it again to change the options of this host.'
+      'With an invite, this host first joins its mesh. The daemon finishes a join that is interrupted. Run the command again to wait for that, or to change the options of this host.'
   },
   parameters: {
     flags: {
@@ -135,6 +136,13 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
         variadic: true,
         placeholder: 'ADDRESS',
         brief: 'With an invite: address of a member to ask before those of the invite'
+      },
+      ip: {
+        kind: 'parsed',
+        parse: String,
+        optional: true,
+        placeholder: 'ADDRESS',
+        brief: 'IPv4 address of this host in the private network (default: the next free one)'
       },
       ...optionFlags
     },
@@ -149,11 +157,16 @@ const join: Command<Context> = buildCommand<JoinFlags, [what: string], Context>(
       ]
     }
   },
-  async func({ via = [], ...flags }, what) {
+  async func({ via = [], ip, ...flags }, what) {
     const isInvite = what.startsWith(tokenPrefix) || what.startsWith('@') || what === '-'
-    if (isInvite) await joinMesh(this, await readToken(what), { via, ...nameOf(flags) })
+    const request = {
+      ...optionsOf(flags),
+      ...(ip === undefined ? {} : { ip }),
+      ...(isInvite ? {} : { name: what })
+    }
+    if (isInvite) await joinMesh(this, await readToken(what), { via, network: request, ...nameOf(flags) })
     else await warnOfOtherName(this, flags)
-    const joining = this.service.joinNetwork({ ...optionsOf(flags), ...(isInvite ? {} : { name: what }) })
+    const joining = this.service.joinNetwork(request)
     await showProgress(joining, flags.json === true, 'looking for the private network')
   }
 })

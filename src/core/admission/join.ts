@@ -1,7 +1,7 @@
 /**
  * Redeems an invite, on both sides. The joining host requests a slot, and proves with the token's key that the slot is
  * for its own host key. Any member that finds the slot free and the invite valid countersigns. For a used slot the
- * member returns a free one, and the host asks again.
+ * member returns a free one, and the host asks again. With the membership, the host gets a name that no other host has.
  */
 import { type ErrorCode, type ErrorData, ViolinError, errorCodes, errorFrom } from '../base/errors.ts'
 import type { Crypto, HostId, PublicKey, Signer, WallTime } from '../base/ids.ts'
@@ -12,9 +12,10 @@ import {
   readBytes,
   readInteger,
   readList,
+  readName,
   readText
 } from '../base/cbor.ts'
-import { isName, maxNameLength } from '../base/name.ts'
+import { isName, maxNameLength, numberedName } from '../base/name.ts'
 import {
   type Chain,
   verifyInviteChain,
@@ -39,11 +40,14 @@ import type { Token } from './token.ts'
 
 /** Longest request or answer, bytes: the limit for non-members. */
 export const maxJoinBytes: number = maxChainBytes + 1024
-const format = 1
+/** Format numbers in the join protocol. Releases before 0.4.0 know only `plain`, whose answer has no name. */
+const joinFormats = { plain: 1, named: 5 } as const
+export type JoinFormat = keyof typeof joinFormats
 
 /** A member's answer to a request. */
 export type JoinAnswer =
-  | { readonly kind: 'granted'; readonly chain: Uint8Array }
+  /** `name`: the requested one, with a number if another host has it. */
+  | { readonly kind: 'granted'; readonly chain: Uint8Array; readonly name?: string }
   /** Ask again for the slot `free`. */
   | { readonly kind: 'slot-taken'; readonly free: number }
   | { readonly kind: 'refused'; readonly error: ErrorData }
@@ -56,6 +60,8 @@ export interface Witness {
   readonly chainOf: (host: PublicKey) => Chain | null
   /** Returns all used slots of a token, with the host key in each. */
   readonly usedSlots: (token: PublicKey) => ReadonlyMap<number, PublicKey>
+  /** Returns the names of all hosts but one. */
+  readonly usedNames: (except: PublicKey) => ReadonlySet<string>
   /** Returns whether a chain is revoked. */
   readonly isRevoked: (chain: Chain) => boolean
 }
@@ -75,11 +81,12 @@ export function encodeJoinRequest(
   tokenSigner: Signer,
   host: PublicKey,
   slot: number,
-  name: string
+  name: string,
+  format: JoinFormat = 'named'
 ): Uint8Array {
   const proof = tokenSigner.sign(slotProofBytes(token.root, token.invite.subject, slot, host))
   const invite = tokenLinkToWire(token.invite)
-  return encodeCbor([format, keyBytes(token.root), invite, slot, keyBytes(host), proof, name])
+  return encodeCbor([joinFormats[format], keyBytes(token.root), invite, slot, keyBytes(host), proof, name])
 }
 
 /** A request whose bytes were checked. */
@@ -90,13 +97,15 @@ export interface JoinRequest {
   readonly host: PublicKey
   readonly proof: Uint8Array
   readonly name: string
+  readonly format: JoinFormat
 }
 
 /** Parses the request of a non-member and verifies the invite and the proof. */
 export function parseJoinRequest(bytes: Uint8Array, crypto: Crypto): JoinRequest | ViolinError {
   try {
     const wire = readList(decodeCbor(bytes, maxJoinBytes), 'request', 7, 7)
-    readInteger(wire[0], 'format', format, format)
+    const format = wire[0] === joinFormats.named ? 'named' : 'plain'
+    readInteger(wire[0], 'format', joinFormats[format], joinFormats[format])
     const root = readKey(wire[1], 'root')
     const invite = tokenLinkFromWire(wire[2])
     if (!isInviteSigned(root, invite, crypto))
@@ -109,7 +118,7 @@ export function parseJoinRequest(bytes: Uint8Array, crypto: Crypto): JoinRequest
     if (!crypto.verify(invite.subject, slotProofBytes(root, invite.subject, slot, host), proof)) {
       throw new MalformedDataError('the proof does not verify')
     }
-    return { root, invite, slot, host, proof, name }
+    return { root, invite, slot, host, proof, name, format }
   } catch (error: unknown) {
     if (error instanceof MalformedDataError) {
       return new ViolinError(
@@ -151,8 +160,11 @@ export function answerJoinRequest(
   if (objection !== null) return objection
   const used = witness.usedSlots(request.invite.subject)
   const holder = used.get(request.slot)
+  // A host that repeats its request, because the answer was lost, must not take a second slot.
+  const own = holder === request.host ? undefined : [...used].find(([, host]) => host === request.host)
+  if (own !== undefined) return { kind: 'slot-taken', free: own[0] }
   if (holder !== undefined && holder !== request.host) {
-    const free = freeSlot(request.slot, request.invite.slots, used)
+    const free = freeSlot(request, used)
     if (free !== null) return { kind: 'slot-taken', free }
     const uses = request.invite.slots === 1 ? 'its only slot' : `all ${request.invite.slots} slots`
     return refuse('token-used-up', `the invite is used up: other hosts hold ${uses}`, askAgain)
@@ -200,13 +212,10 @@ function ago(ms: number): string {
   return hours < 48 ? `${hours} hours ago` : `${Math.floor(hours / 24)} days ago`
 }
 
-/** Returns the next free slot after `slot`, cyclically; null: none. */
-function freeSlot(slot: number, slots: number, used: ReadonlyMap<number, PublicKey>): number | null {
-  for (let step = 1; step < slots; step++) {
-    const next = (slot + step) % slots
-    if (!used.has(next)) return next
-  }
-  return null
+/** Returns a free slot; null: none. It depends on the proof, so that hosts that join together get different ones. */
+function freeSlot({ invite, proof }: JoinRequest, used: ReadonlyMap<number, PublicKey>): number | null {
+  const free = Array.from({ length: invite.slots }, (_, slot) => slot).filter((slot) => !used.has(slot))
+  return free[new DataView(proof.buffer, proof.byteOffset).getUint32(0) % free.length] ?? null
 }
 
 function grant(
@@ -228,7 +237,9 @@ function grant(
   try {
     const chain = issueJoinedChain(token, witness.chain, witness.signer, link, crypto)
     if (witness.isRevoked(chain)) return refuse('revoked', 'this host was revoked', askAgain)
-    return { kind: 'granted', chain: chain.bytes }
+    if (request.format === 'plain') return { kind: 'granted', chain: chain.bytes }
+    const name = numberedName(request.name, witness.usedNames(request.host))
+    return { kind: 'granted', chain: chain.bytes, name }
   } catch (error: unknown) {
     // The combined chains of witness and inviter may be too long. If the inviter itself is the witness, the chain
     // always fits.
@@ -263,7 +274,7 @@ const answerKinds = ['granted', 'slot-taken', 'refused'] as const
 export function encodeJoinAnswer(answer: JoinAnswer): Uint8Array {
   switch (answer.kind) {
     case 'granted':
-      return encodeCbor([0, answer.chain])
+      return encodeCbor([0, answer.chain, ...(answer.name === undefined ? [] : [answer.name])])
     case 'slot-taken':
       return encodeCbor([1, answer.free])
     case 'refused':
@@ -286,8 +297,11 @@ export function decodeJoinAnswer(bytes: Uint8Array): JoinAnswer {
         error: errorFrom({ code: knownCode, message: oneLine(message), remedy: oneLine(remedy) }).toData()
       }
     }
-    readList(wire, 'answer', 2, 2)
-    if (kind === 'granted') return { kind, chain: readBytes(wire[1], 'chain', 1, maxChainBytes) }
+    readList(wire, 'answer', 2, kind === 'granted' ? 3 : 2)
+    if (kind === 'granted') {
+      const chain = readBytes(wire[1], 'chain', 1, maxChainBytes)
+      return wire.length === 2 ? { kind, chain } : { kind, chain, name: readName(wire[2], 'name') }
+    }
     return { kind: 'slot-taken', free: readInteger(wire[1], 'slot', 0, maxSlots - 1) }
   } catch (error: unknown) {
     if (!(error instanceof MalformedDataError)) throw error

@@ -4,6 +4,7 @@
  * chain, because members know it. So it fits into a QR code even if that chain is long.
  */
 import { ascii, hex } from '../base/derive.ts'
+import { formatDuration } from '../base/duration.ts'
 import { ViolinError } from '../base/errors.ts'
 import type { Crypto, HostId, PublicKey, Signer, WallTime } from '../base/ids.ts'
 import {
@@ -18,6 +19,7 @@ import {
   sameBytes
 } from '../base/cbor.ts'
 import { type Chain, isInviteSigned, issueTokenChain } from './chain.ts'
+import { absenceOfInvite, maxAbsenceMs, minAbsenceMs } from './ephemeral.ts'
 import { hostIdOf, keyBytes, publicKeyOf } from './host-id.ts'
 import {
   type Role,
@@ -32,8 +34,8 @@ import { armour, unarmour } from './text.ts'
 
 /** Maximum addresses in a token: each takes some 30 characters, and the QR code must fit a terminal. */
 export const maxTokenAddresses = 3
-/** Longest lifetime of an invite, ms. It must not exceed that of a host record, which shows that a slot is used. */
-export const maxInviteMs: number = 30 * 24 * 3600 * 1000
+/** Longest lifetime of an invite, ms. */
+export const maxInviteMs: number = 366 * 24 * 3600 * 1000
 /**
  * Memberships from an invite expire this long after the invite unless an admin renews them, ms. After that, members can
  * no longer determine whether a host joined in time. Two weeks cover an admin's holiday.
@@ -42,6 +44,8 @@ export const inviteGraceMs: number = 14 * 24 * 3600 * 1000
 const maxAddress = 256
 const maxTokenBytes = 2048
 export const tokenFormat = 1
+/** The same fields. Releases before 0.4.0 reject it, because they would join as ordinary members. */
+const ephemeralFormat = 2
 
 /** A parsed invite whose link was verified. */
 export interface Token {
@@ -108,6 +112,8 @@ export interface InviteOptions {
   readonly slots: number
   /** Only this host can use it. */
   readonly for?: HostId
+  /** Its members leave after this absence, in whole seconds (ephemeral.ts). */
+  readonly absenceMs?: number
   readonly addresses: readonly string[]
   /** As in {@link Token}; default: an open network. */
   readonly network?: Uint8Array | null
@@ -132,7 +138,7 @@ export function mintToken(
     issuer: inviter.subject,
     subject: key.publicKey,
     role: options.role,
-    notAfter: wholeSeconds(options.redeemBy + inviteGraceMs),
+    notAfter: wholeSeconds(options.redeemBy + (options.absenceMs ?? inviteGraceMs)),
     redeemBy: wholeSeconds(options.redeemBy),
     slots: options.slots,
     for: bound
@@ -153,7 +159,15 @@ function checkInviteOptions(inviter: Chain, options: InviteOptions, now: WallTim
     )
   }
   if (options.redeemBy <= now || options.redeemBy > now + maxInviteMs) {
-    throw refusal('an invite must expire within 30 days', 'choose another --expires')
+    throw refusal('an invite must expire within 366 days', 'choose another --expires')
+  }
+  const { absenceMs = minAbsenceMs } = options
+  if (!(absenceMs >= minAbsenceMs && absenceMs <= maxAbsenceMs && absenceMs % 1000 === 0)) {
+    const range = `${formatDuration(minAbsenceMs)} to ${formatDuration(maxAbsenceMs)}`
+    throw refusal(`the absence must be ${range}, in whole seconds`, 'choose another --ephemeral')
+  }
+  if (options.absenceMs !== undefined && options.role === 'admin') {
+    throw refusal('an admin cannot be ephemeral', 'omit --ephemeral or --role')
   }
   if (!Number.isInteger(options.slots) || options.slots < 1 || options.slots > maxSlots) {
     throw refusal(`an invite has 1 to ${maxSlots} slots`, 'choose another --uses')
@@ -170,7 +184,7 @@ function checkInviteOptions(inviter: Chain, options: InviteOptions, now: WallTim
 export function encodeToken(token: Token): string {
   return armour(
     encodeCbor([
-      tokenFormat,
+      formatOf(token.invite),
       keyBytes(token.root),
       tokenLinkToWire(token.invite, true),
       token.seed,
@@ -178,6 +192,10 @@ export function encodeToken(token: Token): string {
       token.network
     ])
   )
+}
+
+function formatOf(invite: TokenLink): number {
+  return absenceOfInvite(invite) === null ? tokenFormat : ephemeralFormat
 }
 
 /**
@@ -207,10 +225,11 @@ function malformed(why: string): ViolinError {
 
 function tokenFrom(payload: Uint8Array, crypto: Crypto, keyOf: (seed: Uint8Array) => PublicKey): Token {
   const wire = readList(decodeCbor(payload, maxTokenBytes), 'token', 6, 6)
-  readInteger(wire[0], 'format', tokenFormat, tokenFormat)
+  const format = readInteger(wire[0], 'format', tokenFormat, ephemeralFormat)
   const root = readKey(wire[1], 'root')
   const seed = readBytes(wire[3], 'seed', 32, 32)
   const invite = tokenLinkFromWire(wire[2], keyOf(seed))
+  if (format !== formatOf(invite)) throw new MalformedDataError('the format does not match the invite')
   if (!isInviteSigned(root, invite, crypto))
     throw new MalformedDataError("the inviter's signature does not verify")
   const addresses = readList(wire[4], 'addresses', 0, maxTokenAddresses).map((item) =>

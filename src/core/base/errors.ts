@@ -76,6 +76,17 @@ export class ViolinError extends Error {
 }
 
 /**
+ * Returns whether a request to another host may succeed when it is repeated: it got no answer. An error that the other
+ * host sent has no cause, unlike an aborted stream.
+ */
+export function isTransient(error: unknown): boolean {
+  if (!(error instanceof ViolinError)) return false
+  const { code, cause } = error
+  if (code === 'timeout' || code === 'nobody-reachable') return true
+  return cause !== undefined && (code === 'refused' || isTransient(cause))
+}
+
+/**
  * Returns why a system call failed, such as `no such file or directory`, without the error code and call that Node
  * adds; for any other error, its message.
  */

@@ -10,6 +10,21 @@ export function isName(text: string): boolean {
   return text.length <= maxNameLength && /^[a-z0-9][a-z0-9-]*$/.test(text)
 }
 
+/** Characters of a name that are kept before a number. */
+const maxStemLength = 32
+
+/** Returns a name, or else the first of `NAME-2`, `NAME-3`, … that is not in use. */
+export function numberedName(name: string, used: ReadonlySet<string>): string {
+  let free = name
+  for (let n = 2; used.has(free); n++) free = `${name.slice(0, maxStemLength)}-${n}`
+  return free
+}
+
+/** Returns whether {@link numberedName} can turn a name into another text. */
+export function isNumbered(text: string, name: string): boolean {
+  return text !== name && /^(.*)-\d+$/.exec(text)?.[1] === name.slice(0, maxStemLength)
+}
+
 /**
  * Returns whether a text can name a network interface (dev_valid_name of Linux, without characters that are special in
  * a shell).

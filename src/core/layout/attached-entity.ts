@@ -3,7 +3,7 @@ import { type DriverName, isMachine } from '../spec/drivers.ts'
 import { topologyOf } from './doors.ts'
 import { ViolinError } from '../base/errors.ts'
 import type { HostId } from '../base/ids.ts'
-import { isName, maxNameLength } from '../base/name.ts'
+import { isName, maxNameLength, numberedName } from '../base/name.ts'
 import { type ImageHash, type ImageRef, tinyImage } from '../spec/image.ts'
 import { standardMemory } from '../spec/memory.ts'
 import { byDhcp, type Spec, type SpecEntity, type Topology, type TopologyEntity } from '../spec/spec.ts'
@@ -142,8 +142,5 @@ export function freeName(spec: Spec, host: string): string {
     .replaceAll(/[^a-z0-9-]/g, '-')
     .replace(/^-+/, '')
     .slice(0, maxNameLength)
-  const base = isName(plain) ? plain : 'host'
-  let name = base
-  for (let n = 2; usedNames.has(name); n++) name = `${base.slice(0, 32)}-${n}`
-  return name
+  return numberedName(isName(plain) ? plain : 'host', usedNames)
 }

@@ -4,6 +4,7 @@
  * of the invite asks other members what they know.
  */
 import { type Chain, inviteOf } from '../admission/chain.ts'
+import { isEphemeral } from '../admission/ephemeral.ts'
 import type { PublicKey, WallTime } from '../base/ids.ts'
 import { endsWithInvite } from './renewal.ts'
 
@@ -23,7 +24,7 @@ export function evidenceOfNewHost(redeemBy: WallTime, since: WallTime, now: Wall
 
 /** Returns the end of the invite of a membership that an admin must confirm soon after it; null: this is another one. */
 export function inviteEnd(chain: Chain): WallTime | null {
-  return endsWithInvite(chain) ? (inviteOf(chain)?.redeemBy ?? null) : null
+  return endsWithInvite(chain) && !isEphemeral(chain) ? (inviteOf(chain)?.redeemBy ?? null) : null
 }
 
 /**

@@ -22,6 +22,7 @@ import {
   slotOf,
   verifyChain
 } from '../admission/chain.ts'
+import { isEphemeral } from '../admission/ephemeral.ts'
 import type { JoinAnswer } from '../admission/join.ts'
 import type { Warning } from '../admission/sole-host.ts'
 import { keepsSlot } from '../admission/slot.ts'
@@ -54,9 +55,14 @@ export function renewalState(chain: Chain, now: WallTime): RenewalState {
   return leftMs > -renewalGraceMs && !endsWithInvite(chain) ? 'grace' : 'ended'
 }
 
-/** Returns the warning about a membership that no admin has made permanent, with its remedy; null: it is permanent. */
+/** Returns whether an admin should make a membership permanent. */
+export function needsRenewal(chain: Chain): boolean {
+  return !isPermanent(chain) && !isEphemeral(chain)
+}
+
+/** Returns the warning about a membership that no admin has made permanent, with its remedy; null: it needs none. */
 export function missingRenewal(chain: Chain, now: WallTime): Warning | null {
-  if (isPermanent(chain)) return null
+  if (!needsRenewal(chain)) return null
   const days = Math.ceil((chain.endsAt - now) / dayMs)
   return {
     what:
@@ -176,6 +182,7 @@ function rejectionReason(member: Chain, from: HostId, renewer: Renewer, now: Wal
     return refuse('token-revoked', 'the invite was cancelled')
   if (renewer.isLate(member)) return refuse('token-expired', 'the host joined after its invite had ended')
   if (isPermanent(member)) return refuse('refused', 'the membership is permanent already')
+  if (isEphemeral(member)) return refuse('refused', 'the membership is ephemeral')
   if (renewalState(member, now) === 'ended')
     return endsWithInvite(member)
       ? refuse('not-a-member', 'the membership ended soon after its invite, before an admin renewed it')

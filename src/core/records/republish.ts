@@ -1,5 +1,6 @@
 /** Decides when a host has to sign its own records again. */
 import type { Chain } from '../admission/chain.ts'
+import { absenceOf, type Lease, leaseFor } from '../admission/ephemeral.ts'
 import type { WallTime } from '../base/ids.ts'
 import { type Bodies, bodyToWire } from './format/bodies.ts'
 import { encodeCbor, sameBytes } from '../base/cbor.ts'
@@ -22,8 +23,19 @@ export function isUpToDate<K extends 'host' | 'runs' | 'entry'>(
     sameBytes(published.chain.bytes, chain.bytes) &&
     sameBytes(encodeCbor(bodyToWire(published.kind, published.body)), encodeCbor(bodyToWire(kind, body))) &&
     !isPostdated(published, now) &&
-    published.expiresAt >= Math.min(now + maxLifetimeMs[kind] / 2, chain.endsAt)
+    published.expiresAt >= Math.min(now + timesOf(kind, chain).minLeftMs, chain.endsAt)
   )
+}
+
+/** Returns `expiresAt` of a new `host` record. */
+export function hostRecordEnd(chain: Chain, now: WallTime): WallTime {
+  return Math.min(now + timesOf('host', chain).lifetimeMs, chain.endsAt) as WallTime
+}
+
+function timesOf(kind: 'host' | 'runs' | 'entry', chain: Chain): Pick<Lease, 'lifetimeMs' | 'minLeftMs'> {
+  const absenceMs = kind === 'host' ? absenceOf(chain) : null
+  if (absenceMs !== null) return leaseFor(absenceMs)
+  return { lifetimeMs: maxLifetimeMs[kind], minLeftMs: maxLifetimeMs[kind] / 2 }
 }
 
 /** Returns whether a fast clock gave a record a date in the future, so that other hosts reject it for now. */

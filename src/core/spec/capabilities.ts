@@ -63,6 +63,8 @@ export const hostCapabilities = {
   statedEntries: { release: '0.3.0', name: 'networks', version: 3 },
   /** It compares the daemons behind its connections to one host, to find a clone. */
   cloneCheck: { release: '0.3.0', name: 'networks', version: 4 },
+  /** As an owner, it gives a joining host the address that it asks for. Older owners ignore the request. */
+  requestedAddresses: { release: '0.4.0', name: 'networks', version: 5 },
   /** Memberships, VIOLINs and revocations do not expire there, and it obeys the revocations of every admin. */
   equalAdmins: { release: '0.3.0', name: 'admins', version: 1 },
   /** It watches its ports and trunks for the probes of `violin trace`. */

@@ -39,6 +39,9 @@ export const eventKinds = {
   'door-shut': 'A jetway, an attachment or a portal is shut.',
   'door-broke': 'A jetway, an attachment or a portal passes no traffic; correct the cause in the text.',
   'door-failed': 'A jetway, an attachment or a portal could not be opened or shut; run `violin doctor`.',
+  'network-joined': 'The daemon finished the join of a private network.',
+  'network-not-joined':
+    'The daemon gave up the join of a private network; correct the cause in the text, and run `violin network join`.',
   'network-left':
     'This host is no longer in a private network, because it was deleted or the owner removed the host.',
   'network-conflict':
@@ -126,6 +129,7 @@ export const faultKinds: ReadonlySet<EventKind> = new Set<EventKind>([
   'ended',
   'door-broke',
   'door-failed',
+  'network-not-joined',
   'network-conflict',
   'network-failed',
   'exit-blocked',

@@ -19,6 +19,7 @@ import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from 
 import { parseJson } from '#core/base/json.ts'
 import { bodyLimits } from '#core/records/format/bodies.ts'
 import { removeGuestFiles } from '#process/folder-jail.ts'
+import { pendingJoinsName } from './pending-joins-file.ts'
 import { settingsCopyName } from './settings.ts'
 import { crypto, signerOf } from './crypto.ts'
 
@@ -446,6 +447,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     'programs',
     'images',
     eventsFolderName,
+    pendingJoinsName,
     settingsCopyName
   ])
     await removeGuestFiles(join(dir, name))

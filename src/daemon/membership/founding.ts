@@ -1,15 +1,18 @@
 /** Creates a host that founds a mesh, or joins one with an invite. No daemon has to run for this. */
+import { existsSync } from 'node:fs'
+import { rmdir } from 'node:fs/promises'
 import { hostname } from 'node:os'
+import { setTimeout } from 'node:timers/promises'
 import type { FoundOptions, Founded, JoinOptions, Joined } from '#api/tasks.ts'
-import { type Chain, issueFoundingChain } from '#core/admission/chain.ts'
+import { type Chain, issueFoundingChain, slotOf } from '#core/admission/chain.ts'
 import { parseEndpoint } from '#core/admission/endpoint.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { hasOtherSlots } from '#core/admission/slot.ts'
-import { resolveNetworkKey, parseToken } from '#core/admission/token.ts'
-import { ViolinError } from '#core/base/errors.ts'
+import { resolveNetworkKey, parseToken, type Token } from '#core/admission/token.ts'
+import { errorData, isTransient, ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
-import { encodeRenewRequest } from '#core/records/renewal.ts'
+import { encodeRenewRequest, needsRenewal } from '#core/records/renewal.ts'
 import { clockToleranceMs } from '#core/records/set.ts'
 import { parseAddress } from '#mesh/addresses.ts'
 import { never } from '#core/admission/link.ts'
@@ -17,6 +20,7 @@ import { crypto, freshSeed, publicKeyOfSeed, signerOf } from '../local/crypto.ts
 import {
   assertNotInitialised,
   dropJoinKey,
+  loadIdentity,
   loadJoinKey,
   saveJoinKey,
   defaultListen,
@@ -26,9 +30,12 @@ import {
   saveIdentity
 } from '../local/identity.ts'
 import { freeListen } from '../local/listen-port.ts'
+import { joinPatienceMs, pendingJoin, savePendingJoins } from '../local/pending-joins-file.ts'
 import { withPeerId, addressesWithPeerId } from '../peers/known-peers.ts'
-import { type JoinIdentity, redeemInvite, requestAsNonMember } from './join-client.ts'
+import { redeemInvite, type Request } from './join-client.ts'
 import { renewedChain } from './renewal-client.ts'
+
+const maxBusyPauseMs = 5_000
 
 /** Creates the keys of a new mesh and of its first host, an admin. Throws `already-initialised`. */
 export async function foundMesh(dir: string, options: FoundOptions): Promise<Founded> {
@@ -75,10 +82,26 @@ export async function prepareJoin(dir: string): Promise<{ readonly id: HostId }>
   return { id: hostIdOf(signerOf(seed).publicKey) }
 }
 
-/** Joins the mesh of a token through any member at its addresses. Throws ViolinError with the reason. */
+/**
+ * Joins the mesh of a token through any member at its addresses. A host that has joined with this token stays as it is.
+ * Throws ViolinError with the reason.
+ */
 export async function joinMesh(dir: string, text: string, options: JoinOptions): Promise<Joined> {
   const token = parseToken(text.trim(), crypto, publicKeyOfSeed)
   if (token instanceof ViolinError) throw token
+  const former = await formerJoin(dir, token)
+  if (former !== null) return former
+  try {
+    return await createMember(dir, token, text.trim(), options)
+  } catch (error: unknown) {
+    // The task of a killed command continues, and may have finished first.
+    const other = await formerJoin(dir, token)
+    if (other === null) throw error
+    return other
+  }
+}
+
+async function createMember(dir: string, token: Token, text: string, options: JoinOptions): Promise<Joined> {
   await assertNotInitialised(dir)
   if (token.invite.redeemBy + clockToleranceMs < Date.now()) {
     throw new ViolinError(
@@ -87,21 +110,21 @@ export async function joinMesh(dir: string, text: string, options: JoinOptions):
       'ask an admin of the mesh for a new invite'
     )
   }
-  const name = nameOf(options.name)
+  const wanted = nameOf(options.name)
   const givenKey = options.networkKey === undefined ? null : await readNetworkKey(options.networkKey)
   const networkKey = resolveNetworkKey(token, givenKey, crypto)
   if (networkKey instanceof ViolinError) throw networkKey
-  const hostSeed = (await loadJoinKey(dir)) ?? freshSeed()
   const listen = listenOf(options.listen)
   const announce = parseEndpoints(options.announce)
-  const host = signerOf(hostSeed)
-  const { answer, through, address } = await redeemInvite(
-    token,
-    { seed: hostSeed, signer: host, name, networkKey },
-    [...parseEndpoints(options.via), ...token.addresses]
-  )
-  const identity = { meshId: token.root, hostSeed, networkKey }
-  const membership = await confirmedMembership(identity, answer, withPeerId(through, address))
+  const addresses = [...parseEndpoints(options.via), ...token.addresses]
+  const { hostSeed, answer, through, address } = await withJoinKey(dir, async (seed) => {
+    const host = { seed, signer: signerOf(seed), name: wanted, networkKey }
+    const redeemed = await whileBusy(() => redeemInvite(token, host, addresses, confirmedMembership))
+    return { ...redeemed, hostSeed: seed }
+  })
+  const { chain, name } = answer
+  // Before the identity, so that no daemon of this host can start without them.
+  await savePendingJoins(dir, options.network === undefined ? [] : [pendingJoin(options.network)])
   await saveIdentity(dir, {
     name,
     mesh: token.root,
@@ -111,25 +134,67 @@ export async function joinMesh(dir: string, text: string, options: JoinOptions):
     hostSeed,
     ownerSeed: freshSeed(),
     networkKey,
-    membership: membership.bytes,
+    membership: chain.bytes,
     // Only addresses with a peer id can be stored, because a stored address must belong to a known member.
     addresses: [...new Set([withPeerId(through, address), ...addressesWithPeerId(token.addresses)])],
-    ...(hasOtherSlots(token.invite) ? { invite: text.trim() } : {})
+    ...(hasOtherSlots(token.invite) ? { invite: text } : {})
   })
   await dropJoinKey(dir)
-  return { id: hostIdOf(host.publicKey), name, mesh: token.root, through, listen }
+  return { id: hostIdOf(chain.subject), name, mesh: token.root, through, listen }
+}
+
+/** Returns the result of an earlier join with this invite; null: the folder has no such host. */
+async function formerJoin(dir: string, token: Token): Promise<Joined | null> {
+  const identity = await loadIdentity(dir).catch(() => null)
+  if (identity === null || slotOf(identity.chain)?.token !== token.invite.subject) return null
+  const { id, name, mesh, listen, chain } = identity
+  const link = chain.path.at(-1)
+  const through = hostIdOf(link?.kind === 'joined' ? link.witness : token.invite.issuer)
+  return { id, name, mesh, through, listen, repeated: true }
 }
 
 /**
- * Returns the new membership after an admin renewed it. If the member at `address` reaches no admin, returns it
- * unchanged.
+ * Stores the host key before a member sees it. If the command is killed, the next one then gets the same slot, which may
+ * be the only one of the invite.
  */
-async function confirmedMembership(identity: JoinIdentity, joined: Chain, address: string): Promise<Chain> {
+async function withJoinKey<T>(dir: string, redeem: (seed: Uint8Array) => Promise<T>): Promise<T> {
+  const stored = await loadJoinKey(dir)
+  const seed = stored ?? freshSeed()
+  const isNewFolder = !existsSync(dir)
+  if (stored === null) await saveJoinKey(dir, seed)
   try {
-    const { answer } = await requestAsNonMember(identity, [address], async (request) =>
-      renewedChain(joined, await request(encodeRenewRequest(joined)))
-    )
-    return answer
+    return await redeem(seed)
+  } catch (error: unknown) {
+    // A key that stayed would be copied with an image of this disk.
+    if (stored === null && errorData(error).code !== 'timeout') await dropJoinKey(dir)
+    // Fails if the key stays.
+    if (isNewFolder) await rmdir(dir).catch(() => undefined)
+    throw error
+  }
+}
+
+/** Repeats a request while members accept connections, but do not answer. */
+async function whileBusy<T>(request: () => Promise<T>): Promise<T> {
+  const deadline = performance.now() + joinPatienceMs
+  let busy: unknown = null
+  for (;;) {
+    try {
+      return await request()
+    } catch (error: unknown) {
+      if (errorData(error).code === 'timeout') busy = error
+      if (busy === null || !isTransient(error)) throw error
+      if (performance.now() > deadline) throw busy
+      // At random, so that hosts that started together spread out.
+      await setTimeout(Math.random() * maxBusyPauseMs)
+    }
+  }
+}
+
+/** Returns the new membership after an admin renewed it; unchanged if the member reaches no admin. */
+async function confirmedMembership(joined: Chain, request: Request): Promise<Chain> {
+  if (!needsRenewal(joined)) return joined
+  try {
+    return renewedChain(joined, await request(encodeRenewRequest(joined)))
   } catch (error: unknown) {
     // The daemon retries the renewal every minute.
     if (error instanceof ViolinError) return joined

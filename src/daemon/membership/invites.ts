@@ -1,6 +1,7 @@
 /** Creates, lists and cancels invites, and reports invites that expire with unused slots. */
 import { isInvalidChain, verifyInviteChain } from '#core/admission/chain.ts'
 import { inviteAddresses } from '#core/admission/endpoint.ts'
+import { absenceOfInvite } from '#core/admission/ephemeral.ts'
 import { type TokenLink, tokenLinkFromWire, tokenLinkToWire } from '#core/admission/link.ts'
 import { maxTokenAddresses, mintToken, networkFingerprint, parseToken } from '#core/admission/token.ts'
 import { decodeCbor, encodeCbor, MalformedDataError } from '#core/base/cbor.ts'
@@ -50,7 +51,7 @@ export interface InvitesParts {
   readonly host: Host
   readonly records: Records
   readonly mesh: Mesh
-  readonly joinServer: Pick<JoinServer, 'rememberJoins'>
+  readonly joinServer: Pick<JoinServer, 'rememberJoins' | 'usedSlots'>
   readonly eventLog: EventLog
   readonly store: Store
 }
@@ -83,12 +84,13 @@ export class Invites {
         slots: request.uses,
         addresses: this.#addresses(),
         network: this.#network(request.withoutNetworkKey === true),
+        ...(request.ephemeralMs === undefined ? {} : { absenceMs: request.ephemeralMs }),
         ...(request.for === undefined ? {} : { for: request.for as HostId })
       },
       now,
       crypto
     )
-    const hosts = `${request.uses} ${request.role}${request.uses === 1 ? '' : 's'}`
+    const hosts = `${request.uses} ${request.ephemeralMs === undefined ? '' : 'ephemeral '}${request.role}${request.uses === 1 ? '' : 's'}`
     eventLog.add('invited', null, `created an invite for ${hosts}`)
     const { subject, slots, redeemBy } = token.invite
     const link = Buffer.from(encodeCbor(tokenLinkToWire(token.invite))).toString('base64')
@@ -158,10 +160,12 @@ export class Invites {
   async checkExpiry(): Promise<void> {
     const { records, store, eventLog } = this.#parts
     const { now } = records
-    for (const { key, slots, redeemBy, unused, isCancelled } of this.#stored()) {
+    for (const { key, slots, redeemBy, unused, isCancelled, link } of this.#stored()) {
       const notice = dueExpiryWarning(redeemBy as WallTime, now)
       const text = `${unused} of ${slots} uses of an invite are unused`
-      if (unused <= 0 || isCancelled || notice === 0) {
+      // The slots of an ephemeral invite become free again.
+      const isUsedUp = unused <= 0 && (link === null || absenceOfInvite(link) === null)
+      if (isUsedUp || isCancelled || notice === 0) {
         if (unused > 0 && !isCancelled) eventLog.add('invite-ended', null, `${text}, and it has expired`)
         await store.write([{ section: invitesSection, key, value: null }])
       } else if (notice !== null && notice <= inviteNoticeMs && !this.#announced.has(key)) {
@@ -172,7 +176,7 @@ export class Invites {
   }
 
   #stored(): StoredInvite[] {
-    const { records, store } = this.#parts
+    const { records, store, joinServer } = this.#parts
     const { set } = records
     const revoked = new Set<string>(
       set.entries('mesh').flatMap((one) => (one.kind === 'revocation' ? [one.body.key] : []))
@@ -182,7 +186,7 @@ export class Invites {
       // Skips entries that only a newer release can read, so that they stay in the store.
       if (!stored.success) return []
       const { slots, redeemBy, link } = stored.data
-      const unused = slots - set.usedSlots(key as PublicKey).size
+      const unused = slots - joinServer.usedSlots(key as PublicKey).size
       return [{ key, slots, redeemBy, link: linkOf(link), unused, isCancelled: revoked.has(key) }]
     })
   }

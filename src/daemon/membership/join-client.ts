@@ -3,10 +3,16 @@
  * only protocol that is open to non-members, over a temporary node that presents no membership.
  */
 import type { HostId, PublicKey, Signer } from '#core/base/ids.ts'
-import { verifyGrant, decodeJoinAnswer, preferredSlot, encodeJoinRequest } from '#core/admission/join.ts'
+import {
+  verifyGrant,
+  decodeJoinAnswer,
+  preferredSlot,
+  encodeJoinRequest,
+  type JoinFormat
+} from '#core/admission/join.ts'
 import type { Chain } from '#core/admission/chain.ts'
 import type { Token } from '#core/admission/token.ts'
-import { ViolinError, errorFrom } from '#core/base/errors.ts'
+import { ViolinError, errorData, errorFrom, isTransient } from '#core/base/errors.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { firstSuccess } from '#mesh/connections/first-success.ts'
@@ -24,7 +30,7 @@ const answerTimeoutMs = 10_000
 const headStartMs = 2_000
 
 /** The mesh and the requesting host. */
-export interface JoinIdentity {
+interface JoinIdentity {
   readonly meshId: PublicKey
   readonly hostSeed: Uint8Array
   readonly networkKey: Uint8Array | null
@@ -76,6 +82,7 @@ async function requestFromFirst<T>(
   isFinal: (error: ViolinError) => boolean
 ): Promise<MemberAnswer<T>> {
   let refusal = null as ViolinError | null
+  let isReached = false
   const remaining = new Set(addresses)
   const skip = (address: string, error: unknown): void => {
     if (!(error instanceof ViolinError)) throw error
@@ -96,6 +103,7 @@ async function requestFromFirst<T>(
       () => null
     )
     if (reached === null) break
+    isReached = true
     try {
       const answer = await sendRequest((body) =>
         mesh.request(reached.through, 'join', body, answerTimeout(answerTimeoutMs))
@@ -107,7 +115,13 @@ async function requestFromFirst<T>(
     }
   }
   if (refusal !== null && isAnswer(refusal)) throw refusal
-  throw noAnswerError(addresses, refusal)
+  if (!isReached) throw noAnswerError(addresses, refusal)
+  throw new ViolinError(
+    'timeout',
+    `the members of the mesh are too busy to answer (${addresses.join(', ')})`,
+    'run the command again',
+    { cause: refusal }
+  )
 }
 
 function noAnswerError(addresses: readonly string[], cause: unknown = null): ViolinError {
@@ -119,8 +133,8 @@ function noAnswerError(addresses: readonly string[], cause: unknown = null): Vio
   )
 }
 
-function isAnswer({ code }: ViolinError): boolean {
-  return code !== 'nobody-reachable' && code !== 'timeout'
+function isAnswer(error: ViolinError): boolean {
+  return !isTransient(error)
 }
 
 /**
@@ -131,41 +145,67 @@ function isFinalRefusal(error: ViolinError): boolean {
   return isAnswer(error) && error.code !== 'unknown-host'
 }
 
-/** Redeems a free slot of an invite. Throws ViolinError with the reason. */
-export async function redeemInvite(
+/** A new membership, and the name that the member found free. */
+export interface Redeemed {
+  readonly chain: Chain
+  readonly name: string
+}
+
+interface JoiningHost {
+  readonly seed: Uint8Array
+  readonly signer: Signer
+  readonly name: string
+  readonly networkKey: Uint8Array | null
+}
+
+export type Request = (body: Uint8Array) => Promise<Uint8Array>
+
+/**
+ * Redeems a free slot of an invite. `confirm` can replace the membership over the same connection. Throws ViolinError with
+ * the reason.
+ */
+export function redeemInvite(
   token: Token,
-  host: {
-    readonly seed: Uint8Array
-    readonly signer: Signer
-    readonly name: string
-    readonly networkKey: Uint8Array | null
-  },
-  addresses: readonly string[]
-): Promise<MemberAnswer<Chain>> {
-  return requestAsNonMember(
-    { meshId: token.root, hostSeed: host.seed, networkKey: host.networkKey },
-    addresses,
-    async (request) => {
-      const { publicKey } = host.signer
-      const signer = signerOf(token.seed)
-      let slot = preferredSlot(token, publicKey, crypto)
-      // If the slot is taken, the answer names a free one. So the number of slots limits the attempts.
-      for (let attempt = 0; attempt <= token.invite.slots; attempt++) {
-        const body = encodeJoinRequest(token, signer, publicKey, slot, host.name)
-        const answer = decodeJoinAnswer(await request(body))
-        if (answer.kind === 'refused') throw errorFrom(answer.error)
-        if (answer.kind === 'granted') {
-          const chain = verifyGrant(token, publicKey, answer.chain, crypto)
-          if (chain instanceof ViolinError) throw chain
-          return chain
-        }
-        slot = answer.free
-      }
-      throw new ViolinError(
-        'token-used-up',
-        'other hosts took all slots of the invite',
-        'ask an admin of the mesh for a new invite'
-      )
+  host: JoiningHost,
+  addresses: readonly string[],
+  confirm: (chain: Chain, request: Request) => Promise<Chain> = (chain) => Promise.resolve(chain)
+): Promise<MemberAnswer<Redeemed>> {
+  const identity = { meshId: token.root, hostSeed: host.seed, networkKey: host.networkKey }
+  return requestAsNonMember(identity, addresses, async (request) => {
+    const { chain, name } = await takeSlot(token, host, request, 'named').catch((error: unknown) => {
+      // A release before 0.4.0 rejects the format.
+      if (errorData(error).code === 'token-malformed') return takeSlot(token, host, request, 'plain')
+      throw error
+    })
+    return { chain: await confirm(chain, request), name }
+  })
+}
+
+async function takeSlot(
+  token: Token,
+  host: JoiningHost,
+  request: Request,
+  format: JoinFormat
+): Promise<Redeemed> {
+  const { publicKey } = host.signer
+  const signer = signerOf(token.seed)
+  let slot = preferredSlot(token, publicKey, crypto)
+  // If the slot is taken, the answer names a free one. So the number of slots limits the attempts.
+  for (let attempt = 0; attempt <= token.invite.slots; attempt++) {
+    const answer = decodeJoinAnswer(
+      await request(encodeJoinRequest(token, signer, publicKey, slot, host.name, format))
+    )
+    if (answer.kind === 'refused') throw errorFrom(answer.error)
+    if (answer.kind === 'granted') {
+      const chain = verifyGrant(token, publicKey, answer.chain, crypto)
+      if (chain instanceof ViolinError) throw chain
+      return { chain, name: answer.name ?? host.name }
     }
+    slot = answer.free
+  }
+  throw new ViolinError(
+    'token-used-up',
+    'other hosts took all slots of the invite',
+    'ask an admin of the mesh for a new invite'
   )
 }

@@ -3,6 +3,7 @@ import { type Chain, inviteOf, isInvalidChain, slotOf, verifyChain } from '#core
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { answerJoinRequest, encodeJoinAnswer, type JoinAnswer, maxJoinBytes } from '#core/admission/join.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
+import { JoinGrants } from '#core/records/join-grants.ts'
 import { checkRenewRequest, grantRenewal, isRenewRequest, unconfirmedJoin } from '#core/records/renewal.ts'
 import { decodePromotion } from '#core/admission/promotion.ts'
 import { type Appeal, decodeAppeal, isAppealValid, maxAppealBytes } from '#core/records/revocation/appeal.ts'
@@ -27,12 +28,7 @@ export interface JoinServerParts extends RenewalClientParts {
 
 export class JoinServer {
   readonly #parts: JoinServerParts
-  /**
-   * Chains that this host granted, by invite and slot. They reserve the slots until the new hosts publish their
-   * records.
-   */
-  readonly #granted = new Map<PublicKey, Map<number, Chain>>()
-
+  readonly #grants = new JoinGrants()
   readonly #confirmation: JoinConfirmation
 
   constructor(parts: JoinServerParts) {
@@ -68,8 +64,22 @@ export class JoinServer {
 
   /** Returns the chain that this host granted to a joining host, which may not have published it yet; null: none. */
   grantedChain(host: PublicKey): Chain | null {
-    const chains = [...this.#granted.values()].flatMap((slots) => [...slots.values()])
-    return chains.find(({ subject }) => subject === host) ?? null
+    return this.#grants.chainOf(host)
+  }
+
+  /**
+   * Returns the used slots of an invite, with the host in each. An invite can outlast the record of a host that is off,
+   * so the last records and the renewed joins count, too.
+   */
+  usedSlots(token: PublicKey): ReadonlyMap<number, PublicKey> {
+    const { records, knownJoins } = this.#parts
+    const absent = [...records.former.absentHosts.map(({ chain }) => chain as Chain), ...knownJoins.chains]
+      .filter((chain) => records.set.chainOf(chain.subject) === null)
+      .flatMap((chain) => {
+        const claim = slotOf(chain)
+        return claim?.token === token ? [[claim.slot, chain.subject] as const] : []
+      })
+    return new Map([...absent, ...this.#grants.slots(token, records.now), ...records.set.usedSlots(token)])
   }
 
   /**
@@ -78,7 +88,10 @@ export class JoinServer {
    */
   async rememberJoins(token: PublicKey): Promise<void> {
     const { records, knownJoins } = this.#parts
-    const hosts = new Set([...this.#grantedSlots(token).values(), ...records.set.usedSlots(token).values()])
+    const hosts = new Set([
+      ...this.#grants.slots(token, records.now).values(),
+      ...records.set.usedSlots(token).values()
+    ])
     await knownJoins.add(
       [...hosts].flatMap((host) => records.set.chainOf(host) ?? this.grantedChain(host) ?? [])
     )
@@ -93,13 +106,15 @@ export class JoinServer {
         chain: host.chain,
         signer: host.identity.host,
         chainOf: (key) => chainOf(key, host, records),
-        usedSlots: (token) => new Map([...this.#grantedSlots(token), ...records.set.usedSlots(token)]),
+        usedSlots: (token) => this.usedSlots(token),
+        usedNames: (except) =>
+          this.#grants.usedNames(records.set, records.membership.hostRecords(), except, records.now),
         isRevoked: (chain) => records.set.isRevoked(chain)
       },
       records.now,
       crypto
     )
-    if (answer.kind === 'granted') this.#rememberGrant(answer.chain, from)
+    if (answer.kind === 'granted') this.#rememberGrant(answer, from)
     if (answer.kind === 'refused')
       this.#parts.log.info('refused a join', { peer: from, reason: answer.error.message })
     return answer
@@ -141,22 +156,16 @@ export class JoinServer {
     const { records, knownJoins } = this.#parts
     const slot = slotOf(chain)
     if (slot === null) return null
-    const granted = this.#granted.get(slot.token)?.get(slot.slot)?.subject
+    const granted = this.#grants.slots(slot.token, records.now).get(slot.slot)
     return knownJoins.holderOf(slot) ?? records.set.slotClaims.holderOf(slot) ?? granted ?? null
   }
 
-  #grantedSlots(token: PublicKey): ReadonlyMap<number, PublicKey> {
-    return new Map(Array.from(this.#granted.get(token) ?? [], ([slot, { subject }]) => [slot, subject]))
-  }
-
-  #rememberGrant(bytes: Uint8Array, host: HostId): void {
-    const chain = verifyChain(bytes, this.#parts.host.identity.mesh, crypto)
+  #rememberGrant({ chain: bytes, name }: Extract<JoinAnswer, { kind: 'granted' }>, from: HostId): void {
+    const { host, records, eventLog } = this.#parts
+    const chain = verifyChain(bytes, host.identity.mesh, crypto)
     if (isInvalidChain(chain)) return
-    const claim = slotOf(chain)
-    if (claim === null) return
-    const slots = this.#granted.get(claim.token) ?? new Map<number, Chain>()
-    this.#granted.set(claim.token, slots.set(claim.slot, chain))
-    this.#parts.eventLog.add('admitted', null, `${host} joined with an invite`)
+    this.#grants.add(chain, name ?? null, records.now)
+    eventLog.add('admitted', null, `${from} joined with an invite`)
   }
 }
 

@@ -4,6 +4,7 @@
  * has the slot.
  */
 import { type Chain, inviteOf, isInvalidChain, slotOf, verifyChain } from '#core/admission/chain.ts'
+import { isEphemeral } from '#core/admission/ephemeral.ts'
 import type { PublicKey, WallTime } from '#core/base/ids.ts'
 import { renewBeforeMs } from '#core/records/renewal.ts'
 import type { RecordSet } from '#core/records/set.ts'
@@ -39,9 +40,9 @@ export class KnownJoins {
     return this.#chains.has(host)
   }
 
-  /** Adds the chains that come from an invite. Other chains contain no information on how the host joined. */
+  /** Adds the chains that come from an invite. Others do not show how the host joined, or are never renewed. */
   async add(chains: readonly Chain[]): Promise<void> {
-    const joined = chains.filter((chain) => inviteOf(chain) !== null)
+    const joined = chains.filter((chain) => inviteOf(chain) !== null && !isEphemeral(chain))
     for (const chain of joined) this.#keep(chain)
     const changes = joined.map(({ subject, bytes }) => ({ section, key: subject, value: bytes }))
     await this.#store.write(changes, { sync: true })

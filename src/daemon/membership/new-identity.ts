@@ -8,6 +8,7 @@ import { removeGuestFiles } from '#process/folder-jail.ts'
 import { renameDurably } from '#process/durable.ts'
 import { openOrRepair } from '#store/level.ts'
 import { eventsFolderName, loadIdentity } from '../local/identity.ts'
+import { pendingJoinsName } from '../local/pending-joins-file.ts'
 import { joinMesh, nameOf } from './founding.ts'
 
 /**
@@ -23,7 +24,8 @@ const formerState = [
   'runs',
   'shared-notes',
   'snapshots',
-  eventsFolderName
+  eventsFolderName,
+  pendingJoinsName
 ]
 
 /** Joins with new keys, and changes the folder only if that succeeds. No daemon may run. Throws ViolinError. */

@@ -4,7 +4,13 @@
  */
 import { type Chain, isPermanent, issueFoundingChain } from '#core/admission/chain.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
-import { renewalGraceMs, encodeRenewRequest, rankRenewers, renewalState } from '#core/records/renewal.ts'
+import {
+  renewalGraceMs,
+  encodeRenewRequest,
+  needsRenewal,
+  rankRenewers,
+  renewalState
+} from '#core/records/renewal.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
 import type { Store } from '#store/contract.ts'
@@ -51,7 +57,7 @@ export class Renewal {
     const { host, records, mesh } = this.#parts
     const checkIfExpiring = (): void => {
       // A running check may have begun before the admin appeared.
-      if (!isPermanent(host.chain)) void (this.#checking ?? Promise.resolve()).then(() => this.check())
+      if (needsRenewal(host.chain)) void (this.#checking ?? Promise.resolve()).then(() => this.check())
     }
     records.onChange((changed) => {
       if (changed.some(({ kind, chain }) => kind === 'host' && chain?.role === 'admin')) checkIfExpiring()
@@ -74,15 +80,16 @@ export class Renewal {
     const { host, records, eventLog } = this.#parts
     if (localMembership(host, records) === 'revoked') return
     await this.#saveBootstrapAddresses()
-    if (!isPermanent(host.chain)) await this.#renewMembership()
+    if (needsRenewal(host.chain)) await this.#renewMembership()
     const ends = new Date(host.chain.endsAt).toISOString()
+    const isRenewable = needsRenewal(host.chain)
     this.#notices.report('', host.chain.endsAt, records.now, (isOver) =>
       eventLog.add(
         isOver ? 'membership-ended' : 'membership-ends',
         null,
         isOver
-          ? `the membership of this host expired on ${ends}; an admin can renew it for 90 days`
-          : `the membership of this host expires on ${ends}: no admin that can renew it is reachable`
+          ? `the membership of this host expired on ${ends}; ${isRenewable ? 'an admin can renew it for 90 days' : 'it was ephemeral'}`
+          : `the membership of this host expires on ${ends}: ${isRenewable ? 'no admin that can renew it is reachable' : 'it is ephemeral'}`
       )
     )
     // These steps come last, because both fail on a full disk, and this must not delay warnings of an expiry.

@@ -97,10 +97,10 @@ export class SlotRecovery {
     }
     const addresses = [...new Set([...memberAddresses, ...token.addresses])].slice(0, maxAsked)
     try {
-      const { answer } = await redeemInvite(token, self, addresses)
+      const { chain } = (await redeemInvite(token, self, addresses)).answer
       // The member granted the same slot that this host has lost.
-      if (slotOf(answer)?.slot === slotOf(host.chain)?.slot) return
-      await host.setMembership(answer)
+      if (slotOf(chain)?.slot === slotOf(host.chain)?.slot) return
+      await host.setMembership(chain)
     } catch (error: unknown) {
       if (!(error instanceof ViolinError) || !/^(token-|revoked$)/.test(error.code)) throw error
       this.#token = null

@@ -3,7 +3,7 @@
  * other hosts accept its frames. But only this host decides whether the port connects to one of its own devices.
  */
 import type { MachineDriver } from '#core/spec/drivers.ts'
-import { isAttached } from '#core/layout/doors.ts'
+import { isAttached, usesDhcp } from '#core/layout/doors.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -31,6 +31,14 @@ import type { Violins } from '../status/violins.ts'
 const attachTimeoutMs = 30_000
 /** Time limit for starting a vHost. */
 const vhostTimeoutMs = 120_000
+
+/** What can delay an attachment, with the remedy. */
+const obstacles = {
+  record: ['the version that lists it has not arrived', 'check the connections with `violin hosts`'],
+  device: ['its interface is not ready', 'see `violin events`'],
+  vswitch: ['it reaches no vSwitch', 'check that the other hosts run, and that their UDP ports are open'],
+  dhcp: ['no DHCP server answers', 'start one on the vLAN, or omit `--ip dhcp`']
+} as const
 
 export interface AttachmentsParts {
   readonly host: Host
@@ -247,6 +255,7 @@ export class Attachments {
   ): Promise<AttachedRow | null> {
     const { statuses, host, doors } = this.#parts
     const signal = AbortSignal.any([ends, AbortSignal.timeout(attachTimeoutMs)])
+    let obstacle: keyof typeof obstacles = 'record'
     for await (const latest of statuses.follow([host.identity.id], id, signal)) {
       const now = this.#entityOf(id, name)
       // If another owner signed the record, it may not have arrived yet.
@@ -261,9 +270,12 @@ export class Attachments {
         )
       const device = doors.deviceOf(id, name)
       const [nic] = now.entity.nics
-      const isConnected = state === 'running' && isSwitched(latest.get(host.identity.id), nic?.lan ?? '')
       const addresses = doors.addressesOf(id, name)
-      if (!isConnected || device === null || addresses === null) continue
+      obstacle = 'device'
+      if (state !== 'running' || device === null || addresses === null) continue
+      obstacle = 'vswitch'
+      if (!isSwitched(latest.get(host.identity.id), nic?.lan ?? '')) continue
+      obstacle = usesDhcp(now.entity, now.violin.spec?.lans ?? []) ? 'dhcp' : 'device'
       const ips = await Promise.race([addresses, onceAborted(signal)])
       if (ips === null) break
       return {
@@ -276,10 +288,11 @@ export class Attachments {
       }
     }
     if (ends.aborted) return null
+    const [reason, remedy] = obstacles[obstacle]
     throw new ViolinError(
       'timeout',
-      `this host is not attached after ${attachTimeoutMs / 1_000} s`,
-      'see `violin events`; with --ip dhcp the vLAN needs a DHCP server'
+      `this host is not attached after ${attachTimeoutMs / 1_000} s: ${reason}`,
+      remedy
     )
   }
 

@@ -21,6 +21,9 @@ import { NetworkUpkeep } from './network-upkeep.ts'
 import { Networks, type NetworksParts } from './networks.ts'
 import { Offers } from './offers.ts'
 import { OwnEntries } from './own-entries.ts'
+import { OwnName } from './own-name.ts'
+import { PendingJoins } from './pending-joins.ts'
+import type { RenameParts } from './rename.ts'
 import type { Status } from '../status/create.ts'
 
 interface Needs {
@@ -104,4 +107,14 @@ export function createNetworks(
     portals: needs.portals
   })
   return { offers, attachments, networks, joined, exits, admission, memberships, upkeep, entries }
+}
+
+/** Creates the parts that finish the joins of this host. The daemon starts them once it has published its record. */
+export function createJoining(
+  parts: RenameParts & Pick<HostNetworks, 'networks'> & Pick<Needs, 'dir'>,
+  cleanup: AsyncDisposableStack
+): { readonly ownName: OwnName; readonly pendingJoins: PendingJoins } {
+  const ownName = cleanup.adopt(new OwnName(parts), (one) => one.close())
+  const pendingJoins = cleanup.adopt(new PendingJoins({ ...parts, ownName }), (one) => one.close())
+  return { ownName, pendingJoins }
 }

@@ -1,14 +1,17 @@
 /** Changes this host's entry in a private network: through an owner if one is connected, otherwise by stating it. */
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
+import { assertAddressFor } from '#core/layout/admissions.ts'
 import { entryOf, offeredRoutes } from '#core/layout/networks.ts'
 import { needsApproval } from '#core/layout/stated-entries.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
+import type { Spec } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import { memberName, outdatedReason, ownerAway } from './absent-owner.ts'
 import type { Attachments, AttachmentsParts } from './attachments.ts'
-import type { Admitted, NetworkAdmission, OfferedNetwork } from './network-admission.ts'
+import type { Admitted } from './admission-queue.ts'
+import type { NetworkAdmission, OfferedNetwork, WantedEntry } from './network-admission.ts'
 import type { OwnEntries } from './own-entries.ts'
 
 const fetchTimeoutMs = 10_000
@@ -31,22 +34,24 @@ export async function fetchNetwork(
   return records.view.violins.get(id) ?? null
 }
 
-/** Returns this host's entry with these routes. `owners`: the hosts to ask; none: it is its own. Throws ViolinError. */
+/** Returns this host's entry, as it is wanted. `owners`: the hosts to ask; none: it is its own. Throws ViolinError. */
 export async function enterNetwork(
   parts: Parts,
   id: ViolinId,
-  routes: readonly string[],
+  wanted: WantedEntry,
   owners: readonly HostId[]
 ): Promise<Admitted> {
   const { admission, records, mesh, peers, entries } = parts
   const violin = records.view.violins.get(id)
+  const { routes, ip } = wanted
   const entry = entryOf(violin?.spec ?? null, mesh.self)
+  if (ip !== undefined && entry !== undefined) assertAddressFor(violin?.spec as Spec, mesh.self, ip)
   if (violin !== undefined && entry !== undefined && isDeepEqual(offeredRoutes(entry), routes))
     return { entity: entry.name, version: violin.version }
   const reason = reasonForOwner(parts, id, routes)
   const isPending = entries.pending(id) !== null
   const isOwnerThere = (): boolean => owners.length === 0 || owners.some((host) => mesh.isMember(host))
-  if (reason === null && (isPending || !isOwnerThere())) return stateEntry(parts, id, routes)
+  if (reason === null && (isPending || !isOwnerThere())) return stateEntry(parts, id, wanted)
   if (isPending) {
     await Promise.allSettled(owners.map((host) => peers.connect(host)))
     const names = owners.map((host) => memberName(peers, violin, host))
@@ -54,12 +59,12 @@ export async function enterNetwork(
     // The former entry would undo what the owner signs.
     await entries.state(id, entry?.name ?? parts.host.identity.name, routes)
   }
-  if (owners.length === 0) return admission.admit(id, mesh.self, routes)
+  if (owners.length === 0) return admission.admit(id, mesh.self, wanted)
   try {
-    return await admission.request(id, owners, routes, reason ?? '')
+    return await admission.request(id, owners, wanted, reason ?? '')
   } catch (error: unknown) {
     if (reason !== null || !['nobody-reachable', 'timeout'].includes(errorData(error).code)) throw error
-    return stateEntry(parts, id, routes)
+    return stateEntry(parts, id, wanted)
   }
 }
 
@@ -82,12 +87,12 @@ function reasonForOwner(
 async function stateEntry(
   { entries, host, peers, records }: Parts,
   id: ViolinId,
-  routes: readonly string[]
+  { routes, ip }: WantedEntry
 ): Promise<Admitted> {
   const { identity } = host
   const own = (): string | undefined => entryOf(entries.network(id)?.spec ?? null, identity.id)?.name
   for (let attempt = 0; attempt < maxStatements; attempt++) {
-    await entries.state(id, own() ?? identity.name, routes)
+    await entries.state(id, own() ?? identity.name, routes, ip)
     const entity = own()
     if (entity !== undefined) return { entity, version: entries.network(id)?.version ?? 0 }
   }

@@ -2,7 +2,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { entryOf, mayJoin } from '#core/layout/networks.ts'
-import type { ViolinView } from '#core/records/view.ts'
+import type { Member, ViolinView } from '#core/records/view.ts'
 import { memberName } from './absent-owner.ts'
 import type { AttachmentsParts } from './attachments.ts'
 import type { NetworkAdmission, OfferedNetwork } from './network-admission.ts'
@@ -40,7 +40,8 @@ export async function findNetwork(parts: Parts, wanted: string | undefined): Pro
   const [name, owner] = wanted?.split('@', 2) ?? []
   const end = performance.now() + findTimeoutMs
   for (;;) {
-    const offered = await admission.offered()
+    const answered = new Set([mesh.self])
+    const offered = await admission.offered(answered)
     const listing = [...records.view.violins.values()]
       .filter(
         ({ spec }) =>
@@ -65,20 +66,14 @@ export async function findNetwork(parts: Parts, wanted: string | undefined): Pro
     }
     const named = all.filter(
       (one) =>
-        (name === undefined ? one.open : one.name === name) &&
+        (name === undefined ? one.open : one.name === name || one.id === name) &&
         (owner === undefined || one.ownerName === owner)
     )
     if (named.length === 1) return named[0] as OfferedNetwork
     if (named.length > 1) throw severalNetworks(named)
     if (isLate || (all.length > 0 && mesh.members().length > 0)) {
-      const names = all.map((one) => one.name).join(', ')
-      throw new ViolinError(
-        'unknown-violin',
-        `no connected member has ${name === undefined ? 'a private network' : `the private network ${name}`}`,
-        names === ''
-          ? 'start a host of its owner or of a member, or create one: violin network create NAME'
-          : `choose one of ${names}, or start a host of its owner`
-      )
+      const isSilent = ({ host, body }: Member): boolean => !body.left && !answered.has(host)
+      throw noSuchNetwork(name, all, [...records.view.members.values()].some(isSilent))
     }
     await setTimeout(findAgainMs)
   }
@@ -96,6 +91,24 @@ export function knownNetworks({
     if (spec?.admit === undefined) return spec !== null && memberships.get(id) !== undefined
     return violins.isMine(violin) || entryOf(spec, host.identity.id) !== undefined
   })
+}
+
+/** Returns the error for a network that was not found. It is transient if only a silent member can have any network. */
+function noSuchNetwork(
+  name: string | undefined,
+  all: readonly OfferedNetwork[],
+  isAnySilent: boolean
+): ViolinError {
+  const names = all.map((one) => one.name).join(', ')
+  const cause = new ViolinError('nobody-reachable', 'a member did not answer', 'start it')
+  return new ViolinError(
+    'unknown-violin',
+    `no connected member has ${name === undefined ? 'a private network' : `the private network ${name}`}`,
+    names === ''
+      ? 'start a host of its owner or of a member, or create one: violin network create NAME'
+      : `choose one of ${names}, or start a host of its owner`,
+    isAnySilent && names === '' ? { cause } : {}
+  )
 }
 
 /** Returns the error for several matching networks. Lists them with their owners if their names are not unique. */

@@ -7,17 +7,10 @@ import { isHostId } from '#core/admission/host-id.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Shape } from '#core/base/fields.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
-import { withEntity } from '#core/layout/doors.ts'
-import {
-  checkOfferedRoutes,
-  entryOf,
-  maxOfferedRoutes,
-  mayJoin,
-  withOfferedRoutes
-} from '#core/layout/networks.ts'
-import { attachedEntity, freeName } from '#core/layout/attached-entity.ts'
+import type { Applicant } from '#core/layout/admissions.ts'
+import { checkOfferedRoutes, maxOfferedRoutes, mayJoin } from '#core/layout/networks.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import type { Spec, SpecEntity } from '#core/spec/spec.ts'
+import type { Spec } from '#core/spec/spec.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { hasCapability } from '#core/spec/capabilities.ts'
@@ -26,6 +19,7 @@ import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { memberName, ownerAway } from './absent-owner.ts'
+import { AdmissionQueue, type Admitted } from './admission-queue.ts'
 import type { Violins } from '../status/violins.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
 
@@ -57,20 +51,17 @@ const offeredNetworks = z.object({
 })
 const joinQuestion = z.strictObject({
   violin: violinId,
-  routes: z.array(z.string().max(64)).max(maxOfferedRoutes)
+  routes: z.array(z.string().max(64)).max(maxOfferedRoutes),
+  ip: z.string().max(64).exactOptional()
 })
 
-/** Result of adding a host to a network. */
-export interface Admitted {
-  /** The host's name in the network. */
-  readonly entity: string
-  /** First version of the record that contains the host. */
-  readonly version: number
-}
 const admitted = z.object({ entity: z.string().max(64), version: z.int() } satisfies Shape<Admitted>)
 
 const networksProtocol = jsonProtocol('networks', noQuestion, offeredNetworks)
 const networkJoinProtocol = jsonProtocol('network-join', joinQuestion, admitted)
+
+/** What a host asks for in a network. */
+export type WantedEntry = Pick<Applicant, 'routes' | 'ip'>
 
 /** A network that another member created. */
 export interface OfferedNetwork {
@@ -97,17 +88,19 @@ export interface NetworkAdmissionParts {
 
 export class NetworkAdmission {
   readonly #parts: NetworkAdmissionParts
+  readonly #queue: AdmissionQueue
 
   constructor(parts: NetworkAdmissionParts) {
     this.#parts = parts
+    this.#queue = new AdmissionQueue(parts)
     networksProtocol.serve(parts.mesh, (_, from) => Promise.resolve(this.#networksFor(from)))
-    networkJoinProtocol.serve(parts.mesh, ({ violin, routes }, from) =>
-      this.#admitMember(violin as ViolinId, from, routes)
+    networkJoinProtocol.serve(parts.mesh, ({ violin, ...wanted }, from) =>
+      this.#admitMember(violin as ViolinId, from, wanted)
     )
   }
 
-  /** Returns the networks of connected members. */
-  async offered(): Promise<readonly OfferedNetwork[]> {
+  /** Returns the networks of connected members. Adds the members that answer to `answered`. */
+  async offered(answered: Set<HostId> = new Set()): Promise<readonly OfferedNetwork[]> {
     const { mesh, peers } = this.#parts
     const signal = answerTimeout(listTimeoutMs)
     const answers = await Promise.all(
@@ -117,6 +110,7 @@ export class NetworkAdmission {
         .map(async (holder) => {
           // Hosts of earlier releases do not support this request.
           const answer = await networksProtocol.ask(mesh, holder, {}, signal).catch(() => null)
+          if (answer !== null) answered.add(holder)
           return (answer?.networks ?? []).map(({ ownedBy, ...one }) => ({
             ...one,
             id: one.id as ViolinId,
@@ -139,14 +133,14 @@ export class NetworkAdmission {
   async request(
     id: ViolinId,
     owners: readonly HostId[],
-    routes: readonly string[],
+    wanted: WantedEntry,
     reason: string
   ): Promise<Admitted> {
     const { mesh, peers, records } = this.#parts
     let refusal: unknown = null
     for (const owner of owners.toSorted((a, b) => Number(mesh.isMember(b)) - Number(mesh.isMember(a))))
       try {
-        return await this.#ask(owner, { violin: id, routes: [...routes] })
+        return await this.#ask(owner, { violin: id, ...wanted, routes: [...wanted.routes] })
       } catch (error: unknown) {
         if (errorData(error).code !== 'nobody-reachable') refusal ??= error
       }
@@ -156,11 +150,17 @@ export class NetworkAdmission {
 
   /** Asks again if the connection ended before the answer, because a second admission changes nothing. */
   async #ask(owner: HostId, question: z.infer<typeof joinQuestion>): Promise<Admitted> {
-    const { mesh, peers } = this.#parts
+    const { mesh, peers, records } = this.#parts
     for (let attempt = 1; ; attempt++) {
       await peers.connect(owner)
+      if (question.ip !== undefined && !records.hasCapability(owner, 'requestedAddresses'))
+        throw new ViolinError(
+          'refused',
+          `the older release on ${peers.nameOf(owner)} would choose another address`,
+          'upgrade violin there, or omit --ip'
+        )
       try {
-        return await networkJoinProtocol.ask(mesh, owner, question, AbortSignal.timeout(joinTimeoutMs))
+        return await networkJoinProtocol.ask(mesh, owner, question, answerTimeout(joinTimeoutMs))
       } catch (error: unknown) {
         // A refusal by the owner has no cause here.
         const isCutShort = (error as Error).cause !== undefined && errorData(error).code !== 'timeout'
@@ -170,25 +170,8 @@ export class NetworkAdmission {
   }
 
   /** Attaches a host to a network of this owner, or changes its routes there. Throws ViolinError. */
-  async admit(id: ViolinId, host: HostId, routes: readonly string[]): Promise<Admitted> {
-    const { changes, records, peers, self } = this.#parts
-    const by = host === self ? {} : { by: host }
-    const previous = records.view.violins.get(id)
-    let entity = ''
-    const violin = await changes.change(id, (spec) => {
-      const formerEntity = entryOf(spec, host)
-      const name = formerEntity?.name ?? freeName(spec, peers.nameOf(host))
-      entity = name
-      const [lan] = spec.lans
-      if (lan === undefined)
-        throw new ViolinError('unknown-lan', `${spec.name} has no vLAN`, 'add one to its file')
-      if (formerEntity !== undefined) return withChanged(spec, withOfferedRoutes(formerEntity, routes))
-      const attached = attachedEntity(spec, { name, driver: 'tap', lan: lan.name, host, ...by })
-      return withEntity(spec, withOfferedRoutes(attached, routes))
-    })
-    // Hosts that are unreachable now receive the new version later.
-    for await (const _ of changes.distribute(violin, previous ?? null)) continue
-    return { entity, version: violin.version }
+  admit(id: ViolinId, host: HostId, wanted: WantedEntry): Promise<Admitted> {
+    return this.#queue.admit(id, { host, name: this.#parts.peers.nameOf(host), ...wanted })
   }
 
   /** Returns the networks that a member may see: those of this owner, and those that it can join without one. */
@@ -224,24 +207,26 @@ export class NetworkAdmission {
     return spec.admit === undefined ? null : spec
   }
 
-  /** The record of a host that has just joined the mesh may be missing, and signing a version does not check such a host. */
-  async #assertEnforces(host: HostId, network: string): Promise<void> {
-    const { records, peers } = this.#parts
-    if (!records.view.members.has(host)) await records.sync.runInBackground(host)
-    if (!records.hasCapability(host, 'networkAccess'))
-      throw new ViolinError(
-        'refused',
-        `${peers.nameOf(host)} would not enforce the access rules of ${network}`,
-        'upgrade violin there, and join again'
-      )
-  }
-
-  async #admitMember(id: ViolinId, from: HostId, routes: readonly string[]): Promise<Admitted> {
+  async #admitMember(id: ViolinId, from: HostId, wanted: WantedEntry): Promise<Admitted> {
     const { records, peers, self } = this.#parts
+    // The record of a host that has just joined the mesh may be missing. It has the host's name and capabilities.
+    if (!records.view.members.has(from)) await records.sync.run(from, [], answerTimeout(listTimeoutMs))
+    if (!records.view.members.has(from))
+      throw new ViolinError(
+        'timeout',
+        `${peers.nameOf(self)} has no valid record of this host`,
+        'check the clock of this host, and join again'
+      )
     const violin = records.view.violins.get(id)
     const spec = this.#ownNetwork(violin)
-    if (spec?.access !== undefined) await this.#assertEnforces(from, spec.name)
-    if (spec !== null && mayJoin(spec, from)) return this.admit(id, from, checkOfferedRoutes(routes))
+    if (spec?.access !== undefined && !records.hasCapability(from, 'networkAccess'))
+      throw new ViolinError(
+        'refused',
+        `${peers.nameOf(from)} would not enforce the access rules of ${spec.name}`,
+        'upgrade violin there, and join again'
+      )
+    if (spec !== null && mayJoin(spec, from))
+      return this.admit(id, from, { ...wanted, routes: checkOfferedRoutes(wanted.routes) })
     throw needsOffer(violin?.name ?? 'the private network', peers.nameOf(self), peers.nameOf(from))
   }
 }
@@ -253,8 +238,4 @@ export function needsOffer(network: string, owner: string, host: string): Violin
     `${network} admits only hosts that its owner approves`,
     `run on ${owner}, and then join again: violin offer ${network}/lan --to ${host}`
   )
-}
-
-function withChanged(spec: Spec, changed: SpecEntity): Spec {
-  return { ...spec, entities: spec.entities.map((one) => (one.name === changed.name ? changed : one)) }
 }

@@ -15,6 +15,7 @@ const stored = z.object({
   admits: z.enum(['members', 'offered']).nullable(),
   routes: z.array(z.string()),
   acceptsRoutes: z.boolean(),
+  ip: z.string().exactOptional(),
   offersExit: z.boolean().exactOptional()
 })
 
@@ -29,6 +30,8 @@ export interface NetworkMembership {
   readonly routes: readonly string[]
   /** Whether this host uses the routes that other members advertise. */
   readonly acceptsRoutes: boolean
+  /** The address that this host has asked for; absent: none. */
+  readonly ip?: string
   /** Whether this host offers to be an exit; absent: it does not. */
   readonly offersExit?: boolean
 }

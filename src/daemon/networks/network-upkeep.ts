@@ -32,7 +32,8 @@ export class NetworkUpkeep {
   constructor(parts: Parts) {
     this.#parts = parts
     this.#unlisten = parts.records.onChange((changed) => {
-      if (changed.some(({ kind }) => kind !== 'runs')) this.check()
+      // No record changes when an ephemeral host leaves.
+      if (changed.length === 0 || changed.some(({ kind }) => kind !== 'runs')) this.check()
     })
   }
 

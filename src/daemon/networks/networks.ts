@@ -17,7 +17,7 @@ import { uniqueLocalPrefix, withIpv6 } from '#core/layout/network-ipv6.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { ViolinView } from '#core/records/view.ts'
-import type { NetworkOptions } from '#api/contract.ts'
+import type { JoinNetworkRequest, NetworkOptions } from '#api/contract.ts'
 import type { Progress } from '#api/results.ts'
 import { isIpv6Off } from '#syscalls/sockets/interfaces.ts'
 import { assertNoOverlap, ownRoutes } from '../doors/attached.ts'
@@ -50,7 +50,7 @@ export interface NetworksParts extends AttachmentsParts {
 }
 
 /** Options of this host in a network. */
-type Options = Pick<NetworkMembership, 'routes' | 'acceptsRoutes'>
+type Options = Pick<NetworkMembership, 'routes' | 'acceptsRoutes' | 'ip'>
 const noOptions: Options = { routes: [], acceptsRoutes: false }
 
 export class Networks {
@@ -111,10 +111,12 @@ export class Networks {
   }
 
   /** Attaches this host to a network, or changes its options there. Throws ViolinError. */
-  async *join(request: NetworkOptions & { readonly name?: string }): AsyncGenerator<Progress, void, void> {
+  async *join(request: JoinNetworkRequest): AsyncGenerator<Progress, void, void> {
     const { memberships, host, violins, records } = this.#parts
     assertHasDriver(host, 'tap')
-    const known = joinedOrOwned(this.#parts, request.name)
+    // A repeated join with an invite changes nothing, also if this host is in further networks by now.
+    const isPlain = Object.keys(request).length === 0
+    const known = joinedOrOwned(this.#parts, isPlain ? this.#joined()[0]?.id : request.name)
     if (known !== null) {
       const options = this.#optionsOf(request, memberships.get(known.id) ?? null)
       return yield* this.#enter(known.id, known.name, options, violins.isMine(known) ? [] : known.ownerHosts)
@@ -136,6 +138,15 @@ export class Networks {
     await using _held = records.hold(network.id)
     const fetched = await fetchNetwork(this.#parts, network)
     yield* this.#enter(network.id, network.name, options, fetched?.ownerHosts ?? [network.owner])
+  }
+
+  /** Returns whether this host has joined a network; without a name, any. */
+  hasJoined(name: string | undefined): boolean {
+    return this.#joined().some((violin) => name === undefined || name === violin.name || name === violin.id)
+  }
+
+  #joined(): ViolinView[] {
+    return knownNetworks(this.#parts).filter(({ id }) => this.#parts.memberships.get(id)?.entity != null)
   }
 
   /**
@@ -177,7 +188,8 @@ export class Networks {
       for await (const one of changes.delete(violin.id, timeoutMs)) if (one.kind === 'warning') yield one
       await memberships.delete(violin.id)
     } else {
-      await memberships.set(violin.id, { ...row, ...noOptions, offersExit: false, entity: null })
+      const { version, admits } = row
+      await memberships.set(violin.id, { version, admits, ...noOptions, offersExit: false, entity: null })
       const warning = row.entity === null ? null : await exitNetwork(this.#parts, violin, row.entity)
       if (warning !== null) yield { kind: 'warning', text: warning }
     }
@@ -243,7 +255,8 @@ export class Networks {
   ): AsyncGenerator<Progress, void, void> {
     const { memberships, doors, reconciler, attachments } = this.#parts
     const formerMembership = memberships.get(id)
-    const { entity, version } = await enterNetwork(this.#parts, id, options.routes, owners)
+    const wanted = { routes: options.routes, ...(options.ip === undefined ? {} : { ip: options.ip }) }
+    const { entity, version } = await enterNetwork(this.#parts, id, wanted, owners)
     const admits = formerMembership?.admits ?? null
     await memberships.set(id, { ...formerMembership, entity, version, admits, ...options })
     doors.reserve(id, entity, { reach: options.routes, isLeased: true })
@@ -260,7 +273,7 @@ export class Networks {
     yield { kind: 'done', text: `this host is ${entity} in the private network ${name}${place}` }
   }
 
-  #optionsOf({ routes, acceptRoutes }: NetworkOptions, formerOptions: Options | null): Options {
+  #optionsOf({ routes, acceptRoutes, ip }: JoinNetworkRequest, formerOptions: Options | null): Options {
     const offered = routes === undefined ? (formerOptions?.routes ?? []) : checkOfferedRoutes(routes)
     if (offered.length > 0 && readFileSync('/proc/sys/net/ipv4/ip_forward', 'latin1').trim() !== '1')
       throw new ViolinError(
@@ -268,7 +281,8 @@ export class Networks {
         'IP forwarding is disabled on this host, so the other members cannot reach the network behind it',
         'enable it: echo net.ipv4.ip_forward=1 >/etc/sysctl.d/60-violin.conf; sysctl --system'
       )
-    return { routes: offered, acceptsRoutes: acceptRoutes ?? formerOptions?.acceptsRoutes ?? false }
+    const acceptsRoutes = acceptRoutes ?? formerOptions?.acceptsRoutes ?? false
+    return { routes: offered, acceptsRoutes, ...(ip === undefined ? {} : { ip }) }
   }
 }
 

@@ -2,8 +2,10 @@
  * States this host's own entries in private networks, for changes that need no owner. Chooses again after a conflict, and
  * withdraws an entry once an owner has adopted it.
  */
+import { isEphemeral } from '#core/admission/ephemeral.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId, WallTime } from '#core/base/ids.ts'
+import { assertAddressFor } from '#core/layout/admissions.ts'
 import { entryOf } from '#core/layout/networks.ts'
 import { addressesOf, chooseEntry, entryState, type StatedEntry } from '#core/layout/stated-entries.ts'
 import type { NetworkView } from '#core/records/entries.ts'
@@ -72,13 +74,17 @@ export class OwnEntries {
     })
   }
 
-  /** States an entry with this name, or a similar one if it is taken. Throws ViolinError. */
-  state(id: ViolinId, name: string, routes: readonly string[]): Promise<void> {
+  /** States an entry with this name, or a similar one if it is taken. `ip`: the address of a new member. Throws ViolinError. */
+  state(id: ViolinId, name: string, routes: readonly string[], ip?: string): Promise<void> {
     return this.#inTurn(async () => {
       // Other hosts may have joined since the last exchange.
       await this.#exchange(id)
-      const current = entryOf(this.network(id)?.spec ?? null, this.#self)
-      await this.#state(id, { name, routes, addresses: current === undefined ? [] : addressesOf(current) })
+      const network = this.network(id)?.network
+      const current = entryOf(network?.effective ?? null, this.#self)
+      if (ip !== undefined && network !== undefined)
+        for (const spec of [network.effective, network.signed]) assertAddressFor(spec, this.#self, ip)
+      const addresses = current === undefined ? (ip === undefined ? [] : [ip]) : addressesOf(current)
+      await this.#state(id, { name, routes, addresses })
     })
   }
 
@@ -117,11 +123,18 @@ export class OwnEntries {
     const { now } = records
     const signer = host.identity.host
     const version = records.nextVersion('entry', signer.publicKey, body.violin)
-    const expiresAt = (now + maxLifetimeMs.entry) as WallTime
+    const expiresAt = Math.max(now + 1, this.#leaseEnd() ?? now + maxLifetimeMs.entry) as WallTime
     await records.publish(
       { kind: 'entry', version, issuedAt: now, expiresAt, body, chain: host.chain },
       signer
     )
+  }
+
+  /** Returns when the record of this host expires, if it is ephemeral. Its entries expire with it. */
+  #leaseEnd(): WallTime | null {
+    const { host, records } = this.#parts
+    if (!isEphemeral(host.chain)) return null
+    return records.set.get('host', host.chain.subject, '')?.expiresAt ?? records.now
   }
 
   /** Exchanges the records with the connected holders; returns whether one of them answered. */
@@ -168,7 +181,12 @@ export class OwnEntries {
     if (entry !== 'left' && state === 'displaced') return () => this.#chooseAgain(violin, entry)
     const isUnconfirmed = entry !== 'left' && !violin.network.confirmed.has(this.#self)
     if (isUnconfirmed && witnessesOf(this.#parts, violin).length > 0) return () => this.#confirm(id, entry)
-    if (isUpToDate(record, 'entry', record.body, host.chain, records.now)) return null
+    const leaseEnd = this.#leaseEnd()
+    const isCurrent =
+      leaseEnd === null
+        ? isUpToDate(record, 'entry', record.body, host.chain, records.now)
+        : record.expiresAt >= leaseEnd
+    if (isCurrent) return null
     return () => this.#publish(record.body).then(() => true)
   }
 

@@ -15,7 +15,7 @@ import type { JoinedNetworks } from './joined-networks.ts'
 import type { NetworkMemberships } from './network-memberships.ts'
 import type { OwnEntries } from './own-entries.ts'
 
-interface Parts extends Pick<
+export interface RenameParts extends Pick<
   AttachmentsParts,
   'host' | 'records' | 'mesh' | 'peers' | 'violins' | 'eventLog'
 > {
@@ -27,7 +27,7 @@ interface Parts extends Pick<
 }
 
 /** Changes nothing unless the name is free everywhere. Throws ViolinError. */
-export async function* renameHost(parts: Parts, name: string): AsyncGenerator<Progress, void, void> {
+export async function* renameHost(parts: RenameParts, name: string): AsyncGenerator<Progress, void, void> {
   const { host, records, mesh, departure, entries, eventLog } = parts
   const former = host.identity.name
   assertFreeInMesh(parts, name)
@@ -50,7 +50,7 @@ export async function* renameHost(parts: Parts, name: string): AsyncGenerator<Pr
   yield { kind: 'done', text: `this host is named ${name}` }
 }
 
-function assertFreeInMesh({ records, mesh }: Parts, name: string): void {
+function assertFreeInMesh({ records, mesh }: RenameParts, name: string): void {
   if (!isName(name))
     throw new ViolinError(
       'usage',
@@ -66,7 +66,7 @@ function assertFreeInMesh({ records, mesh }: Parts, name: string): void {
     )
 }
 
-function assertCanRename(parts: Parts, violin: ViolinView, entity: SpecEntity, name: string): void {
+function assertCanRename(parts: RenameParts, violin: ViolinView, entity: SpecEntity, name: string): void {
   const { entries, mesh, peers, records } = parts
   const { network, ownerHosts } = violin
   const owners = ownerHosts.map((owner) => memberName(peers, violin, owner)).join(' or ')
@@ -93,7 +93,7 @@ function assertCanRename(parts: Parts, violin: ViolinView, entity: SpecEntity, n
 }
 
 /** Waits until the interface is open under the new name, unless this host was detached for another reason. */
-async function reattach(parts: Parts, id: ViolinId, network: string): Promise<Progress> {
+async function reattach(parts: RenameParts, id: ViolinId, network: string): Promise<Progress> {
   const { attachments, joined, memberships } = parts
   await joined.updateNow()
   const entity = memberships.get(id)?.entity ?? null

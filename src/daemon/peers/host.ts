@@ -7,8 +7,7 @@ import { announceArchitecture } from '#core/layout/placement/image-needs.ts'
 import type { Acceleration } from '#core/spec/drivers.ts'
 import { findAcceleration } from '#process/qemu.ts'
 import { hostArchitecture } from '#images/architecture.ts'
-import { maxLifetimeMs } from '#core/records/record.ts'
-import { isUpToDate } from '#core/records/republish.ts'
+import { hostRecordEnd, isUpToDate } from '#core/records/republish.ts'
 import { followsFirstCandidatesOnly } from '#core/run/reconcile.ts'
 import { announcements } from '#core/spec/capabilities.ts'
 import { isLoopback } from '#mesh/addresses.ts'
@@ -184,7 +183,7 @@ export async function publishHostRecord(host: Host, records: Records, state: Hos
       kind: 'host',
       version: records.nextVersion('host', identity.host.publicKey, ''),
       issuedAt: now,
-      expiresAt: Math.min(now + maxLifetimeMs.host, chain.endsAt) as typeof now,
+      expiresAt: hostRecordEnd(chain, now),
       body,
       chain
     },

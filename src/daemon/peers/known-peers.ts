@@ -4,6 +4,7 @@
  * must prove its identity.
  */
 import * as z from 'zod'
+import { isEphemeral } from '#core/admission/ephemeral.ts'
 import { isHostId } from '#core/admission/host-id.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { peerOfAddress } from '#mesh/addresses.ts'
@@ -36,7 +37,7 @@ export function knownPeers(
   const addressesByPeer = new Map<HostId, Set<string>>()
   const { members } = records.view
   const add = (id: HostId, addresses: readonly string[]): void => {
-    if (members.get(id)?.body.left === true) return
+    if (members.get(id)?.body.left ?? records.membership.hasDeparted(id)) return
     const all = addressesByPeer.get(id) ?? new Set<string>()
     for (const address of addresses) all.add(address.includes('/p2p/') ? address : `${address}/p2p/${id}`)
     addressesByPeer.set(id, all)
@@ -76,6 +77,11 @@ export async function storeAddresses(
     await store.write([{ section: peersSection, key: peer, value: encodeJson(parsed.data) }])
 }
 
+/** Forgets the addresses of hosts that have left. */
+export function dropAddresses(store: Store, peers: readonly HostId[]): Promise<void> {
+  return store.write(peers.map((key) => ({ section: peersSection, key, value: null })))
+}
+
 function lastGoodAddress(store: Store, peer: HostId): readonly string[] {
   const value = store.get(peersSection, peer)
   return value === null ? [] : storedAddresses(value).slice(0, 1)
@@ -91,6 +97,7 @@ export function bootstrapAddresses(host: Pick<Host, 'identity' | 'addresses'>, r
   const rank = (role: string, links: number): number => (role === 'admin' ? links : Infinity)
   const others = [...members.values()]
     .filter(({ host: id, body }) => id !== host.identity.id && !body.left && body.addresses.length > 0)
+    .filter(({ record }) => !isEphemeral(record.chain))
     .map(({ host: id, body, role, record }) => ({
       id,
       addresses: body.addresses.map((address) => withPeerId(id, address)),

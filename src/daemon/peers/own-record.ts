@@ -1,4 +1,5 @@
 /** Keeps this host's record current, in the mesh and in the DHT. */
+import { absenceOf, leaseFor } from '#core/admission/ephemeral.ts'
 import { errorData } from '#core/base/errors.ts'
 import type { Log } from '#core/base/log.ts'
 import { mayBeQuiet, QuietRounds } from '#core/records/quiet.ts'
@@ -29,19 +30,29 @@ export class OwnRecord {
   readonly #startedAt = performance.now()
   readonly #announcements = new QuietRounds(quietAnnounceMs)
   #attemptsLeft = maxAttempts
-  readonly close: () => void
+  readonly #unlisten: () => void
+  readonly #leaseTimer: NodeJS.Timeout | undefined
 
   constructor(parts: Parts) {
     this.#parts = parts
     const { host, records, log } = parts
+    const publish = (): void => {
+      this.publish().catch((error: unknown) =>
+        log.warn('host record not published', { reason: errorData(error).message })
+      )
+    }
     // The watchers of this host must know at once that it runs something which can fail over.
-    this.close = records.onChange((changed) => {
+    this.#unlisten = records.onChange((changed) => {
       if (!changed.some(({ kind }) => kind === 'violin')) return
-      if (records.isQuiet && !mayBeQuiet(records.view, host.identity.id))
-        this.publish().catch((error: unknown) =>
-          log.warn('host record not published', { reason: errorData(error).message })
-        )
+      if (records.isQuiet && !mayBeQuiet(records.view, host.identity.id)) publish()
     })
+    const absenceMs = absenceOf(host.chain)
+    if (absenceMs !== null) this.#leaseTimer = setInterval(publish, leaseFor(absenceMs).checkEveryMs)
+  }
+
+  close(): void {
+    this.#unlisten()
+    clearInterval(this.#leaseTimer)
   }
 
   /** Publishes the record if it changed, and stores it in the DHT; returns whether it changed. */

@@ -17,7 +17,7 @@ import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { type Host, localMembership } from './host.ts'
 import type { Records } from '../records/records.ts'
-import { storeAddresses, withLastGood } from './known-peers.ts'
+import { dropAddresses, storeAddresses, withLastGood } from './known-peers.ts'
 import { Coordinates } from './coordinates.ts'
 import { LivenessMonitor } from './liveness.ts'
 
@@ -81,6 +81,11 @@ export class Peers {
         this.#disconnectNonMembers()
       }
       for (const { body } of hosts) this.#connectInSmallMesh(body.host)
+      const departed = hosts
+        .map(({ body }) => body.host)
+        .filter((id) => options.records.membership.hasDeparted(id))
+      // After a failure, the addresses only cause needless dials.
+      if (departed.length > 0) dropAddresses(options.store, departed).catch(() => undefined)
     })
   }
 
@@ -166,9 +171,9 @@ export class Peers {
   }
 
   stateOf(host: HostId): HostRow['state'] {
-    const { view, former } = this.#options.records
+    const { view, former, membership } = this.#options.records
     const member = view.members.get(host)
-    if (member?.body.left === true) return 'left'
+    if (member?.body.left ?? membership.hasDeparted(host)) return 'left'
     const key = member === undefined && !this.isConnected(host) ? publicKeyOf(host) : null
     if (key !== null && former.hostOf(key) !== null && !this.isRevoked(host)) return 'dead'
     return this.#liveness.stateOf(host)

@@ -1,9 +1,11 @@
 /**
  * Keeps the expired and revoked records that this host may still need. They stay in its store, and no other host receives
  * them. A host that is off for 30 days has no valid record, but an admin must be able to find and revoke it. And when a
- * revocation is overruled, no other host may have the records that it removed.
+ * revocation is overruled, no other host may have the records that it removed. The record of an ephemeral host shows that
+ * it has left, while a VIOLIN still names it.
  */
 import { type Chain, isPermanent } from '#core/admission/chain.ts'
+import { isEphemeral } from '#core/admission/ephemeral.ts'
 import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
 import type { HostRecord, SignedRecord, ViolinRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
@@ -31,7 +33,17 @@ export class FormerRecords {
   /** Hosts that are revoked only through another one may be invented, in any number. */
   #isNeeded({ author, chain, body }: HostRecord): boolean {
     const revocation = this.#set.revocationOf(chain)
-    return revocation === null ? isPermanent(chain as Chain) && !body.left : revocation.body.key === author
+    if (revocation !== null) return revocation.body.key === author
+    return isEphemeral(chain) || (isPermanent(chain as Chain) && !body.left)
+  }
+
+  /** Forgets the ephemeral hosts that have left and are not named any more; returns their records. */
+  dropDeparted(isNamed: (host: HostId) => boolean): readonly HostRecord[] {
+    const dropped = this.#notRevoked
+      .filter((record) => record.kind === 'host')
+      .filter(({ chain, body }) => isEphemeral(chain) && !isNamed(body.host))
+    for (const record of dropped) this.replace(record)
+    return dropped
   }
 
   /** Forgets the former version of a record that was accepted. */
@@ -47,7 +59,7 @@ export class FormerRecords {
   get absentHosts(): readonly HostRecord[] {
     return this.#notRevoked
       .filter((record) => record.kind === 'host')
-      .filter(({ body }) => body.host !== this.#self)
+      .filter(({ body, chain }) => body.host !== this.#self && !isEphemeral(chain))
   }
 
   get revokedHosts(): readonly HostRecord[] {

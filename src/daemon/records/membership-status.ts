@@ -3,6 +3,7 @@
  * presented when they connected.
  */
 import { type Chain, isInvalidChain, verifyChain } from '#core/admission/chain.ts'
+import { isEphemeral } from '#core/admission/ephemeral.ts'
 import { hostIdOf, publicKeyOf } from '#core/admission/host-id.ts'
 import { keepsSlot, displacingHost } from '#core/admission/slot.ts'
 import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
@@ -22,6 +23,8 @@ export interface MembershipStatusOptions {
   readonly view: () => MeshView
   readonly now: () => WallTime
   readonly isConnected: (host: HostId) => boolean
+  /** Returns whether this daemon has had the time to replace the records that expired while it was off. */
+  readonly isCaughtUp: () => boolean
 }
 
 export class MembershipStatus {
@@ -45,8 +48,13 @@ export class MembershipStatus {
     const chain = verifyChain(presented, this.#set.root, crypto)
     if (isInvalidChain(chain) || chain.kind !== 'host' || chain.host !== peer) return false
     const { view, now } = this.#options
+    // An ephemeral host that has left can return as if it joined again.
+    const isShutOut = isEphemeral(chain) && this.#set.isInviteCancelled(chain) && !view().members.has(peer)
     const isMember =
-      chain.endsAt > now() && !this.#set.isRevoked(chain) && keepsSlot(chain, view().slotWinners)
+      chain.endsAt > now() &&
+      !this.#set.isRevoked(chain) &&
+      keepsSlot(chain, view().slotWinners) &&
+      !isShutOut
     if (isMember) this.#rememberPresented(peer, chain)
     return isMember
   }
@@ -62,6 +70,15 @@ export class MembershipStatus {
   chainOf(host: PublicKey): Chain | null {
     const last = this.#options.former.hostOf(host)?.chain
     return this.#set.chainOf(host) ?? this.#presented.get(hostIdOf(host)) ?? last ?? null
+  }
+
+  /** Returns whether a host is ephemeral, and has been absent for so long that it has left. */
+  hasDeparted(host: HostId): boolean {
+    const { former, now, isConnected, isCaughtUp } = this.#options
+    const key = publicKeyOf(host)
+    const record = key === null ? null : (this.#set.get('host', key, '') ?? former.hostOf(key))
+    if (record === null || record.endsAt > now()) return false
+    return isEphemeral(record.chain) && !isConnected(host) && isCaughtUp()
   }
 
   /** Returns the record of each member; for a member that has been off for long, its last one. */

@@ -4,6 +4,7 @@
  */
 import { type GossipMessage, recordInGossip } from '#core/records/delta.ts'
 import type { Chain } from '#core/admission/chain.ts'
+import { isEphemeral } from '#core/admission/ephemeral.ts'
 import { publicKeyOf } from '#core/admission/host-id.ts'
 import { claimSameSlot } from '#core/admission/slot.ts'
 import { ViolinError } from '#core/base/errors.ts'
@@ -25,6 +26,7 @@ import {
 } from '#core/records/record.ts'
 import { type MergeResult, RecordSet } from '#core/records/set.ts'
 import type { SyncResult } from '#core/records/sync.ts'
+import { expiringBy } from '#core/records/tree.ts'
 import { type MeshView, viewRecords } from '#core/records/view.ts'
 import type { Mesh, Verdict } from '#mesh/contract.ts'
 import { hasCapability, type HostCapability } from '#core/spec/capabilities.ts'
@@ -47,6 +49,8 @@ import { describeLost, SupersededVersions } from './superseded-versions.ts'
 
 /** Interval for synchronising with a random neighbour, which limits the delay of records that gossip lost. */
 const syncEveryMs = 3_000
+/** Intervals after the start in which no ephemeral host counts as departed. Members dial a missing one every 15 s. */
+const catchUpTicks = 10
 /**
  * Maximum number of synchronised records that are gossiped on. More records mean the first synchronisation of a new
  * host.
@@ -92,6 +96,8 @@ export class Records {
   #mesh: Mesh | null = null
   #view: { readonly revision: number; readonly at: WallTime; readonly view: MeshView } | null = null
   #timer: NodeJS.Timeout | null = null
+  #expiryCheckedAt = 0
+  #ticks = 0
 
   /** Loads the store; merging drops records that expired meanwhile. */
   constructor(options: RecordsOptions) {
@@ -102,7 +108,8 @@ export class Records {
       former: this.former,
       view: () => this.view,
       now: () => this.now,
-      isConnected: (host) => this.#mesh?.isMember(host) === true
+      isConnected: (host) => this.#mesh?.isMember(host) === true,
+      isCaughtUp: () => this.#ticks >= catchUpTicks
     })
     this.#self = options.self
     this.#wallNow = options.wallNow ?? ((): WallTime => Date.now() as WallTime)
@@ -376,15 +383,34 @@ export class Records {
     // The clock became right or wrong: listeners apply the changes that waited for a right clock.
     if (this.#clocks.report()) this.#notify([])
     if (!this.clockIsWrong) this.#forgetEnded()
+    this.#notifyOfExpiry()
     // A clock in doubt needs the times of several neighbours.
     const isClockRight = Math.abs(this.clockAheadMs ?? Infinity) <= maxClockErrorMs
     if (this.#syncRounds.take(this.isQuiet && isClockRight, performance.now()))
       this.sync.runWithRandomMember()
   }
 
+  /** Expired records leave the view some minutes before they leave the set, and ephemeral hosts with them. */
+  #notifyOfExpiry(): void {
+    const { now } = this
+    const since = this.#expiryCheckedAt
+    this.#expiryCheckedAt = now
+    const isDue = ({ endsAt }: SignedRecord): boolean => since < endsAt && endsAt <= now
+    const expired = [...expiringBy(this.set.tree('hosts'), now)].filter(isDue)
+    if (++this.#ticks === catchUpTicks || expired.some(({ chain }) => isEphemeral(chain))) this.#notify([])
+  }
+
   #forgetEnded(): void {
     const ended = this.set.removeExpired(this.now)
     if (ended.length > 0) void this.#changed([], ended, false)
+    const departed = this.former.dropDeparted((host) =>
+      [...this.view.violins.values()].some(({ holders }) => holders.has(host))
+    )
+    if (departed.length > 0)
+      void this.#store.write(
+        departed.map((record) => ({ key: storeKey(record), value: null })),
+        false
+      )
     if (this.clockAheadMs === null) return
     for (const { record, removed } of this.#loader.retryPostponed())
       void this.#changed([record], removed, false)

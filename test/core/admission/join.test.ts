@@ -57,7 +57,9 @@ test('offers a free slot in place of a taken one, and reports an invite without 
   const { token } = invite(first, 'token', { slots: 3 })
   const other = signerFor('other').publicKey
   const answer = ask(token, 'one', witnessOf(first, new Map([[2, other]])), 2)
-  assert.deepEqual(answer, { kind: 'slot-taken', free: 0 })
+  assert.ok(answer.kind === 'slot-taken' && answer.free < 2)
+  const own = new Map([[1, signerFor('one').publicKey]])
+  assert.deepEqual(ask(token, 'one', witnessOf(first, own), 0), { kind: 'slot-taken', free: 1 })
   assert.equal(ask(token, 'one', witnessOf(first, new Map([[2, other]])), 0).kind, 'granted')
   const full = new Map([0, 1, 2].map((slot): [number, PublicKey] => [slot, other]))
   assert.equal(refusal(ask(token, 'one', witnessOf(first, full), 1)), 'token-used-up')

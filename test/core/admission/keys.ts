@@ -106,6 +106,7 @@ export function witnessOf(host: TestHost, used: ReadonlyMap<number, PublicKey> =
     signer: host.signer,
     chainOf: (key) => known.get(key) ?? null,
     usedSlots: () => used,
+    usedNames: () => new Set(),
     isRevoked: () => false
   }
 }

@@ -103,7 +103,7 @@ test('plain members cannot create invites, and admins only within the limits', (
   assert.throws(() => mint(first, { slots: 0 }), ViolinError)
   assert.throws(() => mint(first, { slots: 1.5 }), ViolinError)
   assert.throws(() => mint(first, { redeemBy: start }), ViolinError)
-  assert.throws(() => mint(first, { redeemBy: after(31 * dayMs) }), ViolinError)
+  assert.throws(() => mint(first, { redeemBy: after(367 * dayMs) }), ViolinError)
   assert.throws(() => mint(first, { for: '12D3KooWnobody' }), ViolinError)
   assert.ok(mint(first, {}))
 })

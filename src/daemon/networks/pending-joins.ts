@@ -1,0 +1,205 @@
+/** Finishes the joins of private networks that commands began, also after the command or the daemon has ended. */
+import { setTimeout } from 'node:timers/promises'
+import { isEphemeral } from '#core/admission/ephemeral.ts'
+import { errorData, isTransient, ViolinError } from '#core/base/errors.ts'
+import { entryOf } from '#core/layout/networks.ts'
+import type { JoinNetworkRequest } from '#api/contract.ts'
+import type { Progress } from '#api/results.ts'
+import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
+import type { EventLog } from '../events/event-log.ts'
+import { Backoff } from '../local/backoff.ts'
+import {
+  joinPatienceMs,
+  loadPendingJoins,
+  pendingJoin,
+  type PendingJoin,
+  savePendingJoins
+} from '../local/pending-joins-file.ts'
+import { finishJoin, type FinishJoinParts } from './finish-join.ts'
+import type { NetworkMemberships } from './network-memberships.ts'
+import type { Networks } from './networks.ts'
+import type { OwnEntries } from './own-entries.ts'
+
+/** Longest pause of a command between two attempts. */
+const maxPauseMs = 2_000
+
+interface Parts extends FinishJoinParts {
+  readonly dir: string
+  readonly networks: Pick<Networks, 'join' | 'leave' | 'hasJoined'>
+  readonly memberships: NetworkMemberships
+  readonly entries: Pick<OwnEntries, 'pending'>
+  readonly eventLog: EventLog
+}
+
+/** Identifies a join: the name of its network, or empty for the network of an invite. */
+const keyOf = ({ name = '' }: JoinNetworkRequest): string => name
+
+export class PendingJoins {
+  readonly #parts: Parts
+  readonly #joins = new Map<string, PendingJoin>()
+  /** The running attempt of each join; never rejects. */
+  readonly #attempts = new Map<string, Promise<void>>()
+  /** The steps of the daemon's last attempt of each join, for the command that waits for it. */
+  readonly #steps = new Map<string, Progress[]>()
+  readonly #backoff = new Backoff<string>(() => this.#resume())
+  readonly #started = Promise.withResolvers<void>()
+  /** Networks that this ephemeral host has asked for again. Without records it asks once: one may have been deleted. */
+  readonly #searched = new Set<string>()
+  /** The write that started last; never rejects. */
+  #saving: Promise<void> = Promise.resolve()
+  #unlisten: () => void = () => undefined
+  #isClosed = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Resumes the stored joins. Commands wait for this. */
+  async start(): Promise<void> {
+    const { dir, host, records } = this.#parts
+    for (const join of await loadPendingJoins(dir)) this.#joins.set(keyOf(join.request), join)
+    if (isEphemeral(host.chain)) this.#unlisten = records.onChange(() => this.#returnAfterAbsence())
+    this.#started.resolve()
+    this.#resume()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#unlisten()
+    this.#backoff.close()
+  }
+
+  /** Joins a network for a command, which waits while members are busy. Throws ViolinError. */
+  async *join(request: JoinNetworkRequest): AsyncGenerator<Progress, void, void> {
+    const key = keyOf(request)
+    const deadline = answerTimeout(joinPatienceMs)
+    using _turn = await this.#turn(key)
+    if (!this.#joins.has(key)) yield* this.#steps.get(key) ?? []
+    this.#steps.delete(key)
+    if (this.#joins.has(key) || !this.#parts.networks.hasJoined(request.name))
+      await this.#set(key, pendingJoin(request))
+    for (;;)
+      try {
+        return yield* this.#attempt(request)
+      } catch (error: unknown) {
+        if (!isTransient(error)) throw error
+        const { code, message, remedy } = errorData(error)
+        // With an invite, a member has just answered. Otherwise those that are needed may be off for long.
+        if (deadline.aborted || this.#isClosed || (key !== '' && code !== 'timeout'))
+          throw this.#joins.has(key)
+            ? new ViolinError(code, message, `${remedy}; the daemon keeps trying`)
+            : error
+        yield { kind: 'waiting', text: `trying again: ${message}` }
+        await setTimeout(Math.random() * maxPauseMs)
+      }
+  }
+
+  /** Leaves a network, or ends the attempts to join it. Throws ViolinError. */
+  async *leave(name: string): AsyncGenerator<Progress, void, void> {
+    const { networks } = this.#parts
+    await this.#started.promise
+    const keys = [name, ''].filter((key) => this.#joins.has(key))
+    for (const key of keys) {
+      using _turn = await this.#turn(key)
+      await this.#set(key, null)
+    }
+    if (keys.length === 0 || networks.hasJoined(name)) yield* networks.leave(name)
+    else yield { kind: 'done', text: `this host no longer tries to join ${name}` }
+  }
+
+  /** Tries once. The join stays pending only after a transient error, or if the caller leaves. */
+  async *#attempt(request: JoinNetworkRequest): AsyncGenerator<Progress, void, void> {
+    try {
+      // The owner gives this host the name in its record, so that must be final.
+      await finishJoin(this.#parts)
+      for await (const row of this.#parts.networks.join(request)) {
+        if (row.kind === 'done') await this.#set(keyOf(request), null)
+        yield row
+      }
+    } catch (error: unknown) {
+      // A daemon that stops makes its attempts fail.
+      if (!isTransient(error) && !this.#isClosed) await this.#set(keyOf(request), null)
+      throw error
+    }
+  }
+
+  /** Waits until no other attempt of a join runs. After the disposal, the daemon continues a join that is still pending. */
+  async #turn(key: string): Promise<Disposable> {
+    await this.#started.promise
+    while (this.#attempts.has(key)) await this.#attempts.get(key)
+    const ended = Promise.withResolvers<void>()
+    this.#attempts.set(key, ended.promise)
+    const end = (): void => {
+      this.#attempts.delete(key)
+      if (this.#joins.has(key)) this.#backoff.failed(key)
+      ended.resolve()
+    }
+    return { [Symbol.dispose]: end }
+  }
+
+  #resume(): void {
+    for (const key of this.#joins.keys())
+      if (!this.#attempts.has(key) && !this.#backoff.isWaiting(key)) void this.#continue(key)
+  }
+
+  async #continue(key: string): Promise<void> {
+    const { eventLog } = this.#parts
+    using _turn = await this.#turn(key)
+    const join = this.#joins.get(key)
+    if (join === undefined || this.#isClosed) return
+    const steps: Progress[] = []
+    this.#steps.set(key, steps)
+    try {
+      if (Date.now() > join.until)
+        throw new ViolinError('refused', 'no attempt succeeded in a day', 'join again')
+      for await (const row of this.#attempt(join.request))
+        if (row.kind === 'done') eventLog.add('network-joined', null, row.text)
+        else if (row.kind === 'step') steps.push(row)
+    } catch (error: unknown) {
+      if (isTransient(error) || this.#isClosed) return
+      const { message, remedy } = errorData(error)
+      eventLog.add(
+        'network-not-joined',
+        null,
+        `${key || 'the private network'} was not joined: ${message}; ${remedy}`
+      )
+      // After a failure, the next daemon gives up again.
+      await this.#set(key, null).catch(() => undefined)
+    }
+  }
+
+  /** Joins the networks again that dropped this ephemeral host while it was out of reach. */
+  #returnAfterAbsence(): void {
+    const { host, records, memberships, entries } = this.#parts
+    for (const [id, { entity, version, routes, acceptsRoutes, ip }] of memberships.all()) {
+      const violin = records.view.violins.get(id)
+      const isDropped =
+        violin === undefined
+          ? !this.#searched.has(id)
+          : violin.spec !== null &&
+            violin.version >= version &&
+            entryOf(violin.spec, host.identity.id) === undefined
+      if (entity === null || !isDropped || this.#attempts.size > 0 || entries.pending(id) !== null) continue
+      this.#searched.add(id)
+      const request = {
+        name: violin?.name ?? id,
+        routes,
+        acceptRoutes: acceptsRoutes,
+        ...(ip === undefined ? {} : { ip })
+      }
+      if (this.#joins.has(request.name)) continue
+      // The join continues in memory.
+      this.#set(request.name, pendingJoin(request)).catch(() => undefined)
+      this.#backoff.failed(request.name)
+    }
+  }
+
+  /** Stores or removes a join. */
+  async #set(key: string, join: PendingJoin | null): Promise<void> {
+    if (join !== null) this.#joins.set(key, join)
+    else if (!this.#joins.delete(key)) return
+    const saved = this.#saving.then(() => savePendingJoins(this.#parts.dir, [...this.#joins.values()]))
+    this.#saving = saved.catch(() => undefined)
+    await saved
+  }
+}
