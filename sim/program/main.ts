@@ -2,6 +2,7 @@
 import { exit, runProgram } from '#process/program.ts'
 import { idleCommand } from './idle.ts'
 import { listCommand } from './list.ts'
+import { joinsCommand } from './joins.ts'
 import { membersCommand } from './members.ts'
 import { runCommand } from './run.ts'
 import { reportCommand } from './report.ts'
@@ -32,6 +33,8 @@ function run(options: Options): number | Promise<number> {
       return swarmCommand(options)
     case 'years':
       return yearsCommand(options)
+    case 'joins':
+      return joinsCommand(options)
     case 'members':
       return membersCommand(options)
     case 'idle':

@@ -20,7 +20,17 @@ export class UsageError extends Error {
 }
 
 export interface Options {
-  readonly command: 'run' | 'swarm' | 'absences' | 'years' | 'members' | 'idle' | 'report' | 'list' | 'help'
+  readonly command:
+    | 'run'
+    | 'swarm'
+    | 'absences'
+    | 'years'
+    | 'members'
+    | 'joins'
+    | 'idle'
+    | 'report'
+    | 'list'
+    | 'help'
   /** Name or file of the scenario, for `run`. */
   readonly scenario: string
   /** Null: random. */
@@ -43,6 +53,7 @@ const allowedOptions: Record<Options['command'], readonly string[]> = {
   absences: ['hosts', 'seed', 'seeds', 'seconds', 'plant'],
   years: ['hosts', 'seed'],
   members: ['hosts', 'seed'],
+  joins: ['hosts', 'seed'],
   idle: ['hosts', 'seed'],
   report: ['only', 'long', 'html'],
   list: [],
@@ -58,6 +69,7 @@ export function parseOptions(args: readonly string[]): Options {
     word === 'absences' ||
     word === 'years' ||
     word === 'members' ||
+    word === 'joins' ||
     word === 'idle' ||
     word === 'report' ||
     word === 'list' ||
@@ -127,6 +139,7 @@ function checkScenario(name: string): void {
     'absences',
     'years',
     'members',
+    'joins',
     'idle',
     'report',
     'list'
@@ -160,6 +173,8 @@ export const help: string = `violin-sim: virtual meshes that run VIOLIN's own co
       The same for one vLAN of 9 to N hosts, any of which are off, cut away or restarted.
   violin-sim years [--hosts N] [--seed N|random] [--json]
       Play five years of a mesh that loses its founder, with partitions and hostile members.
+  violin-sim joins [--hosts N] [--seed N|random] [--json]
+      Let hosts join one private network at once, with one invite (default: 1,000 hosts).
   violin-sim members [--hosts N] [--seed N|random] [--json]
       Let all hosts join one private network, and measure what a change costs.
   violin-sim idle [--hosts N] [--seed N|random] [--json]
