@@ -4,11 +4,12 @@ import * as fc from 'fast-check'
 import { DropCounters } from '#frame/drops.ts'
 import { maxFrameBytes } from '#frame/ethernet.ts'
 import { type DatagramSink, dataHeaderBytes, Packer } from '#frame/trunk/packer.ts'
-import { assemblyBytes, FragmentPool, reorderWindow, Unpacker } from '#frame/trunk/unpacker.ts'
+import { FragmentPool } from '#frame/trunk/fragment-pool.ts'
+import { assemblyBytes, Unpacker } from '#frame/trunk/unpacker.ts'
 
 /** A packer whose datagrams are collected, and an unpacker to receive them. */
 class Bench implements DatagramSink {
-  readonly memory = new Uint8Array(1 << 20)
+  readonly memory = new Uint8Array(1 << 21)
   readonly view = new DataView(this.memory.buffer)
   readonly datagrams: Uint8Array[] = []
   readonly received: string[] = []
@@ -100,18 +101,39 @@ test('the longest frame passes in reordered datagrams of the base size', () => {
 test('datagrams reordered within the window deliver each frame once', () => {
   fc.assert(
     fc.property(frames, plaintext, fc.infiniteStream(fc.nat()), (list, bytes, order) => {
-      const bench = new Bench(bytes)
+      const bench = new Bench(bytes, 2_048)
       const sent = list.map((frame) => bench.send(frame.bytes, frame.tag))
       bench.packer.flush()
       const shuffled = bench.datagrams
-        .slice(0, reorderWindow)
         .map((datagram) => ({ datagram, key: order.next().value as number }))
         .toSorted((left, right) => left.key - right.key)
       for (const { datagram } of shuffled) bench.receive(datagram)
-      const expected = bench.datagrams.length <= reorderWindow ? sent : null
-      if (expected !== null) assert.deepEqual(bench.received.toSorted(), expected.toSorted())
+      assert.deepEqual(bench.received.toSorted(), sent.toSorted())
     })
   )
+})
+
+for (const overtakers of [200, 4_000])
+  test(`loses no frame if ${overtakers} datagrams overtake every twentieth one`, () => {
+    const bench = new Bench(100, 1_024)
+    const sent = Array.from({ length: 10_000 }, (_, i) => bench.send(new Uint8Array(97).fill(i), 1 + i))
+    bench.packer.flush()
+    const arrivals = bench.datagrams
+      .map((datagram, i) => ({ datagram, turn: i % 20 === 7 ? i + overtakers : i }))
+      .toSorted((left, right) => left.turn - right.turn)
+    for (const { datagram } of arrivals) bench.receive(datagram)
+    assert.equal(bench.received.length, sent.length)
+    assert.deepEqual(bench.received.toSorted(), sent.toSorted())
+    assert.deepEqual(bench.drops.report(), [])
+  })
+
+test('parts of lost frames that fill the pool cost no other frame', () => {
+  const bench = new Bench(100, 8)
+  // Each frame fills two datagrams.
+  for (let i = 0; i < 300; i++) bench.send(new Uint8Array(178), 1)
+  bench.packer.flush()
+  for (const [i, datagram] of bench.datagrams.entries()) if (i % 6 !== 1) bench.receive(datagram)
+  assert.equal(bench.received.length, 200)
 })
 
 test('a lost datagram loses only the frames with bytes in it', () => {

@@ -99,3 +99,20 @@ test('a cleared encoder starts a block without traces of the former one', () => 
   decoder.repair(at, length, (bytes) => (found = memory.slice(at, at + bytes)))
   assert.deepEqual(found, short)
 })
+
+test('a datagram or repair that 1,000 others overtake delivers nothing twice', () => {
+  const encoder = new RepairEncoder(memory, view, maxBytes)
+  const decoder = new RepairDecoder(memory, view, maxBytes)
+  const late = datagram(0, Uint8Array.of(7))
+  encoder.add(place(late), late.length)
+  const [first, second] = [0, 1].map((index) => memory.slice(0, encoder.write(index, 0))) as [
+    Uint8Array,
+    Uint8Array
+  ]
+  let computed = 0
+  decoder.repair(place(first), first.length, () => computed++)
+  for (let seq = 1; seq <= 1_000; seq++) assert.ok(decoder.keep(place(datagram(seq, Uint8Array.of(1))), 5))
+  decoder.repair(place(second), second.length, () => computed++)
+  assert.equal(computed, 1)
+  assert.equal(decoder.keep(place(late), late.length), false)
+})

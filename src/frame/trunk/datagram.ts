@@ -36,6 +36,9 @@ export const relayKeyBytes = 8
 /** Longest plaintext of a datagram. */
 export const maxPlaintextBytes: number = maxDatagramBytes - datagramOverheadBytes
 
+/** Number of later datagrams that can overtake one without a loss of frames: 48 ms at 1 Gbit/s. */
+export const reorderWindow = 4_096
+
 /** Number of datagrams sealed with one key after which a session ends (RFC 9001, B.1 allows 2²⁸ of this size). */
 export const maxCounter: number = 2 ** 27
 

@@ -7,6 +7,7 @@
  *
  * The coded bytes of a datagram are its length (u16), and its plaintext without the sequence number.
  */
+import { reorderWindow } from './datagram.ts'
 
 /** Maximum number of datagrams in a block, and of their repairs. */
 export const maxBlockDatagrams = 28
@@ -141,6 +142,8 @@ export class RepairDecoder {
   /** By the sequence number modulo {@link keptDatagrams}: coded bytes, and sequence number; -1: none. */
   readonly #coded: Uint8Array
   readonly #seq = new Float64Array(keptDatagrams).fill(-1)
+  /** By the sequence number modulo the reorder window: the last one that was received or computed; -1: none. */
+  readonly #known = new Float64Array(reorderWindow).fill(-1)
   #blocks: Block[] = []
 
   /** Datagrams are in `memory`; their plaintexts have at most `maxBytes` bytes. */
@@ -154,8 +157,12 @@ export class RepairDecoder {
   /** Keeps the plaintext of a received datagram; returns false if it is known already. */
   keep(at: number, length: number): boolean {
     const seq = this.#view.getUint32(at)
-    if (this.#has(seq)) return false
+    if (this.#isKnown(seq)) return false
     if (length <= seqBytes || length > this.#maxBytes - repairExtraBytes) return true
+    this.#known[seq % reorderWindow] = seq
+    const former = this.#seq[seq % keptDatagrams] as number
+    // A late datagram must not replace one of a current block.
+    if (former >= 0 && ((seq - former) | 0) < 0) return true
     const slot = this.#slotOf(seq)
     this.#seq[seq % keptDatagrams] = seq
     slot[0] = length >>> 8
@@ -175,6 +182,7 @@ export class RepairDecoder {
     if (coded <= lengthBytes || coded > this.#maxBytes || index >= maxRepairs) return
     if (count === 0 || count > maxBlockDatagrams) return
     const first = this.#view.getUint32(at)
+    if (this.#isTooLate(first, count)) return
     let block = this.#blocks.find((one) => one.first === first && one.count === count)
     if (block === undefined) {
       block = { first, count, repairs: [] }
@@ -201,6 +209,19 @@ export class RepairDecoder {
   #missingIn({ first, count }: Block): number[] {
     const positions = Array.from({ length: count }, (_, position) => position)
     return positions.filter((position) => !this.#has((first + position) >>> 0))
+  }
+
+  /** Returns whether a block has a known datagram whose bytes are no longer kept. */
+  #isTooLate(first: number, count: number): boolean {
+    for (let position = 0; position < count; position++) {
+      const seq = (first + position) >>> 0
+      if (this.#isKnown(seq) && !this.#has(seq)) return true
+    }
+    return false
+  }
+
+  #isKnown(seq: number): boolean {
+    return this.#known[seq % reorderWindow] === seq
   }
 
   #has(seq: number): boolean {

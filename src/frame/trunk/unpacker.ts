@@ -6,10 +6,12 @@
 import { type DropCounters, dropReason } from '../drops.ts'
 import { ethernetHeaderBytes, maxFrameBytes } from '../ethernet.ts'
 import { checkOffload, offloadHeaderBytes } from '../offload.ts'
+import type { FragmentOwner, FragmentPool } from './fragment-pool.ts'
+import { reorderWindow } from './datagram.ts'
 import { dataHeaderBytes, frameHeaderBytes, frameKind, frameKindBits, noFrameStart } from './packer.ts'
 
-/** Number of the newest datagrams of one trunk from which parts of frames can be kept. */
-export const reorderWindow = 128
+/** Maximum number of datagrams with parts of one frame. The longest frame needs half as many of the base size. */
+const maxParts = 128
 
 /** Longest frame in the stream, without its frame header. */
 const longestBytes = offloadHeaderBytes + maxFrameBytes
@@ -22,38 +24,7 @@ export interface FrameSink {
   frame(tag: number, at: number, length: number): void
 }
 
-/** Keeps datagrams with incomplete frames, for all trunks of a worker. A full pool drops the oldest datagram. */
-export class FragmentPool {
-  readonly slotBytes: number
-  readonly #base: number
-  readonly #owner: (Unpacker | null)[]
-  #next = 0
-
-  /** Uses `slots` slots from `base` on, each for the stream bytes of one datagram. */
-  constructor(base: number, slots: number, slotBytes: number) {
-    this.#base = base
-    this.slotBytes = slotBytes
-    this.#owner = Array.from({ length: slots }, () => null)
-  }
-
-  at(slot: number): number {
-    return this.#base + slot * this.slotBytes
-  }
-
-  take(owner: Unpacker): number {
-    const slot = this.#next
-    this.#next = (slot + 1) % this.#owner.length
-    this.#owner[slot]?.evict(slot)
-    this.#owner[slot] = owner
-    return slot
-  }
-
-  release(slot: number): void {
-    this.#owner[slot] = null
-  }
-}
-
-export class Unpacker {
+export class Unpacker implements FragmentOwner {
   readonly #memory: Uint8Array
   readonly #view: DataView
   readonly #pool: FragmentPool
@@ -61,15 +32,8 @@ export class Unpacker {
   readonly #drops: DropCounters
   /** Area in which a frame is assembled: room for the offload header of a plain frame, its header and the frame. */
   readonly #assembly: number
-  /**
-   * Kept datagrams, indexed by seq modulo the window: slot in the pool (-1: none), seq, bytes that end an earlier frame
-   * (`head`), start of an incomplete frame (`tail`, -1: none), and length of the stream bytes.
-   */
-  readonly #slot = new Int32Array(reorderWindow).fill(-1)
-  readonly #seq = new Uint32Array(reorderWindow)
-  readonly #head = new Int32Array(reorderWindow)
-  readonly #tail = new Int32Array(reorderWindow)
-  readonly #length = new Int32Array(reorderWindow)
+  /** By seq modulo the window: the slot of a kept datagram plus one; 0: none. Empty until a frame is split. */
+  #slots = new Uint16Array(0)
   /** The seq after the highest that arrived; -1 before the first. */
   #expected = -1
   /**
@@ -150,15 +114,14 @@ export class Unpacker {
     return true
   }
 
-  /** Drops the datagram in a slot, because the pool reuses the slot. */
-  evict(slot: number): void {
-    const index = this.#slot.indexOf(slot)
-    if (index >= 0) this.#slot[index] = -1
+  drop(slot: number): void {
+    this.#slots[(this.#pool.seq[slot] as number) % reorderWindow] = 0
+    this.#pool.release(slot)
   }
 
   /** Releases all slots of the pool. */
   close(): void {
-    for (let index = 0; index < reorderWindow; index++) this.#drop(index)
+    for (const entry of this.#slots) if (entry > 0) this.drop(entry - 1)
     this.#expected = -1
     this.received = this.missing = 0
   }
@@ -217,18 +180,20 @@ export class Unpacker {
   }
 
   #keep(seq: number, stream: number, bytes: number, head: number, tail: number): void {
+    if (this.#slots.length === 0) this.#slots = new Uint16Array(reorderWindow)
+    const pool = this.#pool
     const index = seq % reorderWindow
-    const hasSlot = (this.#slot[index] as number) >= 0
+    const former = (this.#slots[index] as number) - 1
     // A newer datagram occupies this index. So the other parts of this datagram's frames are dropped already.
-    if (hasSlot && ((seq - (this.#seq[index] as number)) | 0) < 0) return
-    this.#drop(index)
-    const slot = this.#pool.take(this)
-    this.#memory.copyWithin(this.#pool.at(slot), stream, stream + bytes)
-    this.#slot[index] = slot
-    this.#seq[index] = seq
-    this.#head[index] = head
-    this.#tail[index] = tail
-    this.#length[index] = bytes
+    if (former >= 0 && ((seq - (pool.seq[former] as number)) | 0) < 0) return
+    if (former >= 0) this.drop(former)
+    const slot = pool.take(this)
+    this.#memory.copyWithin(pool.at(slot), stream, stream + bytes)
+    this.#slots[index] = slot + 1
+    pool.seq[slot] = seq
+    pool.head[slot] = head
+    pool.tail[slot] = tail
+    pool.length[slot] = bytes
   }
 
   /** Delivers the frame that started before datagram `seq` and has bytes in it, if all parts have arrived. */
@@ -242,12 +207,12 @@ export class Unpacker {
    * missing.
    */
   #startBefore(seq: number): number {
-    for (let back = 1; back < reorderWindow; back++) {
+    for (let back = 1; back < maxParts; back++) {
       const before = (seq - back) >>> 0
-      const index = this.#find(before)
-      if (index < 0) return -1
-      if ((this.#tail[index] as number) >= 0) return before
-      if ((this.#head[index] as number) < (this.#length[index] as number)) return -1
+      const slot = this.#find(before)
+      if (slot < 0) return -1
+      if ((this.#pool.tail[slot] as number) >= 0) return before
+      if ((this.#pool.head[slot] as number) < (this.#pool.length[slot] as number)) return -1
     }
     return -1
   }
@@ -255,12 +220,12 @@ export class Unpacker {
   /** Assembles and delivers the frame that starts in datagram `seq`, if all parts have arrived. */
   #assemble(seq: number): void {
     const frame = this.#assembly + offloadHeaderBytes
-    let index = this.#find(seq)
-    if (index < 0) return
-    let filled = this.#append(index, this.#tail[index] as number, this.#length[index] as number, 0)
+    let slot = this.#find(seq)
+    if (slot < 0) return
+    let filled = this.#append(slot, this.#pool.tail[slot] as number, this.#pool.length[slot] as number, 0)
     let total = -1
     let last = seq
-    for (let step = 1; step < reorderWindow; step++) {
+    for (let step = 1; step < maxParts; step++) {
       if (total < 0 && filled >= frameHeaderBytes) {
         const length = this.#frameLength(frame)
         if (length < 0) {
@@ -271,13 +236,13 @@ export class Unpacker {
       }
       if (total >= 0 && filled >= total) break
       last = (seq + step) >>> 0
-      index = this.#find(last)
-      if (index < 0) return
-      const head = this.#head[index] as number
-      filled = this.#append(index, 0, head, filled)
+      slot = this.#find(last)
+      if (slot < 0) return
+      const head = this.#pool.head[slot] as number
+      filled = this.#append(slot, 0, head, filled)
       if (filled < 0) return this.#consume(seq, last)
       // Another frame starts after the head, so the current frame must end there.
-      if (head < (this.#length[index] as number) || (this.#tail[index] as number) >= 0) {
+      if (head < (this.#pool.length[slot] as number) || (this.#pool.tail[slot] as number) >= 0) {
         if (total < 0 && filled >= frameHeaderBytes) total = frameHeaderBytes + this.#frameLength(frame)
         if (filled !== total) {
           this.#reject()
@@ -291,9 +256,9 @@ export class Unpacker {
   }
 
   /** Appends a part of a kept datagram to the assembled frame; returns its new length, or -1 if it is too long. */
-  #append(index: number, from: number, to: number, filled: number): number {
+  #append(slot: number, from: number, to: number, filled: number): number {
     if (from < 0 || filled + to - from > longestBytes + frameHeaderBytes) return -1
-    const source = this.#pool.at(this.#slot[index] as number)
+    const source = this.#pool.at(slot)
     this.#memory.copyWithin(this.#assembly + offloadHeaderBytes + filled, source + from, source + to)
     return filled + to - from
   }
@@ -301,30 +266,24 @@ export class Unpacker {
   /** Marks the parts of a frame as used. Releases datagrams that contain no other unused parts. */
   #consume(from: number, to: number): void {
     const first = this.#find(from)
-    if (first >= 0) this.#tail[first] = -1
+    if (first >= 0) this.#pool.tail[first] = -1
     for (let seq = from; seq !== to;) {
       seq = (seq + 1) >>> 0
-      const index = this.#find(seq)
-      if (index >= 0) this.#head[index] = 0
+      const slot = this.#find(seq)
+      if (slot >= 0) this.#pool.head[slot] = 0
     }
     for (let seq = from; ; seq = (seq + 1) >>> 0) {
-      const index = this.#find(seq)
-      const used = index >= 0 && (this.#head[index] as number) === 0 && (this.#tail[index] as number) < 0
-      if (used) this.#drop(index)
+      const slot = this.#find(seq)
+      const used = slot >= 0 && (this.#pool.head[slot] as number) === 0 && (this.#pool.tail[slot] as number) < 0
+      if (used) this.drop(slot)
       if (seq === to) break
     }
   }
 
+  /** Returns the slot of a kept datagram; -1: it is not kept. */
   #find(seq: number): number {
-    const index = seq % reorderWindow
-    return (this.#slot[index] as number) >= 0 && this.#seq[index] === seq ? index : -1
-  }
-
-  #drop(index: number): void {
-    const slot = this.#slot[index] as number
-    if (slot < 0) return
-    this.#slot[index] = -1
-    this.#pool.release(slot)
+    const slot = (this.#slots[seq % reorderWindow] as number) - 1
+    return slot >= 0 && this.#pool.seq[slot] === seq ? slot : -1
   }
 
   /** Counts missing datagrams by the gaps between sequence numbers. A late datagram corrects the earlier count. */

@@ -3,7 +3,7 @@
  * one number and data is moved with copyWithin. Unused areas take no memory: the kernel provides pages at their first
  * use.
  */
-import { maxDatagramBytes } from '#frame/trunk/datagram.ts'
+import { maxDatagramBytes, reorderWindow } from '#frame/trunk/datagram.ts'
 import { DropCounters } from '#frame/drops.ts'
 import { frameStoreBytes } from '#frame/queues/frame-store.ts'
 import { FrameSplitter, splitAreaBytes } from '#frame/offload.ts'
@@ -27,7 +27,7 @@ export const controlSlots = 32
 /** Size of a slot: one datagram with headroom, a multiple of a cache line. */
 export const slotBytes = 2048
 /** Maximum number of kept datagrams with incomplete frames, for all trunks together. */
-export const fragmentSlots = 1024
+export const fragmentSlots: number = reorderWindow
 /** Maximum number of delayed frames, for all ports together. A delay of 20 ms at 500 Mbit/s needs 830. */
 export const delayedFrames = 8192
 /** Maximum number of frames of 1,500 bytes that wait for a busy uplink: 250 ms at 100 Mbit/s. */

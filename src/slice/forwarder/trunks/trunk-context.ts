@@ -1,7 +1,7 @@
 /** What the parts of a trunk share. */
 import type { ControlItem } from '#frame/trunk/control.ts'
 import type { Packer } from '#frame/trunk/packer.ts'
-import type { FragmentPool } from '#frame/trunk/unpacker.ts'
+import type { FragmentPool } from '#frame/trunk/fragment-pool.ts'
 import type { HostKey } from '#core/base/ids.ts'
 import type { Buffers } from '../base/buffers.ts'
 import type { DataPort } from '#frame/paths/data-port.ts'

@@ -11,7 +11,7 @@ import {
 } from '#frame/trunk/datagram.ts'
 import { dropReason } from '#frame/drops.ts'
 import type { Packer } from '#frame/trunk/packer.ts'
-import { FragmentPool } from '#frame/trunk/unpacker.ts'
+import { FragmentPool } from '#frame/trunk/fragment-pool.ts'
 import type { HostKey } from '#core/base/ids.ts'
 import { errno } from '#syscalls/libc.ts'
 import type { Ip } from '#syscalls/sockets/socket-address.ts'
