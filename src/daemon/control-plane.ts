@@ -9,7 +9,7 @@ import { createMesh } from '#mesh/mesh.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
 import { isAcknowledged, limitUnsentOf } from '#syscalls/sockets/tcp.ts'
-import { bypassTo } from './local/bypass.ts'
+import { directTo, prepareListener } from './local/mesh-sockets.ts'
 import { proxyTo } from './local/mesh-proxy.ts'
 import type { Doors } from './doors/doors.ts'
 import { Images } from './images/images.ts'
@@ -97,7 +97,8 @@ export function createHostMesh(
   const { identity } = host
   return createMesh({
     proxyTo,
-    directTo: bypassTo,
+    directTo,
+    prepareListener,
     isAcknowledged,
     limitUnsent: limitUnsentOf,
     hostSeed: identity.hostSeed,

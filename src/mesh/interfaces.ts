@@ -3,6 +3,7 @@ import { closeSync, openSync, readSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
 import {
   type DefaultRoute,
+  findBackupUplinks,
   findDefaultRoute,
   type LocalAddress,
   rankAddresses
@@ -20,6 +21,11 @@ export function localIps(): string[] {
 
 export function defaultRoute(addresses: readonly LocalAddress[] = localAddresses()): DefaultRoute | null {
   return findDefaultRoute(readStart('/proc/net/route'), addresses)
+}
+
+/** Returns the names of the interfaces that can replace that of the default route. */
+export function backupUplinks(): string[] {
+  return findBackupUplinks(readStart('/proc/net/route'), isDoorInterface)
 }
 
 /** Leaves out the interfaces that VIOLIN created: through these, a host would be reached by its own tunnels. */

@@ -140,6 +140,14 @@ export interface SliceSpec {
   readonly peers: readonly HostId[]
 }
 
+interface Uplinks {
+  /**
+   * Indexes of the interfaces that all trunks try while the default route fails; absent: unchanged. Slices before release
+   * 0.4.0 ignore them.
+   */
+  readonly backupUplinks?: readonly number[]
+}
+
 /** A UDP address by which the daemon reaches a peer's slice. */
 export interface TrunkPath {
   readonly kind: TrunkPathKind
@@ -191,7 +199,7 @@ export interface SliceMethods {
       readonly ownIndex: number
       readonly half: KeyShare
       readonly authUntilMs: number
-    },
+    } & Uplinks,
     Record<string, never>
   ]
   /**
@@ -199,7 +207,7 @@ export interface SliceMethods {
    * membership before. Also adds `paths` to the peer; slices of release 0.1.0 ignore them.
    */
   trunkRenew: [
-    { readonly peer: HostId; readonly authForMs: number; readonly paths?: readonly TrunkPath[] },
+    { readonly peer: HostId; readonly authForMs: number; readonly paths?: readonly TrunkPath[] } & Uplinks,
     Record<string, never>
   ]
   /**

@@ -229,11 +229,13 @@ export class Slice {
         return none
       },
       trunkOffer: ({ peer, answers }) => this.#trunks.createHalf(peer, answers),
-      trunkJoin: ({ peer, ownIndex, half, authUntilMs }) => {
+      trunkJoin: ({ peer, ownIndex, half, authUntilMs, backupUplinks }) => {
+        if (backupUplinks !== undefined) this.#forwarder.setBackupUplinks(backupUplinks)
         this.#forwarder.setTrunk(this.#trunks.completeSession(peer, ownIndex, half, authUntilMs))
         return none
       },
-      trunkRenew: ({ peer, authForMs, paths = [] }) => {
+      trunkRenew: ({ peer, authForMs, paths = [], backupUplinks }) => {
+        if (backupUplinks !== undefined) this.#forwarder.setBackupUplinks(backupUplinks)
         this.#forwarder.renewTrunk(this.#keyOf(peer), authForMs)
         if (paths.length > 0)
           this.#forwarder.addTrunkPaths(this.#keyOf(peer), this.#trunkPaths.add(peer, paths))

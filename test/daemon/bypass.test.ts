@@ -7,11 +7,12 @@ import { asNamespaceRoot, needs } from '../abilities.ts'
 const program = `
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
-import { bypassTo, startBypass } from ${JSON.stringify(import.meta.resolve('#daemon/local/bypass.ts'))}
+import { directTo } from ${JSON.stringify(import.meta.resolve('#daemon/local/mesh-sockets.ts'))}
+import { startBypass } from ${JSON.stringify(import.meta.resolve('#daemon/local/bypass.ts'))}
 await once(createServer((socket) => socket.end()).listen(4780, '127.0.0.1'), 'listening')
 const outcome = (opening) => opening.then(() => 'open', ({ code }) => code)
-const dial = (host, port) => outcome(bypassTo(host, port)(AbortSignal.timeout(30_000)))
-const before = bypassTo('127.0.0.1', 4780)
+const dial = (host, port) => outcome(directTo(host, port)(AbortSignal.timeout(30_000)))
+const before = await dial('127.0.0.1', 4780)
 startBypass(async () => ['::1', '127.0.0.1'])
 const plain = await outcome(once(connect(4780, '127.0.0.1'), 'connect'))
 console.log(before, plain, await dial('127.0.0.1', 4780), await dial('member.test', 4780), await dial('127.0.0.1', 4781))
@@ -38,6 +39,6 @@ test(
       '-e',
       program
     ]
-    assert.equal(execFileSync('unshare', argv).toString(), 'null ECONNREFUSED open open ECONNREFUSED\n')
+    assert.equal(execFileSync('unshare', argv).toString(), 'ECONNREFUSED ECONNREFUSED open open ECONNREFUSED\n')
   }
 )

@@ -29,7 +29,7 @@ export const groups: Readonly<Record<string, Group>> = {
     tests: [
       ...tests(
         'e2e',
-        'absences busy-router capture failover frames isolation links mtu shortcuts sites status trace wiring'
+        'absences bad-paths busy-router capture failover frames isolation links mtu shortcuts sites status trace wiring'
       ),
       ...tests(
         'slice/forwarder',

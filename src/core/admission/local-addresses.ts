@@ -17,14 +17,16 @@ export interface DefaultRoute {
   readonly local: string
 }
 
+/** Maximum number of uplinks that a host tries besides that of its default route. */
+export const maxBackupUplinks = 2
+
 /** IFA_F_TEMPORARY, IFA_F_DADFAILED and IFA_F_DEPRECATED of linux/if_addr.h. */
 const shortLivedFlags = 0x01 | 0x08 | 0x20
 
 /** Finds the default route in the text of /proc/net/route, which lists the lowest metric first. Null: there is none. */
 export function findDefaultRoute(table: string, addresses: readonly LocalAddress[]): DefaultRoute | null {
-  for (const line of table.split('\n').slice(1)) {
-    const [device, destination, router = '', , , , , mask] = line.split('\t')
-    if (destination !== '00000000' || mask !== '00000000' || /^0*$/.test(router)) continue
+  for (const { device, router } of defaultRoutesIn(table)) {
+    if (/^0*$/.test(router)) continue
     // The kernel prints the four bytes as a little-endian number.
     const gateway = formatIpv4(Number.parseInt((router.match(/../g) ?? []).toReversed().join(''), 16))
     const ofDevice = addresses.filter((address) => address.device === device && !address.ip.includes(':'))
@@ -33,6 +35,21 @@ export function findDefaultRoute(table: string, addresses: readonly LocalAddress
     if (local !== undefined) return { gateway, local: local.ip }
   }
   return null
+}
+
+/** Returns the interfaces of the further default routes in the text of /proc/net/route, the lowest metric first. */
+export function findBackupUplinks(table: string, isOwnTunnel: (device: string) => boolean): string[] {
+  const devices = new Set(defaultRoutesIn(table).map(({ device }) => device))
+  // A route that rejects packets has the device `*`.
+  return [...devices]
+    .slice(1)
+    .filter((device) => device !== '*' && !isOwnTunnel(device))
+    .slice(0, maxBackupUplinks)
+}
+
+/** Returns whether an IP address is in the network of an interface. */
+export function isOnLink(ip: string, addresses: readonly LocalAddress[]): boolean {
+  return addresses.some(({ cidr }) => contains(cidr, ip))
 }
 
 /**
@@ -58,6 +75,13 @@ export function rankAddresses(
     .filter((address) => !isReplaced(address))
     .map(({ ip }) => ip)
     .toSorted((a, b) => rank(a) - rank(b))
+}
+
+function defaultRoutesIn(table: string): { readonly device: string; readonly router: string }[] {
+  return table.split('\n').flatMap((line) => {
+    const [device = '', destination, router = '', , , , , mask] = line.split('\t')
+    return destination === '00000000' && mask === '00000000' ? [{ device, router }] : []
+  })
 }
 
 function shortLivedAddresses(ipv6Table: string): ReadonlySet<bigint> {

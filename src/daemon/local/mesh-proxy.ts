@@ -3,7 +3,7 @@ import { errorData } from '#core/base/errors.ts'
 import { connectTunnel } from '#images/download/connect.ts'
 import { authorityOf, proxyFor } from '#images/download/proxy.ts'
 import type { OpenSocket } from '#mesh/contract.ts'
-import { bypassTo } from './bypass.ts'
+import { directTo } from './mesh-sockets.ts'
 
 /** Returns the function that connects to an address through its proxy; null: it has none. */
 export function proxyTo(host: string, port: number, onFailure?: (reason: string) => void): OpenSocket | null {
@@ -16,7 +16,7 @@ export function proxyTo(host: string, port: number, onFailure?: (reason: string)
     const proxy = url === null ? null : proxyFor(url, process.env)
     if (proxy === null) return null
     return (signal) =>
-      connectTunnel(proxy, host, port, signal, bypassTo(proxy.host, proxy.port)?.(signal)).catch(
+      connectTunnel(proxy, host, port, signal, directTo(proxy.host, proxy.port)(signal)).catch(
         (error: unknown) => fail(`the proxy of ${proxy.variable} fails: ${errorData(error).message}`, error)
       )
   } catch (error: unknown) {

@@ -17,7 +17,7 @@ import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { firstSuccess } from '#mesh/connections/first-success.ts'
 import { createMesh } from '#mesh/mesh.ts'
-import { bypassTo } from '../local/bypass.ts'
+import { directTo } from '../local/mesh-sockets.ts'
 import { proxyTo } from '../local/mesh-proxy.ts'
 import { crypto, signerOf } from '../local/crypto.ts'
 
@@ -55,7 +55,7 @@ export async function requestAsNonMember<T>(
 ): Promise<MemberAnswer<T>> {
   let proxyFailure = ''
   const mesh = await createMesh({
-    directTo: bypassTo,
+    directTo,
     proxyTo: (host, port) => proxyTo(host, port, (reason) => (proxyFailure ||= reason)),
     ...identity,
     listen: [],

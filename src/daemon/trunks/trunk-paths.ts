@@ -11,6 +11,8 @@ import type { Log } from '#core/base/log.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { shuffled } from '#mesh/connections/redial.ts'
+import { backupUplinks } from '#mesh/interfaces.ts'
+import { interfaceIndex } from '#syscalls/sockets/interfaces.ts'
 import type { TrunkPath } from '#slice/contract.ts'
 import type { KeyShare } from '#slice/status.ts'
 import type { DeepReadonly } from '#core/base/fields.ts'
@@ -268,6 +270,14 @@ export class TrunkPathFinder {
 
   async #addPaths({ violin, peer }: Trunk, paths: readonly TrunkPath[]): Promise<void> {
     const authForMs = this.#options.authorityMs(peer)
-    await this.#options.slices.get(violin)?.call('trunkRenew', { peer, authForMs, paths })
+    const request = { peer, authForMs, paths, backupUplinks: backupUplinkIndexes() }
+    await this.#options.slices.get(violin)?.call('trunkRenew', request)
   }
+}
+
+/** Returns the backup uplinks for a slice, whose jail cannot see the interfaces. */
+export function backupUplinkIndexes(): number[] {
+  return backupUplinks()
+    .map(interfaceIndex)
+    .filter((one) => one !== 0)
 }

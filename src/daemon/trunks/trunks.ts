@@ -20,8 +20,8 @@ import type { Slices } from '../slices/slices.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import { withOutsideCandidates } from './outside-candidates.ts'
 import type { DatagramRelay } from '../relay/datagram-relay.ts'
-import { TrunkPathFinder } from './trunk-paths.ts'
 import { TrunkStreams } from './trunk-streams.ts'
+import { backupUplinkIndexes, TrunkPathFinder } from './trunk-paths.ts'
 import { HandshakeRelay, withoutKem } from './handshake-relay.ts'
 
 /**
@@ -222,7 +222,8 @@ export class TrunkAgreement {
       peer,
       ownIndex: ownHalf.index,
       half: this.#withOutside(peer, half),
-      authUntilMs: this.#authorityMs(peer)
+      authUntilMs: this.#authorityMs(peer),
+      backupUplinks: backupUplinkIndexes()
     })
   }
 
@@ -266,7 +267,8 @@ export class TrunkAgreement {
       peer: from,
       ownIndex: ownHalf.index,
       half: this.#withOutside(from, offered),
-      authUntilMs: this.#authorityMs(from)
+      authUntilMs: this.#authorityMs(from),
+      backupUplinks: backupUplinkIndexes()
     })
     return ownHalf
   }

@@ -6,7 +6,7 @@
  * measures the round trip. Times are those of the stall-compensated clock.
  *
  * Indirect paths ({@link pathKind}) are probed only while no direct path is confirmed. When a direct path answers, it
- * replaces an indirect one.
+ * replaces an indirect one. The same holds for backups: the copies of a candidate that leave through further uplinks.
  */
 import { type Nonces, PendingProbes } from './pending-probes.ts'
 
@@ -25,7 +25,7 @@ export const pathKind = {
 } as const
 export type PathKind = (typeof pathKind)[keyof typeof pathKind]
 
-/** Maximum number of candidates of one trunk: announced addresses, sources of datagrams, and relays. */
+/** Maximum number of candidates of one trunk, without backups: announced addresses, sources of datagrams, and relays. */
 export const maxCandidates = 24
 /** Maximum number of relays ({@link pathKind.enclosed}) among the candidates of one trunk. Others take turns. */
 export const maxRelays = 8
@@ -50,12 +50,12 @@ export const maxMissed = 3
 /** Upper limit of the time after which a probe is missed. */
 const maxTimeoutMs = 2_000
 /**
- * Missed probes in a row before an indirect path replaces the current one. A single probe may get lost on a bad
+ * Missed probes in a row before an indirect path or a backup replaces the current one. A single probe may get lost on a bad
  * network.
  */
-const missedForIndirect = 2
-/** Cost added per step in {@link pathKind}, so that any path of a preferred kind is cheaper. */
-const kindCostMs = 1e6
+const missedForFallback = 2
+/** Cost added per step in {@link rankOf}, so that any path of a preferred rank is cheaper. */
+const rankCostMs = 1e6
 /** Another path replaces the one in use only if its cost is lower by this factor and this time. */
 const betterFactor = 0.8
 const betterMs = 0.5
@@ -63,6 +63,8 @@ const betterMs = 0.5
 export interface PathCandidate {
   readonly ip: Ip
   readonly port: number
+  /** Index of the interface through which a backup leaves; 0: the routing table decides. */
+  readonly uplink: number
   readonly learned: boolean
   kind: PathKind
   /** Smoothed round trip (RFC 6298's 1/8); null before the first answer. */
@@ -81,7 +83,8 @@ export interface PathCandidate {
 
 export class UnderlayPaths {
   current: PathCandidate | null = null
-  readonly #candidates: PathCandidate[] = []
+  #candidates: PathCandidate[] = []
+  #backupUplinks: readonly number[] = []
   readonly #probes: PendingProbes<PathCandidate>
   readonly #random: () => number
   readonly #relayAfter: (trunk: number) => number | null
@@ -120,6 +123,21 @@ export class UnderlayPaths {
         candidate.nextMs = nowMs
   }
 
+  /** Sets the further uplinks of this host, by the indexes of their interfaces. */
+  setBackupUplinks(uplinks: readonly number[], nowMs: number): void {
+    this.#backupUplinks = uplinks
+    this.#updateBackups(nowMs)
+  }
+
+  /**
+   * Returns the uplinks for the answer to a probe from an address. Without a confirmed path these are all: two hosts may
+   * both have lost their first uplink.
+   */
+  uplinksForAnswer(ip: Ip): readonly number[] {
+    if (!canUseBackup(ip)) return [0]
+    return isConfirmed(this.current) ? [this.current.uplink] : [0, ...this.#backupUplinks]
+  }
+
   /** Adds the addresses that the peer announced, and probes all candidates at once. */
   setAnnounced(addresses: readonly { readonly ip: Ip; readonly port: number }[], nowMs: number): void {
     this.#deadlineMs = null
@@ -136,7 +154,7 @@ export class UnderlayPaths {
     const candidate = this.#add(ip, port, false, nowMs)
     if (candidate === null) return
     // The candidate may exist already as the source of datagrams, but with the wrong kind.
-    candidate.kind = kind
+    for (const one of this.#candidates) if (one.ip === ip && one.port === port) one.kind = kind
     if (this.current !== null && !isIndirect(this.current)) return
     candidate.probesSent = 0
     candidate.nextMs = nowMs
@@ -257,22 +275,22 @@ export class UnderlayPaths {
       this.current = best
     } else if (best !== null && best !== current) {
       const better = cost(best) < cost(current) * betterFactor - betterMs
-      if (better || current.missed >= (isIndirect(best) ? missedForIndirect : 1)) this.current = best
+      if (better || current.missed >= (rankOf(best) > 0 ? missedForFallback : 1)) this.current = best
     }
     // A spare path is probed rarely, so its last answer may be old, and its next probe far away.
     if (this.current !== null && this.current !== current) this.current.nextMs = nowMs
-    this.#probeIndirect(nowMs)
+    this.#probeFallbacks(nowMs)
   }
 
-  /** Probes indirect paths while no direct path is confirmed; otherwise stops probing them. */
-  #probeIndirect(nowMs: number): void {
+  /** Probes indirect paths and backups, unless a direct path of a preferred rank is confirmed. */
+  #probeFallbacks(nowMs: number): void {
     const { current } = this
-    const isConfirmed = current !== null && !isIndirect(current) && current.missed === 0
+    const maxRank = isConfirmed(current) ? rankOf(current) : Infinity
     // If the indirect path in use does not answer, probe the other indirect paths sooner.
     const isLost = current !== null && isIndirect(current) && current.missed > 0
     for (const candidate of this.#candidates) {
-      if (!isIndirect(candidate)) continue
-      if (isConfirmed) pause(candidate)
+      if (rankOf(candidate) === 0) continue
+      if (rankOf(candidate) > maxRank) pause(candidate)
       else if (candidate.nextMs === Infinity) candidate.nextMs = nowMs
       else if (isLost && candidate !== current)
         candidate.nextMs = Math.min(candidate.nextMs, nowMs + searchFastMs)
@@ -302,43 +320,91 @@ export class UnderlayPaths {
   }
 
   #find(ip: Ip, port: number): PathCandidate | null {
-    return this.#candidates.find((candidate) => candidate.ip === ip && candidate.port === port) ?? null
+    return this.#candidates.find((candidate) => candidate.ip === ip && candidate.port === port && candidate.uplink === 0) ?? null
   }
 
   #add(ip: Ip, port: number, learned: boolean, nowMs: number): PathCandidate | null {
     const known = this.#find(ip, port)
     if (known !== null) return known
-    if (this.#candidates.length === maxCandidates && !this.#makeRoom()) return null
-    const candidate: PathCandidate = {
-      ip,
-      port,
-      learned,
-      kind: isEnclosed({ ip }) ? pathKind.enclosed : pathKind.direct,
-      rttMs: null,
-      jitterMs: 0,
-      isReachable: false,
-      missed: 0,
-      probesSent: 0,
-      sentMs: Number.NaN,
-      nextMs: nowMs
-    }
+    const count = this.#candidates.filter(({ uplink }) => uplink === 0).length
+    if (count === maxCandidates && !this.#makeRoom()) return null
+    const kind = isEnclosed({ ip }) ? pathKind.enclosed : pathKind.direct
+    const candidate = newCandidate({ ip, port, learned, kind }, 0, nowMs)
     this.#candidates.push(candidate)
+    this.#updateBackups(nowMs)
     return candidate
   }
 
-  /** Removes the oldest candidate that does not answer; learned addresses are removed first. */
-  #makeRoom(): boolean {
-    const idle = (candidate: PathCandidate): boolean => !candidate.isReachable && candidate !== this.current
-    const learned = this.#candidates.findIndex((candidate) => candidate.learned && idle(candidate))
-    const index = learned >= 0 ? learned : this.#candidates.findIndex(idle)
-    if (index >= 0) this.#candidates.splice(index, 1)
-    return index >= 0
+  /** Gives each address a backup for each further uplink, and removes other backups. */
+  #updateBackups(nowMs: number): void {
+    const former = this.#candidates
+    this.#deadlineMs = null
+    this.#candidates = former.flatMap((one) => {
+      if (one.uplink !== 0) return []
+      const backups = (canUseBackup(one.ip) ? this.#backupUplinks : []).map(
+        (uplink) =>
+          former.find((other) => other.uplink === uplink && isSameAddress(one, other)) ??
+          newCandidate(one, uplink, nowMs)
+      )
+      return [one, ...backups]
+    })
+    if (this.current !== null && !this.#candidates.includes(this.current)) this.current = null
   }
+
+  /** Removes the oldest address that answers through no uplink; learned addresses are removed first. */
+  #makeRoom(): boolean {
+    const used = this.#candidates.filter((one) => one.isReachable || one === this.current)
+    const idle = this.#candidates.filter((one) => !used.some((other) => isSameAddress(one, other)))
+    const removed = idle.find(({ learned }) => learned) ?? idle[0]
+    if (removed === undefined) return false
+    this.#candidates = this.#candidates.filter((one) => !isSameAddress(one, removed))
+    return true
+  }
+}
+
+function newCandidate(
+  { ip, port, learned, kind }: Pick<PathCandidate, 'ip' | 'port' | 'learned' | 'kind'>,
+  uplink: number,
+  nowMs: number
+): PathCandidate {
+  return {
+    ip,
+    port,
+    uplink,
+    learned,
+    kind,
+    rttMs: null,
+    jitterMs: 0,
+    isReachable: false,
+    missed: 0,
+    probesSent: 0,
+    sentMs: Number.NaN,
+    nextMs: nowMs
+  }
+}
+
+function isSameAddress(one: PathCandidate, other: PathCandidate): boolean {
+  return one.ip === other.ip && one.port === other.port
+}
+
+/** Returns whether an address is an IPv4 address outside this host. */
+function canUseBackup(ip: Ip): boolean {
+  return typeof ip === 'number' && ip !== relayIp && ip >>> 24 !== 127
+}
+
+/** Returns whether a path is direct and answered its last probe. */
+function isConfirmed(path: PathCandidate | null): path is PathCandidate {
+  return path !== null && !isIndirect(path) && path.missed === 0
+}
+
+/** Returns the position of a path in the order of preference: by its kind, then a backup after the default route. */
+function rankOf({ kind, uplink }: PathCandidate): number {
+  return 2 * kind + (uplink === 0 ? 0 : 1)
 }
 
 function cost(candidate: PathCandidate | null): number {
   if (candidate === null || candidate.rttMs === null) return Infinity
-  return candidate.rttMs + candidate.kind * kindCostMs
+  return candidate.rttMs + rankOf(candidate) * rankCostMs
 }
 
 /** Returns whether a third host or the daemons forward the datagrams of a path. */
@@ -352,7 +418,7 @@ export function isEnclosed(address: { readonly ip: Ip }): boolean {
 }
 
 /**
- * Stops probing an indirect path and resets its state, so that earlier answers do not count when it is probed again.
+ * Stops probing an indirect path or a backup, and resets its state, so that earlier answers do not count when it is probed again.
  */
 function pause(path: PathCandidate): void {
   path.isReachable = false

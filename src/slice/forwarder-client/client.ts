@@ -104,6 +104,7 @@ export class ForwarderClient {
   #nextCapture = 1
   #nextStatus = 1
   #relays = true
+  #backupUplinks: readonly number[] = []
   #stopped = false
 
   constructor(options: ForwarderClientOptions) {
@@ -155,6 +156,11 @@ export class ForwarderClient {
   setRelaying(relays: boolean): void {
     if (relays !== this.#relays) this.#threads.postAll({ kind: 'relaying', relays })
     this.#relays = relays
+  }
+
+  setBackupUplinks(uplinks: readonly number[]): void {
+    if (uplinks.join() !== this.#backupUplinks.join()) this.#threads.postAll({ kind: 'backup-uplinks', uplinks })
+    this.#backupUplinks = uplinks
   }
 
   /** Adds a machine's vNIC to a vLAN and returns the port's number. Without a claim, the port is closed. */
@@ -434,6 +440,7 @@ export class ForwarderClient {
     const isOwn = ({ lan }: { readonly lan: LanKey }): boolean => this.#threadOf.get(lan) === thread
     const post = (command: Command): void => this.#threads.post(thread, command)
     if (!this.#relays) post({ kind: 'relaying', relays: false })
+    if (this.#backupUplinks.length > 0) post({ kind: 'backup-uplinks', uplinks: this.#backupUplinks })
     for (const command of [...this.#lans.values()].filter(isOwn)) post(command)
     for (const command of [...this.#ports.values()].filter(isOwn)) {
       if (command.source.kind === 'tap') post(command)

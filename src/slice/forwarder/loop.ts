@@ -269,6 +269,9 @@ export class ForwarderLoop implements DescriptorWatcher {
       case 'relaying':
         this.#trunks.relays = command.relays
         return
+      case 'backup-uplinks':
+        this.#trunks.setBackupUplinks(command.uplinks)
+        return
       case 'trunk-renew':
         this.#trunks.renew(command.peer, command.authForMs)
         return

@@ -17,12 +17,16 @@ import {
   writeSockaddr
 } from './socket-address.ts'
 
-/** struct mmsghdr 64, struct iovec 16, an address 32, room for one cmsghdr 32 (64-bit Linux, little endian). */
+/** struct mmsghdr 64, struct iovec 16, an address 32, room for two cmsghdr 64 (64-bit Linux, little endian). */
 const headerBytes = 64
 const iovecAt = 64
 const nameAt = 80
 const controlAt = 112
-const recordBytes = 144
+const controlBytes = 64
+const recordBytes = controlAt + controlBytes
+/** Space of the cmsghdr with a segment length or a TOS, and of the one with an interface, which follows it. */
+const optionBytes = 24
+const interfaceBytes = 32
 const nameBytes = 32
 /** Offsets of fields in a header. */
 const nameField = 0
@@ -35,6 +39,7 @@ const messageLengthField = 56
 const MSG_DONTWAIT = 0x40
 const IPPROTO_IP = 0
 const IP_TOS = 1
+const IP_PKTINFO = 8
 const IPPROTO_IPV6 = 41
 const IPV6_TCLASS = 67
 const SOL_UDP = 17
@@ -128,7 +133,7 @@ export class ReceiveBatch extends Batch {
     super(memory, base, slots, slotBytes)
     this.#count = slots
     for (let slot = 0; slot < slots; slot++) {
-      this.point(slot * headerBytes + controlField, this.controls + slot * 32)
+      this.point(slot * headerBytes + controlField, this.controls + slot * controlBytes)
     }
   }
 
@@ -162,7 +167,7 @@ export class ReceiveBatch extends Batch {
   /** Returns the length of each datagram in a slot, at least 1; the last has the remaining bytes. */
   segment(slot: number): number {
     const { view } = this.headers
-    const control = this.controls + slot * 32
+    const control = this.controls + slot * controlBytes
     const isCoalesced =
       view.getUint32(slot * headerBytes + controlLengthField, true) >= 20 &&
       view.getInt32(control + 8, true) === SOL_UDP &&
@@ -196,6 +201,8 @@ export class SendBatch extends Batch {
   readonly #tos: number
   /** For a slot with several datagrams: the length of each; 0: the slot contains one datagram. */
   readonly #parts: Uint16Array
+  /** By slot: the index of the interface that sends it; 0: the routing table decides. */
+  readonly #interfaces: Uint32Array
   /** First slot of each message of a flush. */
   readonly #first: Int32Array
   /** Number of datagrams that the kernel refused, because of a full buffer, their length or a missing route. */
@@ -213,16 +220,20 @@ export class SendBatch extends Batch {
     this.#tos = options.tos ?? 0
     this.#first = new Int32Array(slots)
     this.#parts = new Uint16Array(slots)
+    this.#interfaces = new Uint32Array(slots)
     const { view } = this.headers
     const type = this.#segmented ? UDP_SEGMENT : IP_TOS
     for (let slot = 0; slot < slots; slot++) {
       // struct cmsghdr {len u64, level i32, type i32}, then a u16 (segment) or an int (TOS).
-      const control = this.controls + slot * 32
+      const control = this.controls + slot * controlBytes
       view.setUint32(control, this.#segmented ? 18 : 20, true)
       view.setInt32(control + 8, this.#segmented ? SOL_UDP : IPPROTO_IP, true)
       view.setInt32(control + 12, type, true)
       view.setInt32(control + 16, this.#tos, true)
-      this.point(slot * headerBytes + controlField, control)
+      // Its data is struct in_pktinfo {interface i32, two addresses}.
+      view.setUint32(control + optionBytes, 28, true)
+      view.setInt32(control + optionBytes + 8, IPPROTO_IP, true)
+      view.setInt32(control + optionBytes + 12, IP_PKTINFO, true)
     }
   }
 
@@ -238,8 +249,12 @@ export class SendBatch extends Batch {
     return this.#used++
   }
 
-  /** Sets the length and destination of a slot. A slot of length 0 is not sent. */
-  commit(slot: number, length: number, ip: Ip, port: number): void {
+  /**
+   * Sets the length and destination of a slot. A slot of length 0 is not sent. An IPv4 datagram with an `interfaceIndex`
+   * uses only the routes of that interface.
+   */
+  commit(slot: number, length: number, ip: Ip, port: number, interfaceIndex = 0): void {
+    this.#interfaces[slot] = interfaceIndex
     this.#setLength(slot, length)
     this.#parts[slot] = 0
     writeSockaddr(this.headers.view, this.names + slot * nameBytes, ip, port)
@@ -330,14 +345,25 @@ export class SendBatch extends Batch {
       view.setUint32(header + nameLengthField, sockaddrLength(view, name), true)
       this.point(header + iovecField, this.iovecs + slot * 16)
       view.setUint32(header + iovecCountField, count, true)
-      view.setUint32(header + controlLengthField, count > 1 || part !== 0 || this.#tos !== 0 ? 24 : 0, true)
-      if (count > 1 || part !== 0)
-        view.setUint16(this.controls + messages * 32 + 16, part === 0 ? length : part, true)
-      else if (this.#tos !== 0) this.#setTosType(this.controls + messages * 32, isIpv6At(view, name))
+      this.#writeControl(messages, slot, part === 0 && count > 1 ? length : part)
       this.#first[messages++] = slot
       slot += count
     }
     return messages
+  }
+
+  /** Writes the control data of a message that starts with `slot`. `segment`: length of its datagrams; 0: it has one. */
+  #writeControl(message: number, slot: number, segment: number): void {
+    const { view } = this.headers
+    const header = message * headerBytes
+    const control = this.controls + message * controlBytes
+    const interfaceIndex = this.#interfaces[slot] as number
+    const usedBytes = segment !== 0 || this.#tos !== 0 ? optionBytes : 0
+    if (segment !== 0) view.setUint16(control + 16, segment, true)
+    else if (this.#tos !== 0) this.#setTosType(control, isIpv6At(view, this.names + slot * nameBytes))
+    view.setUint32(control + optionBytes + 16, interfaceIndex, true)
+    this.point(header + controlField, control + optionBytes - usedBytes)
+    view.setUint32(header + controlLengthField, usedBytes + (interfaceIndex === 0 ? 0 : interfaceBytes), true)
   }
 
   #setTosType(control: number, isIpv6: boolean): void {
@@ -360,6 +386,7 @@ export class SendBatch extends Batch {
       const next = this.#length(slot + count)
       const isSameAddress = isSameSockaddr(view, name, name + count * nameBytes)
       if (!isSameAddress || next === 0 || next > length || this.#parts[slot + count] !== 0) break
+      if (this.#interfaces[slot + count] !== this.#interfaces[slot]) break
       count++
       if (next < length) break
     }

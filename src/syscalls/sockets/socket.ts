@@ -35,7 +35,7 @@ export function openBoundSocket(protocol: keyof typeof types, ip: Ip, port: numb
   try {
     // Connections of an earlier process may still be in TIME-WAIT.
     if (protocol === 'tcp') setOption(SO_REUSEADDR, Uint8Array.of(1, 0, 0, 0))
-    if (device !== undefined) setOption(SO_BINDTODEVICE, Buffer.from(device))
+    if (device !== undefined) bindToDevice(fd, device)
     const address = new Uint8Array(sockaddrBytes)
     check(bindCall(fd, address, writeSockaddr(new DataView(address.buffer), 0, ip, port)) as number, 'bind')
     return fd
@@ -43,6 +43,12 @@ export function openBoundSocket(protocol: keyof typeof types, ip: Ip, port: numb
     close(fd)
     throw error
   }
+}
+
+/** Restricts a socket to one interface and its routes. Needs root before Linux 5.7. Throws SyscallError. */
+export function bindToDevice(fd: number, device: string): void {
+  const name = Buffer.from(device)
+  check(optionCall(fd, SOL_SOCKET, SO_BINDTODEVICE, name, name.length) as number, 'setsockopt')
 }
 
 /** As {@link openSocket}, with a firewall mark on all packets. */

@@ -1,10 +1,11 @@
 /** Calls for TCP connections that Node lacks (tcp(7)). */
-import type { Socket } from 'node:net'
+import type { Server, Socket } from 'node:net'
 import { allocate, check, libc } from '../libc.ts'
 
 const F_DUPFD_CLOEXEC = 1030
 const IPPROTO_TCP = 6
 const TCP_ESTABLISHED = 1
+const TCP_MAXSEG = 2
 const TCP_INFO = 11
 const TCP_USER_TIMEOUT = 18
 const TCP_NOTSENT_LOWAT = 25
@@ -51,6 +52,12 @@ export function limitUnsentOf(socket: Socket, unsentBytes: number): void {
   optionCall(descriptorOf(socket), IPPROTO_TCP, TCP_NOTSENT_LOWAT, scratch.address, 4)
 }
 
+/** Sets the MSS of a socket before it connects, or of the connections that it accepts. Throws SyscallError. */
+export function limitSegments(fd: number, bytes: number): void {
+  scratch.view.setInt32(0, bytes, true)
+  check(optionCall(fd, IPPROTO_TCP, TCP_MAXSEG, scratch.address, 4) as number, 'setsockopt')
+}
+
 /** Returns whether the peer's kernel acknowledges the sent data: no retransmission or window probe is unanswered. */
 export function isAcknowledged(socket: Socket): boolean {
   // struct tcp_info begins with: state, congestion state, retransmissions, probes.
@@ -65,7 +72,8 @@ export function isAcknowledged(socket: Socket): boolean {
   return result === 0 && info[0] === TCP_ESTABLISHED && info[2] === 0 && info[3] === 0
 }
 
-function descriptorOf(socket: Socket): number {
+/** Returns the descriptor that Node uses; -1: the socket is closed. */
+export function descriptorOf(socket: Socket | Server): number {
   const { _handle: handle } = socket as unknown as { readonly _handle: { readonly fd: number } | null }
   return handle?.fd ?? -1
 }

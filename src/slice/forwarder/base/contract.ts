@@ -154,6 +154,8 @@ export type Command =
   | { readonly kind: 'trunk'; readonly session: TrunkSessionParams }
   /** Sets whether datagrams of one peer for another are forwarded; at first they are. */
   | { readonly kind: 'relaying'; readonly relays: boolean }
+  /** Sets the indexes of the interfaces that trunks try while the default route fails. */
+  | { readonly kind: 'backup-uplinks'; readonly uplinks: readonly number[] }
   | { readonly kind: 'trunk-renew'; readonly peer: HostKey; readonly authForMs: number }
   /** Adds paths to the peer, beside the candidates of its session. */
   | {

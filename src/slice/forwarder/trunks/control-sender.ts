@@ -7,12 +7,11 @@ import {
   writeControlItem
 } from '#frame/trunk/control.ts'
 import { datagramOverheadBytes, datagramType, maxPlaintextBytes } from '#frame/trunk/datagram.ts'
-import type { Ip } from '#syscalls/sockets/socket-address.ts'
 import { relayedDatagramBytes } from '#frame/paths/path-mtu.ts'
 import type { TrunkContext } from './trunk-context.ts'
 import type { TrunkSession } from '../crypto/trunk-session.ts'
 import { plaintextAt } from './trunk-socket.ts'
-import { isEnclosed } from '#frame/paths/underlay-paths.ts'
+import { isEnclosed, type PathCandidate } from '#frame/paths/underlay-paths.ts'
 
 /** Maximum number of control items that can be queued in one turn of the loop. */
 const maxQueuedItems = 4096
@@ -41,7 +40,7 @@ export class ControlSender {
     this.#items = []
     const path = this.#trunk.paths.current
     const session = this.#trunk.sessions.current
-    if (session !== null && path !== null) this.send(session, items, path.ip, path.port)
+    if (session !== null && path !== null) this.send(session, items, path)
   }
 
   /** Sends an item on the path in use, in a datagram of its own of `datagramBytes`. */
@@ -55,15 +54,14 @@ export class ControlSender {
       lan: 0,
       body: zeros.subarray(0, plainBytes - 2 * controlItemHeaderBytes - item.body.length)
     }
-    this.send(session, [item, padding], path.ip, path.port, plainBytes)
+    this.send(session, [item, padding], path, plainBytes)
   }
 
   /** Sends items to an address at once. `limit`: longest plaintext of a datagram. */
   send(
     session: TrunkSession,
     items: readonly ControlItem[],
-    ip: Ip,
-    port: number,
+    { ip, port, uplink }: Pick<PathCandidate, 'ip' | 'port' | 'uplink'>,
     limit: number = maxControlBytes
   ): void {
     const { env, peer } = this.#trunk
@@ -84,7 +82,7 @@ export class ControlSender {
       if (at === start) return
       const length = session.seal(datagramType.control, datagram, at - start)
       if (isEnclosed({ ip })) env.relay(port, peer, datagram, length)
-      else wire.commitControl(slot, length, ip, port)
+      else wire.commitControl(slot, length, ip, port, uplink)
     }
   }
 }

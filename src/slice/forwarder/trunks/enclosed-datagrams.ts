@@ -30,5 +30,5 @@ export function sendEnclosed(trunk: TrunkContext, to: HostKey | null, at: number
   if (to !== null) writeKey(view, start, to)
   bytes.copyWithin(start + plainBytes - length, at, at + length)
   const type = to === null ? datagramType.relayed : datagramType.relay
-  wire.commitRelay(slot, session.seal(type, datagram, plainBytes), path.ip, path.port)
+  wire.commitRelay(slot, session.seal(type, datagram, plainBytes), path.ip, path.port, path.uplink)
 }

@@ -120,6 +120,6 @@ export class FrameSender implements DatagramSink {
     const bytes = session.seal(type, datagram, length)
     if (this.#mtu.noteSent(bytes)) env.deadlineChanged()
     if (isEnclosed(path)) env.relay(path.port, peer, datagram, bytes)
-    else env.wire.commitData(slot, bytes, path.ip, dataPort.on(path))
+    else env.wire.commitData(slot, bytes, path.ip, dataPort.on(path), path.uplink)
   }
 }

@@ -64,8 +64,8 @@ export class TrunkSocket {
     return this.#data.at(slot)
   }
 
-  commitData(slot: number, length: number, ip: Ip, port: number): void {
-    this.#data.commit(slot, length, ip, port)
+  commitData(slot: number, length: number, ip: Ip, port: number, uplink = 0): void {
+    this.#data.commit(slot, length, ip, port, uplink)
   }
 
   /** Returns a slot for a control datagram; sends the queued ones if none is free. */
@@ -80,8 +80,8 @@ export class TrunkSocket {
     return this.#control.at(slot)
   }
 
-  commitControl(slot: number, length: number, ip: Ip, port: number): void {
-    this.#control.commit(slot, length, ip, port)
+  commitControl(slot: number, length: number, ip: Ip, port: number, uplink = 0): void {
+    this.#control.commit(slot, length, ip, port, uplink)
   }
 
   /** Returns a slot for a relay datagram; sends the queued ones if none is free. */
@@ -96,8 +96,8 @@ export class TrunkSocket {
     return this.#relay.at(slot)
   }
 
-  commitRelay(slot: number, length: number, ip: Ip, port: number): void {
-    this.#relay.commit(slot, length, ip, port)
+  commitRelay(slot: number, length: number, ip: Ip, port: number, uplink = 0): void {
+    this.#relay.commit(slot, length, ip, port, uplink)
   }
 
   flushControl(): void {

@@ -238,8 +238,9 @@ export class Trunk implements FrameSink, TrunkContext {
 
   /** Returns a probe's body to its source. */
   answerProbe(session: TrunkSession, body: Uint8Array, ip: Ip, port: number): void {
-    if (body.length === probeBytes)
-      this.control.send(session, [{ type: controlType.answer, lan: 0, body }], ip, port)
+    if (body.length !== probeBytes) return
+    for (const uplink of this.paths.uplinksForAnswer(ip))
+      this.control.send(session, [{ type: controlType.answer, lan: 0, body }], { ip, port, uplink })
   }
 
   handleAnswer(body: Uint8Array): void {
@@ -342,7 +343,7 @@ export class Trunk implements FrameSink, TrunkContext {
     ]
     // The peer may not have the new session yet, so send probes under the old session too.
     for (const session of [pending, current])
-      if (session !== null) this.control.send(session, items, candidate.ip, candidate.port)
+      if (session !== null) this.control.send(session, items, candidate)
   }
 
   #probeDataPort(): void {
@@ -351,7 +352,7 @@ export class Trunk implements FrameSink, TrunkContext {
     const path = this.paths.current
     if (probe === null || session === null || path === null) return
     const item = { type: controlType.probe, lan: 0, body: probe.body }
-    this.control.send(session, [item], path.ip, probe.port)
+    this.control.send(session, [item], { ...path, port: probe.port })
   }
 
   /** Starts to use the new session, because the peer uses it too. */

@@ -88,6 +88,7 @@ export class Trunks implements TrunkEnvironment {
   }
   #deadlineMs = -Infinity
   #isResting = false
+  #backupUplinks: readonly number[] = []
   /** When the batch that is being handled was received, for the rates of paths. */
   #receivedMs = 0
   /** Whether that batch has a control datagram. */
@@ -121,6 +122,7 @@ export class Trunks implements TrunkEnvironment {
     if (trunk === undefined) {
       trunk = new Trunk(this.#all.length, this.#self, peer, this)
       if (this.#isResting) trunk.setResting(true)
+      trunk.paths.setBackupUplinks(this.#backupUplinks, this.unstalledMs)
       this.#all.push(trunk)
       this.#byPeer.set(peer, trunk)
     }
@@ -161,6 +163,12 @@ export class Trunks implements TrunkEnvironment {
 
   addPaths({ peer, paths }: Extract<Command, { kind: 'trunk-paths' }>): void {
     this.toPeer(peer).addPaths(paths)
+    this.deadlineChanged()
+  }
+
+  setBackupUplinks(uplinks: readonly number[]): void {
+    this.#backupUplinks = uplinks
+    for (const trunk of this.#all) trunk.paths.setBackupUplinks(uplinks, this.unstalledMs)
     this.deadlineChanged()
   }
 

@@ -1,0 +1,90 @@
+/** Opens the mesh's TCP connections: outside the tunnels, with small segments, and through an uplink that works. */
+import { once } from 'node:events'
+import { closeSync } from 'node:fs'
+import { isIP, isIPv4, isIPv6, type Server, Socket } from 'node:net'
+import { isOnLink } from '#core/admission/local-addresses.ts'
+import { bypassMark } from '#core/doors/mesh-bypass.ts'
+import { firstSuccess } from '#mesh/connections/first-success.ts'
+import type { OpenSocket } from '#mesh/contract.ts'
+import { backupUplinks, localAddresses } from '#mesh/interfaces.ts'
+import { bindToDevice, openMarkedSocket, openSocket } from '#syscalls/sockets/socket.ts'
+import { descriptorOf, limitSegments } from '#syscalls/sockets/tcp.ts'
+import { isMarkingSockets, resolveMember } from './bypass.ts'
+
+/**
+ * MSS in both directions. Its packets fit into the 1,280 bytes of IPv6's minimum MTU. TCP stalls on a path that drops
+ * larger ones without ICMP, because the kernel probes the path MTU only if a sysctl enables that.
+ */
+export const maxSegmentBytes = 1_200
+/** Time for one address of a name before the next one is tried, too (RFC 8305). */
+const addressHeadStartMs = 250
+/** Time for one uplink before the next one is tried, too. It covers one repeated SYN, because a backup can be metered. */
+const uplinkHeadStartMs = 1_500
+
+/** Returns the function that connects to an address without a proxy. */
+export function directTo(host: string, port: number): OpenSocket {
+  return async (signal) => {
+    const sockets: Socket[] = []
+    const open = async (address: string, device: string | null, ended: AbortSignal): Promise<Socket> => {
+      const socket = meshSocketFor(address, { signal }, device).on('error', () => undefined)
+      sockets.push(socket)
+      await once(socket.connect(port, address), 'connect', { signal: ended })
+      return socket
+    }
+    const openAt = (address: string, ended: AbortSignal): Promise<Socket> =>
+      throughAnyUplink(address, (device, either) => open(address, device, either), ended)
+    let winner: Socket | null = null
+    try {
+      const addresses = isIP(host) === 0 ? await resolveMember(host) : [host]
+      return (winner = await firstSuccess(addresses, openAt, addressHeadStartMs, signal).catch(throwFirst))
+    } finally {
+      for (const socket of sockets) if (socket !== winner) socket.destroy()
+    }
+  }
+}
+
+/** Returns a socket for a connection of the mesh to an IP address. Throws SyscallError. */
+export function meshSocketFor(
+  address: string,
+  options: { readonly signal?: AbortSignal } = {},
+  device: string | null = null
+): Socket {
+  const ipv6 = isIPv6(address)
+  const fd = isMarkingSockets() ? openMarkedSocket('tcp', ipv6, bypassMark) : openSocket('tcp', ipv6)
+  try {
+    limitSegments(fd, maxSegmentBytes)
+    if (device !== null) bindToDevice(fd, device)
+  } catch (error: unknown) {
+    closeSync(fd)
+    throw error
+  }
+  return new Socket({ ...options, fd })
+}
+
+/** Limits the segments of the connections that a server accepts, because a dialling host of release 0.3.0 does not. */
+export function prepareListener(server: Server): void {
+  limitSegments(descriptorOf(server), maxSegmentBytes)
+}
+
+/** Connects by the routing table (`device` null), and through the backup uplinks while that gets no answer. */
+function throughAnyUplink(
+  address: string,
+  open: (device: string | null, ended: AbortSignal) => Promise<Socket>,
+  signal: AbortSignal
+): Promise<Socket> {
+  const backups = isIPv4(address) ? backupUplinks() : []
+  if (backups.length === 0 || isOnLink(address, localAddresses())) return open(null, signal)
+  const refused = new AbortController()
+  const attempt = (device: string | null, ended: AbortSignal): Promise<Socket> =>
+    open(device, ended).catch((error: unknown) => {
+      // A refusal shows that the uplink works.
+      if (device === null && (error as NodeJS.ErrnoException).code === 'ECONNREFUSED') refused.abort()
+      throw error
+    })
+  const either = AbortSignal.any([signal, refused.signal])
+  return firstSuccess([null, ...backups], attempt, uplinkHeadStartMs, either).catch(throwFirst)
+}
+
+function throwFirst(error: unknown): never {
+  throw (error as AggregateError).errors[0] ?? error
+}
