@@ -31,6 +31,8 @@ export type Fault =
   | { readonly kind: 'suspend'; readonly host: HostRef; readonly forMs: number }
   /** Stalls one thread, or all of them (a frozen host). */
   | { readonly kind: 'stall'; readonly host: HostRef; readonly part: StallTarget; readonly forMs: number }
+  /** Gives these daemons 7 % of a processor, in short turns at random times. */
+  | { readonly kind: 'starve'; readonly hosts: readonly number[]; readonly forMs: number }
   /**
    * Kills random hosts or cuts their power, one every `everyMs` in the whole world, each for about `awayMs`.
    */
@@ -110,6 +112,8 @@ export function describeFault(fault: Fault): string {
       return `${fault.kind} ${fault.host}${forMs}`
     case 'stall':
       return `stall ${fault.part} of ${fault.host}${forMs}`
+    case 'starve':
+      return `starve the daemons of ${fault.hosts.join(',')}${forMs}`
     case 'churn':
       return `churn: one host every ${fault.everyMs} ms, away for ${fault.awayMs} ms,${forMs}`
     case 'cut':

@@ -35,6 +35,8 @@ function startFault(world: World, fault: LastingFault): (() => void) | null {
       return suspend(world, world.resolve(fault.host), fault.forMs)
     case 'stall':
       return injectStall(world, world.resolve(fault.host), fault)
+    case 'starve':
+      return starve(world, fault)
     case 'churn':
       return churn(world, fault)
     case 'cut':
@@ -224,6 +226,23 @@ function stallThread(world: World, host: Host, part: ThreadName, forMs: number):
   if (forMs <= maxWeatherStallMs) return
   world.topologyChanged(host)
   world.clock.after(Math.min(forMs, 2 * maxWeatherStallMs), () => world.topologyChanged(host))
+}
+
+/** Mean and longest wait of a starved daemon for a processor, and the share of the time in which it runs. */
+const starvation = { meanMs: 900, maxMs: 5_000, share: 0.07 } as const
+
+function starve(world: World, fault: Extract<Fault, { kind: 'starve' }>): () => void {
+  const random = world.random.fault(describeFault(fault))
+  let over = false
+  const turn = (host: Host): void => {
+    if (over) return
+    const waitMs = Math.min(random.exponential(starvation.meanMs), starvation.maxMs)
+    // The topology does not count as changed: a starved daemon is alive.
+    if (host.running) host.threads.daemon.stall(waitMs, (_stalledMs, readWaiting) => readWaiting())
+    world.clock.after(waitMs / (1 - starvation.share), () => turn(host))
+  }
+  for (const index of fault.hosts) turn(world.host(index))
+  return () => void (over = true)
 }
 
 function churn(world: World, fault: Extract<Fault, { kind: 'churn' }>): () => void {

@@ -69,6 +69,10 @@ export class VirtualLivenessMonitor implements LivenessMonitor {
       ring: world.ring,
       lastContactAt,
       ...(world.scenario.quiet === true && { isQuiet: (id: HostId) => this.#areQuiet(id) }),
+      isAcknowledged: (id) => {
+        const peer = world.hostById(id) as Host
+        return peer.presence === 'running' && world.network.connects(host.index, peer.index)
+      },
       now: world.clock.now as Instant
     })
     this.#keepalive =

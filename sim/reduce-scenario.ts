@@ -136,6 +136,7 @@ function mapFaultHosts(fault: Fault, { one, some }: HostMapping): Fault {
       return { ...fault, from: some(fault.from), to: fault.to === null ? null : some(fault.to) }
     case 'partition':
     case 'nat':
+    case 'starve':
       return { ...fault, hosts: some(fault.hosts) }
     case 'change': {
       const { by } = fault

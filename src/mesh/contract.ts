@@ -113,6 +113,10 @@ export interface Mesh {
    * process started.
    */
   lastReceivedAt(peer: HostId): number | null
+  /** Returns whether a member's kernel acknowledges the data of a direct connection. */
+  isAcknowledged(peer: HostId): boolean
+  /** Multiplies the intervals, time-outs and head starts of pings and dials by a factor of at least 1. */
+  slowDown(slowdown: () => number): void
   /** Pings these peers twice a second; all others get one ping a second. */
   pingFrequently(peers: readonly HostId[]): void
   /** Pings some peers only after a silence (core/liveness/keepalive.ts), or when a request gets no answer. */

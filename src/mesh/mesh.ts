@@ -95,6 +95,7 @@ class Libp2pMesh implements Mesh {
   readonly #listeners: ((event: MeshEvent) => void)[] = []
   readonly #closing = new AbortController()
   #redial: Redial | null = null
+  #slowdown = (): number => 1
 
   constructor(options: MeshOptions, node: Libp2p<Services>, parts: Parts) {
     const { membersOnly, dht, lastReceived, privateNetwork, plainSockets, traffic } = parts
@@ -118,7 +119,7 @@ class Libp2pMesh implements Mesh {
     this.#gossip = new Gossip(node.services.gossip, options.log)
     this.#requests = new Requests(this.membership, options.log, this.#closing.signal)
     this.#pingMonitor = new PingMonitor(
-      { membership: this.membership, lastReceived, bounds, log: options.log },
+      { membership: this.membership, lastReceived, bounds, log: options.log, slowdown: () => this.#slowdown() },
       this.#closing.signal
     )
     this.#relayed = new RelayedConnections({
@@ -185,6 +186,14 @@ class Libp2pMesh implements Mesh {
     return Math.max(...connections.map((connection) => this.#lastReceived.at(connection)))
   }
 
+  isAcknowledged(peer: HostId): boolean {
+    return this.membership.connectionsOf(peer).some((one) => this.#lastReceived.isAcknowledged(one))
+  }
+
+  slowDown(slowdown: () => number): void {
+    this.#slowdown = slowdown
+  }
+
   pingFrequently(peers: readonly HostId[]): void {
     this.#pingMonitor.pingFrequently(peers)
   }
@@ -195,7 +204,7 @@ class Libp2pMesh implements Mesh {
 
   async dial(addresses: readonly string[], signal: AbortSignal): Promise<HostId> {
     const both = AbortSignal.any([signal, this.#closing.signal])
-    const connection = await dialInParallel(this.#node, addresses, both).catch((error: unknown) => {
+    const connection = await dialInParallel(this.#node, addresses, both, this.#slowdown()).catch((error: unknown) => {
       signal.throwIfAborted()
       for (const address of addresses) {
         const mismatch = this.#privateNetwork.takeMismatch(address)
@@ -223,7 +232,7 @@ class Libp2pMesh implements Mesh {
     )
     const direct =
       addresses.length === 0 ? Promise.reject(noAddressError) : this.dial(withPeer(peer, addresses), signal)
-    await this.#relayed.connect(peer, direct, AbortSignal.any([signal, this.#closing.signal]))
+    await this.#relayed.connect(peer, direct, AbortSignal.any([signal, this.#closing.signal]), this.#slowdown())
   }
 
   /** Returns a connection for a service of libp2p, and dials the peer's known addresses if there is none. */
@@ -233,7 +242,8 @@ class Libp2pMesh implements Mesh {
     return dialInParallel(
       this.#node,
       await this.addressesOf(peer),
-      AbortSignal.any([signal, this.#closing.signal])
+      AbortSignal.any([signal, this.#closing.signal]),
+      this.#slowdown()
     )
   }
 
@@ -277,6 +287,7 @@ class Libp2pMesh implements Mesh {
         addressesOf: (peer) => this.addressesOf(peer),
         dial: (addresses, signal) => this.dial(addresses, signal),
         connect: (peer, addresses, signal) => this.connect(peer, addresses, signal),
+        slowdown: () => this.#slowdown(),
         log: this.#options.log,
         bounds: this.#bounds
       },

@@ -23,6 +23,7 @@ function redialOver(
       addressesOf: () => Promise.resolve([]),
       dial,
       connect: () => Promise.reject(refusal),
+      slowdown: () => 1,
       log: () => {},
       bounds: defaultBounds,
       ...other

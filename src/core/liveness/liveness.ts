@@ -14,7 +14,7 @@ import {
   type Signer,
   unreachable
 } from '../base/ids.ts'
-import { ContactMonitor } from './contact-monitor.ts'
+import { ContactMonitor, type Contacts } from './contact-monitor.ts'
 import { Suspicion } from './suspicion.ts'
 import {
   type Refutation,
@@ -30,7 +30,6 @@ import {
   accusersPerSide,
   distantConnections,
   requiredAccusers,
-  recentContactMs,
   minStallMs,
   recentlyDeadMs,
   maxEvidence,
@@ -65,17 +64,13 @@ export interface Received {
 /** How a message arrived: published to the whole mesh, or sent to this host directly. */
 export type MessageSource = { readonly from: HostId; readonly published: boolean }
 
-export interface LivenessOptions {
+export interface LivenessOptions extends Contacts {
   readonly self: HostId
   readonly root: PublicKey
   readonly signer: Signer
   readonly crypto: Crypto
   /** All members that have not left. After changing it the caller calls {@link Liveness.membersChanged}. */
   readonly ring: Ring
-  /** Returns when the last byte from a host arrived; null: none since this process started. */
-  readonly lastContactAt: (host: HostId) => Instant | null
-  /** Returns whether this host and another one are both quiet; absent: no host is. */
-  readonly isQuiet?: (host: HostId) => boolean
   readonly now: Instant
 }
 
@@ -91,6 +86,8 @@ export class Liveness {
   readonly #recentlyDead = new Map<HostId, Instant>()
   /** Last refutation of each host that has made one. */
   readonly #refutations = new Map<HostId, Refutation>()
+  /** Those of them that only the watchers have received. */
+  readonly #unpublished = new WeakSet<Refutation>()
   /** Recently forwarded accusations, to stop them from circulating. */
   readonly #forwarded = new Map<string, Instant>()
   #ownRefutation: Refutation | null = null
@@ -103,7 +100,7 @@ export class Liveness {
 
   constructor(options: LivenessOptions) {
     this.#options = options
-    this.#contact = new ContactMonitor(options.lastContactAt, options.isQuiet ?? (() => false), options.now)
+    this.#contact = new ContactMonitor(options, options.now)
     this.#tickedAt = options.now
   }
 
@@ -113,6 +110,11 @@ export class Liveness {
    */
   get isolated(): boolean {
     return this.#contact.isolated
+  }
+
+  /** Factor by which this daemon slows down while it is short of processor time; 1: it is healthy. */
+  get slowdown(): number {
+    return this.#contact.slowdown
   }
 
   get watched(): readonly HostId[] {
@@ -196,16 +198,17 @@ export class Liveness {
       for (const host of [...this.#suspicions.keys(), ...this.#recentlyDead.keys()]) this.#recheck(host, now)
     }
     this.#contact.excuseQuietHosts(now)
-    const nothingSilent = this.#checkIsolation(now)
-    // After a stall of this host, waiting data is read first; silence is judged in the next tick.
-    if (!nothingSilent && !this.#contact.suppressesAccusations && !stalled) {
+    // After a stall of this host, the data that arrived since the last tick is still unread.
+    const readUntil = (stalled ? now - elapsedMs : now) as Instant
+    const nothingSilent = this.#checkIsolation(readUntil)
+    if (!nothingSilent && !this.#contact.suppressesAccusations) {
       for (const host of this.#contact.hosts)
-        if (!this.#hasAccused(host) && this.#contact.isSilent(host, now)) this.#accuse(host, now)
+        if (!this.#hasAccused(host) && this.#contact.isSilent(host, readUntil)) this.#accuse(host, now)
     }
     for (const [host, suspicion] of this.#suspicions) {
       if (this.#contact.suppressesAccusations && suspicion.ownEvidence !== null && suspicion.accusers === 1)
         suspicion.pause(elapsedMs)
-      else if (!stalled) this.#evaluate(host, suspicion, now)
+      else this.#evaluate(host, suspicion, (stalled ? now - tickMs : now) as Instant)
     }
     return this.#flush()
   }
@@ -346,7 +349,7 @@ export class Liveness {
       return false
     }
     const suspicion = this.#suspicions.get(accused)
-    if (suspicion === undefined && this.#silenceMs(accused, now) < recentContactMs) {
+    if (suspicion === undefined && this.#contact.hasContact(accused, now)) {
       // This host has contact: it forwards the accusation, so that the accused can refute it.
       if (this.#contact.isWatched(accused)) this.#send([accused], accusation.bytes, source.published)
       if (!source.published) this.#forward(accused, accusation.bytes, [source.from, accusation.accuser])
@@ -404,10 +407,15 @@ export class Liveness {
   #receiveRefutation(refutation: Refutation, source: MessageSource, now: Instant): boolean {
     const { host, incarnation } = refutation
     if (host === this.#options.self || !this.#options.ring.has(host)) return false
-    if (incarnation <= (this.#refutations.get(host)?.incarnation ?? 0)) return false
-    this.#refutations.set(host, refutation)
-    if (this.#hasAccused(host)) this.#contact.mute(host, now)
-    this.#declareAlive(host, 'it refuted the suspicion', now)
+    const known = this.#refutations.get(host)
+    // After a stall a host refutes to its watchers first, and to the mesh only then. The watchers must relay that, too.
+    const isNowPublished = source.published && incarnation === known?.incarnation && this.#unpublished.delete(known)
+    if (incarnation > (known?.incarnation ?? 0)) {
+      this.#refutations.set(host, refutation)
+      if (!source.published) this.#unpublished.add(refutation)
+      if (this.#hasAccused(host)) this.#contact.mute(host, now)
+      this.#declareAlive(host, 'it refuted the suspicion', now)
+    } else if (!isNowPublished) return false
     if (!source.published) this.#forward(host, refutation.bytes, [source.from])
     // The host may have no gossip peers yet that relay its message, and may disappear again soon.
     else if (source.from === host) this.#effects.push({ kind: 'publish', bytes: refutation.bytes })
@@ -431,7 +439,7 @@ export class Liveness {
    */
   #evaluate(host: HostId, suspicion: Suspicion, now: Instant): void {
     const neededAccusers = Math.max(1, Math.min(requiredAccusers, this.#watchersOf(host).length))
-    const hasExpired = suspicion.hasExpired(now, neededAccusers)
+    const hasExpired = suspicion.hasExpired(now, neededAccusers, this.slowdown)
     if (
       suspicion.ownEvidence !== null &&
       !suspicion.hasPublished &&

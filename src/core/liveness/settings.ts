@@ -59,6 +59,18 @@ export const maxSuspicionMs = 8_000
 export const minStallMs = 100
 /** Maximum extra silence tolerated for a while after a stall. */
 export const maxToleranceMs = 1_000
+/** Delay of a tick that is normal on an idle computer. */
+export const timerJitterMs = 10
+/** Time in which the delay of a tick fades to about a third. A longer time steadies the slowdown, and ends it later. */
+export const lagMemoryMs = 20_000
+/** Recent delays of ticks above which a daemon slows down: it then loses over 5 % of its time. */
+export const healthyLagMs = 1_000
+/** Maximum factor by which a daemon that is short of processor time slows down; memberlist has the same. */
+export const maxSlowdown = 8
+/** Tolerated silence of a slow host while its kernel answers. Its connection ends after this time, too. */
+export const slowSilenceTimeoutMs = 10_000
+/** Time for which a host counts as slow after a silence in which its kernel answered. */
+export const slowHostMemoryMs = 120_000
 /**
  * Maximum time for which a host holds back accusations after it lost over a third of its watched hosts at
  * once: it is probably partitioned itself.

@@ -43,7 +43,8 @@ export class Suspicion {
   }
 
   /** Returns whether the time to refute is over. The time is shortest with `neededAccusers` accusers. */
-  hasExpired(now: Instant, neededAccusers: number): boolean {
-    return now - this.beganAt - this.#pausedMs >= suspicionTimeoutMs(this.accusers - 1, neededAccusers - 1)
+  hasExpired(now: Instant, neededAccusers: number, slowdown: number): boolean {
+    const timeoutMs = suspicionTimeoutMs(this.accusers - 1, neededAccusers - 1)
+    return now - this.beganAt - this.#pausedMs >= timeoutMs * slowdown
   }
 }

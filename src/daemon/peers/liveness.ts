@@ -75,8 +75,10 @@ export class LivenessMonitor {
       ring: this.#ring,
       lastContactAt: (host) => mesh.lastReceivedAt(host) as Instant | null,
       isQuiet: (host) => records.isQuiet && isQuiet(records.view, host),
+      isAcknowledged: (host) => mesh.isAcknowledged(host),
       now: now()
     })
+    mesh.slowDown(() => this.#liveness.slowdown)
     mesh.pingRarely({
       isRare: (host) => this.#liveness.isExcused(host, now()),
       watchedMs: quietKeepaliveMs,

@@ -20,10 +20,11 @@ import type { Services } from '../node.ts'
 export function dialInParallel(
   node: Libp2p<Services>,
   addresses: readonly string[],
-  signal: AbortSignal
+  signal: AbortSignal,
+  slowdown: number
 ): Promise<Connection> {
   const targets = [...new Set(addresses)].slice(0, maxDialledAddresses).map(parseAddress)
-  const headStartMs = Math.min(addressHeadStartMs, dialSpreadMs / targets.length)
+  const headStartMs = Math.min(addressHeadStartMs * slowdown, dialSpreadMs / targets.length)
   return firstSuccess(targets, (target, signal) => connect(node, target, signal), headStartMs, signal)
 }
 

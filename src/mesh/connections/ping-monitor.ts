@@ -33,6 +33,8 @@ interface PingMonitorOptions {
   }
   readonly lastReceived: LastReceived
   readonly bounds: Bounds
+  /** Returns the factor for the interval and the time-out of pings. */
+  readonly slowdown: () => number
   readonly log: MeshOptions['log']
 }
 
@@ -55,18 +57,22 @@ export class PingMonitor {
   /** When the oldest request was sent that no data has followed. */
   readonly #askedAt = new WeakMap<Connection, number>()
   #round = 0
+  /** Intervals since the last round. A slow host leaves some out, but still answers the pings of healthy ones. */
+  #skipped = 0
   readonly #rttMs = new Map<HostId, number>()
 
   constructor(options: PingMonitorOptions, closing: AbortSignal) {
     this.#options = options
     this.#closing = closing
     this.#timer = setInterval(() => {
-      const all = this.#round++ % 2 === 0
+      const isDue = ++this.#skipped >= Math.floor(options.slowdown())
+      if (isDue) this.#skipped = 0
+      const all = isDue && this.#round++ % 2 === 0
       this.#spare = null
       for (const peer of options.membership.members()) {
         const connections = options.membership.connectionsOf(peer)
         if (this.#rare.isRare(peer)) this.#pingIfSilent(peer, connections)
-        else if (all || this.#frequent.has(peer)) for (const connection of connections) this.ping(connection)
+        else if (all || (isDue && this.#frequent.has(peer))) for (const connection of connections) this.ping(connection)
       }
     }, options.bounds.pingIntervalMs / 2)
   }
@@ -145,7 +151,7 @@ export class PingMonitor {
 
   async #monitor(connection: Connection): Promise<void> {
     const peer = hostIdOfPeer(connection.remotePeer)
-    const { lastReceived, bounds, log } = this.#options
+    const { lastReceived, bounds, log, slowdown } = this.#options
     const ended = new AbortController()
     const signal = AbortSignal.any([this.#closing, ended.signal])
     const reply = roundTrip(connection, signal)
@@ -155,13 +161,14 @@ export class PingMonitor {
       for (let timeouts = 0; ; timeouts++) {
         const begin = performance.now()
         const usage = performance.eventLoopUtilization()
-        const rttMs = await withTimeout(reply, bounds.pingTimeoutMs)
+        const timeoutMs = bounds.pingTimeoutMs * slowdown()
+        const rttMs = await withTimeout(reply, timeoutMs)
         if (rttMs !== null) {
           if (connection.status === 'open') this.#rttMs.set(peer, rttMs)
           return
         }
         const waitedMs = performance.now() - begin
-        const wasSuspended = waitedMs > bounds.pingTimeoutMs + SUSPENDED_MS
+        const wasSuspended = waitedMs > timeoutMs + SUSPENDED_MS
         const wasOverloaded = performance.eventLoopUtilization(usage).utilization > OVERLOADED
         const isPeerBusy = timeouts < MAX_BUSY_TIMEOUTS && lastReceived.isAcknowledged(connection)
         if (!wasSuspended && !wasOverloaded && !isPeerBusy && lastReceived.silenceMs(connection) >= waitedMs)

@@ -38,6 +38,8 @@ export interface RedialOptions {
   readonly dial: (addresses: readonly string[], signal: AbortSignal) => Promise<unknown>
   /** Dials a peer directly or through a relay. */
   readonly connect: (peer: HostId, addresses: readonly string[], signal: AbortSignal) => Promise<unknown>
+  /** Returns the factor for delays and time-outs. */
+  readonly slowdown: () => number
   readonly log: MeshOptions['log']
   readonly bounds: Bounds
 }
@@ -89,7 +91,7 @@ export class Redial {
     this.forget(peer.id)
     const { minRedialDelayMs, fastRedialForMs } = this.#options.bounds
     const giveUpAt = performance.now() + fastRedialForMs
-    const timer = setTimeout(() => this.#startDialLost(lost), jittered(minRedialDelayMs))
+    const timer = setTimeout(() => this.#startDialLost(lost), this.#jittered(minRedialDelayMs))
     const lost: LostPeer = { ...peer, delayMs: minRedialDelayMs, giveUpAt, timer }
     this.#lost.set(peer.id, lost)
   }
@@ -130,7 +132,7 @@ export class Redial {
       return
     }
     lost.delayMs = Math.min(lost.delayMs * 2, bounds.maxRedialDelayMs)
-    lost.timer = setTimeout(() => this.#startDialLost(lost), jittered(lost.delayMs))
+    lost.timer = setTimeout(() => this.#startDialLost(lost), this.#jittered(lost.delayMs))
   }
 
   async #dialInitially(): Promise<void> {
@@ -186,7 +188,7 @@ export class Redial {
     dial: RedialOptions['connect'] = (_peer, ...where) => this.#options.dial(...where)
   ): Promise<boolean> {
     if (this.#signal.aborted) return false
-    const signal = AbortSignal.any([this.#signal, answerTimeout(timeoutMs)])
+    const signal = AbortSignal.any([this.#signal, answerTimeout(timeoutMs * this.#options.slowdown())])
     try {
       await dial(id, withPeer(id, addresses), signal)
     } catch (error: unknown) {
@@ -204,11 +206,11 @@ export class Redial {
       this.#refusedAt.delete([...this.#refusedAt.keys()][0] as HostId)
     this.#refusedAt.set(id, performance.now())
   }
-}
 
-/** Adds jitter: both sides of a lost connection redial, ideally at different times. */
-function jittered(delayMs: number): number {
-  return delayMs * (0.5 + Math.random() / 2)
+  /** Adds jitter: both sides of a lost connection redial, ideally at different times. */
+  #jittered(delayMs: number): number {
+    return delayMs * this.#options.slowdown() * (0.5 + Math.random() / 2)
+  }
 }
 
 /** Returns the items in random order. */

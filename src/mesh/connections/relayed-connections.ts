@@ -88,12 +88,12 @@ export class RelayedConnections {
    * Connects to a member. `direct` is the pending attempt to dial the member. If it is slow or fails, relays are tried
    * too, and then a trunk. Throws the error of `direct` if no attempt succeeds.
    */
-  async connect(peer: HostId, direct: Promise<unknown>, signal: AbortSignal): Promise<void> {
+  async connect(peer: HostId, direct: Promise<unknown>, signal: AbortSignal, slowdown: number): Promise<void> {
     const failed = direct.then(
       () => false,
       () => true
     )
-    const needsRelay = await Promise.race([delay(directHeadStartMs, true), failed])
+    const needsRelay = await Promise.race([delay(directHeadStartMs * slowdown, true), failed])
     if (!needsRelay || this.#options.membership.isMember(peer)) return
     const indirect = this.dial(peer, signal).catch(() => this.#dialInTrunk(peer, signal))
     // Throw the error of the direct attempt, because it tells the user what to check.
