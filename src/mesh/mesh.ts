@@ -119,7 +119,13 @@ class Libp2pMesh implements Mesh {
     this.#gossip = new Gossip(node.services.gossip, options.log)
     this.#requests = new Requests(this.membership, options.log, this.#closing.signal)
     this.#pingMonitor = new PingMonitor(
-      { membership: this.membership, lastReceived, bounds, log: options.log, slowdown: () => this.#slowdown() },
+      {
+        membership: this.membership,
+        lastReceived,
+        bounds,
+        log: options.log,
+        slowdown: () => this.#slowdown()
+      },
       this.#closing.signal
     )
     this.#relayed = new RelayedConnections({
@@ -204,22 +210,24 @@ class Libp2pMesh implements Mesh {
 
   async dial(addresses: readonly string[], signal: AbortSignal): Promise<HostId> {
     const both = AbortSignal.any([signal, this.#closing.signal])
-    const connection = await dialInParallel(this.#node, addresses, both, this.#slowdown()).catch((error: unknown) => {
-      signal.throwIfAborted()
-      for (const address of addresses) {
-        const mismatch = this.#privateNetwork.takeMismatch(address)
-        if (mismatch !== null) throw mismatchError(address, mismatch)
-      }
-      const message = `no answer at ${addresses.join(', ') || 'no address'}`
-      throw new ViolinError(
-        'nobody-reachable',
-        message,
-        'check that the daemon runs there and that no firewall blocks the port',
-        {
-          cause: error
+    const connection = await dialInParallel(this.#node, addresses, both, this.#slowdown()).catch(
+      (error: unknown) => {
+        signal.throwIfAborted()
+        for (const address of addresses) {
+          const mismatch = this.#privateNetwork.takeMismatch(address)
+          if (mismatch !== null) throw mismatchError(address, mismatch)
         }
-      )
-    })
+        const message = `no answer at ${addresses.join(', ') || 'no address'}`
+        throw new ViolinError(
+          'nobody-reachable',
+          message,
+          'check that the daemon runs there and that no firewall blocks the port',
+          {
+            cause: error
+          }
+        )
+      }
+    )
     await this.membership.verify(connection)
     return hostIdOfPeer(connection.remotePeer)
   }
@@ -232,7 +240,12 @@ class Libp2pMesh implements Mesh {
     )
     const direct =
       addresses.length === 0 ? Promise.reject(noAddressError) : this.dial(withPeer(peer, addresses), signal)
-    await this.#relayed.connect(peer, direct, AbortSignal.any([signal, this.#closing.signal]), this.#slowdown())
+    await this.#relayed.connect(
+      peer,
+      direct,
+      AbortSignal.any([signal, this.#closing.signal]),
+      this.#slowdown()
+    )
   }
 
   /** Returns a connection for a service of libp2p, and dials the peer's known addresses if there is none. */

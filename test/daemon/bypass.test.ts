@@ -39,6 +39,9 @@ test(
       '-e',
       program
     ]
-    assert.equal(execFileSync('unshare', argv).toString(), 'ECONNREFUSED ECONNREFUSED open open ECONNREFUSED\n')
+    assert.equal(
+      execFileSync('unshare', argv).toString(),
+      'ECONNREFUSED ECONNREFUSED open open ECONNREFUSED\n'
+    )
   }
 )

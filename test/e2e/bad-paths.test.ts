@@ -66,7 +66,11 @@ const ping = (bytes: number): Promise<unknown> =>
   )
 
 test('daemons and frames pass a path that drops packets above 1,280 bytes without ICMP', async () => {
-  await until('a connection', () => server.json('hosts'), (rows) => JSON.stringify(rows).includes('home'))
+  await until(
+    'a connection',
+    () => server.json('hosts'),
+    (rows) => JSON.stringify(rows).includes('home')
+  )
   await shell(first, 'ip link set lan mtu 1280; ip link set eth0 mtu 1280')
   await apply(server, topology)
   assert.equal(await inside(server, 'net/b', 'cat', '/note'), text)

@@ -29,6 +29,7 @@ class Network {
   readonly rtt = new Map<number, number>()
   /** Ports that do not answer. */
   readonly silent = new Set<number>()
+  readonly deadUplinks = new Set<number>()
   readonly #answers: { sentAt: number; at: number; body: Uint8Array }[] = []
   /** End of a stall of all peers: they answer queued probes then. */
   frozenUntil = 0
@@ -53,7 +54,7 @@ class Network {
   #send(candidate: PathCandidate, body: Uint8Array): void {
     this.probes++
     const rtt = this.rtt.get(candidate.ip as number)
-    if (rtt !== undefined && !this.silent.has(candidate.port)) {
+    if (rtt !== undefined && !this.silent.has(candidate.port) && !this.deadUplinks.has(candidate.uplink)) {
       const at = Math.max(this.now, this.frozenUntil) + rtt
       this.#answers.push({ sentAt: this.now, at, body })
     }
@@ -296,4 +297,23 @@ test('gives up the path to a stalled peer as soon as any other', () => {
     network.run(network.now + 4_000)
     assert.equal(network.paths.current?.ip, relayIp, `${frozenMs} ms`)
   }
+})
+
+test('uses a backup uplink only while the default route fails', () => {
+  const network = new Network()
+  const { paths } = network
+  network.rtt.set(far.ip, 40)
+  paths.setBackupUplinks([7], 0)
+  paths.setAnnounced([far], 0)
+  network.run(5_000)
+  assert.deepEqual(paths.uplinksForAnswer(far.ip), [0])
+  network.deadUplinks.add(0)
+  network.run(7_000)
+  assert.deepEqual(paths.uplinksForAnswer(far.ip), [7])
+  network.deadUplinks.add(7)
+  network.run(12_000)
+  assert.deepEqual(paths.uplinksForAnswer(far.ip), [0, 7])
+  network.deadUplinks.clear()
+  network.run(25_000)
+  assert.equal(paths.current?.uplink, 0)
 })

@@ -187,7 +187,8 @@ export class ContactMonitor {
       if (contactAt === null || precedesWatch(contactAt, watch)) continue
       inContact++
       this.#noteSlowness(host, watch, contactAt, now)
-      if (now - contactAt > recentContactMs && this.#exceeds(host, now - contactAt, recentContactMs, now)) lost++
+      if (now - contactAt > recentContactMs && this.#exceeds(host, now - contactAt, recentContactMs, now))
+        lost++
       else if (contactAt < earliest) earliest = contactAt
     }
     const manyLost = lost > Math.max(1, inContact / 3)

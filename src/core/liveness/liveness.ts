@@ -409,7 +409,8 @@ export class Liveness {
     if (host === this.#options.self || !this.#options.ring.has(host)) return false
     const known = this.#refutations.get(host)
     // After a stall a host refutes to its watchers first, and to the mesh only then. The watchers must relay that, too.
-    const isNowPublished = source.published && incarnation === known?.incarnation && this.#unpublished.delete(known)
+    const isNowPublished =
+      source.published && incarnation === known?.incarnation && this.#unpublished.delete(known)
     if (incarnation > (known?.incarnation ?? 0)) {
       this.#refutations.set(host, refutation)
       if (!source.published) this.#unpublished.add(refutation)

@@ -320,7 +320,11 @@ export class UnderlayPaths {
   }
 
   #find(ip: Ip, port: number): PathCandidate | null {
-    return this.#candidates.find((candidate) => candidate.ip === ip && candidate.port === port && candidate.uplink === 0) ?? null
+    return (
+      this.#candidates.find(
+        (candidate) => candidate.ip === ip && candidate.port === port && candidate.uplink === 0
+      ) ?? null
+    )
   }
 
   #add(ip: Ip, port: number, learned: boolean, nowMs: number): PathCandidate | null {

@@ -274,7 +274,8 @@ export class Unpacker implements FragmentOwner {
     }
     for (let seq = from; ; seq = (seq + 1) >>> 0) {
       const slot = this.#find(seq)
-      const used = slot >= 0 && (this.#pool.head[slot] as number) === 0 && (this.#pool.tail[slot] as number) < 0
+      const used =
+        slot >= 0 && (this.#pool.head[slot] as number) === 0 && (this.#pool.tail[slot] as number) < 0
       if (used) this.drop(slot)
       if (seq === to) break
     }

@@ -72,7 +72,8 @@ export class PingMonitor {
       for (const peer of options.membership.members()) {
         const connections = options.membership.connectionsOf(peer)
         if (this.#rare.isRare(peer)) this.#pingIfSilent(peer, connections)
-        else if (all || (isDue && this.#frequent.has(peer))) for (const connection of connections) this.ping(connection)
+        else if (all || (isDue && this.#frequent.has(peer)))
+          for (const connection of connections) this.ping(connection)
       }
     }, options.bounds.pingIntervalMs / 2)
   }

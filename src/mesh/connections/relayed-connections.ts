@@ -88,7 +88,12 @@ export class RelayedConnections {
    * Connects to a member. `direct` is the pending attempt to dial the member. If it is slow or fails, relays are tried
    * too, and then a trunk. Throws the error of `direct` if no attempt succeeds.
    */
-  async connect(peer: HostId, direct: Promise<unknown>, signal: AbortSignal, slowdown: number): Promise<void> {
+  async connect(
+    peer: HostId,
+    direct: Promise<unknown>,
+    signal: AbortSignal,
+    slowdown: number
+  ): Promise<void> {
     const failed = direct.then(
       () => false,
       () => true

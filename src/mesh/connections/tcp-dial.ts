@@ -16,7 +16,9 @@ export type Dialers = Pick<MeshOptions, 'proxyTo' | 'directTo'>
 type Connect = (address: Multiaddr, options: { readonly signal: AbortSignal }) => Promise<Socket>
 
 /** Returns libp2p's TCP transport, which opens the connections that have a dialer with {@link openTcp}. */
-export function tcpTransport(dialers: Dialers & Pick<MeshOptions, 'prepareListener'>): ReturnType<typeof tcp> {
+export function tcpTransport(
+  dialers: Dialers & Pick<MeshOptions, 'prepareListener'>
+): ReturnType<typeof tcp> {
   return (components) => {
     const transport = tcp({
       dialOpts: socketOptions,

@@ -159,7 +159,8 @@ export class ForwarderClient {
   }
 
   setBackupUplinks(uplinks: readonly number[]): void {
-    if (uplinks.join() !== this.#backupUplinks.join()) this.#threads.postAll({ kind: 'backup-uplinks', uplinks })
+    if (uplinks.join() !== this.#backupUplinks.join())
+      this.#threads.postAll({ kind: 'backup-uplinks', uplinks })
     this.#backupUplinks = uplinks
   }
 
