@@ -110,6 +110,8 @@ export interface SliceSpec {
     readonly eligible?: readonly HostId[]
     /** A member follows only `hosts` (core/election/older-hosts.ts). */
     readonly hasOlderHosts?: true
+    /** Those of `hosts` whose daemons are connected to this one, if `eligible` is given. */
+    readonly connected?: readonly HostId[]
     /**
      * All vNICs of the vLAN with the hosts that may run their entity, in order: only these may announce its MAC.
      * Absent: all members may announce any MAC.

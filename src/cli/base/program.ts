@@ -76,11 +76,11 @@ export async function runDaemonTask<T extends keyof Tasks>(
 }
 
 /**
- * Returns the Node flags of a program. A small young generation saves a third of the daemon's memory, and costs little
- * because the daemon is mostly idle.
+ * Returns the Node flags of a program. A small young generation saves much of the daemon's memory. With 1 MiB, a busy
+ * daemon would spend a quarter of its time on garbage collection.
  */
 function nodeFlags(program: Program): readonly string[] {
-  return program === 'lab' ? [] : ['--max-semi-space-size=1']
+  return program === 'lab' ? [] : ['--max-semi-space-size=4']
 }
 
 function parseResult(line: string): { readonly ok?: unknown; readonly error?: ErrorData } {

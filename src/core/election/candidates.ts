@@ -14,6 +14,7 @@ import {
   echoMaxAgeMs,
   maxSearchStride,
   newCandidateWaitMs,
+  patientSearchStepMs,
   relaySearchStepMs,
   searchStepMs,
   slowProbeTimeoutMs,
@@ -23,6 +24,8 @@ import {
 export class Candidates {
   /** Time from which this host may claim. */
   claimsFrom: number = -Infinity
+  /** As in the input `configure`. */
+  connected: readonly HostKey[] = []
   readonly #context: ElectionContext
   readonly #follower: FollowerRole
   /** Length of the searched prefix. */
@@ -115,7 +118,7 @@ export class Candidates {
     if (isNeeded) this.#search ??= { from: this.#reach, steppedAt: now, stride: 1 }
     const search = this.#search
     if (search === null) return
-    const stepMs = isNeeded && isUrgent ? urgentSearchStepMs : needsRelay ? relaySearchStepMs : searchStepMs
+    const stepMs = isNeeded && isUrgent ? urgentSearchStepMs : this.#calmStepMs(needsRelay)
     const isFirstUrgentStep = isNeeded && isUrgent && search.from === this.#reach
     if (now < search.steppedAt + stepMs && !isFirstUrgentStep)
       return context.requestTick(search.steppedAt + stepMs, 'search for candidates')
@@ -126,6 +129,12 @@ export class Candidates {
     this.#isStale = true
     this.#findLiving()
     context.requestTick(now + stepMs, 'search for candidates')
+  }
+
+  #calmStepMs(needsRelay: boolean): number {
+    if (needsRelay) return relaySearchStepMs
+    const isTrunkDue = this.connected.some((host) => this.#context.peers.get(host)?.up === false)
+    return isTrunkDue ? patientSearchStepMs : searchStepMs
   }
 
   /** Returns whether the active is lost, and no host of the prefix has answered since. Their trunks end only later. */

@@ -157,6 +157,7 @@ export class Election {
       case 'configure':
         this.#rest.isPermitted = input.mayRest === true
         this.#eligible = input.eligible
+        this.#candidates.connected = input.connected ?? []
         this.#olderCandidates = input.olderCandidates ?? []
         this.#setHosts([...input.eligible, ...input.members])
         this.#updateEligible()

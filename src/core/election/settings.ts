@@ -97,6 +97,11 @@ export const urgentSearchStepMs = 350
  * active looks the same, and more trunks would add to the load.
  */
 export const relaySearchStepMs = 10_000
+/**
+ * The same while a candidate lives, and only its trunk is missing. Its daemon is then probably busy. Further candidates
+ * would open trunks to all hosts, and spread the overload.
+ */
+export const patientSearchStepMs = 60_000
 /** Most hosts that one step adds. All living ones among them open trunks to every host, until they meet each other. */
 export const maxSearchStride = 64
 /** Time for the first trunks of a new candidate, before it claims. */

@@ -53,6 +53,8 @@ export type ElectionInput<M> =
       readonly eligible: readonly HostKey[]
       /** The only hosts that some members can follow (older-hosts.ts); absent: all follow any eligible host. */
       readonly olderCandidates?: readonly HostKey[]
+      /** First candidates whose daemons are connected to this host's: they live, even without a trunk. */
+      readonly connected?: readonly HostKey[]
       readonly members: readonly HostKey[]
       /** Hosts that may announce a MAC; absent: every member may announce any. */
       readonly owners?: MacOwners

@@ -40,6 +40,7 @@ export interface LocalPart {
     /** As in slice/contract.ts. */
     readonly eligible?: readonly HostId[]
     readonly hasOlderHosts?: true
+    readonly connected?: readonly HostId[]
     /** Its vNICs, the hosts that may run them, and the highest valid claim of each. */
     readonly ports: readonly {
       readonly entity: string
@@ -98,7 +99,7 @@ function isSamePart(part: LocalPart, applied: LocalPart | null): boolean {
   if (part.lans === applied.lans && part.peers === applied.peers) return true
   const hosts = ({ peers, lans }: LocalPart): unknown => [
     peers,
-    lans.map((lan) => [lan.hosts, lan.members, lan.hasOlderHosts === true])
+    lans.map((lan) => [lan.hosts, lan.members, lan.hasOlderHosts === true, lan.connected ?? []])
   ]
   return isDeepEqual(hosts(part), hosts(applied))
 }
@@ -197,6 +198,15 @@ export function withOlderHosts(part: LocalPart, view: MeshView): LocalPart {
     eligible !== undefined && members.some((host) => followsFirstCandidatesOnly(view, host))
   if (!part.lans.some(isMixed)) return part
   return { ...part, lans: part.lans.map((lan) => (isMixed(lan) ? { ...lan, hasOlderHosts: true } : lan)) }
+}
+
+/** Returns the configuration in which each large vLAN lists those of its first hosts whose daemons are connected. */
+export function withConnectedHosts(part: LocalPart, isConnected: (host: HostId) => boolean): LocalPart {
+  if (part.lans.every(({ eligible }) => eligible === undefined)) return part
+  const lans = part.lans.map((lan) =>
+    lan.eligible ? { ...lan, connected: lan.hosts.filter(isConnected) } : lan
+  )
+  return { ...part, lans }
 }
 
 /** Returns the hosts that have, or may get, a port on the vLAN or its vSwitch. */

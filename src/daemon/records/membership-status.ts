@@ -72,6 +72,10 @@ export class MembershipStatus {
     return this.#set.chainOf(host) ?? this.#presented.get(hostIdOf(host)) ?? last ?? null
   }
 
+  isConnected(host: HostId): boolean {
+    return this.#options.isConnected(host)
+  }
+
   /** Returns whether a host is ephemeral, and has been absent for so long that it has left. */
   hasDeparted(host: HostId): boolean {
     const { former, now, isConnected, isCaughtUp } = this.#options

@@ -92,6 +92,7 @@ export type Command =
       /** The hosts that may become the vSwitch, in order. */
       readonly candidates: readonly HostKey[]
       readonly olderCandidates?: readonly HostKey[]
+      readonly connected?: readonly HostKey[]
       readonly members: readonly HostKey[]
       /** MACs and the hosts that may announce them; absent: every member may announce any MAC. */
       readonly owners?: readonly (readonly [Mac, MacOwner])[]

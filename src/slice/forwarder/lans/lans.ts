@@ -142,6 +142,7 @@ export class Lans {
       lan: key,
       candidates: eligible,
       olderCandidates = [],
+      connected = [],
       members,
       usesFec = false,
       mayRest = false,
@@ -169,7 +170,16 @@ export class Lans {
     if (usedFec || usesFec) this.#updateRepairs(new Set([...before, ...lan.hosts]))
     // Of two hosts, one is the vSwitch.
     this.#permitShortcuts(lan, command.hasShortcuts === true && lan.hosts.size > 2)
-    this.#feed(lan, { kind: 'configure', eligible, olderCandidates, members, owners, mayRest, slowdown })
+    this.#feed(lan, {
+      kind: 'configure',
+      eligible,
+      olderCandidates,
+      connected,
+      members,
+      owners,
+      mayRest,
+      slowdown
+    })
     for (const peer of lan.hosts) {
       if (peer === this.#self || (known && before.has(peer))) continue
       const trunk = this.#trunks.toPeer(peer)
