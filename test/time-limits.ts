@@ -10,6 +10,9 @@ export interface Timing {
   readonly limitMs: number
 }
 
+/** Whether `bench:limits` runs the test. */
+export const isMeasuring = process.env['TEST_TIMINGS'] !== undefined
+
 export function recordTime(what: string, ms: number, limitMs: number): void {
   const path = process.env['TEST_TIMINGS']
   if (path !== undefined) appendFileSync(path, `${JSON.stringify({ what, ms, limitMs } satisfies Timing)}\n`)

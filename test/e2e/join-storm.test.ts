@@ -1,14 +1,15 @@
-/** Twenty hosts of one image join a private network at once. */
+/** Many hosts of one image join a private network at once. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { HostRow } from '#api/results.ts'
 import type { LabHost } from '#lab/host.ts'
-import { recordTime } from '../time-limits.ts'
+import { isMeasuring, recordTime } from '../time-limits.ts'
 import { emptyHosts, membersOf } from './joining.ts'
 import { show, succeeded, until } from './world.ts'
 
-const newcomers = 20
+/** Twenty daemons keep two cores busy for minutes. */
+const newcomers = isMeasuring ? 20 : 10
 
 /** Returns the processor time of all processes of a host and of their ended children, ms (proc_pid_stat(5)). */
 function processorMs(host: LabHost): number {
@@ -35,7 +36,7 @@ test('all commands succeed, the hosts share versions, and each has a name of its
   const joins = others.map((host) => host.runViolin(['network', 'join', token, '--name', 'worker']))
   for (const outcome of await Promise.all(joins)) succeeded(outcome)
   recordTime(
-    'processor time of the founder for one of twenty joins',
+    `processor time of the founder for one of ${newcomers} joins`,
     (processorMs(founder) - before) / newcomers,
     300
   )
