@@ -45,6 +45,7 @@ class Daemons {
     const mesh = Object.assign(this.#network.join(self), {
       isMember: () => true,
       relayOf: () => null,
+      isInTrunk: () => false,
       serveStream: (_: string, accept: (stream: Duplex, from: HostId) => void) =>
         this.#accept.set(self, accept),
       openStream: (peer: HostId) => {

@@ -20,7 +20,8 @@ function frame(target: number, source: number): Uint8Array {
 
 test('docs/guides/troubleshooting.md explains every reason, in order', () => {
   const page = readFileSync(new URL('../../docs/guides/troubleshooting.md', import.meta.url), 'utf8')
-  const explained = Array.from(page.matchAll(/^\| `([a-z-]+)` \|/gm), ([, reason]) => reason)
+  const section = page.slice(page.indexOf('## Where did my frame go?'))
+  const explained = Array.from(section.matchAll(/^\| `([a-z-]+)` \|/gm), ([, reason]) => reason)
   assert.deepEqual(explained, Object.keys(dropReason))
 })
 
