@@ -647,7 +647,7 @@ const ownerRequests: Target = {
 const noRecords = {
   set: mesh,
   view: { members: new Map(), violins: new Map(), revoked: new Map() },
-  membership: { revokedAmong: () => new Set() }
+  membership: { hasDeparted: () => false, revokedAmong: () => new Set() }
 } as unknown as Records
 
 const self = { identity: { id: ids[0] as HostId }, addresses: [] } as unknown as Host
