@@ -63,8 +63,8 @@ export class FakeSlices {
   /** Called after each change of `specs`. */
   readonly watchers: Set<() => void> = new Set()
 
-  all(): { violin: ViolinId }[] {
-    return [...this.specs.keys()].map((violin) => ({ violin }))
+  all(): unknown[] {
+    return [...this.specs.keys()].map((violin) => this.#slice(violin))
   }
 
   get(violin: ViolinId): unknown {
@@ -95,6 +95,7 @@ export class FakeSlices {
 
   #slice(violin: ViolinId): unknown {
     return {
+      violin,
       supports: (capability: string) => capability === 'counters',
       movedFolder: '/nonexistent',
       contentsFolder: '/nonexistent',

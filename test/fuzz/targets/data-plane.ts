@@ -15,6 +15,7 @@ import {
   writeControlItem,
   type ControlItem
 } from '#frame/trunk/control.ts'
+import { decodeSegment, encodeSegment, ReliableStream } from '#frame/trunk/reliable-stream.ts'
 import { DatagramSplitter } from '#frame/trunk/datagram-stream.ts'
 import { datagramHeaderBytes, datagramType, isDatagram, maxDatagramBytes } from '#frame/trunk/datagram.ts'
 import { DropCounters } from '#frame/drops.ts'
@@ -130,6 +131,26 @@ const roomView = new DataView(room.buffer)
 function itemBytes(items: readonly ControlItem[]): Uint8Array {
   const end = items.reduce((at, item) => writeControlItem(room, roomView, at, item), 0)
   return room.slice(0, end)
+}
+
+const segments: Target = {
+  name: 'segments of streams in trunks',
+  enters: ['frame/trunk/reliable-stream.ts decodeSegment'],
+  form: 'bytes',
+  samples: [0, 1, 2].map((kind) =>
+    encodeSegment({ kind, stream: 7, number: 0, next: kind, payload: new Uint8Array(20) })
+  ),
+  maxBytes: maxDatagramBytes,
+  weight: 5,
+  decode(bytes) {
+    const segment = decodeSegment(bytes)
+    if (segment === null) return false
+    assert.ok(Buffer.from(bytes).equals(encodeSegment(segment)))
+    const stream = new ReliableStream(segment.stream, encodeSegment)
+    stream.write(new Uint8Array(3_000), 0)
+    stream.receive(segment, 1)
+    return true
+  }
 }
 
 const items: Target = {
@@ -658,6 +679,7 @@ const addresses: Target = {
 export const dataPlane: readonly Target[] = [
   election,
   shortcuts,
+  segments,
   items,
   rekeys,
   losses,
