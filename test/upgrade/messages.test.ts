@@ -26,6 +26,17 @@ function isOffered(message: Uint8Array): boolean {
   return (decodeCbor(message, message.length) as [number])[0] === 3
 }
 
+/** A host repeats its request in format 1 when a member rejects format 5. */
+function asksForName(request: Uint8Array): boolean {
+  return (decodeCbor(request, request.length) as [number])[0] === 5
+}
+
+/** Only a request in format 5 gets an answer with a name. */
+function grantsName(answer: Uint8Array): boolean {
+  const [kind, , name] = decodeCbor(answer, answer.length) as unknown[]
+  return kind === 0 && name !== undefined
+}
+
 for (const version of versions)
   test(`release ${version} and this one read each other's messages`, async () => {
     using release = unpackRelease(version)
@@ -43,6 +54,8 @@ for (const version of versions)
       const read = samples.filter(
         (bytes) =>
           decode(bytes) === true &&
+          !(name === 'join request' && asksForName(bytes)) &&
+          !(name === 'join answer' && grantsName(bytes)) &&
           !(version < '0.3.0' && name === 'reconciliation' && isOffered(bytes)) &&
           !(version === '0.1.0' && name === 'record' && isEntry(bytes))
       )

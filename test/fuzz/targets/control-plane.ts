@@ -298,6 +298,7 @@ const invitation: Target = {
 
 const joiner = signerFor('joiner')
 const request = encodeJoinRequest(token, signerOf(token.seed), joiner.publicKey, 3, 'delta')
+const plainRequest = encodeJoinRequest(token, signerOf(token.seed), joiner.publicKey, 3, 'delta', 'plain')
 
 const joinRequests: Target = {
   name: 'join request',
@@ -307,7 +308,7 @@ const joinRequests: Target = {
     'core/admission/chain.ts verifyInviteChain'
   ],
   form: 'cbor',
-  samples: [evened(request)],
+  samples: [plainRequest, evened(request)],
   maxBytes: maxJoinBytes + 16,
   weight: 3,
   decode(bytes) {
@@ -334,6 +335,9 @@ const joinAnswers: Target = {
   form: 'cbor',
   samples: [
     encodeJoinAnswer(granted),
+    encodeJoinAnswer(
+      answerJoinRequest(plainRequest, hostIdOf(joiner.publicKey), witnessOf(second), start, crypto)
+    ),
     encodeJoinAnswer({ kind: 'slot-taken', free: 7 }),
     encodeJoinAnswer({
       kind: 'refused',
