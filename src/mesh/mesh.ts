@@ -11,7 +11,7 @@ import { dialInParallel } from './connections/dial.ts'
 import { streamDuplex } from './streams/duplex.ts'
 import { MembersOnly } from './membership/members-only.ts'
 import { Gossip } from './gossip.ts'
-import { queryOften } from './connections/lan-discovery.ts'
+import { queryOften, type WithSocket } from './connections/lan-discovery.ts'
 import { LastReceived } from './connections/last-received.ts'
 import { Membership } from './membership/membership.ts'
 import { createNode, protocolPrefix, startNode } from './node.ts'
@@ -164,7 +164,12 @@ class Libp2pMesh implements Mesh {
       if (hasEnough && !this.isMember(peer) && this.#pingMonitor.isQuiet) return
       this.#redial?.discovered({ id: peer, addresses: multiaddrs.map(String) })
     })
-    queryOften(mdns, this.#options.meshId, () => this.#pingMonitor.isQuiet, this.#closing.signal)
+    queryOften(
+      mdns as WithSocket,
+      this.#options.meshId,
+      () => this.#pingMonitor.isQuiet,
+      this.#closing.signal
+    )
   }
 
   addresses(): readonly string[] {

@@ -23,6 +23,7 @@ import { BoundedDatastore } from './limits/datastore.ts'
 import { gossipService } from './gossip.ts'
 import { localIps } from './interfaces.ts'
 import { asError, hostIdOfPeer, privateKeyOfSeed } from './peer.ts'
+import { silentLogger } from './silent-logger.ts'
 import { lanDiscovery } from './connections/lan-discovery.ts'
 import { writeWhole } from './connections/whole-writes.ts'
 import { withRoundRobin } from './streams/round-robin.ts'
@@ -84,6 +85,7 @@ export async function createNode(
   const prefix = protocolPrefix(options.meshId)
   const node: Libp2p<Services> = await createLibp2p<Services>({
     start: false,
+    ...(process.env['DEBUG'] === undefined ? { logger: silentLogger } : {}),
     privateKey: privateKeyOfSeed(options.hostSeed),
     nodeInfo: { name: 'violin', version: '1', userAgent: 'violin/1' },
     addresses: {
