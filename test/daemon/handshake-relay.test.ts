@@ -100,6 +100,7 @@ class Host implements Disposable {
       connect: () => undefined,
       connectNow: () => Promise.resolve(),
       isAwaited: () => false,
+      slowdown: () => 1,
       self: this.id,
       signer: this.signer,
       records: {

@@ -152,3 +152,17 @@ test('an owner name shared by several hosts is reported as ambiguous', async () 
   assert.equal((await out.pointers.find(`net@${owner.host.identity.id}`))?.id, idOf(owner))
   assert.equal((await out.pointers.find('net@washington'))?.id, idOf(third))
 })
+
+test('only a version with other hosts gets a new pointer', async (t) => {
+  await using stack = new AsyncDisposableStack()
+  const [owner] = (await meshOf(['princeton', 'purdue'], stack)) as Five
+  const { mock } = t.mock.method(owner.mesh, 'putDhtValue', async () => undefined)
+  const versions = (): unknown[] =>
+    mock.calls.map(
+      ({ arguments: [, value] }) =>
+        verifyPointer(value as Uint8Array, owner.records.set.root, crypto)?.version
+    )
+  for (const hosts of [['princeton'], ['princeton', 'princeton'], ['princeton', 'purdue']])
+    await collect(owner.changes.apply(oneLan('net', hosts), true, 20_000))
+  assert.deepEqual(versions(), [1, 1, 3, 3])
+})

@@ -52,6 +52,7 @@ class Host {
     this.finder = new TrunkPathFinder({
       isQuiet: () => false,
       isAwaited: () => false,
+      slowdown: () => 1,
       self,
       mesh,
       relay,

@@ -77,10 +77,11 @@ export async function runDaemonTask<T extends keyof Tasks>(
 
 /**
  * Returns the Node flags of a program. A small young generation saves much of the daemon's memory. With 1 MiB, a busy
- * daemon would spend a quarter of its time on garbage collection.
+ * daemon would spend a quarter of its time on garbage collection. Waking helper threads costs more than they save in so
+ * small a heap.
  */
 function nodeFlags(program: Program): readonly string[] {
-  return program === 'lab' ? [] : ['--max-semi-space-size=4']
+  return program === 'lab' ? [] : ['--max-semi-space-size=4', '--single-threaded-gc']
 }
 
 function parseResult(line: string): { readonly ok?: unknown; readonly error?: ErrorData } {

@@ -46,7 +46,7 @@ interface Options {
   readonly nameOf: (host: HostId) => string
   /** Connects to a host; rejects if that fails. */
   readonly connect: (host: HostId) => Promise<void>
-  /** Dials the addresses of a host in the background, without relays and the DHT. */
+  /** Dials the addresses of a host in the background, without relays. */
   readonly dialDirectly: (host: HostId) => void
   readonly log: Log
 }
@@ -108,12 +108,16 @@ export class LivenessMonitor {
     return this.#liveness.isolated
   }
 
+  get slowdown(): number {
+    return this.#liveness.slowdown
+  }
+
   stateOf(host: HostId): PeerState {
     return this.#liveness.stateOf(host)
   }
 
   /**
-   * Returns whether this quiet host waits for a dead one to come back by itself. A search through relays and the DHT
+   * Returns whether this quiet host waits for a dead one to come back by itself. A search through relays
    * would cost more traffic than all else. Its own addresses are still dialled.
    */
   isAwaited(host: HostId): boolean {

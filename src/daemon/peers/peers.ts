@@ -1,19 +1,17 @@
 /**
- * Maintains the connections to members, and reports the state of each host. Addresses come from records, from former
- * connections, and from the DHT, in which every host publishes its record.
+ * Maintains the connections to members, and reports the state of each host. Addresses come from records and from former
+ * connections.
  */
-import { hostIdOf, isHostId, publicKeyOf } from '#core/admission/host-id.ts'
+import { isHostId, publicKeyOf } from '#core/admission/host-id.ts'
 import { ViolinError, errorData } from '#core/base/errors.ts'
-import type { HostId, PublicKey } from '#core/base/ids.ts'
+import type { HostId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import { findHost } from '#core/layout/placement/placement.ts'
-import { isInvalidRecord, verifyRecord } from '#core/records/record.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { Store } from '#store/contract.ts'
 import type { HostRow } from '#api/results.ts'
 import { isRevoking } from '#core/records/revocation/revocations.ts'
-import { crypto } from '../local/crypto.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { type Host, localMembership } from './host.ts'
 import type { Records } from '../records/records.ts'
@@ -33,7 +31,6 @@ const redialAfterMs = 4_000
 const dialTimeoutMs = 5_000
 /** Maximum number of remembered names of revoked hosts. */
 const maxFormerNames = 1_024
-const lookupTimeoutMs = 5_000
 
 interface PeersOptions {
   readonly host: Host
@@ -49,6 +46,7 @@ export class Peers {
   readonly coordinates: Coordinates
   readonly #self: HostId
   readonly #dialling = new Map<HostId, Promise<void>>()
+  readonly #diallingDirectly = new Set<HostId>()
   /** Non-members whose connections are being closed, so that each is reported once. */
   readonly #closing = new Set<HostId>()
   readonly #liveness: LivenessMonitor
@@ -93,18 +91,6 @@ export class Peers {
     clearInterval(this.#checkTimer)
     this.coordinates.close()
     this.#liveness.close()
-  }
-
-  /** Publishes this host's record in the DHT; returns whether that succeeded. */
-  async announce(record: Uint8Array, self: PublicKey): Promise<boolean> {
-    const { mesh, log } = this.#options
-    try {
-      await mesh.putDhtValue(dhtKey(self), record, answerTimeout(lookupTimeoutMs))
-      return true
-    } catch (error: unknown) {
-      log.debug('storing the record of this host in the DHT failed', { reason: errorData(error).message })
-      return false
-    }
   }
 
   isConnected(host: HostId): boolean {
@@ -187,6 +173,11 @@ export class Peers {
     return this.#liveness.isolated
   }
 
+  /** Factor for time-outs and delays while this daemon is short of processor time. */
+  get slowdown(): number {
+    return this.#liveness.slowdown
+  }
+
   /**
    * Returns for how long this host has had no contact with another host over libp2p. Null: the two are in contact, or
    * this host disagrees with reports that the other one is lost. If the other host was never connected, the time counts
@@ -207,31 +198,17 @@ export class Peers {
   }
 
   async #dial(host: HostId): Promise<void> {
-    const announced = this.#options.records.view.members.get(host)?.body.addresses ?? []
-    const dialError = await this.#tryDial(host, withLastGood(this.#options.store, host, announced))
-    if (dialError === null) return
-    // The host's address may have changed since its record arrived here.
-    const key = this.#options.records.view.members.get(host)?.key
-    const stored =
-      key === undefined
-        ? null
-        : await this.#options.mesh.getDhtValue(dhtKey(key), answerTimeout(lookupTimeoutMs)).catch(() => null)
-    if (key !== undefined && stored !== null) {
-      const record = parseHostRecord(dhtKey(key), stored, this.#options.records.set.root)
-      if (record !== null && (await this.#tryDial(host, record.addresses)) === null) return
+    const { records, store, mesh } = this.#options
+    const announced = records.view.members.get(host)?.body.addresses ?? []
+    try {
+      await mesh.connect(host, withLastGood(store, host, announced), answerTimeout(dialTimeoutMs))
+    } catch (error: unknown) {
+      throw new ViolinError(
+        'nobody-reachable',
+        `${this.nameOf(host)} cannot be reached: ${errorData(error).message}`,
+        'check that `violin daemon` runs there and that its port is reachable'
+      )
     }
-    throw new ViolinError(
-      'nobody-reachable',
-      `${this.nameOf(host)} cannot be reached: ${errorData(dialError).message}`,
-      'check that `violin daemon` runs there and that its port is reachable'
-    )
-  }
-
-  async #tryDial(host: HostId, addresses: readonly string[]): Promise<unknown> {
-    return this.#options.mesh.connect(host, addresses, answerTimeout(dialTimeoutMs)).then(
-      () => null,
-      (error: unknown) => error
-    )
   }
 
   /**
@@ -279,14 +256,17 @@ export class Peers {
   #dialDirectly(host: HostId): void {
     const member = this.#options.records.view.members.get(host)
     if (member === undefined || member.body.left || this.isConnected(host)) return
+    if (this.#dialling.has(host) || this.#diallingDirectly.has(host)) return
     const addresses = withLastGood(this.#options.store, host, member.body.addresses)
     if (addresses.length === 0 || localMembership(this.#options.host, this.#options.records) === 'revoked')
       return
+    this.#diallingDirectly.add(host)
     this.#options.mesh
       .dial(addresses, answerTimeout(dialTimeoutMs))
       .catch((error: unknown) =>
         this.#options.log.debug('member not reached', { host, reason: errorData(error).message })
       )
+      .finally(() => this.#diallingDirectly.delete(host))
   }
 
   /** Remembers the names of revoked hosts, whose records are gone. */
@@ -328,44 +308,4 @@ export function findOwnerHost(nameOrId: string, records: Records): HostId | null
   if (isHostId(nameOrId)) return nameOrId
   const isNamed = records.membership.hostRecords().some(({ body }) => body.name === nameOrId)
   return isNamed ? findMember(nameOrId, records).id : null
-}
-
-function dhtKey(host: PublicKey): string {
-  return `host/${host}`
-}
-
-/** Returns the host record in a DHT value if it belongs to the key. */
-function parseHostRecord(
-  key: string,
-  value: Uint8Array,
-  root: PublicKey
-): { readonly version: number; readonly addresses: readonly string[] } | null {
-  const record = verifyRecord(value, root, crypto)
-  if (isInvalidRecord(record) || record.kind !== 'host' || key !== dhtKey(record.author)) return null
-  if (record.endsAt < Date.now() || record.body.host !== hostIdOf(record.author)) return null
-  return { version: record.version, addresses: record.body.addresses }
-}
-
-/** Returns whether a DHT key is the key of a host record. */
-export function isHostKey(key: string): boolean {
-  return key.startsWith(dhtKey('' as PublicKey))
-}
-
-/** Returns whether a DHT value is the host record of its key. */
-export function isValidHostRecord(key: string, value: Uint8Array, records: Records): boolean {
-  return parseHostRecord(key, value, records.set.root) !== null
-}
-
-/** Returns the index of the newest value. */
-export function newestHostRecord(key: string, values: readonly Uint8Array[], records: Records): number {
-  let best = 0
-  let bestVersion = -1
-  for (const [index, value] of values.entries()) {
-    const version = parseHostRecord(key, value, records.set.root)?.version ?? -1
-    if (version > bestVersion) {
-      best = index
-      bestVersion = version
-    }
-  }
-  return best
 }

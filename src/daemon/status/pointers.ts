@@ -12,6 +12,7 @@ import type { Log } from '#core/base/log.ts'
 import {
   type Pointer,
   idPointerKey,
+  maxPointerHosts,
   namePointerKey,
   verifyPointerAt,
   pointerSupersedes,
@@ -26,7 +27,8 @@ import type { DeepReadonly } from '#core/base/fields.ts'
 import { crypto } from '../local/crypto.ts'
 import type { Host } from '../peers/host.ts'
 import { findOwnerKey, signingKeyFor } from '../peers/owner-keys.ts'
-import { type Peers, isHostKey, isValidHostRecord, newestHostRecord, findOwnerHost } from '../peers/peers.ts'
+import { hostRecordVersion, isHostKey, newestHostRecord } from '../peers/older-dht-records.ts'
+import { type Peers, findOwnerHost } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import { stateOf } from './show.ts'
 import type { Violins } from './violins.ts'
@@ -75,22 +77,29 @@ export class Pointers {
   readonly #parts: Parts
   readonly #timer: NodeJS.Timeout
   readonly #unlisten: () => void
+  /** The hosts in the last pointer of each VIOLIN. A version with the same ones needs no new pointer. */
+  readonly #published = new Map<ViolinId, string>()
 
   constructor(parts: Parts) {
     this.#parts = parts
     const { mesh, records } = parts
     mesh.setDhtValidator(
       (key, value) =>
-        isHostKey(key) ? isValidHostRecord(key, value, records) : this.#verify(key, value) !== null,
+        isHostKey(key)
+          ? hostRecordVersion(key, value, records.set.root) >= 0
+          : this.#verify(key, value) !== null,
       (key, values) =>
-        isHostKey(key) ? newestHostRecord(key, values, records) : this.#selectBest(key, values)
+        isHostKey(key) ? newestHostRecord(key, values, records.set.root) : this.#selectBest(key, values)
     )
     findProtocol.serve(mesh, ({ violin }) => this.#summarise(violin as ViolinId))
     pointerProtocol.serve(mesh, async ({ key }) => ({ pointer: this.#ownPointer(key) }))
     this.#unlisten = records.onChange((changed) => {
-      for (const record of changed)
-        if (record.kind === 'violin' && findOwnerKey(parts.host.ownerKeys, record.author) !== null)
-          void this.#publish(record.key as ViolinId)
+      for (const { kind, author, key } of changed) {
+        if (kind !== 'violin') continue
+        // Another owner publishes its own pointer under the same id.
+        if (findOwnerKey(parts.host.ownerKeys, author) === null) this.#published.delete(key as ViolinId)
+        else void this.#publish(key as ViolinId)
+      }
     })
     this.#timer = setInterval(() => void this.publishAll(), publishEveryMs)
   }
@@ -102,6 +111,7 @@ export class Pointers {
 
   /** Publishes the pointers of all VIOLINs of this owner, deleted ones included. */
   async publishAll(): Promise<void> {
+    this.#published.clear()
     for (const violin of this.#parts.records.set.violins()) await this.#publish(violin)
   }
 
@@ -264,25 +274,33 @@ export class Pointers {
     const { records, host, mesh, log } = this.#parts
     const current = records.view.violins.get(violin)
     if (current === undefined || findOwnerKey(host.ownerKeys, current.owner) === null) return
+    const hosts = String(this.#hostsOf(current))
+    if (this.#published.get(violin) === hosts) return
+    this.#published.set(violin, hosts)
     const value = this.#sign(current, records.now)
     if (value === null) return log.debug('the membership chain is too long for a pointer', { violin })
     // Publish under the name first: a host that finds this pointer learns the id from it.
     for (const key of [namePointerKey(current.name, host.identity.id), idPointerKey(violin)]) {
       await mesh.putDhtValue(key, value, answerTimeout(publishTimeoutMs)).catch((error: unknown) => {
+        this.#published.delete(violin)
         log.debug('storing a pointer in the DHT failed', { key, reason: errorData(error).message })
       })
     }
   }
 
+  /** Returns the hosts for a pointer, this one first; null: the VIOLIN was deleted. */
+  #hostsOf({ spec, holders }: ViolinView): HostId[] | null {
+    const self = this.#parts.host.identity.id
+    return spec === null ? null : [...new Set([self, ...holders])].slice(0, maxPointerHosts)
+  }
+
   #sign(current: ViolinView, now: WallTime): Uint8Array | null {
-    const { identity, ownerKeys } = this.#parts.host
-    const { signer, chain } = signingKeyFor(ownerKeys, current)
-    const others = [...current.holders].filter((holder) => holder !== identity.id)
+    const { signer, chain } = signingKeyFor(this.#parts.host.ownerKeys, current)
     return signPointer(
       {
         founding: current.founding,
         name: current.name,
-        hosts: current.spec === null ? null : [identity.id, ...others],
+        hosts: this.#hostsOf(current),
         version: current.version,
         issuedAt: now,
         expiresAt: Math.min(now + pointerLifeMs, chain.endsAt) as WallTime

@@ -45,6 +45,7 @@ export function createTrunks(needs: Needs, cleanup: AsyncDisposableStack): Trunk
       relays,
       connect: (host) => peers.connectForTrunk(host),
       connectNow: (host) => peers.connect(host),
+      slowdown: () => peers.slowdown,
       isAwaited: (host) => peers.isAwaited(host),
       log
     }),

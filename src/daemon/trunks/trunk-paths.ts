@@ -82,6 +82,8 @@ export interface TrunkPathsOptions {
   readonly isQuiet: () => boolean
   /** Returns whether a host is dead, and not worth a search through other hosts. */
   readonly isAwaited: (host: HostId) => boolean
+  /** Returns the factor for delays. A needless search would slow a busy host down further. */
+  readonly slowdown: () => number
   /** Returns whether another host runs the same VIOLIN, so that the two may have a trunk. */
   readonly isCoHost: (violin: ViolinId, host: HostId) => boolean
   readonly authorityMs: (peer: HostId) => number
@@ -123,7 +125,8 @@ export class TrunkPathFinder {
     if (trunk.isDirect) return
     // Use the known relays at once. The next search may take longer than this session lasts.
     if (trunk.relays !== null) this.#use(trunk, trunk.relays)
-    this.#schedule(trunk, this.#options.self < peer ? headStartMs : secondStartMs)
+    const { self, slowdown } = this.#options
+    this.#schedule(trunk, (self < peer ? headStartMs : secondStartMs) * slowdown())
   }
 
   /** Handles a change of a trunk's path. */

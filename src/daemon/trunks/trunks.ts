@@ -55,6 +55,8 @@ interface TrunkAgreementOptions {
   readonly relays: () => boolean
   /** Returns whether a host is dead, and not worth a search through other hosts. */
   readonly isAwaited: (host: HostId) => boolean
+  /** Returns the factor for delays. */
+  readonly slowdown: () => number
   /** Connects to a host in the background. */
   readonly connect: (host: HostId) => void
   /** Connects to a host. Throws ViolinError. */
@@ -109,6 +111,7 @@ export class TrunkAgreement {
       slices: this.#options.slices,
       isQuiet: () => options.records.isQuiet,
       isAwaited: options.isAwaited,
+      slowdown: options.slowdown,
       isCoHost: (violin, host) => this.#coHosts(violin).has(host),
       authorityMs: (peer) => this.#authorityMs(peer)
     })
