@@ -145,7 +145,14 @@ function slotKey({ token, slot }: Pick<SlotClaim, 'token' | 'slot'>): string {
   return digits.toReversed().join('') + token
 }
 
+/** Caches keys: each change of the tree reads those of a whole leaf. */
+const keys = new WeakMap<SignedRecord, string>()
+
 function keyOf(record: SignedRecord): string {
+  const cached = keys.get(record)
+  if (cached !== undefined) return cached
   const claim = claimOf(record) as SlotClaim
-  return slotKey(claim) + claim.host + record.author
+  const key = slotKey(claim) + claim.host + record.author
+  keys.set(record, key)
+  return key
 }

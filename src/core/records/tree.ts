@@ -144,17 +144,16 @@ export function summaryAfter(
 }
 
 /**
- * Caches nodes for processes with many sets, so that sets with the same content share memory. Drops the least recently
- * used nodes.
+ * Caches nodes for processes with many sets, so that sets with the same content share memory. The cache has two
+ * generations, because removing the oldest entry of a large Map again and again takes linear time.
  */
 export function nodeCache(limit: number): ShareNode {
-  const nodesBySum = new Map<bigint, Tree>()
+  let [recent, older] = [new Map<bigint, Tree>(), new Map<bigint, Tree>()]
   return (node) => {
-    const cached = nodesBySum.get(node.sum)
+    const cached = recent.get(node.sum) ?? older.get(node.sum)
     const shared = cached !== undefined && isSame(cached, node) ? cached : node
-    nodesBySum.delete(node.sum)
-    if (nodesBySum.size >= limit) nodesBySum.delete(nodesBySum.keys().next().value as bigint)
-    nodesBySum.set(node.sum, shared)
+    if (2 * recent.size >= limit) [recent, older] = [new Map(), recent]
+    recent.set(node.sum, shared)
     return shared
   }
 }
