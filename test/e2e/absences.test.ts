@@ -5,6 +5,7 @@ import { after, test } from 'node:test'
 import fc from 'fast-check'
 import type { LabHost, Outcome } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
+import { isMeasuring } from '../time-limits.ts'
 import { apply, exec, nearMs, until } from './world.ts'
 
 const names = Array.from({ length: 12 }, (_, index) => `h${index + 1}`)
@@ -50,7 +51,9 @@ async function allPairsPing(hosts: readonly LabHost[]): Promise<void> {
   )
 }
 
-const subsets = [names.slice(0, 3), ...fc.sample(fc.subarray(names, { minLength: 1, maxLength: 10 }), 1)]
+/** Each takes a minute or more. */
+const randomSubsets = fc.sample(fc.subarray(names, { minLength: 1, maxLength: 10 }), isMeasuring ? 9 : 1)
+const subsets = [names.slice(0, 3), ...randomSubsets]
 for (const subset of subsets)
   test(`all other hosts ping each other while ${subset.join(', ')} are off`, async () => {
     await allPairsPing(lab.hosts)
