@@ -7,8 +7,9 @@
  *     standard output: `ready` or `failed REASON`
  */
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, rmdirSync } from 'node:fs'
+import { existsSync, mkdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
+import { constants, setPriority } from 'node:os'
 import { createInterface } from 'node:readline'
 import { hostKeyOf, lanKeyOf } from '#core/base/derive.ts'
 import type { HostId, Mac } from '#core/base/ids.ts'
@@ -126,6 +127,7 @@ async function startUnderlay(plan: LabPlan, onWorkerFailed: () => void): Promise
     reject(error)
     onWorkerFailed()
   }
+  raisePriority()
   const forwarder = startForwarder({ self, udpFd: -1, onReport, onFailed })
   using _timer = stallTimer(
     readyTimeoutMs,
@@ -140,6 +142,20 @@ async function startUnderlay(plan: LabPlan, onWorkerFailed: () => void): Promise
   } catch (error: unknown) {
     await forwarder.stop()
     throw error
+  }
+}
+
+/**
+ * Lets threads that start from now on run before the hosts. One thread carries all their packets. With the share of an
+ * ordinary one, it would delay them by seconds while the hosts are busy, which no real network does.
+ */
+function raisePriority(): void {
+  try {
+    setPriority(constants.priority.PRIORITY_HIGH)
+    // Most kernels first share the time among sessions (sched(7)). The keeper has one of its own.
+    writeFileSync('/proc/self/autogroup', String(constants.priority.PRIORITY_HIGH))
+  } catch {
+    // A container can lack the right, and a kernel the file. The lab then works unless it is overloaded.
   }
 }
 
