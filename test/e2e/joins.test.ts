@@ -128,6 +128,16 @@ test('an ephemeral host frees its name and address when it is absent, stays whil
   await reaches(h4, 50)
 })
 
+test('an ephemeral host that leaves frees its use of the invite at once', async () => {
+  const token = await invite('--ephemeral', '10m')
+  for (const name of ['first', 'runner-2']) {
+    await h4.violin('leave', '--yes')
+    await wipe(h4)
+    await h4.violin('network', 'join', token, '--name', name)
+    await reaches(h4, 50)
+  }
+})
+
 test('an ephemeral host that joined without the owner leaves without it, too', async () => {
   const token = await invite('--ephemeral', '30s')
   await h4.violin('leave', '--yes')

@@ -29,6 +29,11 @@ export function isEphemeral(chain: Chain | null): boolean {
   return absenceOf(chain) !== null
 }
 
+/** Returns whether the record of a host frees its slot of the invite: an ephemeral member has left by a command. */
+export function releasesSlot(chain: Chain | null, { left }: { readonly left: boolean }): boolean {
+  return left && isEphemeral(chain)
+}
+
 /** The times of an ephemeral member's record, ms. It always has at least the absence left. */
 export interface Lease {
   readonly lifetimeMs: number

@@ -16,6 +16,7 @@ import {
   readText
 } from '../base/cbor.ts'
 import { isName, maxNameLength, numberedName } from '../base/name.ts'
+import { absenceOfInvite } from './ephemeral.ts'
 import {
   type Chain,
   verifyInviteChain,
@@ -167,7 +168,9 @@ export function answerJoinRequest(
     const free = freeSlot(request, used)
     if (free !== null) return { kind: 'slot-taken', free }
     const uses = request.invite.slots === 1 ? 'its only slot' : `all ${request.invite.slots} slots`
-    return refuse('token-used-up', `the invite is used up: other hosts hold ${uses}`, askAgain)
+    const remedy =
+      absenceOfInvite(request.invite) === null ? askAgain : `wait for one to leave, or ${askAgain}`
+    return refuse('token-used-up', `the invite is used up: other hosts hold ${uses}`, remedy)
   }
   return grant(request, token, witness, now, crypto)
 }

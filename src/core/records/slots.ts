@@ -3,6 +3,7 @@
  * the same on all hosts.
  */
 import { inviteOf, slotOf } from '../admission/chain.ts'
+import { releasesSlot } from '../admission/ephemeral.ts'
 import { keyBytes } from '../admission/host-id.ts'
 import { ascii, hex } from '../base/derive.ts'
 import type { Crypto, PublicKey } from '../base/ids.ts'
@@ -19,7 +20,7 @@ interface SlotClaim {
   readonly isRenewed: boolean
 }
 
-/** Collects the claims to slots from records of members and revoked hosts, because a used slot never becomes free. */
+/** Collects the claims to slots from records of members and revoked hosts, because only an ephemeral host frees one. */
 export class SlotClaims {
   readonly #crypto: Crypto
   readonly #share: ShareNode
@@ -127,6 +128,7 @@ function slotHash(token: PublicKey, slot: number, host: PublicKey, crypto: Crypt
 
 function claimOf(record: SignedRecord): SlotClaim | null {
   if (record.kind !== 'host' && record.kind !== 'revocation') return null
+  if (record.kind === 'host' && releasesSlot(record.chain, record.body)) return null
   const chain = record.kind === 'revocation' ? record.target : record.chain
   const claim = chain?.kind === 'host' ? slotOf(chain) : null
   if (claim === null || chain === null) return null

@@ -67,6 +67,8 @@ export const hostCapabilities = {
   requestedAddresses: { release: '0.4.0', name: 'networks', version: 5 },
   /** Memberships, VIOLINs and revocations do not expire there, and it obeys the revocations of every admin. */
   equalAdmins: { release: '0.3.0', name: 'admins', version: 1 },
+  /** It frees the slot of an ephemeral member that has left. An older host could refuse the next member in that slot. */
+  releasedSlots: { release: '0.4.0', name: 'admins', version: 2 },
   /** It watches its ports and trunks for the probes of `violin trace`. */
   probes: { release: '0.3.0', name: 'probe', version: 1 },
   /** It follows any eligible vSwitch of a large vLAN. A host announces this only while all its slices do. */

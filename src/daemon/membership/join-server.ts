@@ -1,5 +1,6 @@
 /** Answers the join protocol: invites, renewals, promotions, and appeals against a revocation. */
 import { type Chain, inviteOf, isInvalidChain, slotOf, verifyChain } from '#core/admission/chain.ts'
+import { releasesSlot } from '#core/admission/ephemeral.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
 import { answerJoinRequest, encodeJoinAnswer, type JoinAnswer, maxJoinBytes } from '#core/admission/join.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
@@ -79,7 +80,15 @@ export class JoinServer {
         const claim = slotOf(chain)
         return claim?.token === token ? [[claim.slot, chain.subject] as const] : []
       })
-    return new Map([...absent, ...this.#grants.slots(token, records.now), ...records.set.usedSlots(token)])
+    const released = [...records.view.members.values()].flatMap(({ record: { chain }, body, key }) => {
+      const claim = releasesSlot(chain, body) ? slotOf(chain as Chain) : null
+      return claim?.token === token ? [[claim.slot, key] as const] : []
+    })
+    const granted = [...this.#grants.slots(token, records.now)].filter(
+      ([, host]) => !released.some(([, key]) => key === host)
+    )
+    const reserved = records.lackingCapability('releasedSlots').length > 0 ? released : []
+    return new Map([...absent, ...reserved, ...granted, ...records.set.usedSlots(token)])
   }
 
   /**
