@@ -7253,6 +7253,7 @@ components:
             - type: "null"
         state:
           enum:
+            - frames-only
             - left
             - reachable
             - revoked

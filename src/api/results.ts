@@ -300,7 +300,7 @@ export interface RoleRow {
   readonly role: ShareRole
   /** The owner that gave the role; null: the host has the key that created the VIOLIN. */
   readonly by: string | null
-  readonly state: 'reachable' | 'unreachable' | 'left' | 'revoked'
+  readonly state: 'reachable' | 'frames-only' | 'unreachable' | 'left' | 'revoked'
 }
 
 export type ViolinState = 'starting' | 'running' | 'degraded' | 'stopping' | 'gone'

@@ -156,7 +156,7 @@ export function createService(parts: ServiceParts): Service {
         : parts.attachments.attachVhost({ ...request, vhost, driver }),
     offer: ({ violin, lan, to, withdraw = false }) => parts.offers.offer(violin, lan, to, withdraw),
     share: (request) => parts.sharing.share(request),
-    roles: ({ name }) => Promise.resolve(violins.roles(violins.find(name))),
+    roles: ({ name }) => violins.roles(violins.find(name)),
     ...networkReports(parts),
     ...exitMethods(parts.exits),
     createNetwork: (request) => parts.networks.create(request),

@@ -78,9 +78,14 @@ export class PendingJoins {
     this.#steps.delete(key)
     if (this.#joins.has(key) || !this.#parts.networks.hasJoined(request.name))
       await this.#set(key, pendingJoin(request))
+    const reported = new Set<string>()
     for (;;)
       try {
-        return yield* this.#attempt(request)
+        for await (const row of this.#attempt(request)) {
+          if (row.kind !== 'step' || !reported.has(row.text)) yield row
+          if (row.kind === 'step') reported.add(row.text)
+        }
+        return
       } catch (error: unknown) {
         if (!isTransient(error)) throw error
         const { code, message, remedy } = errorData(error)

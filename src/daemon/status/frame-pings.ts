@@ -60,7 +60,24 @@ export async function pingFrames(
       throw error
     })
   )
-  return (await Promise.all(rows)).flat()
+  const withoutSlice = [...parts.records.view.violins.values()]
+    .filter(({ id }) => id === (only?.violin ?? id) && parts.slices.get(id) === null)
+    .flatMap((violin) => missingSliceRows(parts, violin, peer, only?.entity))
+  return [...(await Promise.all(rows)).flat(), ...withoutSlice]
+}
+
+/** Returns the failure of a VIOLIN without a slice, if this host should have a port on a vLAN of the peer. */
+function missingSliceRows(
+  { host }: FramePingParts,
+  { name, spec, runs }: ViolinView,
+  peer: HostId,
+  entity: string | undefined
+): Rows {
+  const [route] = spec === null ? [] : pingRoutes(spec, runs, { self: host.identity.id, peer, entity })
+  if (route === undefined) return []
+  const ends = { lan: route.lan, from: route.source.entity, to: route.destination.entity }
+  const failure = { reason: `${name} does not run on this host`, remedy: `see violin show ${name}` }
+  return [{ violin: name, ...noWay, ping: { result: 'failed', step: 'own-port', ...ends, ...failure } }]
 }
 
 /** Returns whether a host replies to a frame in any VIOLIN; null: no frame can test that. */

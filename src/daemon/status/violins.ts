@@ -9,7 +9,7 @@ import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
 import { describeLostParts, grantedHosts, grantedRole, lostParts } from '#core/records/sharing/access.ts'
 import { includesRole } from '#core/records/sharing/grants.ts'
-import { missingRoleError } from '#core/records/sharing/missing-role.ts'
+import { missingRoleError, type OwnerState } from '#core/records/sharing/missing-role.ts'
 import { describeMissingPaths, missingPaths } from '#core/run/paths.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import { revokedHostProblem } from '#core/run/revoked-host.ts'
@@ -149,22 +149,24 @@ export class Violins {
   }
 
   /** Returns the hosts with a role, the owners first, by seniority. */
-  roles(violin: ViolinView): RoleRow[] {
+  async roles(violin: ViolinView): Promise<RoleRow[]> {
     const { peers } = this.#parts
     const hosts = new Set([
       ...violin.ownerHosts,
       ...(this.#isGuest(violin) ? [] : grantedHosts(violin.sharing))
     ])
-    return Array.from(hosts, (host) => {
+    const framesOnly = await this.#parts.frameContacts.amongLost([...hosts])
+    return Array.from(hosts, (host): RoleRow => {
       const grant = violin.sharing?.roles.grants.get(host)
-      const row = { host: peers.nameOf(host), id: host, state: this.#stateOf(host) }
+      const state: RoleRow['state'] = framesOnly.has(host) ? 'frames-only' : this.#stateOf(host)
+      const row = { host: peers.nameOf(host), id: host, state }
       if (grant?.role == null) return { ...row, role: 'owner', by: null }
       const issuer = violin.founding.owners.includes(grant.by) ? violin.ownerHost : hostIdOf(grant.by)
       return { ...row, role: grant.role, by: peers.nameOf(issuer) }
     })
   }
 
-  #stateOf(host: HostId): RoleRow['state'] {
+  #stateOf(host: HostId): OwnerState['state'] {
     const { peers } = this.#parts
     const state = peers.stateOf(host)
     if (peers.isRevoked(host)) return 'revoked'
@@ -297,7 +299,7 @@ export class Violins {
     const show = {
       ...built,
       lost: built.lost ?? this.#lostChanges(violin),
-      roles: this.roles(violin),
+      roles: await this.roles(violin),
       stale: [...built.stale, ...framesOnly],
       framesOnly
     }

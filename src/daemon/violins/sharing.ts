@@ -75,7 +75,10 @@ export class Sharing {
     if (includesRole(grantedRole(known, to), 'operator')) {
       for await (const _ of changes.distribute(known)) continue
       if (!peers.isConnected(to) && !peers.isFormerMember(to))
-        yield { kind: 'warning', text: `${called} is unreachable: changes that only it has are discarded` }
+        yield {
+          kind: 'warning',
+          text: `the daemon of ${called} does not answer: changes that only it has are discarded`
+        }
     }
     const { before, violin } = await changes.grant(known.id, (current) => this.#grants(current, to, role))
     yield* changes.distribute(violin, before)
