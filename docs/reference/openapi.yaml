@@ -360,6 +360,8 @@ paths:
                   type: boolean
                 dryRun:
                   type: boolean
+                purge:
+                  type: boolean
               required:
                 - host
               additionalProperties: false
@@ -422,6 +424,17 @@ paths:
                         type: string
                       text:
                         type: string
+                      warnings:
+                        description: What ends with the host, and what the revocation cannot achieve; absent in output of older
+                          daemons.
+                        type: array
+                        items:
+                          type: string
+                      leftBehind:
+                        description: Absent in output of older daemons.
+                        type: array
+                        items:
+                          $ref: "#/components/schemas/LeftBehind"
         4XX:
           $ref: "#/components/responses/Failed"
   /previewSetting:
@@ -2885,10 +2898,56 @@ paths:
                         - operator
                         - owner
                     - type: "null"
+                purge:
+                  type: boolean
               required:
                 - name
                 - host
                 - role
+              additionalProperties: false
+      responses:
+        "200":
+          description: One document on each line
+          content:
+            application/x-ndjson:
+              schema:
+                anyOf:
+                  - type: object
+                    required:
+                      - row
+                    properties:
+                      row:
+                        $ref: "#/components/schemas/Progress"
+                  - type: object
+                    required:
+                      - ok
+                    properties:
+                      ok:
+                        type: object
+                  - $ref: "#/components/schemas/Error"
+        4XX:
+          $ref: "#/components/responses/Failed"
+  /answerRole:
+    post:
+      operationId: answerRole
+      summary: Accepts the role of this host in a VIOLIN, or gives it up
+      description: Accepts the role of this host in a VIOLIN, or gives it up.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+                  minLength: 1
+                  maxLength: 256
+                accepts:
+                  type: boolean
+              required:
+                - name
+                - accepts
               additionalProperties: false
       responses:
         "200":
@@ -6690,6 +6749,29 @@ components:
           type: number
         expiresAt:
           type: string
+    LeftBehind:
+      description: Something that came from a revoked host or key, and outlasts it.
+      type: object
+      required:
+        - violin
+        - id
+        - kind
+        - text
+      properties:
+        violin:
+          description: Name and id of the VIOLIN.
+          type: string
+        id:
+          type: string
+        kind:
+          enum:
+            - device
+            - offer
+            - role
+            - route
+            - violin
+        text:
+          type: string
     ListRow:
       type: object
       required:
@@ -6724,6 +6806,9 @@ components:
                 - owner
                 - viewer
             - type: "null"
+        isPending:
+          description: Whether this host has not accepted its role yet; absent in output of older daemons.
+          type: boolean
     NetworkMember:
       type: object
       required:
@@ -7227,6 +7312,11 @@ components:
           type: array
           items:
             type: string
+        leftBehind:
+          description: Absent in output of older daemons.
+          type: array
+          items:
+            $ref: "#/components/schemas/LeftBehind"
     RoleRow:
       description: A host with a role in a VIOLIN.
       type: object
@@ -7258,6 +7348,9 @@ components:
             - reachable
             - revoked
             - unreachable
+        isPending:
+          description: Whether the host has not accepted the role yet; absent in output of older daemons.
+          type: boolean
     Show:
       type: object
       required:

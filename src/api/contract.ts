@@ -137,13 +137,15 @@ export interface Service extends DeviceService {
     readonly undo?: boolean
     /** Returns the hosts that would be revoked, without revoking them. */
     readonly dryRun?: boolean
+    /** Whether to remove what the host leaves behind. */
+    readonly purge?: boolean
   }): Promise<Revoked>
   /** Blocks or unblocks an owner's VIOLINs on this host; `everywhere` revokes the owner key in the whole mesh. */
   refuse(request: {
     readonly owner: string
     readonly undo?: boolean
     readonly everywhere?: boolean
-  }): Promise<{ readonly owner: string; readonly text: string }>
+  }): Promise<{ readonly owner: string; readonly text: string } & Pick<Revoked, 'leftBehind' | 'warnings'>>
   /** Returns the machines, as `NAME/ENTITY`, that this host would stop if a setting had this value; null: its default. */
   previewSetting(request: {
     readonly name: string
@@ -307,7 +309,11 @@ export interface Service extends DeviceService {
     readonly name: string
     readonly host: string
     readonly role: ShareRole | null
+    /** Whether a withdrawal also removes the devices, offers and routes that came from the host. */
+    readonly purge?: boolean
   }): AsyncIterable<Progress>
+  /** Accepts the role of this host in a VIOLIN, or gives it up. */
+  answerRole(request: { readonly name: string; readonly accepts: boolean }): AsyncIterable<Progress>
   /** Returns the hosts with a role in a VIOLIN. */
   roles(request: { readonly name: string }): Promise<readonly RoleRow[]>
   /** Detaches this host from one vLAN, or from all. */

@@ -88,6 +88,7 @@ export const methods: { readonly [M in Method]: AnswerKind<M> } = {
   rename: 'stream',
   offer: 'stream',
   share: 'stream',
+  answerRole: 'stream',
   roles: 'value',
   detach: 'value',
   power: 'value',

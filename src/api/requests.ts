@@ -196,7 +196,8 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     host: name,
     andBelow: z.boolean().exactOptional(),
     undo: z.boolean().exactOptional(),
-    dryRun: z.boolean().exactOptional()
+    dryRun: z.boolean().exactOptional(),
+    purge: z.boolean().exactOptional()
   } satisfies Shape<Request<'revoke'>>),
   refuse: z.strictObject({
     owner: name,
@@ -327,9 +328,13 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
     to: name,
     withdraw: z.boolean().exactOptional()
   } satisfies Shape<Request<'offer'>>),
-  share: z.strictObject({ name, host: name, role: z.enum(shareRoles).nullable() } satisfies Shape<
-    Request<'share'>
-  >),
+  share: z.strictObject({
+    name,
+    host: name,
+    role: z.enum(shareRoles).nullable(),
+    purge: z.boolean().exactOptional()
+  } satisfies Shape<Request<'share'>>),
+  answerRole: z.strictObject({ name, accepts: z.boolean() } satisfies Shape<Request<'answerRole'>>),
   roles: z.strictObject({ name } satisfies Shape<Request<'roles'>>),
   detach: z.strictObject({ violin: name.exactOptional(), lan: name.exactOptional() } satisfies Shape<
     Request<'detach'>

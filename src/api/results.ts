@@ -118,6 +118,15 @@ export interface FrameWay extends Omit<ShowPath, 'hosts'> {
   readonly vswitch?: string | null
 }
 
+/** Something that came from a revoked host or key, and outlasts it. */
+export interface LeftBehind {
+  /** Name and id of the VIOLIN. */
+  readonly violin: string
+  readonly id: string
+  readonly kind: 'violin' | 'role' | 'device' | 'offer' | 'route'
+  readonly text: string
+}
+
 export interface Revoked {
   readonly id: string
   readonly name: string
@@ -130,6 +139,8 @@ export interface Revoked {
   readonly others: readonly { readonly id: string; readonly name: string }[]
   /** What ends with the host, and what the revocation cannot achieve; absent in output of older daemons. */
   readonly warnings?: readonly string[]
+  /** Absent in output of older daemons. */
+  readonly leftBehind?: readonly LeftBehind[]
 }
 
 export interface PlanStep {
@@ -291,6 +302,8 @@ export interface ListRow {
   readonly mine: boolean
   /** The role of this host; null: none; absent in output of older daemons. */
   readonly role?: ShareRole | null
+  /** Whether this host has not accepted its role yet; absent in output of older daemons. */
+  readonly isPending?: boolean
 }
 
 /** A host with a role in a VIOLIN. */
@@ -301,6 +314,8 @@ export interface RoleRow {
   /** The owner that gave the role; null: the host has the key that created the VIOLIN. */
   readonly by: string | null
   readonly state: 'reachable' | 'frames-only' | 'unreachable' | 'left' | 'revoked'
+  /** Whether the host has not accepted the role yet; absent in output of older daemons. */
+  readonly isPending?: boolean
 }
 
 export type ViolinState = 'starting' | 'running' | 'degraded' | 'stopping' | 'gone'

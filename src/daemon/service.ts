@@ -50,8 +50,16 @@ import type { Confirmation, ConfirmationParts } from './recovery/confirmation.ts
 import { readStoredState } from './recovery/stored-state.ts'
 import { succeed } from './recovery/succession.ts'
 import type { Pointers } from './status/pointers.ts'
-import { setJetwayPermission, blockOwner, machinesStoppedBy, reloadSettings } from './violins/owner-policy.ts'
+import {
+  setJetwayPermission,
+  blockOwner,
+  machinesStoppedBy,
+  reloadSettings,
+  revokeHost
+} from './violins/owner-policy.ts'
+import { withAcceptance } from './violins/named-changes.ts'
 import type { Sessions } from './violins/sessions.ts'
+import type { Leftovers } from './violins/leftovers.ts'
 import type { Sharing } from './violins/sharing.ts'
 import type { Checkpoints } from './violins/checkpoints.ts'
 import type { ViolinEditor } from './violins/editor.ts'
@@ -102,6 +110,7 @@ export interface ServiceParts extends ConfirmationParts {
   readonly offers: Offers
   readonly deviceService: DeviceService
   readonly sharing: Sharing
+  readonly leftovers: Leftovers
   readonly departure: Departure
   readonly eventLog: EventLog
   readonly violinEvents: ViolinEvents
@@ -113,6 +122,10 @@ export interface ServiceParts extends ConfirmationParts {
 }
 
 export function createService(parts: ServiceParts): Service {
+  return withAcceptance(methodsOf(parts), parts.sharing)
+}
+
+function methodsOf(parts: ServiceParts): Service {
   const { violins, changes, invites, eventLog } = parts
   return {
     about: () => Promise.resolve(about(parts)),
@@ -127,7 +140,7 @@ export function createService(parts: ServiceParts): Service {
     },
     invites: async ({ cancel }) => (cancel === undefined ? invites.list() : invites.cancelById(cancel)),
     admins: async ({ add }) => (add === undefined ? parts.admins.list() : parts.admins.promote(add)),
-    revoke: ({ host, andBelow, dryRun, undo }) => parts.revocations.revoke(host, andBelow, dryRun, undo),
+    revoke: (request) => revokeHost(parts, request),
     refuse: ({ owner, undo = false, everywhere = false }) => blockOwner(parts, { owner, undo, everywhere }),
     ...recoveryMethods(parts),
     missingFiles: ({ hashes }) => parts.images.topologyFiles.missing(hashes),
@@ -156,6 +169,7 @@ export function createService(parts: ServiceParts): Service {
         : parts.attachments.attachVhost({ ...request, vhost, driver }),
     offer: ({ violin, lan, to, withdraw = false }) => parts.offers.offer(violin, lan, to, withdraw),
     share: (request) => parts.sharing.share(request),
+    answerRole: (request) => parts.sharing.answer(request),
     roles: ({ name }) => violins.roles(violins.find(name)),
     ...networkReports(parts),
     ...exitMethods(parts.exits),
@@ -233,7 +247,7 @@ function exitMethods(
 
 /** Returns a topology with the parts that only this host stores. */
 function localTopology({ violins, changes }: ServiceParts, name: string): Topology {
-  const { id } = violins.findOwned(name)
+  const { id } = violins.find(name)
   const [checks, labFolder] = [changes.checksOf(id), changes.labFolderOf(id)]
   return {
     ...violins.topology(name),

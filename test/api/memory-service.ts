@@ -252,6 +252,9 @@ export function createMemoryService(): MemoryService {
     async *offer({ violin, lan, to }) {
       yield { kind: 'done', text: `${violin}/${lan} is offered to ${to}` } satisfies Progress
     },
+    async *answerRole({ name, accepts }) {
+      yield { kind: 'done', text: `this host ${accepts ? 'is owner' : 'has no role'} in ${name}` }
+    },
     async *share({ name, host, role }) {
       yield { kind: 'done', text: `${host} is ${role} in ${name}` } satisfies Progress
     },

@@ -289,18 +289,19 @@ test("an owner's request is valid once and on one host only", async () => {
   const { identity } = owner.host
   const guard = new RequestVerifier(identity.id, owner.records)
   const any = z.unknown()
+  const sender = { host: identity.id, needs: 'owner' } as const
   const seal = (to = identity.id): ReturnType<typeof signRequest> =>
     signRequest('session', to, id, {}, identity.mesh, identity.owner)
   const sealed = seal()
-  guard.verify('session', sealed, any)
-  assert.throws(() => guard.verify('session', sealed, any), refusal('refused'))
-  assert.throws(() => guard.verify('handoff', seal(), any), refusal('refused'))
+  guard.verify('session', sealed, any, sender)
+  assert.throws(() => guard.verify('session', sealed, any, sender), refusal('refused'))
+  assert.throws(() => guard.verify('handoff', seal(), any, sender), refusal('refused'))
   assert.throws(
-    () => guard.verify('session', seal('12D3KooWelsewhere' as typeof identity.id), any),
+    () => guard.verify('session', seal('12D3KooWelsewhere' as typeof identity.id), any, sender),
     refusal('refused')
   )
   const altered = { ...seal(), signature: randomBytes(64).toString('hex') }
-  assert.throws(() => guard.verify('session', altered, any), refusal('refused'))
+  assert.throws(() => guard.verify('session', altered, any, sender), refusal('refused'))
 })
 
 test('a change names an unreachable host and does not wait for it', async () => {
@@ -332,4 +333,28 @@ test('a host that was away deletes a VIOLIN when it returns', async () => {
   const back = await startHost(away.dir)
   stack.defer(() => back.close())
   await until([back], () => [...back.records.view.violins.values()].every(({ spec }) => spec === null))
+})
+
+test('a request fails once its key is revoked, although another owner keeps the VIOLIN', async () => {
+  await using stack = new AsyncDisposableStack()
+  const [admin, creator] = (await meshOf(['princeton', 'purdue'], stack)) as [TestHost, TestHost]
+  await collect(creator.changes.apply(oneLan('net', ['princeton']), true, 20_000))
+  await collect(creator.sharing.share({ name: 'net', host: 'princeton', role: 'owner' }))
+  await collect(admin.sharing.answer({ name: 'net', accepts: true }))
+  const { id, mesh, owner } = creator.host.identity
+  const { id: violin } = admin.violins.find('net')
+  const verifier = new RequestVerifier(admin.mesh.self, admin.records)
+  const verify = (): unknown =>
+    verifier.verify(
+      'session',
+      signRequest('session', admin.mesh.self, violin, {}, mesh, owner),
+      z.unknown(),
+      {
+        host: id,
+        needs: 'operator'
+      }
+    )
+  verify()
+  await admin.revocations.revokeOwner(owner.publicKey, [id], 'purdue')
+  assert.throws(verify, refusal('not-owner'))
 })

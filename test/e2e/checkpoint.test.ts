@@ -250,6 +250,7 @@ net.rollback()`
 
 test('a second owner rolls back, although the first signs copies of its versions meanwhile', async () => {
   await home.violin('share', 'net', '--with', 'p2', '--role', 'owner')
+  await other.violin('share', 'net', '--accept')
   await other.violin('rollback', 'net', 'first')
   assert.deepEqual(await inBoth(describeFiles), saved)
 })

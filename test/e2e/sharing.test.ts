@@ -49,6 +49,7 @@ test('a viewer sees a VIOLIN of which it runs no part, and learns which role it 
 
 test('an operator enters machines, captures and changes links while the owner is off, and nothing else', async () => {
   await share(ada, 'net', 'eve', 'operator')
+  await eve.violin('share', 'net', '--accept')
   await ada.stopDaemon()
   await eve.violin('link', 'down', 'net/a:eth0')
   assert.equal((await exec(eve, 'net/a', 'ping', '-c', '1', '-W', '1', 'b')).status, 1)
@@ -91,6 +92,7 @@ test("sharing does not widen what a host's operator permits", async () => {
   )
   await runner.violin('refuse', 'bob', '--undo')
   await share(ada, 'net', 'bob', 'owner')
+  await bob.violin('share', 'net', '--accept')
   const ports = `${topology('a', 'b')}jetways: { out: { lan: lan1, mode: nat, on: runner } }\n`
   await runner.violin('jetway', 'allow', 'ada')
   await apply(bob, ports)
@@ -129,6 +131,7 @@ test('a withdrawn owner loses the VIOLIN, its changes stay, and it can return', 
     delay: '3ms'
   })
   await share(ada, 'net', 'bob', 'owner')
+  await bob.violin('share', 'net', '--accept')
   refused(
     await bob.runViolin(['share', 'net', '--with', 'ada', '--withdraw']),
     /ada has the key that created net/
@@ -143,6 +146,7 @@ test('another owner keeps a VIOLIN and a private network after their creator was
   }
   await ada.violin('network', 'create', 'home', '--subnet', '10.99.0.0/24')
   await share(ada, 'home', 'bob', 'owner')
+  await bob.violin('share', 'home', '--accept')
   await inside(bob, 'net/a', 'touch', '/tmp/before')
   await ada.killAll()
   await runner.violin('revoke', 'ada', '--yes')

@@ -115,10 +115,12 @@ test('with a recovery file, a member succeeds the founder after 400 days, and ad
 test('with two admins, the second retires the founder, and admits a host after five years', async () => {
   await using lab = await createLab()
   const hosts = await play(lab, {
-    async prepare({ founder }) {
+    async prepare({ founder, ada }) {
       await founder.violin('admin', 'ada', '--yes')
-      for (const name of ['home', 'lab'])
+      for (const name of ['home', 'lab']) {
         await founder.violin('share', name, '--with', 'ada', '--role', 'owner')
+        await ada.violin('share', name, '--accept')
+      }
       assert.equal(await warningsOf(founder), '')
     },
     async recover({ ada }) {

@@ -64,7 +64,10 @@ export const groups: Readonly<Record<string, Group>> = {
     sources: src(`mesh/ store/ core/admission/ core/base/ daemon/ daemon/membership/ daemon/peers/ daemon/nat/
       daemon/relay/ daemon/records/ daemon/recovery/ daemon/local/ daemon/events/`),
     tests: [
-      ...tests('e2e', 'addresses mdns network operator owner proxy recovery revocation sharing years'),
+      ...tests(
+        'e2e',
+        'addresses mdns network operator owner proxy recovery revocation rights sharing trust years'
+      ),
       ...tests('daemon', 'admins invites keys port-mappings renewal revocation slot-recovery'),
       ...tests('mesh', 'hub liveness'),
       'net/nat.test.ts'

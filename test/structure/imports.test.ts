@@ -41,7 +41,7 @@ const layers: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     images: ['local', 'events', 'records', 'peers'],
     files: ['slices', 'local', 'events', 'records', 'peers'],
     runtime: ['slices', 'local', 'events', 'records', 'doors', 'peers', 'images', 'files'],
-    status: ['slices', 'local', 'events', 'records', 'peers', 'trunks', 'images', 'runtime'],
+    status: ['slices', 'local', 'events', 'records', 'peers', 'membership', 'trunks', 'images', 'runtime'],
     violins: [
       'slices',
       'files',

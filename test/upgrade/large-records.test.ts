@@ -39,7 +39,7 @@ test('a large record is refused with a host of release 0.2.0, is shared and chan
   }
   await apply(h1, topology)
   await h1.violin('share', 'big', '--with', 'h2', '--role', 'owner')
-  await h2.violin('link', 'set', 'big/a:eth0', '--delay', '1ms')
+  await h2.violin('link', 'set', 'big@h1/a:eth0', '--delay', '1ms')
   await inside(h1, 'big/a', 'ping', '-c', '1', '10.0.0.2')
   const { version } = await show(h1, 'big')
   const file = join(h1.folder, 'recovery')

@@ -29,6 +29,7 @@ test('the older host gets neither a role nor a machine of a shared VIOLIN', asyn
   await apply(ada, topology('net', 'a: { lan: lan1, on: ada }'))
   refused(await ada.runViolin(['share', 'net', '--with', 'old', '--role', 'owner']), tooOld)
   await ada.violin('share', 'net', '--with', 'bob', '--role', 'owner')
+  await bob.violin('share', 'net', '--accept')
   const pinned = topology('net', 'a: { lan: lan1, on: old }')
   refused(await bob.runViolin(['apply', '-'], { input: pinned }), /old.* a shared VIOLIN/)
   await apply(bob, topology('net', 'a: { lan: lan1, count: 3 }'))

@@ -1,4 +1,5 @@
 import { buildCommand, type Command } from '@stricli/core'
+import type { LeftBehind } from '#api/results.ts'
 import { printJson, printLine, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
@@ -7,13 +8,14 @@ interface Flags extends JsonFlag {
   readonly yes?: boolean
   readonly 'and-below'?: boolean
   readonly undo?: boolean
+  readonly purge?: boolean
 }
 
 export const revoke: Command<Context> = buildCommand<Flags, [host: string], Context>({
   docs: {
     brief: 'Remove a host from the mesh for good',
     fullDescription:
-      'Run it on any admin, or with the root key in the folder of this host. Known hosts that a revoked admin invited stay members. Hosts that the revoked one admitted to the mesh as a witness are revoked with it, and listed first. If `violin hosts` does not list the host, use its id.'
+      'Run it on any admin, or with the root key in the folder of this host. Known hosts that a revoked admin invited stay members. Hosts that the revoked one admitted to the mesh as a witness are revoked with it, and listed first. So are the VIOLINs, roles, devices, offers and routes that it leaves behind. If `violin hosts` does not list the host, use its id.'
   },
   parameters: {
     flags: {
@@ -29,19 +31,28 @@ export const revoke: Command<Context> = buildCommand<Flags, [host: string], Cont
         withNegated: false,
         brief: 'End the revocations that this admin signed'
       },
+      purge: {
+        kind: 'boolean',
+        optional: true,
+        withNegated: false,
+        brief: 'Also remove what it leaves behind'
+      },
       ...yesFlag,
       ...jsonFlag
     },
     positional: { kind: 'tuple', parameters: [{ parse: String, placeholder: 'HOST', brief: 'Name or id' }] }
   },
-  async func({ yes = false, json, 'and-below': andBelow = false, undo }, host) {
-    const request = { host, andBelow, ...(undo === true ? { undo } : {}) }
-    const { others, warnings = [] } = await this.service.revoke({ ...request, dryRun: true })
+  async func({ yes = false, json, 'and-below': andBelow = false, undo, purge = false }, host) {
+    const request = { host, andBelow, ...(undo === true ? { undo } : {}), ...(purge && { purge }) }
+    const { others, warnings = [], leftBehind = [] } = await this.service.revoke({ ...request, dryRun: true })
     if (others.length > 0)
       reportLine(`revoking ${host} also revokes hosts that it admitted: ${others.map(nameAndId).join(', ')}`)
     for (const warning of warnings) reportLine(warning)
+    reportLeftBehind(leftBehind, purge ? 'this removes from' : 'this stays in')
+    if (leftBehind.length > 0 && !purge) reportLine(`to remove that: violin revoke ${host} --purge`)
     await confirm(`revoke ${host}${andBelow ? ' and all hosts that it admitted' : ''} for good?`, yes)
     const revoked = await this.service.revoke(request)
+    for (const warning of revoked.warnings ?? []) if (!warnings.includes(warning)) reportLine(warning)
     if (json === true) return printJson(revoked)
     const alsoRevoked = revoked.others.length === 0 ? '' : ` and ${revoked.others.map(nameAndId).join(', ')}`
     const text = revoked.isKnown
@@ -50,6 +61,12 @@ export const revoke: Command<Context> = buildCommand<Flags, [host: string], Cont
     printLine(text)
   }
 })
+
+/** Prints one line for each VIOLIN. */
+export function reportLeftBehind(rows: readonly LeftBehind[], start: string): void {
+  for (const own of Map.groupBy(rows, ({ id }) => id).values())
+    reportLine(`${start} ${own[0]?.violin}: ${own.map(({ text }) => text).join('; ')}`)
+}
 
 function nameAndId({ id, name }: { readonly id: string; readonly name: string }): string {
   return name === id ? id : `${name} (${id})`

@@ -11,28 +11,63 @@ interface Flags extends JsonFlag {
   readonly with?: string
   readonly role?: ShareRole
   readonly withdraw?: boolean
+  readonly purge?: boolean
+  readonly accept?: boolean
+  readonly decline?: boolean
 }
 
 export const share: Command<Context> = buildCommand<Flags, [name: string], Context>({
   docs: {
-    brief: 'Give another host a role in a VIOLIN, or list the roles',
+    brief: 'Give, accept or list the roles in a VIOLIN',
     fullDescription:
-      'A viewer sees the VIOLIN. An operator also enters machines, captures frames and changes links. An owner changes everything, gives roles and can delete the VIOLIN. No key is copied. Without flags, lists the roles.'
+      'A viewer sees the VIOLIN. An operator also enters machines, captures frames and changes links. An owner changes everything, gives roles and can delete the VIOLIN. No key is copied. A host must accept its role before it makes changes. Without flags, lists the roles.'
   },
   parameters: {
     flags: {
       with: { kind: 'parsed', parse: String, optional: true, placeholder: 'HOST', brief: 'The other host' },
       role: { kind: 'enum', values: shareRoles, optional: true, brief: 'Its new role' },
       withdraw: { kind: 'boolean', optional: true, withNegated: false, brief: 'End its role' },
+      purge: {
+        kind: 'boolean',
+        optional: true,
+        withNegated: false,
+        brief: 'With --withdraw: also remove its devices, offers and routes'
+      },
+      accept: { kind: 'boolean', optional: true, withNegated: false, brief: 'Accept the role of this host' },
+      decline: {
+        kind: 'boolean',
+        optional: true,
+        withNegated: false,
+        brief: 'Give up the role of this host'
+      },
       ...jsonFlag
     },
     positional: { kind: 'tuple', parameters: [violinArgument] }
   },
-  async func({ with: host, role, withdraw = false, json }, name) {
-    if (host === undefined && role === undefined && !withdraw) {
+  async func(
+    { with: host, role, withdraw = false, purge = false, accept = false, decline = false, json },
+    name
+  ) {
+    const isAboutOther = host !== undefined || role !== undefined || withdraw || purge
+    if ([accept, decline, isAboutOther].filter(Boolean).length > 1)
+      throw new ViolinError(
+        'usage',
+        '--accept and --decline take no other flag',
+        `use violin share ${name} --accept, or violin share ${name} --decline`
+      )
+    if (accept || decline) {
+      const activity = `${accept ? 'accepting' : 'giving up'} the role in ${name}`
+      return showProgress(this.service.answerRole({ name, accepts: accept }), json === true, activity)
+    }
+    if (!isAboutOther) {
       const rows = await this.service.roles({ name })
       if (json === true) return printJson(rows)
-      const cells = rows.map((row) => [row.host, row.role, row.by, row.state])
+      const cells = rows.map((row) => [
+        row.host,
+        row.isPending === true ? `${row.role} (pending)` : row.role,
+        row.by,
+        row.state
+      ])
       return print(table(['host', 'role', 'given by', 'state'], cells))
     }
     if (host === undefined || withdraw === (role !== undefined))
@@ -41,8 +76,14 @@ export const share: Command<Context> = buildCommand<Flags, [name: string], Conte
         host === undefined ? '--with is missing' : 'either --role or --withdraw is needed',
         `use violin share ${name} --with HOST --role owner|operator|viewer, or --with HOST --withdraw`
       )
+    if (purge && !withdraw)
+      throw new ViolinError(
+        'usage',
+        '--purge needs --withdraw',
+        `use violin share ${name} --with ${host} --withdraw --purge`
+      )
     await showProgress(
-      this.service.share({ name, host, role: role ?? null }),
+      this.service.share({ name, host, role: role ?? null, ...(purge && { purge }) }),
       json === true,
       withdraw ? `withdrawing the role of ${host}` : `sharing ${name} with ${host}`
     )

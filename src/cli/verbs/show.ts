@@ -210,11 +210,11 @@ function staleLines(show: Show): string[] {
   ].map((text) => `${text}: the state there may be outdated`)
 }
 
-/** Returns one line for the operators, and one for the viewers. */
+/** Returns one line each for the operators, the viewers, and the owners that have not accepted. */
 function roleLines({ roles = [] }: Show): readonly Styled[] {
   const others = Map.groupBy(
-    roles.filter(({ role }) => role !== 'owner'),
-    ({ role }) => role
+    roles.filter(({ role, isPending }) => role !== 'owner' || isPending === true),
+    ({ role }) => (role === 'owner' ? 'pending owner' : role)
   )
   return Array.from(others, ([role, rows]) =>
     line(`${role}${rows.length > 1 ? 's' : ''} ${rows.map(({ host }) => host).join(', ')}`)

@@ -4,7 +4,6 @@
  * each other.
  */
 import type { HostId, ViolinId, WallTime } from '../base/ids.ts'
-import { entriesAmong } from './entries.ts'
 import { hostsOfOwner } from './owners.ts'
 import type { SignedRecord, ViolinRecord } from './record.ts'
 import type { RecordSet } from './set.ts'
@@ -21,15 +20,9 @@ export const maxDirectHolders = 256
 
 /** Returns the holders of a VIOLIN by its records; none if it has no valid version. */
 export function holdersOf(set: RecordSet, violin: ViolinId, now: WallTime): ReadonlySet<HostId> {
-  const versions = set
-    .entries(violin)
-    .filter((record): record is ViolinRecord => record.kind === 'violin' && record.endsAt > now)
-  if (versions.length === 0) return new Set()
-  const owners = hostsOfOwners(set.tree('hosts'), versions)
-  return (
-    resolveViolin(violin, versions, owners, new Map(), entriesAmong(set.entries(violin)))?.holders ??
-    new Set()
-  )
+  const valid = set.entries(violin).filter(({ kind, endsAt }) => kind !== 'violin' || endsAt > now)
+  const owners = hostsOfOwners(set.tree('hosts'), set.revocations.keys, valid)
+  return resolveViolin(violin, valid, owners, new Map())?.holders ?? new Set()
 }
 
 /**
@@ -47,6 +40,7 @@ export function wantsRecord(set: RecordSet, self: HostId, record: SignedRecord):
         namesHost(record, self) || set.hasViolin(record.key as ViolinId) || isOwnersHost(set, record, self)
       )
     case 'runs':
+    case 'role-handover':
       return set.hasViolin(record.body.violin)
     case 'entry':
       return set.hasViolin(record.body.violin) || record.chain?.host === self
@@ -57,7 +51,9 @@ export function wantsRecord(set: RecordSet, self: HostId, record: SignedRecord):
 
 /** Returns whether the owner key that signed a version, or created a shared VIOLIN, is also on a host. */
 function isOwnersHost(set: RecordSet, record: ViolinRecord, host: HostId): boolean {
-  return [...hostsOfOwners(set.tree('hosts'), [record]).values()].some((hosts) => hosts.includes(host))
+  return [...hostsOfOwners(set.tree('hosts'), set.revocations.keys, [record]).values()].some((hosts) =>
+    hosts.includes(host)
+  )
 }
 
 /** Returns whether a version of a VIOLIN, or its deletion, makes a host one of its holders. */

@@ -24,6 +24,7 @@ import {
   ownerProofBytes,
   readKey
 } from '../admission/link.ts'
+import { isPermanentAdmin } from '../admission/promotion.ts'
 import { ascii, hex } from '../base/derive.ts'
 import { ViolinError } from '../base/errors.ts'
 import {
@@ -76,6 +77,7 @@ export const maxLifetimeMs: { readonly [K in RecordKind]: number } = {
   revocation: (366 + 90) * dayMs,
   violin: 400 * dayMs,
   entry: 400 * dayMs,
+  'role-handover': 400 * dayMs,
   runs: dayMs,
   handover: never
 }
@@ -116,6 +118,7 @@ export type ViolinRecord = Signed<'violin'>
 export type RunsRecord = Signed<'runs'>
 export type HandoverRecord = Signed<'handover'>
 export type EntryRecord = Signed<'entry'>
+export type RoleHandoverRecord = Signed<'role-handover'>
 /**
  * A record of a kind that a newer release introduced. This release keeps it and passes it on. Its key is a VIOLIN's id,
  * or empty for a record that all of the mesh holds.
@@ -132,6 +135,7 @@ export type SignedRecord =
   | RunsRecord
   | HandoverRecord
   | EntryRecord
+  | RoleHandoverRecord
   | UnknownRecord
 
 /** What all versions of a record share. */
@@ -393,6 +397,10 @@ function authorised(record: KnownRecord, root: PublicKey, crypto: Crypto): Signe
     case 'entry':
       if (chain?.kind !== 'host') throw new MalformedDataError('an entry must be signed by a host')
       return record
+    case 'role-handover':
+      if (chain === null || !isPermanentAdmin(chain))
+        throw new MalformedDataError('only a permanent admin may hand roles over')
+      return record
     case 'violin':
       checkSigner(record, crypto)
       return record
@@ -457,7 +465,7 @@ function endOf<K extends RecordKind>(
 ): WallTime {
   if (kind === 'revocation')
     return (body as Bodies['revocation']).target.at(-1)?.kind === 'token' ? expiresAt : never
-  if (chain === null || kind === 'handover') return never
+  if (chain === null || kind === 'handover' || kind === 'role-handover') return never
   if (kind === 'entry' && isPermanent(chain)) return never
   if (kind === 'violin' && (isPermanent(chain) || (body as Bodies['violin']).ended !== null)) return never
   return Math.min(expiresAt, chain.endsAt) as WallTime
@@ -474,7 +482,8 @@ function keyOfBody<K extends RecordKind>(kind: K, body: Bodies[K], crypto: Crypt
       return violinIdOf((body as Bodies['violin']).founding, crypto)
     case 'runs':
     case 'entry':
-      return (body as Bodies['runs' | 'entry']).violin
+    case 'role-handover':
+      return (body as Bodies['runs' | 'entry' | 'role-handover']).violin
     default:
       return unreachable(kind)
   }

@@ -370,6 +370,8 @@ export function treeKeyOf(record: RecordName): string {
       return `${author}1`
     case 'entry':
       return `${author}5`
+    case 'role-handover':
+      return `${author}6`
     case 'unknown':
       return author + record.kindNumber.toString(maxRecordKinds)
   }
@@ -406,6 +408,7 @@ function rankOf(record: SignedRecord): readonly number[] {
     case 'runs':
     case 'handover':
     case 'entry':
+    case 'role-handover':
     case 'unknown':
       return [record.version]
   }

@@ -11,7 +11,7 @@ import type { Spec } from '../spec/spec.ts'
 import { type Entries, entriesAmong, type NetworkView, statingHosts, viewNetwork } from './entries.ts'
 import type { Tombstone, FoundingBlock, HostBody } from './format/bodies.ts'
 import { hostsOfOwner } from './owners.ts'
-import type { HostRecord, RunsRecord, SignedRecord, ViolinRecord } from './record.ts'
+import type { HostRecord, RoleHandoverRecord, RunsRecord, SignedRecord, ViolinRecord } from './record.ts'
 import { type RecordSet, treeKeyOf } from './set.ts'
 import { grantedHosts } from './sharing/access.ts'
 import { countOf } from './sharing/merge.ts'
@@ -90,7 +90,7 @@ export function viewRecords(set: RecordSet, now: WallTime): MeshView {
   let until = Math.min(nextEnd(hosts, now), nextEnd(revocations, now))
   for (const id of set.violins()) {
     const tree = set.tree(id) as Tree
-    const cached = cachedViolin(id, tree, slots, hosts, now)
+    const cached = cachedViolin(id, tree, { slots, hosts, revoked }, now)
     if (cached.violin !== null) violins.set(id, withNetwork(cached.violin, revoked, set.crypto))
     if (cached.runs.size > 0) runs.set(id, cached.runs)
     until = Math.min(until, nextEnd(tree, now))
@@ -138,6 +138,7 @@ function nextEnd(tree: Tree | null, now: WallTime): number {
 }
 
 type Slots = MeshView['slotWinners']
+type Revoked = MeshView['revoked']
 
 /** Looks members up in the tree of host records, which is sorted by their keys. */
 class Members implements ReadonlyMap<HostId, Member> {
@@ -257,56 +258,67 @@ const seenDomains = new WeakMap<Tree, ViolinCache>()
 function cachedViolin(
   id: ViolinId,
   tree: Tree,
-  slots: Slots,
-  hosts: Tree | null,
+  {
+    slots,
+    hosts,
+    revoked
+  }: { readonly slots: Slots; readonly hosts: Tree | null; readonly revoked: Revoked },
   now: WallTime
 ): ViolinCache {
   const lasting = slots.size === 0 && tree.endsAt > now
   const cached = lasting ? seenDomains.get(tree) : undefined
   const isSame = ([owner, at]: [PublicKey, readonly HostId[]]): boolean =>
-    hostsOfOwner(hosts, owner).join() === at.join()
+    hostsWithKey(hosts, revoked, owner).join() === at.join()
   if (cached !== undefined && [...cached.owners].every(isSame)) return cached
-  const versions: ViolinRecord[] = []
   const runs = new Map<HostId, RunsRecord>()
   const valid = [...recordsOf(tree)].filter(
     ({ endsAt, chain }) => endsAt > now && keepsSlot(chain as Chain, slots)
   )
-  for (const record of valid) {
-    const chain = record.chain as Chain
-    if (record.kind === 'violin') versions.push(record)
-    else if (record.kind === 'runs') runs.set(chain.host as HostId, record)
-  }
-  const owners = hostsOfOwners(hosts, versions)
-  const computed = {
-    violin: versions.length === 0 ? null : resolveViolin(id, versions, owners, runs, entriesAmong(valid)),
-    runs,
-    owners
-  }
+  for (const record of valid) if (record.kind === 'runs') runs.set(record.chain?.host as HostId, record)
+  const owners = hostsOfOwners(hosts, revoked, valid)
+  const computed = { violin: resolveViolin(id, valid, owners, runs), runs, owners }
   if (lasting) seenDomains.set(tree, computed)
   return computed
 }
 
 /** Returns the hosts that have each founding key that signed a version, or that shared the VIOLIN. */
-export function hostsOfOwners(hosts: Tree | null, versions: readonly ViolinRecord[]): Owners {
-  const keys = versions.flatMap(({ author, body: { founding } }) =>
-    founding.owners.includes(author) ? [author] : founding.owners
-  )
-  return new Map(keys.map((key) => [key, hostsOfOwner(hosts, key)]))
+export function hostsOfOwners(
+  hosts: Tree | null,
+  revoked: Revoked,
+  records: readonly SignedRecord[]
+): Owners {
+  const keys = records
+    .filter((record) => record.kind === 'violin')
+    .flatMap(({ author, body: { founding } }) =>
+      founding.owners.includes(author) ? [author] : founding.owners
+    )
+  return new Map(keys.map((key) => [key, hostsWithKey(hosts, revoked, key)]))
+}
+
+function hostsWithKey(hosts: Tree | null, revoked: Revoked, key: PublicKey): readonly HostId[] {
+  return revoked.has(key) ? [] : hostsOfOwner(hosts, key)
 }
 
 /**
- * Returns the view of one VIOLIN from its valid versions, at least one; null: none is from a current owner. `owners`:
- * the hosts that have each owner key.
+ * Returns the view of one VIOLIN from its valid records; null: no version is from a current owner. `owners`: the hosts
+ * that have each owner key.
  */
 export function resolveViolin(
   id: ViolinId,
-  records: readonly ViolinRecord[],
+  records: readonly SignedRecord[],
   owners: Owners,
-  runs: ReadonlyMap<HostId, RunsRecord>,
-  entries: Entries
+  runs: ReadonlyMap<HostId, RunsRecord>
 ): ViolinView | null {
-  const isShared = records.some(({ body }) => body.sharing !== undefined)
-  const view = isShared ? sharedView(id, records, owners, runs) : unsharedView(id, records, owners, runs)
+  const handovers = records.filter((record) => record.kind === 'role-handover')
+  const versions = records
+    .filter((record) => record.kind === 'violin')
+    .filter(({ author }) => !handovers.some(({ body }) => body.keys.includes(author)))
+  if (versions.length === 0) return null
+  const entries = entriesAmong(records)
+  const isShared = versions.some(({ body }) => body.sharing !== undefined)
+  const view = isShared
+    ? sharedView(id, versions, owners, runs, handovers)
+    : unsharedView(id, versions, owners, runs)
   if (view === null) return null
   const holders = new Set([...view.holders, ...statingHosts(view.spec, entries)])
   return { ...view, signedSpec: view.spec, network: null, entries, holders }
@@ -350,16 +362,17 @@ function sharedView(
   id: ViolinId,
   records: readonly ViolinRecord[],
   owners: Owners,
-  runs: ReadonlyMap<HostId, RunsRecord>
+  runs: ReadonlyMap<HostId, RunsRecord>,
+  handovers: readonly RoleHandoverRecord[]
 ): OwnersView | null {
-  const resolved = resolveShared(records)
+  const resolved = resolveShared(records, handovers)
   if (resolved === null) return null
   const { sharing, spec, ended, record } = resolved
   const { founding } = record.body
   const ofCreator = sharing.records.find(({ author }) => founding.owners.includes(author))
   const owner = ofCreator?.author ?? (founding.owners[0] as PublicKey)
   const ownerHost = ofCreator === undefined ? sharing.creator.host : signerOf(ofCreator)
-  const withKey = owners.get(owner) ?? []
+  const withKey = sharing.retired.has(owner) ? [] : (owners.get(owner) ?? [])
   const ownerHosts = [
     ...new Set([...(withKey.length === 0 ? [ownerHost] : withKey), ...grantedHosts(sharing, 'owner')])
   ]

@@ -69,6 +69,8 @@ export const hostCapabilities = {
   equalAdmins: { release: '0.3.0', name: 'admins', version: 1 },
   /** It frees the slot of an ephemeral member that has left. An older host could refuse the next member in that slot. */
   releasedSlots: { release: '0.4.0', name: 'admins', version: 2 },
+  /** It answers its roles, and obeys role handovers. An older host takes every role, and every grant of a revoked key. */
+  roleConsent: { release: '0.4.0', name: 'admins', version: 3 },
   /** It watches its ports and trunks for the probes of `violin trace`. */
   probes: { release: '0.3.0', name: 'probe', version: 1 },
   /** It follows any eligible vSwitch of a large vLAN. A host announces this only while all its slices do. */

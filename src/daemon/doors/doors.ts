@@ -125,7 +125,8 @@ export class Doors {
     if (isMachine(entity)) return true
     if (isDevice(entity)) return this.#parts.portals?.().isPermitted(violin.id) === true
     const needsOwner = entity.jetway?.mode === 'ports' || hostInterfaceOf(entity) !== undefined
-    if (needsOwner && !violin.ownerHosts.includes(this.#parts.self)) return false
+    const { self, records } = this.#parts
+    if (needsOwner && (!violin.ownerHosts.includes(self) || records.consents.isWithheld(violin))) return false
     if (isAttached(entity)) return this.isReserved(violin.id, entity.name) && !this.#parts.isRevoked()
     return violin.spec !== null && openJetways(violin.spec).has(entity.name)
   }

@@ -104,9 +104,10 @@ async function stateEntry(
 /** Removes this host from a network, and waits until its interface is gone. Returns a warning; null: none. */
 export async function exitNetwork(parts: Parts, violin: ViolinView, entity: string): Promise<string | null> {
   const { attachments, entries, peers, violins, reconciler, doors } = parts
-  const { id, network, ownerHosts } = violin
+  const { id, network } = violin
   const outdated = entries.outdated(violin)
-  const isOwnerThere = violins.isMine(violin) || ownerHosts.some((host) => peers.isConnected(host))
+  const isOwnerThere =
+    violins.isMine(violin) || violins.actingOwners(violin).some((host) => peers.isConnected(host))
   if (entries.pending(id) === null && (isOwnerThere || network === null || outdated.length > 0))
     try {
       await attachments.remove(id, entity)

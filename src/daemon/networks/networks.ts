@@ -119,7 +119,12 @@ export class Networks {
     const known = joinedOrOwned(this.#parts, isPlain ? this.#joined()[0]?.id : request.name)
     if (known !== null) {
       const options = this.#optionsOf(request, memberships.get(known.id) ?? null)
-      return yield* this.#enter(known.id, known.name, options, violins.isMine(known) ? [] : known.ownerHosts)
+      return yield* this.#enter(
+        known.id,
+        known.name,
+        options,
+        violins.isMine(known) ? [] : violins.actingOwners(known)
+      )
     }
     const options = this.#optionsOf(request, null)
     const network = await findNetwork(this.#parts, request.name)
@@ -137,7 +142,12 @@ export class Networks {
     }
     await using _held = records.hold(network.id)
     const fetched = await fetchNetwork(this.#parts, network)
-    yield* this.#enter(network.id, network.name, options, fetched?.ownerHosts ?? [network.owner])
+    yield* this.#enter(
+      network.id,
+      network.name,
+      options,
+      fetched === null ? [network.owner] : violins.actingOwners(fetched)
+    )
   }
 
   /** Returns whether this host has joined a network; without a name, any. */

@@ -191,9 +191,9 @@ export class Offers {
     violin: ViolinView,
     request: Omit<z.infer<typeof question>, 'violin'> | { readonly put: AddedEntity; readonly take: null }
   ): Promise<number> {
-    const { mesh, peers } = this.#parts
-    const { ownerHost, ownerHosts, id } = violin
-    const host = [ownerHost, ...ownerHosts].find((one) => mesh.isMember(one)) ?? ownerHost
+    const { mesh, peers, violins } = this.#parts
+    const { ownerHost, id } = violin
+    const host = [ownerHost, ...violins.actingOwners(violin)].find((one) => mesh.isMember(one)) ?? ownerHost
     await peers.connect(host)
     const signal = answerTimeout(signTimeoutMs)
     return (await protocol.ask(mesh, host, { violin: id, ...request }, signal)).version

@@ -9,8 +9,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type PublicKey, type Signer, type ViolinId } from '#core/base/ids.ts'
 import { concatBytes } from '#core/base/cbor.ts'
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
-import { grantedRole } from '#core/records/sharing/access.ts'
-import { includesRole } from '#core/records/sharing/grants.ts'
+import { isCreatorKey, may } from '#core/records/sharing/rights.ts'
 import { clockToleranceMs } from '#core/records/set.ts'
 import { parseJson } from '#core/base/json.ts'
 import { crypto } from '../local/crypto.ts'
@@ -79,13 +78,13 @@ export class RequestVerifier {
 
   /**
    * Returns the VIOLIN and the content of a request. `sender`: the host at the other end of the connection, and the role
-   * that it needs without a founding key. Throws ViolinError `not-owner`, `unknown-violin`, `refused`.
+   * that it needs. Throws ViolinError `not-owner`, `unknown-violin`, `refused`.
    */
   verify<T>(
     kind: string,
     signed: SignedRequest,
     schema: z.ZodType<T>,
-    sender?: { readonly host: HostId; readonly needs: ShareRole }
+    sender: { readonly host: HostId; readonly needs: ShareRole }
   ): { violin: ViolinId; request: T } {
     const owner = signed.owner as PublicKey
     const signature = unhex(signed.signature) as Uint8Array
@@ -105,11 +104,7 @@ export class RequestVerifier {
     if (current === undefined || current.spec === null) {
       throw new ViolinError('unknown-violin', 'the VIOLIN is unknown on this host', 'see `violin list` there')
     }
-    const isFounder = current.founding.owners.includes(owner)
-    if (
-      !isFounder &&
-      (sender === undefined || !includesRole(grantedRole(current, sender.host), sender.needs))
-    ) {
+    if (!may(current, this.#records.view, { host: sender.host, keys: [owner] }, sender.needs)) {
       throw new ViolinError(
         'not-owner',
         `${current.name} belongs to another owner`,
@@ -121,7 +116,7 @@ export class RequestVerifier {
       throw new ViolinError('refused', 'the request is for another host or of another kind', 'try again')
     }
     // A host can make any number of keys, so its requests count together.
-    this.#rejectReplay(isFounder ? owner : (sender?.host as HostId), nonce, at)
+    this.#rejectReplay(isCreatorKey(current, this.#records.view, owner) ? owner : sender.host, nonce, at)
     return { violin: violin as ViolinId, request: request.data }
   }
 

@@ -36,6 +36,7 @@ import { maxClockErrorMs } from '#core/records/clock.ts'
 import { isRevoking } from '#core/records/revocation/revocations.ts'
 import { crypto } from '../local/crypto.ts'
 import { monotonicNow, NeighbourClocks } from './neighbour-clocks.ts'
+import { Consents } from './consents.ts'
 import { FormerRecords } from './former-records.ts'
 import { RecordGossip } from './record-gossip.ts'
 import { RecordLoader } from './record-loader.ts'
@@ -72,6 +73,7 @@ export interface RecordsOptions {
 export class Records {
   readonly set: RecordSet
   readonly membership: MembershipStatus
+  readonly consents: Consents
   readonly former: FormerRecords
   readonly superseded: SupersededVersions
   readonly sync: RecordSync
@@ -102,6 +104,7 @@ export class Records {
   /** Loads the store; merging drops records that expired meanwhile. */
   constructor(options: RecordsOptions) {
     this.set = new RecordSet({ root: options.root, crypto })
+    this.consents = new Consents(options.store, options.self)
     this.former = new FormerRecords(this.set, options.self)
     this.membership = new MembershipStatus({
       set: this.set,
@@ -349,7 +352,10 @@ export class Records {
   /** Returns the version that a record of this host needs to outrank all known ones. */
   nextVersion(kind: RecordDraft['kind'], author: PublicKey, key: string): number {
     const unread = this.unread.versionOf(`${kind} ${author} ${key}`)
-    const version = Math.max(this.set.get(kind, author, key)?.version ?? 0, unread) + 1
+    const dropped = this.set.dropped.find(
+      (one) => one.kind === kind && one.author === author && one.key === key
+    )
+    const version = Math.max((this.set.get(kind, author, key) ?? dropped)?.version ?? 0, unread) + 1
     if (version <= maxVersion || kind === 'violin') return version
     throw new ViolinError(
       'refused',

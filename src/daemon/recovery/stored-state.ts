@@ -14,6 +14,7 @@ import { storeKey } from '../records/record-store.ts'
 /** Sections that are copied whole. The others describe images, running processes, or records of a newer release. */
 const copiedSections = [
   'networks',
+  'consents',
   'portals',
   'defined-machines',
   'checks',

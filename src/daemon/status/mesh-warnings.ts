@@ -2,7 +2,8 @@
 import { type Holder, soleAdminWarning, soleOwnerWarning, type Warning } from '#core/admission/sole-host.ts'
 import type { HostBody } from '#core/records/format/bodies.ts'
 import { missingRenewal } from '#core/records/renewal.ts'
-import { grantedHosts } from '#core/records/sharing/access.ts'
+import { grantedRole } from '#core/records/sharing/access.ts'
+import { keepsAlive } from '#core/records/sharing/consent.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { hasCapability } from '#core/spec/capabilities.ts'
 import type { Host } from '../peers/host.ts'
@@ -32,7 +33,9 @@ export function adminWarning(parts: Parts): Warning | null {
 }
 
 function ownerWarning(parts: Parts, violin: ViolinView): Warning | null {
-  const ids = new Set([...violin.ownerHosts, ...grantedHosts(violin.sharing, 'owner')])
+  const ids = new Set(
+    violin.ownerHosts.filter((host) => grantedRole(violin, host) === null || keepsAlive(violin, host))
+  )
   const owners = parts.records.membership.hostRecords().filter(({ body }) => ids.has(body.host) && !body.left)
   if (violin.holders.size < 2) return null
   return soleOwnerWarning(

@@ -150,7 +150,7 @@ export function guestView(whole: Show, guest: string): Show {
  * same text.
  */
 export function ownerOf(
-  { ownerHosts }: ViolinView,
+  { ownerHosts }: Pick<ViolinView, 'ownerHosts'>,
   nameOf: (host: HostId) => string,
   isFormerMember: (host: HostId) => boolean
 ): string {

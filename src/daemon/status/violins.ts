@@ -8,7 +8,9 @@ import { distinctName } from '#core/records/sharing/distinct-name.ts'
 import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import type { ShareRole } from '#core/records/format/sharing-body.ts'
 import { describeLostParts, grantedHosts, grantedRole, lostParts } from '#core/records/sharing/access.ts'
+import { hasAccepted, keepsAlive } from '#core/records/sharing/consent.ts'
 import { includesRole } from '#core/records/sharing/grants.ts'
+import { isCreatorKey, roleOf } from '#core/records/sharing/rights.ts'
 import { missingRoleError, type OwnerState } from '#core/records/sharing/missing-role.ts'
 import { describeMissingPaths, missingPaths } from '#core/run/paths.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
@@ -18,6 +20,8 @@ import type { ViolinView } from '#core/records/view.ts'
 import type { Spec, SpecEntity, Topology } from '#core/spec/spec.ts'
 import type { EntityConfig, ListRow, RoleRow, Show, ShowPath, Stats } from '#api/results.ts'
 import type { TopologyFiles } from '../images/topology-files.ts'
+import { ownerRevocationError } from '../membership/own-revocation.ts'
+import { signingKeyFor } from '../peers/owner-keys.ts'
 import type { Host } from '../peers/host.ts'
 import { findOwnerHost, type Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
@@ -82,7 +86,8 @@ export class Violins {
     // After the deletion of its own VIOLIN, a host does not wait for that of another owner.
     const isOwnEnded = this.preferred(existing).length === 0 && named.some((one) => this.isCreator(one))
     const candidates = existing.length > 0 && !isOwnEnded ? existing : named
-    const ownCandidates = this.preferred(candidates)
+    const claimed = this.preferred(candidates)
+    const ownCandidates = claimed.length > 0 ? claimed : candidates.filter((one) => this.isPending(one))
     const match =
       candidates.length === 1 ? candidates[0] : ownCandidates.length === 1 ? ownCandidates[0] : undefined
     if (match !== undefined) return match
@@ -130,22 +135,71 @@ export class Violins {
 
   /** Finds a VIOLIN that this host's owner may change. Throws `not-owner` as well. */
   findOwned(nameOrId: string): ViolinView {
-    return this.assertRole(this.find(nameOrId), 'owner')
+    return this.findToChange(nameOrId, 'owner')
+  }
+
+  /** Finds a VIOLIN in which this host has accepted a role with these rights. Throws `not-owner` as well. */
+  findToChange(nameOrId: string, needed: ShareRole): ViolinView {
+    const violin = this.assertRole(this.find(nameOrId), needed)
+    if (!this.isPending(violin)) return violin
+    throw new ViolinError(
+      'not-owner',
+      `${this.#parts.host.identity.name} has not accepted the role ${this.roleIn(violin)} in ${this.fullName(violin)}`,
+      `accept it on that host: ${this.acceptCommand(violin)}`
+    )
+  }
+
+  /** Returns NAME@OWNER. */
+  fullName({ name, ownerHost }: ViolinView): string {
+    return `${name}@${this.#parts.peers.nameOf(ownerHost)}`
+  }
+
+  acceptCommand(violin: ViolinView): string {
+    return `violin share ${this.fullName(violin)} --accept`
   }
 
   /** Returns the VIOLIN if this host has the rights of a role. Throws `not-owner`, with `otherwise` as a further remedy. */
   assertRole(violin: ViolinView, needed: ShareRole, otherwise?: string): ViolinView {
     const role = this.roleIn(violin)
     if (includesRole(role, needed)) return violin
-    const { host, peers } = this.#parts
-    const owners = violin.ownerHosts.map((one) => ({ name: peers.nameOf(one), state: this.#stateOf(one) }))
+    const { host, peers, records } = this.#parts
+    const revocation = ownerRevocationError(
+      { ownerChain: signingKeyFor(host.ownerKeys, violin).chain },
+      records
+    )
+    if (revocation !== null) throw revocation
+    const owners = this.actingOwners(violin).map((one) => ({
+      name: peers.nameOf(one),
+      state: this.#stateOf(one)
+    }))
     const missing = { violin: violin.name, host: host.identity.name, role, needed, owners }
     throw missingRoleError(otherwise === undefined ? missing : { ...missing, otherwise })
   }
 
-  /** Returns the role of this host; null: it has none. */
+  /** Returns the role of this host, even a pending one; null: it has none. */
   roleIn(violin: ViolinView): ShareRole | null {
-    return this.isCreator(violin) ? 'owner' : grantedRole(violin, this.#parts.host.identity.id)
+    const { host, records } = this.#parts
+    const keys = this.#creatorKeys(violin)
+    if (keys.length === 0 && records.consents.stateOf(violin) === 'declined') return null
+    return roleOf(violin, records.view, { host: host.identity.id, keys })
+  }
+
+  /** Returns whether this host has a role that it has not accepted. */
+  isPending(violin: ViolinView): boolean {
+    return this.#parts.records.consents.stateOf(violin) === 'pending' && !this.isCreator(violin)
+  }
+
+  /** Returns whether a host has a role that it has not accepted. A host of release 0.3.0 takes every role. */
+  #isPendingOn(violin: ViolinView, host: HostId): boolean {
+    const { host: own, records } = this.#parts
+    if (host === own.identity.id) return this.isPending(violin)
+    if (grantedRole(violin, host) === null || hasAccepted(violin, host)) return false
+    return records.hasCapability(host, 'roleConsent') || !records.view.members.has(host)
+  }
+
+  /** Returns the owners without those that have neither accepted their role nor keep the VIOLIN alive. */
+  actingOwners(violin: ViolinView): readonly HostId[] {
+    return violin.ownerHosts.filter((host) => !this.#isPendingOn(violin, host) || keepsAlive(violin, host))
   }
 
   /** Returns the hosts with a role, the owners first, by seniority. */
@@ -159,7 +213,7 @@ export class Violins {
     return Array.from(hosts, (host): RoleRow => {
       const grant = violin.sharing?.roles.grants.get(host)
       const state: RoleRow['state'] = framesOnly.has(host) ? 'frames-only' : this.#stateOf(host)
-      const row = { host: peers.nameOf(host), id: host, state }
+      const row = { host: peers.nameOf(host), id: host, state, isPending: this.#isPendingOn(violin, host) }
       if (grant?.role == null) return { ...row, role: 'owner', by: null }
       const issuer = violin.founding.owners.includes(grant.by) ? violin.ownerHost : hostIdOf(grant.by)
       return { ...row, role: grant.role, by: peers.nameOf(issuer) }
@@ -180,7 +234,7 @@ export class Violins {
     const isOther = (host: HostId): boolean => host !== own.identity.id && !peers.isFormerMember(host)
     return [...records.view.violins.values()]
       .filter((violin) => violin.spec !== null && this.isMine(violin) && violin.founding.owners.length === 1)
-      .map(({ name, ownerHosts }) => ({ name, others: ownerHosts.filter(isOther) }))
+      .map((violin) => ({ name: violin.name, others: this.actingOwners(violin).filter(isOther) }))
   }
 
   /** Returns for each VIOLIN a name that no other has on this host. */
@@ -209,16 +263,13 @@ export class Violins {
           return {
             name: violin.name,
             id: violin.id,
-            owner: ownerOf(
-              violin,
-              (host) => this.#parts.peers.nameOf(host),
-              (host) => this.#parts.peers.isFormerMember(host)
-            ),
+            owner: this.#ownerText(violin),
             state: this.#revocation()?.state ?? stateOf(violin, statuses),
             entities: entities.length,
             running: running.length,
             mine: this.isMine(violin),
-            role: this.roleIn(violin)
+            role: this.roleIn(violin),
+            isPending: this.isPending(violin)
           }
         })
     )
@@ -298,6 +349,7 @@ export class Violins {
     const framesOnly = Array.from(passing, (host) => this.#parts.peers.nameOf(host))
     const show = {
       ...built,
+      owner: this.#ownerText(violin),
       lost: built.lost ?? this.#lostChanges(violin),
       roles: await this.roles(violin),
       stale: [...built.stale, ...framesOnly],
@@ -305,6 +357,15 @@ export class Violins {
     }
     const self = this.#parts.peers.nameOf(this.#parts.host.identity.id)
     return { ...(this.#isGuest(violin) ? guestView(show, self) : show), ...this.#revocation() }
+  }
+
+  #ownerText(violin: ViolinView): string {
+    const { peers } = this.#parts
+    return ownerOf(
+      { ownerHosts: this.actingOwners(violin) },
+      (host) => peers.nameOf(host),
+      (host) => peers.isFormerMember(host)
+    )
   }
 
   /** Returns the state of every VIOLIN on a revoked host; null: this host is not revoked. */
@@ -341,29 +402,36 @@ export class Violins {
     return this.#parts.statuses.ofAll(hostsOf(violin), violin.id)
   }
 
-  /** Returns whether this host has the role owner. */
+  /** Returns whether this host has created a VIOLIN, or has accepted the role owner. */
   isMine(violin: ViolinView): boolean {
-    return this.roleIn(violin) === 'owner'
+    return this.roleIn(violin) === 'owner' && !this.isPending(violin)
   }
 
   /**
    * Returns whether a founding key on this host signed a version of a VIOLIN, or shared it. Being listed is not enough,
    * because the founder of a VIOLIN can list any key.
    */
-  isCreator({ id, founding, sharing }: ViolinView): boolean {
+  isCreator(violin: ViolinView): boolean {
+    return this.#creatorKeys(violin).length > 0
+  }
+
+  #creatorKeys(violin: ViolinView): PublicKey[] {
     const { host, records } = this.#parts
+    const { id, sharing } = violin
     const hasSigned = (key: PublicKey): boolean =>
       records.set.get('violin', key, id) !== null ||
       [...(sharing?.roles.grants.values() ?? [])].some(({ by }) => by === key)
-    return host.ownerKeys.some(
-      ({ signer: { publicKey } }) => founding.owners.includes(publicKey) && hasSigned(publicKey)
-    )
+    return host.ownerKeys
+      .map(({ signer }) => signer.publicKey)
+      .filter((key) => isCreatorKey(violin, records.view, key) && hasSigned(key))
   }
 
-  /** Returns the VIOLINs on which this host has the strongest claim: created here, or else with a role. */
+  /** Returns the VIOLINs on which this host has the strongest claim: created here, or else with an accepted role. */
   preferred(all: readonly ViolinView[]): readonly ViolinView[] {
     const created = all.filter((violin) => this.isCreator(violin))
-    return created.length > 0 ? created : all.filter((violin) => this.roleIn(violin) !== null)
+    return created.length > 0
+      ? created
+      : all.filter((violin) => this.roleIn(violin) !== null && !this.isPending(violin))
   }
 
   /**
@@ -378,7 +446,7 @@ export class Violins {
     )
   }
 
-  /** Returns the topology of a VIOLIN that this host's owner may change. Throws as {@link findOwned}. */
+  /** Returns the topology of a VIOLIN in which this host has the role owner, even a pending one. Throws ViolinError. */
   topology(name: string): Topology {
     const { members } = this.#parts.records.view
     const names = [...members.keys()].map((host) => this.#parts.peers.nameOf(host))
@@ -387,7 +455,7 @@ export class Violins {
       const word = this.#parts.peers.nameOf(host)
       return names.filter((other) => other === word).length > 1 ? host : word
     }
-    return editableTopology(this.#withFiles(this.findOwned(name)), wordOf)
+    return editableTopology(this.#withFiles(this.assertRole(this.find(name), 'owner')), wordOf)
   }
 
   /** Returns the specification with the files of its entities. Throws `refused` if this host lacks those of `names`. */

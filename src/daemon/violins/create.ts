@@ -18,6 +18,7 @@ import { ViolinEditor } from './editor.ts'
 import { EntityChanges } from './entity-changes.ts'
 import { Jetways } from './jetways.ts'
 import { KernelChecks } from './kernel-checks.ts'
+import { Leftovers } from './leftovers.ts'
 import { Moves } from './moves.ts'
 import { OrderedStarts } from './ordered-starts.ts'
 import { SharedCopies } from './shared-copies.ts'
@@ -47,6 +48,7 @@ export interface Editing {
   readonly jetways: Jetways
   readonly entityChanges: EntityChanges
   readonly sharing: Sharing
+  readonly leftovers: Leftovers
   readonly checkpoints: Checkpoints
 }
 
@@ -76,10 +78,12 @@ export function createEditing(
   cleanup.adopt(new OrderedStarts({ self: host.identity.id, records, statuses, changes, eventLog }), (one) =>
     one.close()
   )
-  cleanup.adopt(new SharedCopies({ ...needs, violins, changes }), (one) => one.close())
+  const copies = cleanup.adopt(new SharedCopies({ ...needs, violins, changes }), (one) => one.close())
+  const leftovers = new Leftovers({ ...needs, violins, changes })
   return {
     changes,
-    sharing: new Sharing({ ...needs, violins, changes }),
+    leftovers,
+    sharing: new Sharing({ ...needs, violins, changes, copies, leftovers }),
     moves: new Moves({ records, peers, violins, changes, statuses, loads, handoffs, images }),
     checkpoints: new Checkpoints({
       ...needs,

@@ -7,7 +7,9 @@ import { publishedClaimHolder } from '#core/run/claims.ts'
 import { replacesAll, startedBy } from '#core/run/plan.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Grant, ShareRole } from '#core/records/format/sharing-body.ts'
-import { grantedRole, describeLostParts, lostParts } from '#core/records/sharing/access.ts'
+import { describeLostParts, lostParts } from '#core/records/sharing/access.ts'
+import { keepsAlive, noConsent } from '#core/records/sharing/consent.ts'
+import { may } from '#core/records/sharing/rights.ts'
 import { isBasedOn, signedVersionOf } from '#core/records/lineage.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { summarizeEdit } from '#core/layout/edit-summary.ts'
@@ -200,7 +202,7 @@ export class ViolinEditor {
   ): Promise<ViolinView> {
     return this.inTurn(async () => {
       for (;;) {
-        const current = this.#parts.violins.assertRole(this.#parts.violins.find(name), needed)
+        const current = this.#parts.violins.findToChange(name, needed)
         const spec = await edit(current.spec as Spec, current)
         if (isDeepEqual(current.signedSpec, spec)) return this.#acknowledge(current)
         if (this.#isCurrent(current)) return this.#publish(current, { spec, ended: null })
@@ -221,13 +223,13 @@ export class ViolinEditor {
     return this.inTurn(async () => {
       const { host, records, violins } = this.#parts
       const before = records.view.violins.get(id)
-      if (before?.sharing == null || before.spec === null || violins.roleIn(before) === 'owner') return null
-      if (grantedRole(before, hostIdOf(lostHost.publicKey)) !== 'owner') return null
+      if (before?.sharing == null || before.spec === null || violins.isMine(before)) return null
+      const lost = { host: hostIdOf(lostHost.publicKey), keys: [] }
+      if (!may(before, records.view, lost, 'owner') || !keepsAlive(before, lost.host)) return null
       const shared = { id, founders: before.founding.owners, roles: before.sharing.roles }
       const grants = withRole(shared, lostHost, host.identity.id, 'owner')
-      return grants === null
-        ? null
-        : this.#publish(before, { spec: before.spec as Spec, ended: null }, grants)
+      await records.consents.set(id, { ...noConsent, accepted: 'owner' })
+      return this.#publish(before, { spec: before.spec as Spec, ended: null }, grants ?? undefined)
     })
   }
 

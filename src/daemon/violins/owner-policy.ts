@@ -1,11 +1,13 @@
 /**
  * Blocks and unblocks owners: on this host through the operator's settings, or in the whole mesh through a revocation.
- * Also manages the permissions for jetways.
+ * Also revokes hosts, and manages the permissions for jetways.
  */
 import { isHostId } from '#core/admission/host-id.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
+import type { Service } from '#api/contract.ts'
+import type { Revoked } from '#api/results.ts'
 import { validValue } from '../local/settings-task.ts'
 import type { Revocations } from '../membership/revocations.ts'
 import type { EventLog } from '../events/event-log.ts'
@@ -16,6 +18,7 @@ import type { Records } from '../records/records.ts'
 import type { Settings } from '../local/settings.ts'
 import { isOwnerRef, type OwnerRef } from '../local/settings-file.ts'
 import type { Violins } from '../status/violins.ts'
+import type { Leftovers } from './leftovers.ts'
 
 interface Parts {
   readonly host: Host
@@ -23,6 +26,7 @@ interface Parts {
   readonly records: Records
   readonly violins: Violins
   readonly revocations: Revocations
+  readonly leftovers: Leftovers
   readonly reconciler: Reconciler
   readonly eventLog: EventLog
 }
@@ -37,11 +41,24 @@ interface ResolvedOwner {
   readonly hosts: readonly HostId[]
 }
 
+/** Revokes a host, and reports what it leaves behind. Throws ViolinError. */
+export async function revokeHost(
+  { revocations, leftovers }: Parts,
+  { host, andBelow, dryRun = false, undo, purge = false }: Parameters<Service['revoke']>[0]
+): Promise<Revoked> {
+  const preview = await revocations.revoke(host, andBelow, true, undo)
+  const survey = await leftovers.surveyHosts([preview, ...preview.others].map(({ id }) => id as HostId))
+  const { leftBehind, warnings } = leftovers.describe(survey)
+  const revoked = dryRun ? preview : await revocations.revoke(host, andBelow, false, undo)
+  const failures = dryRun ? [] : await leftovers.settle(survey, purge)
+  return { ...revoked, leftBehind, warnings: [...(revoked.warnings ?? []), ...warnings, ...failures] }
+}
+
 /** Blocks an owner here or in the whole mesh, or unblocks it here. Throws ViolinError. */
 export async function blockOwner(
   parts: Parts,
   request: { readonly owner: string; readonly undo: boolean; readonly everywhere: boolean }
-): Promise<{ owner: string; text: string }> {
+): ReturnType<Service['refuse']> {
   const owner = resolveOwner(parts, request.owner)
   if (request.undo && request.everywhere)
     throw new ViolinError(
@@ -86,7 +103,7 @@ async function unblockOwner(parts: Parts, resolved: ResolvedOwner): Promise<{ ow
   return { owner, text }
 }
 
-async function revokeOwner(parts: Parts, whose: ResolvedOwner): Promise<{ owner: string; text: string }> {
+async function revokeOwner(parts: Parts, whose: ResolvedOwner): ReturnType<Service['refuse']> {
   const [owner] = whose.keys
   if (owner === undefined)
     throw new ViolinError(
@@ -95,10 +112,15 @@ async function revokeOwner(parts: Parts, whose: ResolvedOwner): Promise<{ owner:
       'use the name of one of its VIOLINs, or revoke the host: violin revoke HOST'
     )
   const name = whose.name === owner ? `the owner ${owner}` : `the owner of ${whose.name} (${owner})`
-  if (parts.records.view.revoked.has(owner)) return { owner, text: `${name} is already revoked` }
-  const isKnown = await parts.revocations.revokeOwner(owner, whose.hosts, name)
+  const { records, revocations, leftovers } = parts
+  const survey = await leftovers.surveyOwner(owner)
+  const { leftBehind, warnings } = leftovers.describe(survey)
+  const wasRevoked = records.view.revoked.has(owner)
+  const isKnown = wasRevoked || (await revocations.revokeOwner(owner, whose.hosts, name))
   const ends = isKnown ? 'its VIOLINs end' : 'this host knows none of its VIOLINs; those on other hosts end'
-  return { owner, text: `revoked ${name}: ${ends}` }
+  const except = leftBehind.some(({ kind }) => kind === 'violin') ? ', unless they have another owner' : ''
+  const text = wasRevoked ? `${name} is already revoked` : `revoked ${name}: ${ends}${except}`
+  return { owner, text, leftBehind, warnings: [...warnings, ...(await leftovers.settle(survey, false))] }
 }
 
 /** Permits an owner to open jetways on this host, or withdraws the permission. Throws ViolinError. */

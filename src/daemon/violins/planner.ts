@@ -306,7 +306,6 @@ export class Planner {
   findExisting(name: string): ViolinView | null {
     const { violins, records } = this.#parts
     const preferred = violins.preferred(this.#named(name))
-    // Any member can share a VIOLIN of the same name with this host, and must not get the file in this way.
     if (preferred.length > 1 && !preferred.some((one) => violins.isCreator(one))) violins.find(name)
     if (preferred[0] !== undefined && violins.isMine(preferred[0])) return preferred[0]
     records.unread.assertReadable(name)
@@ -320,7 +319,13 @@ export class Planner {
 
   /** Warns that a new VIOLIN takes over a name that meant another owner's VIOLIN on this host. */
   #namesakeWarnings(name: string): string[] {
-    const others = this.#named(name).map(({ ownerHost }) => `${name}@${this.#parts.peers.nameOf(ownerHost)}`)
+    const { violins } = this.#parts
+    const pending = this.#named(name).find((one) => violins.isPending(one) && violins.roleIn(one) === 'owner')
+    if (pending !== undefined)
+      return [
+        `this is a new VIOLIN beside ${violins.fullName(pending)}; to change that one, first run: ${violins.acceptCommand(pending)}`
+      ]
+    const others = this.#named(name).map((one) => violins.fullName(one))
     if (others.length === 0) return []
     return [`this is a new VIOLIN beside that of another owner; for that one, write ${someOf(others)}`]
   }

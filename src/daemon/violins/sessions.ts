@@ -7,8 +7,8 @@ import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import { type Limits, ownerRefusal } from '#core/layout/limits.ts'
-import { grantedRole, hostAsOwner } from '#core/records/sharing/access.ts'
-import { includesRole } from '#core/records/sharing/grants.ts'
+import { hostAsOwner } from '#core/records/sharing/access.ts'
+import { isCreatorKey, may } from '#core/records/sharing/rights.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { SliceSessionRequest } from '#core/base/session.ts'
 import { sessionRequest } from '#api/requests.ts'
@@ -98,16 +98,20 @@ export class Sessions {
       const sender = { host: from, needs: 'operator' } as const
       const { violin, request } = this.#verifier.verify('session', signed, peerRequest, sender)
       const current = this.#records.view.violins.get(violin) as ViolinView
-      if (!current.founding.owners.includes(signed.owner as PublicKey)) this.#guard(stream, current, from)
+      this.#guard(stream, current, from, signed.owner as PublicKey)
       splice(stream, await this.#openLocal(violin, request))
     } catch (error: unknown) {
       failSession(stream, error)
     }
   }
 
-  /** Ends the session of a host when it loses its role. Throws ViolinError if this host's settings exclude that host. */
-  #guard(stream: Duplex, violin: ViolinView, host: HostId): void {
-    if (ownerRefusal(hostAsOwner(violin, this.#records.view, host), this.#limits()) !== null)
+  /** Ends the session of a host when it loses its right. Throws ViolinError if this host's settings exclude that host. */
+  #guard(stream: Duplex, violin: ViolinView, host: HostId, key: PublicKey): void {
+    const { view } = this.#records
+    if (
+      !isCreatorKey(violin, view, key) &&
+      ownerRefusal(hostAsOwner(violin, view, host), this.#limits()) !== null
+    )
       throw new ViolinError(
         'refused',
         `the settings of ${this.#host.identity.name} do not permit this host`,
@@ -115,7 +119,12 @@ export class Sessions {
       )
     const unlisten = this.#records.onChange(() => {
       const current = this.#records.view.violins.get(violin.id)
-      if (current === undefined || !includesRole(grantedRole(current, host), 'operator')) stream.destroy()
+      // The record of a revoked host is missing until another host with the same key has signed it again.
+      const hasRight =
+        current === undefined
+          ? isCreatorKey(violin, this.#records.view, key)
+          : may(current, this.#records.view, { host, keys: [key] }, 'operator')
+      if (!hasRight) stream.destroy()
     })
     stream.once('close', unlisten)
   }

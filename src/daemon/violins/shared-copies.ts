@@ -1,28 +1,22 @@
 /**
- * Follows the shared VIOLINs of this host: signs copies of their state, reports new roles and lost changes, and forgets
- * a VIOLIN after this host's role was withdrawn.
+ * Follows the shared VIOLINs of this host: signs its answers and copies of their state, reports new roles and lost changes,
+ * and forgets a VIOLIN after this host's role has ended.
  */
 import { errorData } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
-import { type Limits, ownerRefusal } from '#core/layout/limits.ts'
-import {
-  describeLostParts,
-  grantedRole,
-  lostParts,
-  needsCopy,
-  ownersOf
-} from '#core/records/sharing/access.ts'
+import { describeLostParts, grantedRole, lostParts, needsCopy } from '#core/records/sharing/access.ts'
+import { grantTo, keepsAlive, needsAnswer, noConsent } from '#core/records/sharing/consent.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import type { Progress } from '#api/results.ts'
+import type { Store } from '#store/contract.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { Backoff } from '../local/backoff.ts'
 import type { Host } from '../peers/host.ts'
-import { signingKeyFor } from '../peers/owner-keys.ts'
+import { ownerKeyFor, signingKeyFor } from '../peers/owner-keys.ts'
 import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
 import type { ViolinEditor } from './editor.ts'
-
-/** Any member can make this host an owner, so first copies may fill only half of its quota of VIOLINs. */
-const maxCopies = 32
+import { formerConsent } from './former-consent.ts'
 
 interface Parts {
   readonly host: Host
@@ -30,7 +24,7 @@ interface Parts {
   readonly violins: Violins
   readonly changes: ViolinEditor
   readonly eventLog: EventLog
-  readonly limits: () => Limits
+  readonly store: Store
 }
 
 /** The facts about a VIOLIN that were last logged. */
@@ -45,13 +39,16 @@ export class SharedCopies {
   readonly #parts: Parts
   readonly #unlisten: () => void
   readonly #backoff = new Backoff<ViolinId>(() => this.#check())
-  readonly #running = new Map<ViolinId, Promise<void>>()
+  readonly #running = new Map<ViolinId, Promise<unknown>>()
   readonly #reported = new Map<ViolinId, Reported>()
   #isClosed = false
 
   constructor(parts: Parts) {
     this.#parts = parts
-    for (const violin of this.#shared()) this.#reported.set(violin.id, this.#factsOf(violin))
+    for (const violin of this.#shared()) {
+      this.#followRole(violin)
+      this.#reported.set(violin.id, this.#factsOf(violin))
+    }
     // Without records, the call follows a first synchronisation.
     this.#unlisten = parts.records.onChange((changed) => {
       if (changed.length === 0 || changed.some(({ kind }) => kind === 'violin')) this.#check()
@@ -62,7 +59,13 @@ export class SharedCopies {
     this.#isClosed = true
     this.#unlisten()
     this.#backoff.close()
-    await Promise.all(this.#running.values())
+    await Promise.allSettled(this.#running.values())
+  }
+
+  /** Signs the answer of this host, and sends it to the holders. Returns warnings. Throws ViolinError, and then retries. */
+  async publishAnswer(violin: ViolinView): Promise<readonly Progress[]> {
+    while (this.#running.has(violin.id)) await this.#running.get(violin.id)?.catch(() => undefined)
+    return this.#start(violin, true)
   }
 
   #shared(): ViolinView[] {
@@ -75,15 +78,37 @@ export class SharedCopies {
     for (const id of this.#reported.keys()) if (!violins.has(id)) this.#reported.delete(id)
     for (const violin of this.#shared()) {
       const { id } = violin
+      this.#followRole(violin)
       this.#report(violin)
       if (this.#running.has(id) || this.#backoff.isWaiting(id)) continue
       if (!this.#needsCopy(violin) && this.#parts.records.isHolder(id, this.#parts.host.identity.id)) continue
-      const update = this.#update(violin).finally(() => {
-        this.#running.delete(id)
-        this.#check()
-      })
-      this.#running.set(id, update)
+      // The update logs its failure.
+      this.#start(violin, false).catch(() => undefined)
     }
+  }
+
+  #start(violin: ViolinView, isAnswer: boolean): Promise<readonly Progress[]> {
+    const update = this.#update(violin, isAnswer).finally(() => {
+      this.#running.delete(violin.id)
+      this.#check()
+    })
+    this.#running.set(violin.id, update)
+    return update
+  }
+
+  /** Ends the consent of this host with its role, so that the next role needs one again. */
+  #followRole(violin: ViolinView): void {
+    const { host, records, store } = this.#parts
+    const stored = records.consents.get(violin.id)
+    const hasEnded = stored?.accepted != null && grantTo(violin, host.identity.id)?.role === null
+    const next =
+      violin.spec === null
+        ? null
+        : hasEnded
+          ? noConsent
+          : (stored ?? formerConsent(violin, host.identity.id, store))
+    // After a failed write, the next daemon does this again.
+    if (next !== (stored ?? null)) records.consents.set(violin.id, next).catch(() => undefined)
   }
 
   #factsOf(violin: ViolinView): Reported {
@@ -96,7 +121,7 @@ export class SharedCopies {
   }
 
   #report(violin: ViolinView): void {
-    const { eventLog } = this.#parts
+    const { eventLog, violins } = this.#parts
     const former = this.#reported.get(violin.id) ?? { version: 0, role: null, lost: [] }
     const { version, role, lost } = this.#factsOf(violin)
     this.#reported.set(violin.id, { ...former, version, role, lost })
@@ -106,49 +131,53 @@ export class SharedCopies {
         violin,
         `back from version ${former.version} to ${version}: a host was revoked or lost its role before another owner had its changes; repeat them if they are still needed`
       )
+    const remedy = violins.isPending(violin) ? `, once it accepts: ${violins.acceptCommand(violin)}` : ''
     if (role !== former.role)
       eventLog.add(
         'role',
         violin,
-        role === null ? 'the role of this host was withdrawn' : `this host is ${role}`
+        role === null ? 'the role of this host has ended' : `this host is ${role}${remedy}`
       )
     const parts = lost.filter((part) => !former.lost.includes(part))
     if (parts.length > 0) eventLog.add('version-lost', violin, describeLostParts('this host', parts))
   }
 
   #needsCopy(violin: ViolinView): boolean {
-    const { host, records, violins, limits } = this.#parts
+    const { host, records, violins } = this.#parts
     const self = host.identity.id
-    const key = signingKeyFor(host.ownerKeys, violin).signer.publicKey
-    const hasRecord = ({ id }: ViolinView): boolean => records.set.get('violin', key, id) !== null
-    if (
-      records.set.isRevoked(host.chain) ||
-      !needsCopy(violin, self, key, violins.roleIn(violin) === 'owner')
-    )
-      return false
-    if (hasRecord(violin)) return true
-    const copies = this.#shared().filter((one) => one.spec !== null && one.owner !== key && hasRecord(one))
-    const { refuse } = limits()
-    const isBlocked = ownerRefusal(ownersOf(violin, records.view, self), { allow: null, refuse }) !== null
-    return copies.length < maxCopies && !isBlocked
+    const { signer, chain } = signingKeyFor(host.ownerKeys, violin)
+    if (records.set.isRevoked(chain) || violin.sharing?.retired.has(signer.publicKey) === true) return false
+    if (violins.isCreator(violin)) return needsCopy(violin, self, signer.publicKey, true)
+    // Any founder can list a key of this host. A record of that key would make this host a creator.
+    if (ownerKeyFor(host.ownerKeys, violin) !== null) return false
+    const state = records.consents.stateOf(violin)
+    if (violin.spec !== null && needsAnswer(violin, self, state)) return true
+    if (state === 'pending' && !keepsAlive(violin, self)) return false
+    return needsCopy(violin, self, signer.publicKey, grantedRole(violin, self) === 'owner')
   }
 
-  /** Never rejects. */
-  async #update(violin: ViolinView): Promise<void> {
+  async #update(violin: ViolinView, isAnswer: boolean): Promise<readonly Progress[]> {
     const { host, records, changes, eventLog } = this.#parts
     const { id } = violin
     try {
       const isSigned = await changes.copy(id, (current) => this.#needsCopy(current))
-      if (records.isHolder(id, host.identity.id)) return this.#backoff.succeeded(id)
+      // The VIOLIN ends if its last owner has declined.
+      const hasLeft = (): boolean =>
+        !records.isHolder(id, host.identity.id) || (isSigned && !records.view.violins.has(id))
       // Gossip may no longer reach the holders.
-      if (isSigned) for await (const _ of changes.distribute(violin)) continue
-      if (!records.isHolder(id, host.identity.id)) await records.forget(id)
+      const sends = isAnswer || (isSigned && hasLeft())
+      const warnings: Progress[] = []
+      if (sends) for await (const row of changes.distribute(violin)) warnings.push(row)
+      if (hasLeft()) await records.forget(id)
+      this.#backoff.succeeded(id)
+      return warnings
     } catch (error: unknown) {
       const failure = `this host could not sign a copy of the current version: ${errorData(error).message}`
       const reported = this.#reported.get(id) ?? this.#factsOf(violin)
       if (reported.failure !== failure) eventLog.add('step-failed', violin, failure)
       this.#reported.set(id, { ...reported, failure })
       this.#backoff.failed(id)
+      throw error
     }
   }
 }

@@ -1,4 +1,4 @@
-/** Gives and withdraws the roles of hosts in a VIOLIN. */
+/** Gives and withdraws the roles of hosts in a VIOLIN, and answers those of this host. */
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
@@ -7,7 +7,9 @@ import { type Limits, newOwnerRefusal } from '#core/layout/limits.ts'
 import { type Grant, maxSharedHosts, type ShareRole } from '#core/records/format/sharing-body.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
 import { grantedHosts, grantedRole, hostAsOwner, ownersOf } from '#core/records/sharing/access.ts'
+import { grantTo, noConsent } from '#core/records/sharing/consent.ts'
 import { includesRole, resolveRoles, withRole } from '#core/records/sharing/grants.ts'
+import { describeLeftover, leftParts } from '#core/records/sharing/leftovers.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'
@@ -23,6 +25,8 @@ import { findMember, type Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
 import type { ViolinEditor } from './editor.ts'
+import type { Leftovers } from './leftovers.ts'
+import type { SharedCopies } from './shared-copies.ts'
 
 const askTimeoutMs = 5_000
 
@@ -40,6 +44,8 @@ export interface SharingParts {
   readonly mesh: Mesh
   readonly violins: Violins
   readonly changes: ViolinEditor
+  readonly copies: SharedCopies
+  readonly leftovers: Leftovers
   readonly limits: () => Limits
 }
 
@@ -59,17 +65,20 @@ export class Sharing {
   async *share({
     name,
     host: hostName,
-    role
+    role,
+    purge = false
   }: Parameters<Service['share']>[0]): AsyncGenerator<Progress, void, void> {
-    const { violins, changes, peers } = this.#parts
+    const { host: own, violins, changes, peers, records } = this.#parts
+    if (role === null && [own.identity.id, own.identity.name].includes(hostName))
+      return yield* this.answer({ name, accepts: false })
     const known = violins.findOwned(name)
     const to = this.#findHost(known, hostName, role)
     const called = peers.nameOf(to)
-    if (grantedRole(known, to) === role)
-      return yield {
-        kind: 'done',
-        text: `${called} ${role === null ? 'has no role' : `is already ${role}`} in ${known.name}`
-      }
+    if (grantedRole(known, to) === role) {
+      if (role === null) yield* this.#reportLeftovers(known, to, purge)
+      const text = `${called} ${role === null ? 'has no role' : `is already ${role}`} in ${known.name}`
+      return yield { kind: 'done', text }
+    }
     if (role === 'owner') await this.#assertPermitted(known, to)
     // A change that arrives after the new grant is discarded, so fetch the changes first.
     if (includesRole(grantedRole(known, to), 'operator')) {
@@ -88,16 +97,82 @@ export class Sharing {
           kind: 'warning',
           text: `${peers.nameOf(host)} loses its role, too, because it came from ${called}`
         }
+    if (role === null) yield* this.#reportLeftovers(violin, to, purge)
+    const needsAnswer = includesRole(role, 'operator') && records.hasCapability(to, 'roleConsent')
+    const answer = needsAnswer ? `; to make changes, it must run: ${violins.acceptCommand(violin)}` : ''
     yield {
       kind: 'done',
-      text: `${called} ${role === null ? 'has no role' : `is ${role}`} in ${violin.name}`
+      text: `${called} ${role === null ? 'has no role' : `is ${role}`} in ${violin.name}${answer}`
     }
+  }
+
+  /** Names the devices, offers and routes that came from a host, or removes them. */
+  async *#reportLeftovers(
+    violin: ViolinView,
+    host: HostId,
+    purge: boolean
+  ): AsyncGenerator<Progress, void, void> {
+    const { peers, leftovers } = this.#parts
+    const parts = leftParts(violin, [host]).map((one) => describeLeftover(one, (id) => peers.nameOf(id)))
+    if (parts.length === 0) return
+    if (purge) yield* leftovers.removeParts(violin, [host])
+    const what = `what came from ${peers.nameOf(host)}`
+    yield purge
+      ? { kind: 'step', text: `removed ${what}: ${parts.join(', ')}` }
+      : {
+          kind: 'warning',
+          text: `${what} stays: ${parts.join(', ')}; to remove it, repeat this with --purge`
+        }
+  }
+
+  /** Accepts or declines the role of this host. Throws ViolinError. */
+  async *answer({
+    name,
+    accepts
+  }: Parameters<Service['answerRole']>[0]): AsyncGenerator<Progress, void, void> {
+    const { host, violins, records, peers, copies } = this.#parts
+    const violin = violins.find(name)
+    const fullName = violins.fullName(violin)
+    const grant = grantTo(violin, host.identity.id)
+    if (violins.isCreator(violin))
+      throw new ViolinError(
+        'refused',
+        `this host has the key that created ${violin.name}, and stays its owner`,
+        `write NAME@OWNER for the VIOLIN of another host, or delete this one: violin delete ${violin.name}`
+      )
+    if (accepts) violins.assertRole(violin, 'viewer')
+    if (grant?.role == null) return yield { kind: 'done', text: `this host has no role in ${fullName}` }
+    await records.consents.set(violin.id, {
+      ...noConsent,
+      ...(accepts ? { accepted: grant.role } : { declined: grant.serial })
+    })
+    yield* await copies.publishAnswer(violin)
+    const isOut = (one: HostId): boolean => one === host.identity.id || peers.isRevoked(one)
+    if (!accepts && violins.actingOwners(violin).every(isOut))
+      yield { kind: 'warning', text: `${fullName} ends, because it has no other owner` }
+    yield { kind: 'done', text: `this host ${accepts ? `is ${grant.role}` : 'has no role'} in ${fullName}` }
+  }
+
+  /** Accepts a pending role if a change names its VIOLIN as NAME@OWNER or by its id, and the role permits the change. */
+  acceptIfNamed(text: string, needed: ShareRole): void {
+    const { violins, records } = this.#parts
+    let violin: ViolinView
+    try {
+      violin = violins.find(text)
+    } catch {
+      // The change reports that.
+      return
+    }
+    const role = violins.roleIn(violin)
+    if (text === violin.name || !violins.isPending(violin) || !includesRole(role, needed)) return
+    // The change fails, too, if nothing can be stored.
+    records.consents.set(violin.id, { ...noConsent, accepted: role }).catch(() => undefined)
   }
 
   /** Finds a member, or a former member that still has a role. */
   #findHost(violin: ViolinView, nameOrId: string, role: ShareRole | null): HostId {
     const { peers, records } = this.#parts
-    const former = grantedHosts(violin.sharing).find(
+    const former = [...(violin.sharing?.roles.grants.keys() ?? [])].find(
       (host) => peers.isFormerMember(host) && [host, peers.nameOf(host)].includes(nameOrId)
     )
     const to = (role === null ? former : undefined) ?? findMember(nameOrId, records).id

@@ -8,9 +8,10 @@ import { losesUnknownFields, recordVersionOf } from '#core/records/format/versio
 import { nextLineage } from '#core/records/lineage.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
 import { maxLifetimeMs, maxVersion, packedIfLarge, type ViolinDraft } from '#core/records/record.ts'
-import type { Grant, Sharing } from '#core/records/format/sharing-body.ts'
+import { type Grant, maxGrants, type Sharing } from '#core/records/format/sharing-body.ts'
 import { currentSharing, nextSharing } from '#core/records/sharing/access.ts'
-import { signCreator } from '#core/records/sharing/grants.ts'
+import { grantTo, needsAnswer } from '#core/records/sharing/consent.ts'
+import { signAnswer, signCreator } from '#core/records/sharing/grants.ts'
 import type { SharedState } from '#core/records/sharing/shared-state.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withKeptPlaces } from '#core/run/kept-files.ts'
@@ -65,7 +66,7 @@ export function draftVersion(
     )
   const shown = before?.sharing == null ? version : before.version + 1
   const spec = content.spec && withKeptPlaces(withNewGenerations(content.spec, before), shown, before)
-  const sharing = before === null ? null : sharingAfter(host, before, spec, grants)
+  const sharing = before === null ? null : sharingAfter({ host, records, peers }, before, spec, grants)
   const former = before?.sharing == null ? before?.record : records.set.get('violin', signer.publicKey, id)
   const draft: ViolinDraft = {
     kind: 'violin',
@@ -89,25 +90,38 @@ export function draftVersion(
 
 /** Returns the field `sharing` of the next version; null: the VIOLIN is not shared. */
 function sharingAfter(
-  { identity }: Host,
+  parts: DraftParts,
   before: ViolinView,
   spec: Spec | null,
   grants?: readonly Grant[]
 ): Sharing | null {
+  const { identity } = parts.host
   const current = before.sharing === null ? null : currentSharing(before.sharing)
   const next = grants ?? current?.grants
   if (next === undefined) return null
   const creator = current?.creator ?? signCreator(before.id, identity.host)
-  return nextSharing(before, identity.id, spec, { creator, grants: next })
+  return nextSharing(before, identity.id, spec, { creator, grants: withOwnAnswer(parts, before, next) })
+}
+
+/** Adds this host's answer to its role, if the records lack it. */
+function withOwnAnswer(
+  { host, records }: DraftParts,
+  violin: ViolinView,
+  grants: readonly Grant[]
+): readonly Grant[] {
+  const { id: self, host: hostKey } = host.identity
+  const state = records.consents.stateOf(violin)
+  if (!needsAnswer(violin, self, state)) return grants
+  const answer = signAnswer(violin.id, grantTo(violin, self) as Grant, hostKey, state === 'accepted')
+  return [...grants.slice(0, maxGrants - 1), answer]
 }
 
 /** Returns a record that repeats the state of a shared VIOLIN. It is no change, so the VIOLIN keeps its version. */
-export function draftCopy(
-  { host, records }: DraftParts,
-  violin: ViolinView,
-  sharing: SharedState
-): ViolinDraft {
+export function draftCopy(parts: DraftParts, violin: ViolinView, sharing: SharedState): ViolinDraft {
+  const { host, records } = parts
   const { id, founding, signedSpec: spec, ended } = violin
+  const current = currentSharing(sharing)
+  const grants = withOwnAnswer(parts, violin, current.grants)
   const { signer, chain } = signingKeyFor(host.ownerKeys, violin)
   const former = records.set.get('violin', signer.publicKey, id)
   const upon = former === null ? {} : { upon: nextLineage(former) }
@@ -117,7 +131,7 @@ export function draftCopy(
     version: records.nextVersion('violin', signer.publicKey, id),
     issuedAt: now,
     expiresAt: Math.min(now + maxLifetimeMs.violin, chain.endsAt) as WallTime,
-    body: { founding, spec, ended, ...upon, sharing: currentSharing(sharing) } as ViolinBody,
+    body: { founding, spec, ended, ...upon, sharing: { ...current, grants } } as ViolinBody,
     chain
   }
   return packedIfLarge(draft, signer.publicKey, crypto)

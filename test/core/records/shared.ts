@@ -1,15 +1,27 @@
 /** Provides a VIOLIN whose hosts share and change it, each with its own set of records. */
-import type { HostId } from '#core/base/ids.ts'
+import { issueFoundingChain } from '#core/admission/chain.ts'
+import { never } from '#core/admission/link.ts'
+import type { HostId, PublicKey } from '#core/base/ids.ts'
 import type { ViolinBody } from '#core/records/format/bodies.ts'
 import type { Grant, ShareRole } from '#core/records/format/sharing-body.ts'
-import { signRecord, type ViolinRecord } from '#core/records/record.ts'
+import { type SignedRecord, signRecord, type ViolinRecord } from '#core/records/record.ts'
 import type { RecordSet } from '#core/records/set.ts'
 import { currentSharing, nextSharing } from '#core/records/sharing/access.ts'
-import { resolveRoles, signCreator, withRole } from '#core/records/sharing/grants.ts'
+import { grantTo } from '#core/records/sharing/consent.ts'
+import { resolveRoles, signAnswer, signCreator, withRole } from '#core/records/sharing/grants.ts'
+import { grantsBy } from '#core/records/sharing/leftovers.ts'
+import { nextRoleHandover } from '#core/records/sharing/role-handover.ts'
+import type { RoleHandoverBody } from '#core/records/format/role-handover-body.ts'
 import { type ViolinView, viewRecords } from '#core/records/view.ts'
 import type { Spec } from '#core/spec/spec.ts'
-import { after, crypto, dayMs, root, start, type TestHost } from '../admission/keys.ts'
+import { after, crypto, dayMs, founder, root, start, type TestHost } from '../admission/keys.ts'
 import { emptySet, violinId } from './records.ts'
+
+/** Returns the founder with a permanent membership. */
+export function permanentAdmin(): Replica {
+  const keys = founder()
+  return new Replica({ ...keys, chain: issueFoundingChain(root, keys.signer.publicKey, never, crypto) })
+}
 
 export class Replica {
   readonly keys: TestHost
@@ -70,6 +82,40 @@ export class Replica {
 
   share(to: Replica, role: ShareRole | null): ViolinRecord {
     return this.change(this.spec, this.grantsWith(to, role) ?? [])
+  }
+
+  answer(accepts: boolean): ViolinRecord {
+    const { view } = this
+    const { founding, spec, ended } = view
+    const sharing = currentSharing(view.sharing as NonNullable<ViolinView['sharing']>)
+    const answer = signAnswer(view.id, grantTo(view, this.id) as Grant, this.keys.signer, accepts)
+    return this.sign({
+      founding,
+      spec,
+      ended,
+      sharing: { ...sharing, grants: [...sharing.grants, answer] }
+    } as ViolinBody)
+  }
+
+  /** Signs that only those grants of some keys count which a holder knows. Throws unless this host is an admin. */
+  handOver({ view }: Replica, keys: readonly PublicKey[]): SignedRecord {
+    const { signer, chain } = this.keys
+    const former = this.set.get('role-handover', signer.publicKey, view.id)
+    const body = nextRoleHandover(
+      view.id,
+      keys,
+      grantsBy(view, keys),
+      former === null ? [] : [former]
+    ) as RoleHandoverBody
+    const times = { version: (former?.version ?? 0) + 1, issuedAt: start, expiresAt: after(300 * dayMs) }
+    const record = signRecord(
+      { kind: 'role-handover', body, chain, ...times },
+      root.publicKey,
+      signer,
+      crypto
+    )
+    this.set.merge(record.bytes, start)
+    return record
   }
 
   copy(): ViolinRecord {

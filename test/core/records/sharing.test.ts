@@ -286,7 +286,13 @@ test('the state depends only on the set of records, copies change nothing, and a
       const shuffled = (sharing as SharedState).records
         .map((record) => ({ record, place: random.next().value as number }))
         .toSorted((x, y) => x.place - y.place)
-      assert.deepEqual(resolveShared(shuffled.map(({ record }) => record))?.spec, spec)
+      assert.deepEqual(
+        resolveShared(
+          shuffled.map(({ record }) => record),
+          []
+        )?.spec,
+        spec
+      )
       assert.ok(isConsistent(spec as Spec))
       for (const host of hosts) if (isDue(host)) host.copy()
       for (const host of hosts) {

@@ -107,7 +107,7 @@ import {
   violinId,
   violinRecord
 } from '../../core/records/records.ts'
-import { Replica } from '../../core/records/shared.ts'
+import { permanentAdmin, Replica } from '../../core/records/shared.ts'
 import { type Target, bytesOf, same, text } from '../target.ts'
 
 const first = founder()
@@ -120,7 +120,11 @@ const ids = [first, second, third].map(({ chain }) => chain.host as HostId)
 const [creator, coOwner] = [new Replica(first), new Replica(third)]
 creator.sign({ founding, spec: specOn(ids), ended: null })
 /** Only hosts that announce `sharedViolins` get these. */
-const shared = [creator.share(coOwner, 'owner'), coOwner.pull(creator).change(specOn(ids.slice(1)))]
+const shared = [
+  creator.share(coOwner, 'owner'),
+  coOwner.pull(creator).change(specOn(ids.slice(1))),
+  permanentAdmin().handOver(coOwner.pull(creator), [first.owner.publicKey])
+]
 const stated = { name: 'beta', addresses: ['192.168.1.9'], routes: ['192.168.7.0/24'] }
 const records = [
   hostRecord(first),
@@ -176,6 +180,8 @@ const record = (name: string, judge: Crypto, samples: readonly Uint8Array[], wei
     'core/records/set.ts merge',
     'core/records/format/bodies.ts bodyFromWire',
     'core/records/format/entry-body.ts entryBodyFromWire',
+    'core/records/format/role-handover-body.ts roleHandoverFromWire',
+    'core/records/format/sharing-body.ts grantTermsFromWire',
     'core/records/format/spec-body.ts specFromWire',
     'core/records/format/sharing-body.ts sharingFromWire',
     'core/records/format/host-list.ts hostsFromWire'
@@ -639,7 +645,7 @@ const ownerRequests: Target = {
   decode(bytes) {
     try {
       const shaped = decodeJson(bytes, signedRequest, ids[0] as HostId)
-      guard().verify('handoff', shaped, z.unknown())
+      guard().verify('handoff', shaped, z.unknown(), { host: ids[0] as HostId, needs: 'owner' })
       return true
     } catch (error: unknown) {
       if (error instanceof ViolinError) return false

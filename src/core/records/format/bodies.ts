@@ -25,6 +25,7 @@ import {
 } from '../../base/cbor.ts'
 import { type HandoverBody, handoverFromWire, handoverToWire } from './handover-body.ts'
 import { type EntryBody, entryBodyFromWire, entryBodyToWire } from './entry-body.ts'
+import { type RoleHandoverBody, roleHandoverFromWire, roleHandoverToWire } from './role-handover-body.ts'
 import { hostsFromWire, hostsToWire } from './host-list.ts'
 import { type Sharing, sharingFromWire, sharingToWire } from './sharing-body.ts'
 import { specFromWire, specToWire } from './spec-body.ts'
@@ -143,6 +144,7 @@ export interface Bodies {
   readonly runs: RunsBody
   readonly handover: HandoverBody
   readonly entry: EntryBody
+  readonly 'role-handover': RoleHandoverBody
 }
 
 export type RecordKind = keyof Bodies
@@ -154,7 +156,8 @@ export const recordKinds: readonly RecordKind[] = [
   'violin',
   'runs',
   'handover',
-  'entry'
+  'entry',
+  'role-handover'
 ]
 
 /** Limits of record contents. */
@@ -239,7 +242,8 @@ const toWire: { readonly [K in RecordKind]: (body: Bodies[K]) => unknown } = {
     entities: body.entities.map(({ name, claim, state, reason }) => ({ name, claim, state, reason })),
     switches: body.switches
   }),
-  handover: handoverToWire
+  handover: handoverToWire,
+  'role-handover': roleHandoverToWire
 }
 
 const fromWire: { readonly [K in RecordKind]: (value: unknown) => Bodies[K] } = {
@@ -248,7 +252,8 @@ const fromWire: { readonly [K in RecordKind]: (value: unknown) => Bodies[K] } = 
   violin: violinFromWire,
   entry: entryBodyFromWire,
   runs: runsFromWire,
-  handover: handoverFromWire
+  handover: handoverFromWire,
+  'role-handover': roleHandoverFromWire
 }
 
 function hostFromWire(value: unknown): HostBody {

@@ -30,6 +30,8 @@ export interface Grant {
   readonly signature: Uint8Array
 }
 
+export type GrantTerms = Omit<Grant, 'signature'>
+
 /** One change of a VIOLIN: its host, and that host's count of changes. */
 export interface Stamp {
   readonly host: HostId
@@ -70,7 +72,7 @@ export function sharingToWire({ creator, grants, seen, stamps, lost }: Sharing):
   const row = (part: string, { host, count }: Stamp): unknown => [part, hosts.indexOf(host), count]
   return {
     creator: [...hostsToWire([creator.host]), creator.signature],
-    grants: grants.map((grant) => [...grantFields(grant), grant.signature]),
+    grants: grants.map(grantToWire),
     hosts: hostsToWire(hosts),
     seen: [...seen.values()],
     stamps: Array.from(stamps, ([part, stamp]) => row(part, stamp)),
@@ -79,7 +81,7 @@ export function sharingToWire({ creator, grants, seen, stamps, lost }: Sharing):
 }
 
 /** Returns the signed fields of a grant as plain data for CBOR. */
-export function grantFields({ by, to, role, serial }: Omit<Grant, 'signature'>): readonly unknown[] {
+export function grantFields({ by, to, role, serial }: GrantTerms): readonly unknown[] {
   return [keyBytes(by), ...hostsToWire([to]), role, serial]
 }
 
@@ -110,14 +112,22 @@ export function sharingFromWire(value: unknown): Sharing {
   }
 }
 
+function grantToWire(grant: Grant): unknown {
+  return [...grantFields(grant), grant.signature]
+}
+
 function grantFromWire(value: unknown): Grant {
-  const [by, to, role, serial, signature] = readList(value, 'grant', 5, 5)
+  const fields = readList(value, 'grant', 5, 5)
+  return { ...grantTermsFromWire(fields), signature: readSignature(fields[4]) }
+}
+
+/** Reverses {@link grantFields}. Throws {@link MalformedDataError}. */
+export function grantTermsFromWire([by, to, role, serial]: readonly unknown[]): GrantTerms {
   return {
     by: readKey(by, 'issuer of a grant'),
     to: hostIdOf(readKey(to, 'host of a grant')),
     role: readOptional(role, (word) => readOneOf(word, 'role', shareRoles)) ?? null,
-    serial: readInteger(serial, 'serial', 1, maxSerial),
-    signature: readSignature(signature)
+    serial: readInteger(serial, 'serial', 1, maxSerial)
   }
 }
 

@@ -1,4 +1,4 @@
-/** Answers what a host may do with a VIOLIN, and what it has to sign for a shared one. */
+/** Lists the hosts with a role in a shared VIOLIN, and decides what a host has to sign for it. */
 import { publicKeyOf } from '../../admission/host-id.ts'
 import { hex } from '../../base/derive.ts'
 import type { HostId, PublicKey } from '../../base/ids.ts'
@@ -7,6 +7,7 @@ import { announcedOwners } from '../format/bodies.ts'
 import type { Grant, ShareRole, Sharing } from '../format/sharing-body.ts'
 import type { ViolinRecord } from '../record.ts'
 import type { MeshView, ViolinView } from '../view.ts'
+import { grantsOf } from './grants.ts'
 import { includesAll, withChange } from './merge.ts'
 import { type SharedState, historyOf, roleOfRecord, signerOf } from './shared-state.ts'
 
@@ -24,7 +25,7 @@ export function grantedHosts(sharing: SharedState | null, role?: ShareRole): rea
 
 /** Returns the field `sharing` of a record that repeats the current state. */
 export function currentSharing({ creator, roles, history }: SharedState): Sharing {
-  return { creator, grants: [...roles.grants.values()], ...history }
+  return { creator, grants: grantsOf(roles), ...history }
 }
 
 /** Returns the field `sharing` of the version after a host's change. `spec` null: the host deletes the VIOLIN. */

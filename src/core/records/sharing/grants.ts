@@ -2,6 +2,9 @@
  * Decides which host has which role in a shared VIOLIN. Owners have an order of seniority: first the keys of the
  * founding block, then the other owners in the order of their grants. A grant about an owner counts only if a senior
  * owner signed it. So two owners cannot withdraw each other, and a withdrawn owner cannot restore its role.
+ *
+ * A host answers its grant with a grant to itself that has the same serial. One with the role accepts it, and one without
+ * declines it. Release 0.3.0 ignores both.
  */
 import { hostIdOf, publicKeyOf } from '../../admission/host-id.ts'
 import { MalformedDataError, concatBytes, encodeCbor } from '../../base/cbor.ts'
@@ -23,6 +26,8 @@ export const maxChangesPerHost: number = 2 ** 23
 export interface Roles {
   /** The grant in force for each host, withdrawals included. Owners come first, in the order of seniority. */
   readonly grants: ReadonlyMap<HostId, Grant>
+  /** The hosts that have answered their last grant. A decline is in force in place of that grant. */
+  readonly answered: ReadonlyMap<HostId, readonly [grant: Grant, answer: Grant]>
   /** The serial for the next grant. */
   readonly nextSerial: number
 }
@@ -37,13 +42,19 @@ export function resolveRoles(founders: readonly PublicKey[], all: readonly Grant
   const byIssuer = Map.groupBy(all.toSorted(byPrecedence), ({ by }) => by)
   const owners = new Map<HostId, Grant>()
   const others = new Map<HostId, Grant>()
+  const answered = new Map<HostId, readonly [Grant, Grant]>()
   let highest = 0
+  const count = (grant: Grant): void => {
+    const answer = byIssuer.get(publicKeyOf(grant.to) as PublicKey)?.find((one) => answers(one, grant))
+    others.set(grant.to, answer?.role === null ? answer : grant)
+    if (answer === undefined) answered.delete(grant.to)
+    else answered.set(grant.to, [grant, answer])
+  }
   const countGrantsOf = (issuer: PublicKey): void => {
     for (const grant of byIssuer.get(issuer) ?? []) {
       highest = Math.max(highest, grant.serial)
       // Of equal serials, that of the senior issuer stays.
-      if (!owners.has(grant.to) && grant.serial > (others.get(grant.to)?.serial ?? 0))
-        others.set(grant.to, grant)
+      if (!owners.has(grant.to) && grant.serial > (others.get(grant.to)?.serial ?? 0)) count(grant)
     }
   }
   const inOrder = (): Grant[] => [...others.values()].toSorted(byPrecedence)
@@ -57,8 +68,29 @@ export function resolveRoles(founders: readonly PublicKey[], all: readonly Grant
   }
   return {
     grants: new Map([...owners.values(), ...inOrder()].map((grant) => [grant.to, grant])),
+    answered,
     nextSerial: Math.min(highest + 1, maxSerial)
   }
+}
+
+function answers(answer: Grant, { to, role, serial }: Grant): boolean {
+  return role !== null && answer.to === to && answer.serial === serial && (answer.role ?? role) === role
+}
+
+/** Returns the grants that a record needs to show some roles. */
+export function grantsOf({ grants, answered }: Roles): readonly Grant[] {
+  return [...new Set([...grants.values(), ...[...answered.values()].flat()])].slice(0, maxGrants)
+}
+
+/** Signs the answer of a host to its grant. */
+export function signAnswer(
+  id: ViolinId,
+  { to, role, serial }: Grant,
+  hostKey: Signer,
+  accepts: boolean
+): Grant {
+  const fields = { by: hostKey.publicKey, to, role: accepts ? role : null, serial }
+  return { ...fields, signature: hostKey.sign(grantBytes(id, fields)) }
 }
 
 /** Orders grants by serial, then the lesser role first. */
@@ -98,7 +130,10 @@ export function withRole(
   // Without a withdrawal, an older grant for such a host would be in force again.
   const ended = former.filter((grant) => !kept.has(grant.to)).map((grant) => sign(grant.to, null))
   const first = [...kept.values()].filter((grant) => grant.to === to)
-  return [...new Set([...first, ...kept.values(), ...ended])].slice(0, maxGrants)
+  const accepted = [...roles.answered.values()].flatMap(([grant, answer]) =>
+    kept.get(grant.to) === grant ? answer : []
+  )
+  return [...new Set([...first, ...kept.values(), ...ended, ...accepted])].slice(0, maxGrants)
 }
 
 /** Signs that a host is the creator of a VIOLIN. */
@@ -125,9 +160,12 @@ export function assertShared(
   }
   if (!crypto.verify(publicKeyOf(creator.host) as PublicKey, creatorBytes(id), creator.signature))
     throw new MalformedDataError("the creator's signature does not verify")
-  for (const grant of grants)
-    if (!crypto.verify(grant.by, grantBytes(id, grant), grant.signature))
-      throw new MalformedDataError('the signature of a grant does not verify')
+  if (!grants.every((grant) => isSignedGrant(id, grant, crypto)))
+    throw new MalformedDataError('the signature of a grant does not verify')
+}
+
+export function isSignedGrant(id: ViolinId, grant: Grant, crypto: Crypto): boolean {
+  return crypto.verify(grant.by, grantBytes(id, grant), grant.signature)
 }
 
 function grantBytes(id: ViolinId, grant: Omit<Grant, 'signature'>): Uint8Array {

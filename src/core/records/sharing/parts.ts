@@ -26,6 +26,10 @@ export function linkPart(entity: string, nic: string): string {
   return `link ${entity}:${nic}`
 }
 
+export function offerPart({ lan, to }: Offer): string {
+  return `offer ${lan} ${to}`
+}
+
 function vswitchPart(lan: string): string {
   return `vSwitch ${lan}`
 }
@@ -45,7 +49,7 @@ export function partsOf({ lans, entities, offers = [], ...settings }: Spec): Par
     for (const { name, link = null } of entity.nics)
       parts.set(linkPart(entity.name, name), { kind: 'link', value: link })
   }
-  for (const offer of offers) parts.set(`offer ${offer.lan} ${offer.to}`, { kind: 'offer', value: offer })
+  for (const offer of offers) parts.set(offerPart(offer), { kind: 'offer', value: offer })
   return parts
 }
 

@@ -1,16 +1,19 @@
 /** Computes the state of a shared VIOLIN from the records of its owners and operators. */
 import { hex } from '../../base/derive.ts'
-import type { HostId } from '../../base/ids.ts'
+import type { HostId, PublicKey } from '../../base/ids.ts'
 import type { Spec } from '../../spec/spec.ts'
 import type { Tombstone } from '../format/bodies.ts'
 import type { History, ShareRole, Sharing } from '../format/sharing-body.ts'
-import type { ViolinRecord } from '../record.ts'
+import type { RoleHandoverRecord, ViolinRecord } from '../record.ts'
 import { type Roles, resolveRoles } from './grants.ts'
+import { staysInForce } from './role-handover.ts'
 import { type Version, countOf, includesAll, mergeLinks, mergeVersions } from './merge.ts'
 
 export interface SharedState {
   readonly creator: Sharing['creator']
   readonly roles: Roles
+  /** Keys that an admin has handed over. They have no rights, and their later grants do not count. */
+  readonly retired: ReadonlySet<PublicKey>
   readonly history: History
   /** All valid records, including those of hosts that have lost their role. */
   readonly records: readonly ViolinRecord[]
@@ -27,12 +30,15 @@ export interface Resolved {
 }
 
 /** Merges valid records in any order, of which at least one is shared; null: none is from a current owner. */
-export function resolveShared(unordered: readonly ViolinRecord[]): Resolved | null {
+export function resolveShared(
+  unordered: readonly ViolinRecord[],
+  handovers: readonly RoleHandoverRecord[]
+): Resolved | null {
   const all = unordered.toSorted((a, b) => (a.hash < b.hash ? -1 : 1))
-  const [first, hashes] = [all[0] as ViolinRecord, all.map(({ hash }) => hash).join()]
+  const [first, hashes] = [all[0] as ViolinRecord, [...all, ...handovers].map(({ hash }) => hash).join()]
   const cached = merges.get(first)
   if (cached?.hashes === hashes) return cached.resolved
-  const resolved = resolveSorted(all)
+  const resolved = resolveSorted(all, handovers)
   merges.set(first, { hashes, resolved })
   return resolved
 }
@@ -40,11 +46,14 @@ export function resolveShared(unordered: readonly ViolinRecord[]): Resolved | nu
 /** The last merge by its first record. The view asks again after every `runs` record, and a large merge takes long. */
 const merges = new WeakMap<ViolinRecord, { readonly hashes: string; readonly resolved: Resolved | null }>()
 
-function resolveSorted(all: readonly ViolinRecord[]): Resolved | null {
+function resolveSorted(
+  all: readonly ViolinRecord[],
+  handovers: readonly RoleHandoverRecord[]
+): Resolved | null {
   const founders = (all[0] as ViolinRecord).body.founding.owners
   const roles = resolveRoles(
     founders,
-    all.flatMap(({ body }) => body.sharing?.grants ?? [])
+    all.flatMap(({ body }) => body.sharing?.grants ?? []).filter((grant) => staysInForce(grant, handovers))
   )
   const seniority = [...founders, ...roles.grants.keys()]
   const rankOf = (record: ViolinRecord): number =>
@@ -59,7 +68,8 @@ function resolveSorted(all: readonly ViolinRecord[]): Resolved | null {
   const { spec, ...history } =
     ended === null ? mergeRecords(owners, operators) : { ...historyOf(record), spec: null }
   const hash = [...owners, ...operators].reduce((sum, one) => sum ^ BigInt(`0x${one.hash}`), 0n)
-  const sharing = { creator, roles, history, records }
+  const retired = new Set(handovers.flatMap(({ body }) => body.keys))
+  const sharing = { creator, roles, retired, history, records }
   return { sharing, record, spec, ended, hash: hash.toString(16).padStart(64, '0') }
 }
 

@@ -1,0 +1,53 @@
+/**
+ * Decides whether a host has agreed to its role. That follows only from what was typed on the host: another owner could
+ * leave an answer out of its record, or repeat an old one.
+ */
+import type { HostId } from '../../base/ids.ts'
+import type { Grant, ShareRole } from '../format/sharing-body.ts'
+import type { ViolinView } from '../view.ts'
+import { includesRole } from './grants.ts'
+import { roleOfRecord, signerOf } from './shared-state.ts'
+
+/** What a host has stored about its role in one VIOLIN. */
+export interface Consent {
+  /** The highest role to which it has agreed; null: none. */
+  readonly accepted: ShareRole | null
+  /** The serial of the grant that it has declined; 0: none. */
+  readonly declined: number
+}
+
+export const noConsent: Consent = { accepted: null, declined: 0 }
+
+export type RoleState = 'none' | 'pending' | 'accepted' | 'declined'
+
+type Shared = Pick<ViolinView, 'sharing'>
+
+export function grantTo({ sharing }: Shared, host: HostId): Grant | undefined {
+  return sharing?.roles.grants.get(host)
+}
+
+/** Returns the state of the role that the records give to this host. `declined`: they do not show that yet. */
+export function roleState(violin: Shared, self: HostId, { accepted, declined }: Consent): RoleState {
+  const grant = grantTo(violin, self)
+  if (grant?.role == null) return 'none'
+  if (grant.serial === declined) return 'declined'
+  return includesRole(accepted, grant.role) ? 'accepted' : 'pending'
+}
+
+/** Returns whether the records show that a host has accepted its role. */
+export function hasAccepted({ sharing }: Shared, host: HostId): boolean {
+  return sharing?.roles.answered.get(host)?.[1].role != null
+}
+
+/** Returns whether this host has an answer that the records lack. */
+export function needsAnswer(violin: Shared, self: HostId, state: RoleState): boolean {
+  return state === 'declined' || (state === 'accepted' && !hasAccepted(violin, self))
+}
+
+/** Returns whether a record of a host keeps a VIOLIN alive. Release 0.3.0 signs one without consent. */
+export function keepsAlive({ sharing }: Shared, host: HostId): boolean {
+  return (
+    sharing?.records.some((one) => signerOf(one) === host && roleOfRecord(one, sharing.roles) === 'owner') ===
+    true
+  )
+}
