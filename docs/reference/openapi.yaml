@@ -6723,6 +6723,20 @@ components:
         reason:
           description: "Why the image is incomplete; empty: the image is complete."
           type: string
+    InstalledRoute:
+      description: A route of this host into a private network.
+      type: object
+      required:
+        - to
+        - via
+      properties:
+        to:
+          type: string
+        via:
+          description: "Null: it is a subnet of the network itself."
+          anyOf:
+            - type: string
+            - type: "null"
     InviteRow:
       description: An invite of this host with which further hosts can join.
       type: object
@@ -7008,6 +7022,12 @@ components:
         acceptsRoutes:
           description: Whether this host uses the routes that other members offer.
           type: boolean
+        installedRoutes:
+          description: "The routes that this host has installed, apart from those of exits; absent: the daemon has an
+            older release."
+          type: array
+          items:
+            $ref: "#/components/schemas/InstalledRoute"
         exits:
           description: "Its exits, and this host if it offers to be one; absent: none."
           type: array

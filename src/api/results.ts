@@ -276,6 +276,13 @@ export interface ExitRow {
   readonly problem: string | null
 }
 
+/** A route of this host into a private network. */
+export interface InstalledRoute {
+  readonly to: string
+  /** Null: it is a subnet of the network itself. */
+  readonly via: string | null
+}
+
 /** A private network with its members. */
 export interface NetworkShow extends Omit<NetworkRow, 'members'> {
   /** Its IPv6 prefix; absent: it has none. */
@@ -283,6 +290,8 @@ export interface NetworkShow extends Omit<NetworkRow, 'members'> {
   readonly members: readonly NetworkMember[]
   /** Whether this host uses the routes that other members offer. */
   readonly acceptsRoutes: boolean
+  /** The routes that this host has installed, apart from those of exits; absent: the daemon has an older release. */
+  readonly installedRoutes?: readonly InstalledRoute[]
   /** Its exits, and this host if it offers to be one; absent: none. */
   readonly exits?: readonly ExitRow[]
   /** Absent: this host uses no exit of this network. */

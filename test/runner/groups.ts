@@ -80,7 +80,7 @@ export const groups: Readonly<Record<string, Group>> = {
     tests: tests(
       'e2e',
       `access-devices access-rules attach exits jetway join-storm joins joins-tutorial network-dns network-faults network-restart
-      network-without-owner offer private-network quiet`
+      network-subnets network-without-owner offer private-network quiet`
     )
   },
   imports: {

@@ -7,7 +7,7 @@ import type { NetworkShow } from '#api/results.ts'
 import { doorLeaseMs } from '#daemon/doors/lease.ts'
 import { type LabHost, type Outcome, violinProgram } from '#lab/host.ts'
 import { Lab } from '#lab/lab.ts'
-import { killSlices, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
+import { apply, killSlices, nearMs, refused, show, succeeded, until } from '../e2e/world.ts'
 import { unpackRelease } from './release.ts'
 
 const reachesOwner = (host: LabHost, address = '10.84.3.1'): Promise<unknown> =>
@@ -146,4 +146,36 @@ test('access rules refuse a member of release 0.2.0, and replace its slice after
   assert.ok(!(await reachesMember()))
   assert.match(await h2.violin('events'), /cannot enforce access rules/)
   refused(await joins(h3), /h3 would not enforce the access rules of home/)
+})
+
+test('a member of release 0.3.0 loses the routes that it never accepted, and keeps its subnet', async () => {
+  using release = unpackRelease('0.3.0')
+  await using lab = await Lab.create(['h1', 'h2'].map((name) => ({ name, delayMs: nearMs })))
+  const [h1, h2] = [lab.host('h1'), lab.host('h2')]
+  h2.program = release.program
+  for (const { folder } of lab.hosts) {
+    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    writeFileSync(join(folder, 'settings.json'), JSON.stringify({ hostsFile: null }))
+  }
+  const created = await h1.violin('network', 'create', 'home', '--name', 'h1', '--subnet', '10.84.3.0/24')
+  const [, token = ''] = /^violin network join (\S+)$/m.exec(created) ?? []
+  await h2.violin('network', 'join', token, '--name', 'h2', '--via', h1.address)
+  const fileWith = (subnet: string): string => `name: home
+lans: { lan: { subnet: ${subnet} }, public: { subnet: 198.51.100.0/24 } }
+routers: { gate: { driver: netns, on: h1, nics: [lan, public] } }`
+  const routes = async (): Promise<string> => (await h2.run(['ip', 'route'])).stdout
+  const restart = async (program: string): Promise<void> => {
+    await h2.stopDaemon()
+    h2.program = program
+    await h2.startDaemon()
+    await reachesOwner(h2)
+  }
+  await apply(h1, fileWith('10.84.3.0/24'))
+  await until('the public route', routes, (text) => text.includes('198.51.100.0/24'))
+  await restart(violinProgram())
+  assert.doesNotMatch(await routes(), /198\.51\.100/)
+  await apply(h1, fileWith('10.84.0.0/16'))
+  await reachesOwner(h2)
+  assert.match(await routes(), /^10\.84\.3\.0\/24 dev violin0/m)
+  await restart(release.program)
 })

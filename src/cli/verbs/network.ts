@@ -280,9 +280,15 @@ function textOf(shown: NetworkShow): Styled {
       ['member', 'address', ...(ipv6 === undefined ? [] : ['ipv6']), 'connection', 'rtt', 'routes'],
       cells
     ),
+    ...routeLines(shown),
     ...(isOffered && !acceptsRoutes ? [line(), line(hint)] : []),
     ...exitLines(name, exits, exitUse)
   )
+}
+
+function routeLines({ installedRoutes = [] }: NetworkShow): readonly Styled[] {
+  const cells = installedRoutes.map(({ to, via }) => [to, via])
+  return cells.length === 0 ? [] : [line(), table(['route of this host', 'via'], cells)]
 }
 
 function connectionOf({ self, path, via, vswitch = null }: NetworkMember): string {

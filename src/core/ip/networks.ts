@@ -46,3 +46,8 @@ export function unusableReason(network: Network): string | null {
 export function overlaps(a: Network, b: Network): boolean {
   return a.isIpv6 === b.isIpv6 && a.first <= b.last && b.first <= a.last
 }
+
+/** Returns whether all addresses of `inner` are in `outer`. */
+export function contains(outer: Network, inner: Network): boolean {
+  return outer.isIpv6 === inner.isIpv6 && outer.first <= inner.first && inner.last <= outer.last
+}

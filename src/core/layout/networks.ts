@@ -6,7 +6,7 @@
 import { ViolinError } from '../base/errors.ts'
 import type { HostId } from '../base/ids.ts'
 import { formatIpv4, parseSubnet } from '../ip/ipv4.ts'
-import { type Network, overlaps, parseNetwork } from '../ip/networks.ts'
+import { contains, type Network, overlaps, parseNetwork } from '../ip/networks.ts'
 import type { Spec, SpecEntity, SpecRoute, Topology } from '../spec/spec.ts'
 import { withoutPrefixLength } from './addresses.ts'
 import { isAttached, withoutEntities, withoutPortals } from './doors.ts'
@@ -90,8 +90,7 @@ export function checkOfferedRoutes(routes: readonly string[]): readonly string[]
     throw new ViolinError('usage', `a host can offer ${maxOfferedRoutes} routes`, 'combine subnets')
   return [...new Set(routes)].map((text) => {
     const network = parseNetwork(text)
-    const isSite = network !== null && siteNetworks.some((siteNetwork) => contains(siteNetwork, network))
-    if (isSite && text === cidrOf(network)) return text
+    if (isSite(network) && text === cidrOf(network)) return text
     throw new ViolinError(
       'usage',
       `${JSON.stringify(text.slice(0, 50))} is not the subnet of a site`,
@@ -116,6 +115,12 @@ export function offeredRoutes(entity: SpecEntity): readonly string[] {
   return isAttached(entity) ? entity.routes.flatMap(({ to, via }) => (via === address ? [to] : [])) : []
 }
 
+/** Returns the routes of a member to the other vLANs of its network that it can accept: those to private networks. */
+export function routesToOtherLans(entity: SpecEntity): readonly SpecRoute[] {
+  const address = ownAddress(entity)
+  return entity.routes.filter(({ to, via }) => via !== address && isSite(parseNetwork(to)))
+}
+
 /**
  * Returns the routes that a member can accept from the others. Omits networks that are not private (RFC 1918), and
  * those that overlap the VIOLIN's own subnets or an earlier offer. Offers of dead hosts come last.
@@ -132,7 +137,7 @@ export function acceptableRoutes(
   for (const entity of routers.toSorted((a, b) => rank(a) - rank(b))) {
     for (const to of offeredRoutes(entity)) {
       const network = parseNetwork(to)
-      if (network === null || !siteNetworks.some((siteNetwork) => contains(siteNetwork, network))) continue
+      if (!isSite(network)) continue
       if (used.some((other) => overlaps(other, network))) continue
       used.push(network)
       routes.push({ to, via: ownAddress(entity) as string })
@@ -141,13 +146,13 @@ export function acceptableRoutes(
   return routes
 }
 
+function isSite(network: Network | null): network is Network {
+  return network !== null && siteNetworks.some((siteNetwork) => contains(siteNetwork, network))
+}
+
 function ownAddress({ nics }: SpecEntity): string | null {
   const address = nics[0]?.ips[0]
   return address === undefined ? null : withoutPrefixLength(address)
-}
-
-function contains(outer: Network, inner: Network): boolean {
-  return outer.isIpv6 === inner.isIpv6 && outer.first <= inner.first && inner.last <= outer.last
 }
 
 /** Formats an IPv4 network as CIDR. */

@@ -1,5 +1,6 @@
 /**
  * Attaches this host itself to a vLAN, with a TAP in its own network stack, an address and routes to the other vLANs.
+ * A member of a private network gets such routes only as accepted ones (accepted-routes.ts).
  */
 import * as z from 'zod'
 import { usesDhcp } from '#core/layout/doors.ts'
@@ -56,6 +57,14 @@ export async function ownRoutes(family: '-4' | '-6'): Promise<readonly OwnRoute[
   })
 }
 
+/** Returns the routes through an interface, without those that every interface has. Throws ViolinError. */
+export async function routesThrough(device: string): Promise<readonly OwnRoute[]> {
+  const routes = await Promise.all([ownRoutes('-4'), ownRoutes('-6')])
+  return routes
+    .flat()
+    .filter(({ to, dev, table }) => dev === device && table !== 'local' && !commonNetworks.has(to))
+}
+
 /** Returns a function that finds a route of this host that overlaps with a network. */
 async function ownRouteFinder(
   ignoresSummaries = false,
@@ -105,16 +114,8 @@ export async function assertNoOverlap(
  * Returns the routes of an attached entity that do not conflict with routes of this host. Throws as {@link
  * assertNoOverlap}.
  */
-export async function usableRoutes(
-  entity: SpecEntity,
-  lan: SpecLan,
-  isPrivateNetwork = false
-): Promise<SpecEntity['routes']> {
-  await assertNoOverlap(lan, isPrivateNetwork)
-  return freeRoutes(entity)
-}
-
-async function freeRoutes(entity: SpecEntity): Promise<SpecEntity['routes']> {
+export async function usableRoutes(entity: SpecEntity, lan: SpecLan): Promise<SpecEntity['routes']> {
+  await assertNoOverlap(lan)
   const findRoute = await ownRouteFinder()
   const offered = offeredRoutes(entity)
   return entity.routes.filter(
@@ -172,11 +173,12 @@ async function enableInterface(
 /** Opens the attachment. Throws ViolinError, SyscallError. */
 export async function openAttached(plan: DoorPlan): Promise<Door> {
   const { entity, lan, device, folder, leaseKey, onAddresses: reportAddresses } = plan
-  const routes = await usableRoutes(entity, lan, leaseKey !== null)
+  if (leaseKey !== null) await assertNoOverlap(lan, true)
+  const routes = leaseKey === null ? await usableRoutes(entity, lan) : []
   const ips = addressesOf(entity)
   const hasDhcp = usesDhcp(entity, [lan])
   // Without a daemon, nothing would remove an address of DHCP when it expires.
-  if (leaseKey !== null && !hasDhcp) return openLeased(plan, routes, leaseKey)
+  if (leaseKey !== null && !hasDhcp) return openLeased(plan, leaseKey)
   const { tap, table } = await createInterface(
     plan,
     routes.filter(({ via }) => isIpv6(via) || !hasDhcp)
@@ -208,12 +210,12 @@ export async function openAttached(plan: DoorPlan): Promise<Door> {
   }
 }
 
-async function openLeased(plan: DoorPlan, routes: readonly SpecRoute[], key: string): Promise<Door> {
+async function openLeased(plan: DoorPlan, key: string): Promise<Door> {
   const { folder, device } = plan
   await using undo = new AsyncDisposableStack()
   const pipe = openPipe()
   undo.adopt(pipe.read, close)
-  const { tap, table } = await createInterface(plan, routes, [pipe.write]).finally(() => close(pipe.write))
+  const { tap, table } = await createInterface(plan, [], [pipe.write]).finally(() => close(pipe.write))
   undo.defer(() => table.close())
   undo.adopt(tap, close)
   const lease = await Lease.start({ key, rules: rulesOf(plan), folder, device, table })
@@ -223,8 +225,18 @@ async function openLeased(plan: DoorPlan, routes: readonly SpecRoute[], key: str
 
 /** Returns the attachment that an earlier daemon opened; null: it differs from the plan, and must be closed. */
 export async function adoptAttached(plan: AttachedPlan, lease: Lease): Promise<AdoptedDoor | null> {
-  const isIntact = await isUpWith(plan.device, memberAddresses(plan.entity))
+  const isIntact =
+    (await isUpWith(plan.device, memberAddresses(plan.entity))) && !(await hasRecordRoutes(plan))
   return isIntact && isDeepEqual(lease.rules, rulesOf(plan)) ? leasedDoor(plan, lease) : null
+}
+
+/** Returns whether an interface has routes of the record in the main table, where release 0.3.0 installs them. */
+async function hasRecordRoutes({ entity, device }: AttachedPlan): Promise<boolean> {
+  const isListed = ({ to }: SpecRoute): boolean =>
+    entity.routes.some((one) => isDeepEqual(parseNetwork(one.to), parseNetwork(to)))
+  return (await routesThrough(device)).some(
+    (one) => one.table === undefined && one.via !== '' && isListed(one)
+  )
 }
 
 function leasedDoor(plan: AttachedPlan, lease: Lease): AdoptedDoor {
@@ -238,10 +250,7 @@ function leasedDoor(plan: AttachedPlan, lease: Lease): AdoptedDoor {
     close: () => watch.close().then(() => lease.end()),
     async restore() {
       const ips = wanted()
-      if (!(await isUpWith(plan.device, ips))) {
-        const routes = await freeRoutes(plan.entity)
-        if (lease.isHeld) await enableInterface(plan.device, ips, routes)
-      }
+      if (!(await isUpWith(plan.device, ips)) && lease.isHeld) await enableInterface(plan.device, ips, [])
       if (lease.isHeld) await restoreSubnetRoute(plan)
       await watch.check()
     },

@@ -12,6 +12,13 @@ import { attachedPrefix, jetwayPrefix } from '#core/doors/firewall-conflicts.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { jetwayPermissionOf, type Limits } from '#core/layout/limits.ts'
+import {
+  addressRefusal,
+  asJoinedLan,
+  joinedSubnets,
+  lanOfMember,
+  withJoinedAddresses
+} from '#core/layout/joined-subnets.ts'
 import { addressOf } from '#core/layout/addresses.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import { hostInterfaceOf } from '#core/spec/host-interface.ts'
@@ -50,14 +57,18 @@ export interface DoorsParts {
   readonly portals?: () => DevicePorts
 }
 
+type Side = Pick<DoorPlan, 'entity' | 'lan'>
+
 /** The descriptors of a door that its slice receives. */
 type Descriptors = Pick<Door, 'tap' | 'leasePipe'>
 
-interface Reservation {
+export interface Reservation {
   /** Networks of this host that the vLAN can reach through the door. */
   readonly reach: readonly string[]
-  /** Whether the door outlives this daemon, within a lease. */
+  /** Whether the door outlives this daemon, within a lease, as that of a private network does. */
   readonly isLeased: boolean
+  /** The subnets of that network that this host has stored. */
+  readonly subnets?: readonly string[]
 }
 
 interface OpenDoor extends AdoptedDoor {
@@ -70,6 +81,8 @@ interface DoorSettings {
   readonly reach: readonly string[]
   /** Ports of this host that it publishes. */
   readonly ports: readonly string[]
+  /** The subnets that it may install; null: it is not the door of a private network. */
+  readonly subnets: readonly string[] | null
 }
 
 const linkNames = z.array(z.object({ ifname: z.string() }))
@@ -250,7 +263,9 @@ export class Doors {
       ownPorts: this.#parts.ownPorts,
       onBlocked: (why: string) => this.#setBlocked(violin, name, why)
     }
-    const door = permitted === null ? null : await adoptAttached({ ...permitted, ...plan }, lease)
+    const side = permitted === null ? null : this.#asJoined(violin, permitted)
+    const isRefused = side === null || side instanceof ViolinError
+    const door = isRefused ? null : await adoptAttached({ ...side, ...plan }, lease)
     if (door === null) {
       await lease.end()
       return this.#log(violin, 'door-shut', `${name} is closed: ${lease.device} could not be adopted`)
@@ -264,7 +279,9 @@ export class Doors {
     const permitted = this.#permitted(violin, request.entity)
     if (permitted === null)
       throw new ViolinError('refused', `${request.entity} is closed on this host`, 'see `violin show`')
-    const { entity, lan } = permitted
+    const side = this.#asJoined(violin, permitted)
+    if (side instanceof ViolinError) throw side
+    const { entity, lan } = side
     const key = keyOf(violin, entity.name)
     const digest = crypto.sha256(ascii(`violin door ${this.#parts.self} ${key}`))
     const settings = this.#settingsOf(violin, entity.name)
@@ -312,7 +329,7 @@ export class Doors {
   }
 
   /** Returns the entity if its door may be open; null: it may not. */
-  #permitted(violin: ViolinId, name: string): Pick<DoorPlan, 'entity' | 'lan'> | null {
+  #permitted(violin: ViolinId, name: string): Side | null {
     const view = this.#parts.records.view.violins.get(violin)
     const entity = findByName(view?.spec?.entities ?? [], name)
     const isPlacedHere = entity !== undefined && view !== undefined && entity.hosts.includes(this.#parts.self)
@@ -326,6 +343,14 @@ export class Doors {
     return isPermitted && lan !== undefined ? { entity, lan } : null
   }
 
+  /** Limits the door of a private network to the subnets that this host has joined, or returns why it cannot open. */
+  #asJoined(violin: ViolinId, { entity, lan }: Side): Side | ViolinError {
+    const { subnets } = this.#settingsOf(violin, entity.name)
+    if (subnets === null || !isAttached(entity)) return { entity, lan }
+    const refusal = addressRefusal(this.#parts.records.view.violins.get(violin)?.name ?? '', entity, subnets)
+    return refusal ?? { entity: withJoinedAddresses(entity, subnets), lan: asJoinedLan(lan, subnets) }
+  }
+
   #permissionOf(violin: ViolinView): ReturnType<typeof jetwayPermissionOf> {
     const { records, self, limits } = this.#parts
     return jetwayPermissionOf(ownersOf(violin, records.view, self), limits())
@@ -335,9 +360,12 @@ export class Doors {
     const view = this.#parts.records.view.violins.get(violin)
     const permission = view === undefined ? null : this.#permissionOf(view)
     const jetway = findByName(view?.spec?.entities ?? [], entity)?.jetway
+    const reserved = this.#reserved.get(keyOf(violin, entity))
+    const lan = lanOfMember(view?.spec ?? null, this.#parts.self)
     return {
-      reach: this.#reserved.get(keyOf(violin, entity))?.reach ?? permission?.reach ?? [],
-      ports: jetway?.ports ?? []
+      reach: reserved?.reach ?? permission?.reach ?? [],
+      ports: jetway?.ports ?? [],
+      subnets: reserved?.isLeased === true ? joinedSubnets(reserved.subnets, lan) : null
     }
   }
 

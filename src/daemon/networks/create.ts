@@ -91,6 +91,7 @@ export function createNetworks(
   const entries = cleanup.adopt(new OwnEntries(attaching), (one) => one.close())
   const joined = new JoinedNetworks({ ...attaching, dir, memberships, names, nameService, entries })
   cleanup.defer(() => joined.close())
+  changes.onApplied((violin) => joined.acceptSubnets(violin))
   const exits = cleanup.adopt(
     new Exits({ ...attaching, dir, settings, memberships, changes, joined, admission }),
     (one) => one.upkeep.close()

@@ -7,6 +7,7 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { zoneOf } from '#core/doors/zone.ts'
 import { entryOf, withoutAttachedHosts } from '#core/layout/networks.ts'
 import { anyExit, type Exit, exitsOf, probeAddressOf, wantedExits } from '#core/layout/exits.ts'
+import { isWithin, joinedSubnets, lanOfMember, withJoinedAddresses } from '#core/layout/joined-subnets.ts'
 import { addressesOf } from '#core/layout/stated-entries.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { ExitUse } from '#api/results.ts'
@@ -91,14 +92,17 @@ export class ExitUpkeep {
     ]
     const entry = entryOf(listed, self)
     if (listed === null || row?.entity == null || entry === undefined) return null
+    const subnets = joinedSubnets(row.subnets, lanOfMember(listed, self))
+    const isJoined = isWithin(subnets)
+    const hasIpv6 = (exit: Exit): boolean =>
+      isJoined(exit.ipv6 ?? '') && !records.hasCapability(exit.host, 'ipv6Off')
     const exits = exitsOf(listed)
       .filter((exit) => !peers.isFormerMember(exit.host))
-      .map((exit) => (records.hasCapability(exit.host, 'ipv6Off') ? { ...exit, ipv6: null } : exit))
-    const addresses = addressesOf(entry)
+      .map((exit) => (hasIpv6(exit) ? exit : { ...exit, ipv6: null }))
+    const addresses = addressesOf(withJoinedAddresses(entry, subnets))
     const device = doors.deviceOf(id, row.entity) ?? ''
     return {
-      ...{ id, spec: listed, row, addresses, name: listed.name, member: entry.name },
-      subnets: listed.lans.slice(0, 1).flatMap(({ subnet, ipv6 }) => [subnet ?? [], ipv6 ?? []].flat()),
+      ...{ id, spec: listed, row, subnets, addresses, name: listed.name, member: entry.name },
       ownPorts: portRanges(host.identity),
       attachment: joined.detachedReason(id, row.entity) ?? {
         violin: id,

@@ -1,21 +1,31 @@
 /** Keeps this host attached to its private networks, and applies the names and routes from their records. */
 import { errorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
+import type { InstalledRoute } from '#api/results.ts'
+import { exitProbe } from '#core/layout/exits.ts'
 import type { HostsRow } from '#core/doors/hosts-file.ts'
 import { domainOf, zoneOf } from '#core/doors/zone.ts'
 import { reachableNames } from '#core/layout/network-ipv6.ts'
-import { acceptableRoutes, entryOf, withoutAttachedHosts } from '#core/layout/networks.ts'
+import {
+  isWithin,
+  joinedSubnets,
+  lanOfMember,
+  subnetsOfLan,
+  withJoinedAddresses
+} from '#core/layout/joined-subnets.ts'
+import { acceptableRoutes, entryOf, routesToOtherLans, withoutAttachedHosts } from '#core/layout/networks.ts'
 import { addressOf, namesOf } from '#core/layout/addresses.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { Spec, SpecRoute } from '#core/spec/spec.ts'
 import type { NamedLink, NameService } from '../dns/name-service.ts'
+import { routesThrough } from '../doors/attached.ts'
 import { setAcceptedRoutes } from '../doors/accepted-routes.ts'
 import { ip, monitorNetwork } from '../doors/tools.ts'
 import { readChoice } from '../exits/guard.ts'
 import { portRanges } from '../local/identity.ts'
 import type { AttachmentsParts } from './attachments.ts'
-import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
+import { type NetworkMembership, type NetworkMemberships, reservationOf } from './network-memberships.ts'
 import type { NetworkNames } from './network-names.ts'
 import type { OwnEntries } from './own-entries.ts'
 import { type Joined, NetworkRepair } from './network-repair.ts'
@@ -36,6 +46,8 @@ interface Parts extends Pick<
 
 interface Member extends Joined {
   readonly row: NetworkMembership
+  /** The name that the network had at the join. A later one could take the domain of another network. */
+  readonly network: string
 }
 
 export class JoinedNetworks {
@@ -59,8 +71,8 @@ export class JoinedNetworks {
   constructor(parts: Parts) {
     this.#parts = parts
     const { memberships, doors, records, reconciler } = parts
-    for (const [id, { entity, routes }] of memberships.all())
-      if (entity !== null) doors.reserve(id, entity, { reach: routes, isLeased: true })
+    for (const [id, row] of memberships.all())
+      if (row.entity !== null) doors.reserve(id, row.entity, reservationOf(row))
     this.#repair = new NetworkRepair(parts, () => this.#joined())
     this.#unlisten = [records.onChange(() => this.update()), reconciler.violins.watch(() => this.update())]
     this.#timer = setInterval(() => {
@@ -91,6 +103,21 @@ export class JoinedNetworks {
     return this.#parts.nameService.failureOf(this.#parts.doors.deviceOf(id, entity) ?? '')
   }
 
+  /** Returns the routes that lead into a network, as the kernel has them. Throws ViolinError. */
+  async installedRoutes(id: ViolinId, entity: string): Promise<readonly InstalledRoute[]> {
+    const device = this.#parts.doors.deviceOf(id, entity)
+    const isProbe = isWithin([exitProbe.network])
+    const routes = device === null ? [] : await routesThrough(device)
+    return routes.flatMap(({ to, via }) =>
+      via !== '' && isProbe(to) ? [] : { to, via: via === '' ? null : via }
+    )
+  }
+
+  /** Joins the subnets of a version that was applied on this host. */
+  async acceptSubnets({ id, name, spec }: ViolinView): Promise<void> {
+    await this.#setJoined(id, name, subnetsOfLan(lanOfMember(spec, this.#parts.host.identity.id)))
+  }
+
   /** Restores the interface of a network, or opens it again. Throws ViolinError while its subnet clashes. */
   async repair(id: ViolinId): Promise<void> {
     for (const joined of this.#joined()) if (joined.violin.id === id) await this.#repair.repair(joined)
@@ -109,6 +136,7 @@ export class JoinedNetworks {
     this.#updating = this.#updating.then(async () => {
       this.#isUpdateDue = false
       try {
+        await this.#storeJoined()
         await this.#followRenames()
         await this.#dropRemoved()
         const serving = this.#parts.nameService.update(this.#namedLinks())
@@ -126,6 +154,22 @@ export class JoinedNetworks {
     return this.#updating
   }
 
+  /** Stores what a membership still lacks, so that no later version can replace it. */
+  async #storeJoined(): Promise<void> {
+    await Promise.all(this.#joined().map((one) => this.#setJoined(one.violin.id, one.network, one.subnets)))
+  }
+
+  async #setJoined(id: ViolinId, network: string, subnets: readonly string[]): Promise<void> {
+    const { memberships, doors, reconciler } = this.#parts
+    const former = memberships.get(id)
+    if (former?.entity == null) return
+    const row = { ...former, network, subnets }
+    if (isDeepEqual(former, row)) return
+    doors.reserve(id, former.entity, reservationOf(row))
+    await memberships.set(id, row)
+    reconciler.reconcile()
+  }
+
   /** Attaches this host under the name that the records give it. */
   async #followRenames(): Promise<void> {
     const { memberships, doors, reconciler, host } = this.#parts
@@ -133,7 +177,7 @@ export class JoinedNetworks {
       const name = entryOf(violin.spec, host.identity.id)?.name ?? entity
       if (name === entity || violin.version < row.version) continue
       doors.release(violin.id, entity)
-      doors.reserve(violin.id, name, { reach: row.routes, isLeased: true })
+      doors.reserve(violin.id, name, reservationOf(row))
       await memberships.set(violin.id, { ...row, entity: name })
       reconciler.reconcile()
     }
@@ -184,33 +228,35 @@ export class JoinedNetworks {
   }
 
   #hostsRows(): readonly HostsRow[] {
-    return this.#reachable().flatMap(({ violin, entity }) =>
-      this.#namesOf(violin).map(({ name, ip }) => ({
+    return this.#reachable().flatMap((member) =>
+      this.#namesOf(member).map(({ name, ip }) => ({
         address: ip,
-        name: `${name}.${domainOf(violin.name)}`,
+        name: `${name}.${domainOf(member.network)}`,
         // Do not redefine this host's own short name.
-        short: name === entity ? null : name
+        short: name === member.entity ? null : name
       }))
     )
   }
 
   #namedLinks(): readonly NamedLink[] {
     const { doors } = this.#parts
-    return this.#reachable().flatMap(({ violin, entity }) => {
+    return this.#reachable().flatMap((member) => {
+      const { violin, entity } = member
       const device = doors.deviceOf(violin.id, entity)
-      const address = this.#ownAddress(violin)
+      const address = this.#ownAddress(member)
       if (device === null || address === undefined) return []
       return {
         device,
         address,
-        zone: zoneOf(violin.spec as Spec, this.#namesOf(violin)),
+        zone: zoneOf({ ...(violin.spec as Spec), name: member.network }, this.#namesOf(member)),
         usesExit: readChoice(this.#parts.dir)?.violin === violin.id
       }
     })
   }
 
-  #ownAddress({ spec }: ViolinView): string | undefined {
-    const nic = entryOf(spec, this.#parts.host.identity.id)?.nics[0]
+  #ownAddress({ violin, subnets }: Member): string | undefined {
+    const entry = entryOf(violin.spec, this.#parts.host.identity.id)
+    const nic = entry === undefined ? undefined : withJoinedAddresses(entry, subnets).nics[0]
     return nic === undefined ? undefined : addressOf(nic, false)
   }
 
@@ -220,11 +266,14 @@ export class JoinedNetworks {
     return this.#joined().filter(({ violin }) => !this.#repair.hasFailed(violin.id))
   }
 
-  #namesOf(violin: ViolinView): ReturnType<typeof namesOf> {
+  /** Returns the names whose addresses lead into the network. Others would send a program to any host of the Internet. */
+  #namesOf(member: Member): ReturnType<typeof namesOf> {
     const { records } = this.#parts
+    const { violin, subnets } = member
+    const isRouted = isWithin([...subnets, ...this.#routesOf(member).map(({ to }) => to)])
     return reachableNames(this.#withoutFormerMembers(violin), (host) =>
       records.hasCapability(host, 'ipv6Off')
-    )
+    ).filter(({ ip: address }) => isRouted(address))
   }
 
   async #updateRoutes(): Promise<void> {
@@ -232,9 +281,10 @@ export class JoinedNetworks {
     const all = this.#joined()
     this.#routes = all.map((one) => this.#routesOf(one))
     this.#watchRouting(!this.#isClosed && this.#routes.some((routes) => routes.length > 0))
-    for (const [index, { violin, entity }] of all.entries()) {
+    for (const [index, member] of all.entries()) {
+      const { violin, entity } = member
       const device = doors.deviceOf(violin.id, entity)
-      const address = this.#ownAddress(violin)
+      const address = this.#ownAddress(member)
       // The kernel accepts no route through an interface without its address.
       if (device === null || address === undefined || doors.blockedReason(violin.id, entity) !== '') continue
       const side = { device, address, ownPorts: portRanges(host.identity) }
@@ -250,9 +300,15 @@ export class JoinedNetworks {
     this.#monitor = isNeeded ? monitorNetwork('routing', () => this.update(), forget) : null
   }
 
-  #routesOf({ violin, entity, row }: Member): readonly SpecRoute[] {
+  #routesOf({ violin, entity, row, subnets }: Member): readonly SpecRoute[] {
+    if (!row.acceptsRoutes) return []
+    const entry = entryOf(violin.spec, this.#parts.host.identity.id)
+    const isJoined = isWithin(subnets)
     const isDead = (host: HostId): boolean => this.#parts.peers.stateOf(host) === 'dead'
-    return row.acceptsRoutes ? acceptableRoutes(this.#withoutFormerMembers(violin), entity, isDead) : []
+    return [
+      ...(entry === undefined ? [] : routesToOtherLans(entry)),
+      ...acceptableRoutes(this.#withoutFormerMembers(violin), entity, isDead)
+    ].filter(({ via }) => isJoined(via))
   }
 
   /** The record lists a former member until its owner has signed the next version. */
@@ -262,12 +318,14 @@ export class JoinedNetworks {
 
   /** Returns the networks to which this host is attached, sorted by name. */
   #joined(): Member[] {
-    const { memberships, records } = this.#parts
+    const { memberships, records, host } = this.#parts
     return memberships
       .all()
       .flatMap(([id, row]) => {
         const violin = records.view.violins.get(id)
-        return violin?.spec == null || row.entity === null ? [] : [{ violin, entity: row.entity, row }]
+        if (violin?.spec == null || row.entity === null) return []
+        const subnets = joinedSubnets(row.subnets, lanOfMember(violin.spec, host.identity.id))
+        return [{ violin, entity: row.entity, row, subnets, network: row.network ?? violin.name }]
       })
       .toSorted((a, b) => (a.violin.name < b.violin.name ? -1 : 1))
   }

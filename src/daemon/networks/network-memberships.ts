@@ -4,6 +4,7 @@ import type { ViolinId } from '#core/base/ids.ts'
 import { isName } from '#core/base/name.ts'
 import type { Spec } from '#core/spec/spec.ts'
 import type { Store } from '#store/contract.ts'
+import type { Reservation } from '../doors/doors.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 
 /** Section of the store; its keys are the ids of the networks' VIOLINs. */
@@ -15,6 +16,8 @@ const stored = z.object({
   admits: z.enum(['members', 'offered']).nullable(),
   routes: z.array(z.string()),
   acceptsRoutes: z.boolean(),
+  network: z.string().refine(isName).exactOptional(),
+  subnets: z.array(z.string()).exactOptional(),
   ip: z.string().exactOptional(),
   offersExit: z.boolean().exactOptional()
 })
@@ -30,10 +33,19 @@ export interface NetworkMembership {
   readonly routes: readonly string[]
   /** Whether this host uses the routes that other members advertise. */
   readonly acceptsRoutes: boolean
+  /** The name of the network when this host joined it; absent: none is stored yet. */
+  readonly network?: string
+  /** The subnets that this host has joined (core/layout/joined-subnets.ts); absent: none are stored yet. */
+  readonly subnets?: readonly string[]
   /** The address that this host has asked for; absent: none. */
   readonly ip?: string
   /** Whether this host offers to be an exit; absent: it does not. */
   readonly offersExit?: boolean
+}
+
+/** Returns what a membership permits its door. */
+export function reservationOf({ routes, subnets }: NetworkMembership): Reservation {
+  return { reach: routes, isLeased: true, ...(subnets === undefined ? {} : { subnets }) }
 }
 
 export class NetworkMemberships {

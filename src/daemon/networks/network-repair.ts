@@ -1,5 +1,6 @@
 /** Notices when this host is cut off from one of its private networks, and attaches it again. */
 import type { ViolinId } from '#core/base/ids.ts'
+import { asJoinedLan } from '#core/layout/joined-subnets.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { retryNotice } from '#slice/contract.ts'
 import { assertNoOverlap } from '../doors/attached.ts'
@@ -11,6 +12,8 @@ import type { Reconciler } from '../runtime/reconciler.ts'
 export interface Joined {
   readonly violin: ViolinView
   readonly entity: string
+  /** The subnets that this host has joined. It installs no other address of the record, except by accepted routes. */
+  readonly subnets: readonly string[]
 }
 
 interface Parts {
@@ -73,12 +76,13 @@ export class NetworkRepair {
   }
 
   /** Restores the interface, or opens it again if that has failed. Throws ViolinError while its subnet clashes. */
-  async repair({ violin, entity }: Joined): Promise<void> {
+  async repair({ violin, entity, subnets }: Joined): Promise<void> {
     const { doors, reconciler } = this.#parts
     const device = doors.deviceOf(violin.id, entity)
     if (device !== null) await doors.restore(violin.id, entity)
     else if (!this.#failures.has(violin.id)) return
-    for (const lan of violin.spec?.lans ?? []) await assertNoOverlap(lan, true, device ?? undefined)
+    const lan = violin.spec?.lans[0]
+    if (lan !== undefined) await assertNoOverlap(asJoinedLan(lan, subnets), true, device ?? undefined)
     if (device === null && doors.deviceOf(violin.id, entity) === null) reconciler.retry(violin.id, entity)
   }
 }

@@ -5,7 +5,8 @@ import type { HostId } from '#core/base/ids.ts'
 import { isIpv6, withoutPrefixLength } from '#core/layout/addresses.ts'
 import { exitWarnings } from '#core/layout/devices.ts'
 import { isAttached } from '#core/layout/doors.ts'
-import { entryOf, offeredRoutes } from '#core/layout/networks.ts'
+import { joinedSubnets, lanOfMember, unjoinedWarnings } from '#core/layout/joined-subnets.ts'
+import { entryOf, offeredRoutes, routesToOtherLans } from '#core/layout/networks.ts'
 import type { RunState } from '#core/records/format/bodies.ts'
 import { missingVswitchProblem } from '#core/run/vswitch-problems.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -42,7 +43,7 @@ interface Parts {
   readonly slices: Slices
   readonly reconciler: Reconciler
   readonly frameContacts: FrameContacts
-  readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'dnsFailure'>
+  readonly joined: Pick<JoinedNetworks, 'detachedReason' | 'dnsFailure' | 'installedRoutes'>
   readonly exits: Pick<Exits, 'show'>
 }
 
@@ -88,10 +89,12 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
   )
   const members = attached.map((entity) => memberOf(parts, violin, entity, ways))
   const exits = await parts.exits.show(violin, ways.silent)
-  const dnsFailure = parts.joined.dnsFailure(violin.id, memberships.get(violin.id)?.entity ?? '')
+  const ownName = memberships.get(violin.id)?.entity ?? ''
+  const dnsFailure = parts.joined.dnsFailure(violin.id, ownName)
   const warnings = [
     ...meshWarnings(parts, violin),
     ...parts.violins.restrictionsOf(violin),
+    ...consentWarnings(parts, violin),
     ...accessWarnings(violin.spec as Spec),
     ...exitWarnings(violin.spec as Spec),
     ...(dnsFailure === null ? [] : [dnsFailure])
@@ -103,8 +106,21 @@ export async function showNetwork(parts: Parts, name: string): Promise<NetworkSh
     ...(ipv6 === undefined ? {} : { ipv6 }),
     ...exits,
     members,
-    acceptsRoutes: memberships.get(violin.id)?.acceptsRoutes === true
+    acceptsRoutes: memberships.get(violin.id)?.acceptsRoutes === true,
+    installedRoutes: await parts.joined.installedRoutes(violin.id, ownName)
   }
+}
+
+/** Returns what the record has for this host, and only a command here installs. */
+function consentWarnings({ memberships, host }: Parts, { id, name, spec }: ViolinView): string[] {
+  const [row, entry] = [memberships.get(id), entryOf(spec, host.identity.id)]
+  if (row?.entity == null || entry === undefined) return []
+  const lan = lanOfMember(spec, host.identity.id)
+  const unused = `routes to the other vLANs are not used; to use them: violin network join ${name} --accept-routes`
+  return [
+    ...unjoinedWarnings(name, lan, joinedSubnets(row.subnets, lan)),
+    ...(row.acceptsRoutes || routesToOtherLans(entry).length === 0 ? [] : [unused])
+  ]
 }
 
 function rowOf(violin: ViolinView, parts: Parts): NetworkRow {

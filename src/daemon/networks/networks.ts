@@ -13,6 +13,7 @@ import { devicesOnlyAt } from '#core/layout/devices.ts'
 import { missingVswitch } from '#core/access/bind.ts'
 import { isDevice, withoutEntity } from '#core/layout/doors.ts'
 import { checkOfferedRoutes, checkSubnet, entryOf, networkTopology, subnetOf } from '#core/layout/networks.ts'
+import { isPrivate, lanOfMember, subnetsOfLan } from '#core/layout/joined-subnets.ts'
 import { uniqueLocalPrefix, withIpv6 } from '#core/layout/network-ipv6.ts'
 import { isIpv6 } from '#core/layout/addresses.ts'
 import type { Spec } from '#core/spec/spec.ts'
@@ -25,7 +26,7 @@ import { assertHasDriver } from '../peers/drivers.ts'
 import type { AttachmentsParts, Attachments } from './attachments.ts'
 import type { ViolinEditor } from '../violins/editor.ts'
 import { needsOffer, type NetworkAdmission } from './network-admission.ts'
-import type { NetworkMembership, NetworkMemberships } from './network-memberships.ts'
+import { type NetworkMembership, type NetworkMemberships, reservationOf } from './network-memberships.ts'
 import { enterNetwork, exitNetwork, fetchNetwork } from './entry-changes.ts'
 import type { OwnEntries } from './own-entries.ts'
 import type { ExitUpkeep } from './exit-upkeep.ts'
@@ -119,12 +120,8 @@ export class Networks {
     const known = joinedOrOwned(this.#parts, isPlain ? this.#joined()[0]?.id : request.name)
     if (known !== null) {
       const options = this.#optionsOf(request, memberships.get(known.id) ?? null)
-      return yield* this.#enter(
-        known.id,
-        known.name,
-        options,
-        violins.isMine(known) ? [] : violins.actingOwners(known)
-      )
+      const owners = violins.isMine(known) ? [] : violins.actingOwners(known)
+      return yield* this.#enter(known.id, known.name, options, owners, request.name === undefined)
     }
     const options = this.#optionsOf(request, null)
     const network = await findNetwork(this.#parts, request.name)
@@ -256,26 +253,43 @@ export class Networks {
         for await (const row of this.leave(id)) yield row.kind === 'done' ? { ...row, kind: 'step' } : row
   }
 
-  /** Adds this host to a network, and waits until it is attached. `owners`: the hosts to ask; none: it is its own. */
+  /**
+   * Adds this host to a network, and waits until it is attached. `owners`: the hosts to ask; none: it is its own.
+   * `keepsSubnets`: a member does not accept changed subnets.
+   */
   async *#enter(
     id: ViolinId,
     name: string,
     options: Options,
-    owners: readonly HostId[]
+    owners: readonly HostId[],
+    keepsSubnets = false
   ): AsyncGenerator<Progress, void, void> {
-    const { memberships, doors, reconciler, attachments } = this.#parts
+    const { memberships, doors, reconciler, attachments, records, host } = this.#parts
     const formerMembership = memberships.get(id)
     const wanted = { routes: options.routes, ...(options.ip === undefined ? {} : { ip: options.ip }) }
     const { entity, version } = await enterNetwork(this.#parts, id, wanted, owners)
     const admits = formerMembership?.admits ?? null
-    await memberships.set(id, { ...formerMembership, entity, version, admits, ...options })
-    doors.reserve(id, entity, { reach: options.routes, isLeased: true })
+    const lan = lanOfMember(records.view.violins.get(id)?.spec ?? null, host.identity.id)
+    // Without the record, the first version that arrives decides.
+    const isAccepted = lan !== undefined && !(keepsSubnets && formerMembership?.subnets !== undefined)
+    const accepted = isAccepted ? { network: name, subnets: subnetsOfLan(lan) } : {}
+    const device = doors.deviceOf(id, entity)
+    // A member must not lose its working subnet for one that clashes.
+    if (isAccepted && device !== null) await assertNoOverlap(lan, true, device)
+    const row = { ...formerMembership, entity, version, admits, ...options, ...accepted }
+    await memberships.set(id, row)
+    doors.reserve(id, entity, reservationOf(row))
     reconciler.reconcile()
     await this.#parts.joined.repair(id)
     yield { kind: 'waiting', text: `attaching this host to ${name}` }
     const never = new AbortController().signal
     const attached = await attachments.waitAttached(id, entity, never, formerMembership?.entity === entity)
     await this.#parts.joined.updateNow()
+    for (const subnet of (memberships.get(id)?.subnets ?? []).filter((one) => !isPrivate(one)))
+      yield {
+        kind: 'warning',
+        text: `the traffic of this host to the public addresses ${subnet} now goes to ${name}; to undo: violin network leave ${name}`
+      }
     const place =
       attached === null
         ? ''

@@ -61,6 +61,7 @@ export class ViolinEditor {
   /** The checks of each topology, as JSON. */
   readonly #checks: LocalTexts
   readonly #draftParts: DraftParts
+  #onApplied: (violin: ViolinView) => Promise<void> = () => Promise.resolve()
   /** The change that started last; never rejects. */
   #lastChange: Promise<unknown> = Promise.resolve()
 
@@ -123,6 +124,11 @@ export class ViolinEditor {
     return { ...plan, steps: [step, ...plan.steps.filter(({ what }) => what !== 'violin')] }
   }
 
+  /** Calls back with the version of each file that is applied on this host. */
+  onApplied(listener: (violin: ViolinView) => Promise<void>): void {
+    this.#onApplied = listener
+  }
+
   /** Returns the folder of the lab that this host applied last; undefined: none. */
   labFolderOf(violin: ViolinId): string | undefined {
     return this.#labFolders.get(violin)
@@ -145,6 +151,7 @@ export class ViolinEditor {
     const opened = await this.#parts.images.topologyFiles.open(requested)
     const { topology } = opened
     const { planned, violin } = await this.#sign(opened, update)
+    await this.#onApplied(violin)
     if (topology.labFolder !== undefined) await this.#labFolders.set(violin.id, topology.labFolder)
     const plan = this.#formatPlan(topology, planned)
     await this.#checks.set(violin.id, topology.checks && JSON.stringify(topology.checks))
