@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { nodeArguments, ownLibraries } from '#daemon/slices/node-runtime.ts'
+import { nodeArguments, ownLibraries } from '#process/node-runtime.ts'
 
 test("a jail gets the libraries of Node that are not in the loader's own folders", () => {
   const own = [

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { ViolinId } from '#core/base/ids.ts'
 import { keptFilesFolder, openKeptFolder } from '#daemon/slices/kept-folder.ts'
-import { allocateUser } from '#daemon/slices/user.ts'
+import { allocateUser } from '#process/ids/jail-user.ts'
 import { blockCount, blockOf, blockOwners, hasSubordinateIds } from '#process/ids/subordinate-ids.ts'
 import { needs } from '../abilities.ts'
 

@@ -3,7 +3,6 @@
  * socket, guest images, and the programs and libraries that these need. Its only access to the network is the inherited
  * UDP socket of the trunks.
  */
-import { lstatSync, readlinkSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { tinyNames } from '#images/layout.ts'
@@ -15,17 +14,20 @@ import { type GrantedIds, idMapOf } from '#process/ids/subordinate-ids.ts'
 import { type IdMap, openUsersScript, usersDescriptor } from '#process/ids/user-namespace.ts'
 import { readOnlyView, type SliceStart } from '#slice/contract.ts'
 import { groupsFolder } from '#slice/machines/control-groups.ts'
-import { jailNode, libraryFolders, nodeArguments } from './node-runtime.ts'
+import {
+  dropCapabilities,
+  type JailedProgram,
+  jailNode,
+  programArguments,
+  programFolder
+} from '#process/node-runtime.ts'
 import { qemuViewArguments } from './qemu-view.ts'
-import { systemCallFilter } from './seccomp.ts'
+import { systemCallFilter } from '#process/seccomp.ts'
 
 /** Programs of the host that a slice and the jails of its machines need. The jail has them in /usr/bin. */
 const hostPrograms = ['bwrap', 'criu', 'nice', 'nsenter', 'setarch', 'setpriv'] as const
 /** Heap sizes of a slice, MiB: its state is small, and the default young generation would triple its memory. */
 const nodeFlags = ['--max-semi-space-size=1', '--max-old-space-size=256'] as const
-
-/** Options of setpriv. */
-const dropCapabilities = ['--inh-caps=-all', '--ambient-caps=-all', '--bounding-set=-all', '--no-new-privs']
 
 /** Paths inside the jail, and the descriptor of the UDP socket. */
 export const inside = {
@@ -37,8 +39,7 @@ export const inside = {
   folder: '/slice',
   daemon: '/daemon',
   images: '/images',
-  kept: '/kept',
-  program: '/program'
+  kept: '/kept'
 } as const
 
 export interface SliceJailOptions {
@@ -62,14 +63,7 @@ export interface SliceJailOptions {
 }
 
 /** The files of a slice's program. */
-export interface SliceProgram {
-  /** Files and folders below a common root, which keep their relative paths in the jail. */
-  readonly root: string
-  readonly parts: readonly string[]
-  /** The program itself, relative to the root. */
-  readonly main: string
-  /** Folders of its native modules, by name. */
-  readonly modules: ReadonlyMap<string, string>
+export interface SliceProgram extends JailedProgram {
   /** Whether the root is a copy (program-copy.ts), to whose files each slice gets links. */
   readonly isCopy?: true
 }
@@ -106,7 +100,7 @@ export function jailCommand(options: SliceJailOptions): string[] {
 
 function jailArguments(options: SliceJailOptions): string[] {
   const { folder, daemon, images, kept, tiny, groups, start, user, granted, program } = options
-  const run = [jailNode, ...nodeFlags, join(inside.program, program.main)]
+  const run = [jailNode, ...nodeFlags, join(programFolder, program.main)]
   const hasKvm = start.acceleration === 'kvm'
   return [
     ['--unshare-net', '--unshare-pid', '--unshare-ipc', '--unshare-uts', '--new-session'],
@@ -114,17 +108,14 @@ function jailArguments(options: SliceJailOptions): string[] {
     ['--info-fd', '3', '--hostname', 'slice', '--clearenv', '--setenv', 'PATH', '/usr/bin:/bin'],
     ['--setenv', 'VIOLIN_SLICE', JSON.stringify(start)],
     // Create parent folders explicitly: other users cannot read those that bubblewrap creates itself.
-    ['/usr', '/usr/bin', ...parentsOf(program)].flatMap((path) => ['--dir', path]),
-    libraryFolders.flatMap(systemFolder),
+    ['--dir', '/usr', '--dir', '/usr/bin'],
+    programArguments(program),
     [
       '--ro-bind',
       tiny === null ? busyboxPath : join(tiny, tinyNames.current, systemFiles.busybox),
       usualBusyboxPath
     ],
     hostPrograms.flatMap(programMount),
-    nodeArguments(),
-    program.parts.flatMap((part) => ['--ro-bind-try', join(program.root, part), join(inside.program, part)]),
-    [...program.modules].flatMap(([name, path]) => ['--ro-bind', path, join(inside.program, moduleAt(name))]),
     ['--dev', '/dev', '--perms', '1777', '--tmpfs', '/tmp'],
     ['--bind', folder, inside.folder, '--ro-bind', daemon, inside.daemon],
     qemuViewArguments(inside.daemon, hasKvm ? kvmDevice : null),
@@ -144,28 +135,6 @@ function jailArguments(options: SliceJailOptions): string[] {
 function programMount(name: (typeof hostPrograms)[number]): string[] {
   const path = findProgram(name)
   return path === null ? [] : ['--ro-bind', path, join('/usr/bin', name)]
-}
-
-/** Returns the path of a module in the jail, relative to the program's root. */
-function moduleAt(name: string): string {
-  return join('node_modules', name)
-}
-
-/** Returns the folders between the program's root and its parts. */
-function parentsOf(program: SliceProgram): string[] {
-  const parents = new Set<string>()
-  for (const part of [...program.parts, ...[...program.modules.keys()].map(moduleAt)]) {
-    const names = part.split('/')
-    for (let depth = 0; depth < names.length; depth++)
-      parents.add(join(inside.program, ...names.slice(0, depth)))
-  }
-  return [...parents]
-}
-
-/** Returns the arguments for a folder of libraries, which is a symbolic link on some hosts. */
-function systemFolder(path: string): string[] {
-  const link = lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true
-  return link ? ['--symlink', readlinkSync(path), path] : ['--ro-bind-try', path, path]
 }
 
 /**

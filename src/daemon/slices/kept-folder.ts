@@ -24,7 +24,7 @@ import { replaceFile } from '#process/durable.ts'
 import { inFolder } from '#process/folder-jail.ts'
 import { type GrantedIds, grantedIds } from '#process/ids/subordinate-ids.ts'
 import { runSync } from '#process/spawn.ts'
-import { allocateUser, isSliceUser } from './user.ts'
+import { allocateUser, isSliceUser } from '#process/ids/jail-user.ts'
 
 /** Gives files to the user `$1`. A change of the owner clears the set-ID bits, so these files get their mode again. */
 const giveFiles = String.raw`export owner=$1:$1; shift

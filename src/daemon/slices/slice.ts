@@ -26,7 +26,7 @@ import {
 import { showQemuView } from './qemu-view.ts'
 import { TapMaker } from './taps.ts'
 import { localCandidates } from './trunk-socket.ts'
-import { allocateUser } from './user.ts'
+import { allocateUser } from '#process/ids/jail-user.ts'
 
 /** Time limit for a regular stop, which takes as long as its slowest machine. */
 const stopTimeoutMs = 30_000

@@ -1,8 +1,8 @@
-/** Chooses a user id for each slice of a root daemon, from a range that no distribution assigns. */
+/** Chooses a user id for each jail that root starts, from a range that no distribution assigns. */
 import { randomInt } from 'node:crypto'
 import { readdirSync, statSync } from 'node:fs'
 import { ViolinError } from '#core/base/errors.ts'
-import { blockOf, blockOwners, type IdRange, isMapped } from '#process/ids/subordinate-ids.ts'
+import { blockOf, blockOwners, type IdRange, isMapped } from './subordinate-ids.ts'
 
 /** For containers that map few ids: Debian keeps these free for local use (policy 9.2.2). */
 const smallRange = { first: 61_184, last: 64_999 } as const
@@ -19,7 +19,7 @@ export function allocateUser(taken: ReadonlySet<number>): number {
     const id = randomInt(first, last + 1)
     if (!used.has(blockOf(id) ?? id)) return id
   }
-  throw new ViolinError('refused', 'no free user id for a slice', 'give this container more user ids')
+  throw new ViolinError('refused', 'no free user id for a jail', 'give this container more user ids')
 }
 
 /** Returns whether an id is one that {@link allocateUser} can return. */

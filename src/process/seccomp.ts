@@ -1,5 +1,5 @@
 /**
- * Builds the seccomp filter of a slice and all machines in it (seccomp(2)). The filter denies the same calls as most
+ * Builds the seccomp filter of a jail, such as a slice with all its machines (seccomp(2)). The filter denies the same calls as most
  * container runtimes: those that affect the whole machine, or expose much of the kernel. Denied calls fail as if the
  * kernel did not implement them. Starting a machine needs `mount`, `unshare`, `setns` and `ptrace`, so these are
  * permitted.
