@@ -27,6 +27,7 @@ const programs = {
   'console-worker': 'src/slice/vhost/console-worker.ts',
   lab: 'src/lab/main.ts',
   'lab-folder': 'src/cli/lab-folder/main.ts',
+  'class-server': 'src/cli/classroom/main.ts',
   library: 'src/cli/library/index.ts'
 } as const
 

@@ -17,8 +17,11 @@ import { LinkFiles } from '#cli/classroom/link-files.ts'
 import { splitCsv } from '#core/base/csv.ts'
 import { enrol } from '#core/class/enrol.ts'
 import { parseRoster } from '#core/class/roster.ts'
+import { fileNeeds } from '../abilities.ts'
 import { type Bench, json, program, refused, startBench } from '../cli/violin.ts'
 import { classOf, consoleOf, openSocket, send } from './classroom.ts'
+
+await fileNeeds('bubblewrap')
 
 const roster = 'name;id;email;host\n"Núñez; Ana";s1;ana@example.edu;\n=Bob;s2;;\nCarol;s3;;laptop\n'
 

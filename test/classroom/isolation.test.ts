@@ -8,7 +8,10 @@ import type { SocketRequest } from '#api/dashboard.ts'
 import { type Method, methodPath, methods } from '#api/methods.ts'
 import { routes } from '#cli/classroom/routes.ts'
 import { classFiles } from '#cli/classroom/server.ts'
+import { fileNeeds } from '../abilities.ts'
 import { consoleOf, openRoom, resultsOf, type Room } from './classroom.ts'
+
+await fileNeeds('bubblewrap')
 
 /** A route that is added later gets no answer for a student until it is listed here. */
 const studentRoutes = ['/class/visit', '/class/copy', '/class/check']

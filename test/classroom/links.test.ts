@@ -7,7 +7,10 @@ import { removeClass, writeClass } from '#cli/class/store.ts'
 import { checkPauseMs, maxCheckRuns } from '#cli/classroom/check-runs.ts'
 import { maxConsoles, maxMachineConsoles } from '#cli/classroom/consoles.ts'
 import { defaultLinkMs } from '#core/class/links.ts'
+import { fileNeeds } from '../abilities.ts'
 import { consoleOf, openRoom, resultsOf, type Room, type TestSocket } from './classroom.ts'
+
+await fileNeeds('bubblewrap')
 
 async function openConsole(room: Room, token: string, student: string, entity = 'pc1'): Promise<TestSocket> {
   const opened = await room.open(consoleOf(token, student, entity))
@@ -101,6 +104,16 @@ describe('the limits of a link', () => {
     for (let count = 0; count < maxConsoles; count++)
       await openConsole(room, teacher, count % 8 < 4 ? 'alice' : 'bob', machines[count % 4])
     assert.match(await (await room.open(consoleOf(teacher, 'bob'))).closed, /16 open consoles; close one/)
+  })
+
+  it('count no console whose browser has left while its input waits for the machine', async () => {
+    await using stack = new AsyncDisposableStack()
+    const room = await openRoom(stack, ['Alice'])
+    const { socket, type } = await openConsole(room, await room.tokenOf('alice'), 'alice')
+    const session = (room.sessions[0] ?? assert.fail()).pause()
+    for (let count = 0; count < 4; count++) type('x'.repeat(60_000))
+    socket.close()
+    await once(session, 'close')
   })
 
   it('allow one run of checks for a copy, with a pause between runs', async () => {

@@ -1,12 +1,11 @@
-/** Serves the consoles of a class, limits their number, and closes those whose link has ended. */
+/** Opens the consoles of a class, limits their number, and closes those whose link has ended. */
+import type { Socket } from 'node:net'
 import { Duplex, finished } from 'node:stream'
-import type { WebSocket } from 'ws'
 import type { Service } from '#api/contract.ts'
-import type { SocketRequest } from '#api/dashboard.ts'
 import { readError } from '#core/base/errors.ts'
 import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import type { Student } from '#core/class/class.ts'
-import { denySocket, serveConsole } from '../dashboard/socket.ts'
+import type { ConsoleCall } from './calls.ts'
 import type { Copies } from './copies.ts'
 import { disclose, type Guard, Refusal, studentOf, type Visitor } from './guard.ts'
 
@@ -14,10 +13,6 @@ import { disclose, type Guard, Refusal, studentOf, type Visitor } from './guard.
 export const maxConsoles = 16
 /** Most of these in one machine. Its other sessions stay free for the teacher and the checks. */
 export const maxMachineConsoles = 3
-/** Time after which a console closes if its browser does not answer, as when a laptop sleeps. */
-const consoleSilenceMs = 60_000
-
-type ConsoleRequest = Extract<SocketRequest, { kind: 'console' }>
 
 interface OpenConsole {
   readonly token: string
@@ -34,7 +29,7 @@ export interface ConsoleParts {
 
 export class Consoles {
   readonly #parts: ConsoleParts
-  readonly #open = new Map<WebSocket, OpenConsole>()
+  readonly #open = new Map<Socket, OpenConsole>()
 
   constructor(parts: ConsoleParts) {
     this.#parts = parts
@@ -45,16 +40,12 @@ export class Consoles {
     return [...this.#open.values()].filter(({ isTeacher, student }) => !isTeacher && student.id === id).length
   }
 
-  /** Serves a socket. Every kind but `console` is denied. Throws {@link Refusal}. */
-  async serve(socket: WebSocket, request: SocketRequest): Promise<void> {
-    if (request.kind !== 'console') return denySocket(socket)
-    // The socket is read from now on, because keys can arrive while the link is checked.
-    await serveConsole(socket, async () => {
-      const visitor = await this.#parts.guard.admit(request.key).catch(() => null)
-      if (visitor === null) throw new Refusal('this link is not valid', 'ask your teacher for a new one')
-      return this.#enter(socket, visitor, request).catch((error: unknown) => {
-        throw disclose(visitor, error)
-      })
+  /** Returns a session that lasts as long as the socket of its call. Throws {@link Refusal}. */
+  async open(socket: Socket, call: ConsoleCall): Promise<Duplex> {
+    const visitor = await this.#parts.guard.admit(call.key).catch(() => null)
+    if (visitor === null) throw new Refusal('this link is not valid', 'ask your teacher for a new one')
+    return this.#enter(socket, visitor, call).catch((error: unknown) => {
+      throw disclose(visitor, error)
     })
   }
 
@@ -64,14 +55,15 @@ export class Consoles {
     const tokens = new Set(open.map(([, { token }]) => token))
     const visitors = await this.#parts.guard.admitAll(tokens).catch(() => null)
     for (const [socket, { token, student }] of open)
-      // A closing handshake would let the browser delay the end.
-      if (visitors?.get(token)?.students.some(({ id }) => id === student.id) !== true) socket.terminate()
+      if (visitors?.get(token)?.students.some(({ id }) => id === student.id) !== true) socket.destroy()
+      // A socket whose input waits for the machine is not read, so only a write reveals that the server has closed it.
+      else if (socket.isPaused() && socket.writable && socket.writableLength === 0) socket.write('')
   }
 
-  async #enter(socket: WebSocket, visitor: Visitor, request: ConsoleRequest): Promise<Duplex> {
+  async #enter(socket: Socket, visitor: Visitor, call: ConsoleCall): Promise<Duplex> {
     const { service, copies } = this.#parts
-    const { key, entity, rows, columns } = request
-    const student = studentOf(visitor, request.violin)
+    const { key, entity, rows, columns } = call
+    const student = studentOf(visitor, call.student)
     const closed = this.#reserve(socket, { token: key, isTeacher: visitor.isTeacher, student, entity })
     const { show } = await copies.stateOf(student)
     if (student.violin === null || show?.entities.some(({ name }) => name === entity) !== true)
@@ -88,8 +80,8 @@ export class Consoles {
   }
 
   /** Counts a console until its socket closes, and resolves then. Throws {@link Refusal} above a limit. */
-  #reserve(socket: WebSocket, wanted: OpenConsole): Promise<void> {
-    if (socket.readyState !== socket.OPEN) throw new Refusal('the page was closed', 'open it again')
+  #reserve(socket: Socket, wanted: OpenConsole): Promise<void> {
+    if (socket.destroyed) throw new Refusal('the page was closed', 'open it again')
     const own = [...this.#open.values()].filter(({ token }) => token === wanted.token)
     const same = own.filter(
       ({ student, entity }) => student.id === wanted.student.id && entity === wanted.entity
@@ -99,13 +91,8 @@ export class Consoles {
     if (same.length >= maxMachineConsoles)
       throw new Refusal(`this link has ${maxMachineConsoles} open consoles of ${wanted.entity}`, remedy)
     this.#open.set(socket, wanted)
-    const silence = setTimeout(() => socket.terminate(), consoleSilenceMs)
-    const pings = setInterval(() => socket.ping(), consoleSilenceMs / 3)
-    socket.on('pong', () => silence.refresh())
     return new Promise((resolve) =>
       socket.once('close', () => {
-        clearTimeout(silence)
-        clearInterval(pings)
         this.#open.delete(socket)
         resolve()
       })

@@ -27,7 +27,7 @@ import {
 } from './certificate.ts'
 import type { RunChecks } from './check-runs.ts'
 import { LinkFiles } from './link-files.ts'
-import { serveClass } from './server.ts'
+import { serveClass } from './start.ts'
 
 interface Flags {
   readonly address?: Address
@@ -88,7 +88,9 @@ export const serve: Command<Context> = buildCommand<Flags, [name: string], Conte
     if (flags.cert === undefined) printLine(`self-signed certificate, SHA-256 ${fingerprintOf(certificate)}`)
     printLine(`the teacher’s link, which opens all copies: ${urlOf(address, link.token)}`)
     printLine('Ctrl-C ends the server; the copies keep running')
-    await Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM'), once(process, 'SIGHUP')])
+    const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'].map((signal) => once(process, signal).then(() => null))
+    const failure = await Promise.race([server.exited, ...signals])
+    if (failure !== null) throw failure
   }
 })
 

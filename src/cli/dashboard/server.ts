@@ -23,7 +23,8 @@ import { Access, isLocalHost, isOwnOrigin, keyOf } from './access.ts'
 import { refuse, refuseUpgrade, sendFile, sharedFiles } from './answers.ts'
 import { serveMembers } from './members.ts'
 import type { EditedFile } from './edited-file.ts'
-import { denySocket, maxMessageBytes, sendCapture, serveConsole, serveSocket } from './socket.ts'
+import { sendCapture } from './capture.ts'
+import { denySocket, maxMessageBytes, serveConsole, serveSocket } from './socket.ts'
 import { serveTopology } from './topology.ts'
 
 /** Default port of `violin ui`. */

@@ -1,20 +1,16 @@
-/** Serves the WebSockets of the dashboard: consoles and captures (src/api/dashboard.ts). */
+/** Serves the WebSockets of the dashboard and of a class (src/api/dashboard.ts). */
 import type { Duplex } from 'node:stream'
 import * as z from 'zod'
 import { createWebSocketStream, type WebSocket } from 'ws'
-import type { Service } from '#api/contract.ts'
 import type { SocketRequest } from '#api/dashboard.ts'
 import { splice } from '#api/splice.ts'
-import { errorData, ViolinError } from '#core/base/errors.ts'
+import { errorData } from '#core/base/errors.ts'
 import { parseJson } from '#core/base/json.ts'
-import { parseCaptureTarget, runCapture } from '../streams/capture.ts'
 
 /** Longest message of a page, bytes: a session frame with its header. */
 export const maxMessageBytes: number = 65_540
 /** Timeout for the first message. */
 const openTimeoutMs = 5_000
-/** Maximum number of captured bytes that wait for a slow page. The capture pauses while more are waiting. */
-const maxWaitingBytes = 1024 * 1024
 
 const name = z.string().min(1).max(256)
 const size = z.int().min(1).max(1_000)
@@ -55,39 +51,6 @@ export async function serveConsole(socket: WebSocket, open: () => Promise<Duplex
   // The stream repeats the errors of the socket, and one without a listener would end the process.
   const stream = createWebSocketStream(socket).on('error', () => undefined)
   splice(stream, await open())
-}
-
-export async function sendCapture(
-  socket: WebSocket,
-  service: Service,
-  { violin, part }: Extract<SocketRequest, { kind: 'capture' }>
-): Promise<void> {
-  const finish = new AbortController()
-  const abort = new AbortController()
-  socket.once('message', () => finish.abort())
-  socket.once('close', () => abort.abort())
-  const show = await service.show({ name: violin, here: true })
-  await runCapture(service, show, parseCaptureTarget(show, part), {
-    write: (bytes) => send(socket, bytes),
-    onStarted: () => undefined,
-    warn: (text) => socket.send(JSON.stringify({ error: text })),
-    finish: finish.signal,
-    abort: abort.signal
-  })
-  socket.close(1_000)
-}
-
-/**
- * Sends captured bytes. Resolves at once, or when they are sent if over {@link maxWaitingBytes} were already waiting.
- */
-function send(socket: WebSocket, bytes: Uint8Array): Promise<void> {
-  if (socket.readyState !== socket.OPEN)
-    return Promise.reject(new ViolinError('refused', 'the page was closed', 'open it again'))
-  return new Promise((resolve, reject) => {
-    const isFull = socket.bufferedAmount > maxWaitingBytes
-    socket.send(bytes, (error) => (error == null ? resolve() : reject(error)))
-    if (!isFull) resolve()
-  })
 }
 
 function fail(socket: WebSocket, text: string): void {

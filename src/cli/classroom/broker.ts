@@ -1,0 +1,102 @@
+/**
+ * Answers the calls of the jailed server (calls.ts), with the rights of the daemon's user. It trusts the server no more
+ * than a browser: each call needs a link, and reaches only the copies that this link opens.
+ */
+import { once } from 'node:events'
+import { chmod } from 'node:fs/promises'
+import { createServer, type Socket } from 'node:net'
+import type { Service } from '#api/contract.ts'
+import { splice } from '#api/splice.ts'
+import {
+  type Answer,
+  callSchema,
+  encodeLine,
+  maxCallBytes,
+  maxConnections,
+  readLine,
+  type RouteCall
+} from './calls.ts'
+import { CheckRuns, type RunChecks } from './check-runs.ts'
+import { Consoles } from './consoles.ts'
+import { Copies } from './copies.ts'
+import { disclose, Guard, Refusal, studentOf } from './guard.ts'
+import { type Route, type RouteParts, routes } from './routes.ts'
+
+/** Longest time for which a console outlasts its link. */
+const linkCheckMs = 1_000
+
+export interface BrokerOptions {
+  /** The host's folder, and the name of a class in it. */
+  readonly dir: string
+  readonly name: string
+  readonly service: Pick<Service, 'list' | 'show' | 'stats' | 'session'>
+  readonly check: RunChecks
+  readonly now: () => number
+}
+
+/** Listens on a Unix socket that every user can open, so the folder of `path` must be private. */
+export async function startBroker(options: BrokerOptions, path: string): Promise<Disposable> {
+  const { dir, name, service, now } = options
+  const guard = new Guard(dir, name, now)
+  const copies = new Copies(service)
+  const consoles = new Consoles({ service, guard, copies })
+  const runs = new CheckRuns(
+    async (student, signal) => copies.withoutHosts(student, await options.check(student, signal)),
+    now
+  )
+  const open = new Set<Socket>()
+  const server = createServer((socket) => {
+    open.add(socket)
+    socket.on('error', () => socket.destroy()).once('close', () => open.delete(socket))
+    serveCall({ name, service, guard, copies, runs, consoles }, socket).catch(() => socket.destroy())
+  })
+  server.maxConnections = maxConnections
+  await once(server.listen({ path, backlog: maxConnections }), 'listening')
+  // Without a listener, a failed accept, as with too many open files, would end the process.
+  server.on('error', () => undefined)
+  await chmod(path, 0o666)
+  const linkChecks = setInterval(() => void consoles.closeEnded(), linkCheckMs)
+  return {
+    [Symbol.dispose]() {
+      clearInterval(linkChecks)
+      runs[Symbol.dispose]()
+      for (const socket of open) socket.destroy()
+      server.close()
+    }
+  }
+}
+
+async function serveCall(parts: RouteParts, socket: Socket): Promise<void> {
+  const call = callSchema.parse(await readLine(socket, maxCallBytes))
+  const finish = (answer: Answer): void => void socket.resume().end(encodeLine(answer))
+  if (call.kind === 'route') return finish(await answerRoute(parts, call))
+  try {
+    const session = await parts.consoles.open(socket, call)
+    socket.write(encodeLine({ ok: null }))
+    splice(socket, session)
+  } catch (error: unknown) {
+    const { message, remedy } = disclose({ isTeacher: false }, error)
+    finish({ status: 403, message, remedy })
+  }
+}
+
+async function answerRoute(parts: RouteParts, { key, path, student }: RouteCall): Promise<Answer> {
+  const visitor = await parts.guard.admit(key)
+  if (visitor === null)
+    return { status: 401, message: 'this link is not valid', remedy: 'ask your teacher for a new one' }
+  const route: Route<unknown> | undefined = Object.entries(routes).find(
+    ([name]) => path === `/class/${name}`
+  )?.[1]
+  if (route === undefined || (route.needs === 'teacher' && !visitor.isTeacher))
+    return { status: 404, message: 'no such request' }
+  try {
+    return {
+      ok: await (route.needs === 'copy'
+        ? route.answer(parts, visitor, studentOf(visitor, student))
+        : route.answer(parts, visitor))
+    }
+  } catch (error: unknown) {
+    const { message, remedy } = disclose(visitor, error)
+    return { status: error instanceof Refusal ? 403 : 502, message, remedy }
+  }
+}
