@@ -37,6 +37,28 @@ test("a student's host gets the role operator in one copy, and runs none", async
   assert.deepEqual((await show(teacher, 'ex-ada')).entities[0]?.host, 'teacher')
 })
 
+test('a host that takes the name in the row of another student gets no role there', async () => {
+  await laptop.violin('rename', 'later')
+  await until(
+    'the new name',
+    () => teacher.violin('hosts'),
+    (text) => text.includes('later')
+  )
+  write('roster.csv', 'name;Group;host\nAda;g1;laptop\nBob;g2;later\n')
+  const { stderr } = succeeded(await start())
+  const operatorsOf = async (copy: string): Promise<unknown> =>
+    ((await show(teacher, copy)).roles ?? []).flatMap(({ host, role }) => (role === 'operator' ? host : []))
+  assert.deepEqual([await operatorsOf('ex-ada'), await operatorsOf('ex-bob')], [['later'], []])
+  assert.match(stderr, /bob: a host has taken the name later/)
+  succeeded(await run('class', 'end', 'ex', '--student', 'bob', '--yes'))
+  await laptop.violin('rename', 'laptop')
+  await until(
+    'the former name',
+    () => teacher.violin('hosts'),
+    (text) => text.includes('laptop')
+  )
+})
+
 test('after a restart of the daemon, a longer roster adds only the new copy, and can withdraw a role', async () => {
   await teacher.stopDaemon()
   await teacher.startDaemon()

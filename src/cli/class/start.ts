@@ -2,11 +2,12 @@ import { resolve } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
 import type { Show } from '#api/results.ts'
-import { errorData, ViolinError } from '#core/base/errors.ts'
+import { ViolinError } from '#core/base/errors.ts'
 import type { HostId } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { type Class, type Exercise, maxClassNameLength, type Student } from '#core/class/class.ts'
 import { enrol } from '#core/class/enrol.ts'
+import { hostWarning, withHostIds } from '#core/class/hosts.ts'
 import { parseRoster, type Roster } from '#core/class/roster.ts'
 import { findHost } from '#core/layout/placement/placement.ts'
 import { reportLine } from '#terminal/print.ts'
@@ -33,6 +34,7 @@ import {
 import { checksFlag } from './arguments.ts'
 import { findCopy, forEachCopy, reportOutcomes, stateOf, type Warn } from './copies.ts'
 import { applyCopy, copyReader } from './exercise.ts'
+import { giveRole, withdrawFormerHosts, withFormerHostIds } from './roles.ts'
 import { listClasses, lockClasses, readClass, writeClass } from './store.ts'
 
 interface Flags extends JsonFlag, LabRootFlag, LocalFlag, TopologyFlags, ViolinNameFlag {
@@ -93,11 +95,14 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
     const former = classes.find((one) => one.name === name)
     const exercise = await exerciseOf(service, file, flags, former)
     const taken = new Set([...own, ...classes.flatMap(({ students }) => students.map(({ copy }) => copy))])
-    const stored = withRoster({ name, exercise, students: former?.students ?? [] }, roster, taken)
+    const members = (await service.hosts({})).filter(({ state }) => state !== 'left')
+    const before = await withFormerHostIds(service, former?.students ?? [])
+    const enrolled = withRoster({ name, exercise, students: before }, roster, taken)
+    const stored = { ...enrolled, students: withHostIds(enrolled.students, members) }
     const readCopy = await copyReader(service, stored, imageOptions(this, flags))
     // Reports a mistake in the file or the roster before anything starts.
     for (const student of stored.students) await readCopy(student)
-    await withdrawFormerHosts(service, former?.students ?? [], stored.students)
+    await withdrawFormerHosts(service, before, stored.students)
     await writeClass(dir, stored)
     const setViolin = violinWriter(dir, stored)
     using _notice = noticeOnInterrupt(
@@ -114,7 +119,10 @@ export const start: Command<Context> = buildCommand<Flags, [file: string, roster
         })
       else if (copy.state === 'starting')
         await service.wait({ name: violin, for: 'running', timeoutMs: flags.timeout })
-      await giveRole(service, violin, student, warn)
+      const host = members.find(({ id }) => id === student.hostId)
+      if (host !== undefined) await giveRole(service, violin, host.id, warn)
+      const warning = hostWarning(student, members)
+      if (warning !== null) warn(warning)
       if (copy !== null) reportUnchanged(copy, `violin class reset ${name} --student ${student.id}`, warn)
     })
     reportOutcomes(name, outcomes, 'started', flags.json)
@@ -209,32 +217,5 @@ function violinWriter(dir: string, stored: Class): (student: Student, violin: st
     const turn = writing.then(() => writeClass(dir, { ...stored, students }))
     writing = turn.catch(() => undefined)
     return turn
-  }
-}
-
-/** Ends the role of each host that the roster no longer names for its student. */
-async function withdrawFormerHosts(
-  service: Service,
-  before: readonly Student[],
-  now: readonly Student[]
-): Promise<void> {
-  for (const student of before) {
-    if (student.host === null || now.find(({ id }) => id === student.id)?.host === student.host) continue
-    const copy = await findCopy(service, student)
-    for (const { id, host, role } of copy?.roles ?? [])
-      if (role === 'operator' && [id, host].includes(student.host))
-        for await (const _ of service.share({ name: student.violin ?? '', host: id, role: null })) continue
-  }
-}
-
-/** A student's host may join the mesh later, so a missing host is no failure. */
-async function giveRole(service: Service, violin: string, { host }: Student, warn: Warn): Promise<void> {
-  if (host === null) return
-  try {
-    for await (const row of service.share({ name: violin, host, role: 'operator' }))
-      if (row.kind === 'warning') warn(row.text)
-  } catch (error: unknown) {
-    if (errorData(error).code !== 'unknown-host') throw error
-    warn(`${host} is not a member of the mesh, and has no role; repeat this command when it has joined`)
   }
 }

@@ -33,6 +33,7 @@ const stored: z.ZodType<Class> = z.object({
       key: z.string(),
       email: z.string().exactOptional(),
       host: z.string().nullable(),
+      hostId: z.string().nullable().exactOptional(),
       copy: validName,
       violin: z.string().nullable(),
       cells: z.record(z.string(), z.string()).exactOptional()

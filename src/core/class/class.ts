@@ -17,6 +17,8 @@ export interface Student {
   readonly email?: string
   /** The host that gets the role operator, as in the roster; null: none. */
   readonly host: string | null
+  /** The id that `host` had when it was first seen; null: it was not seen yet. Absent: release 0.3.0 stored the student. */
+  readonly hostId?: string | null
   /** Name of the copy. Other owners can use the same name, so requests use {@link violin}. */
   readonly copy: string
   /** Id of the copy; null: it was not created yet. */

@@ -20,13 +20,9 @@ export function enrol(
   const students = former.map((student) => {
     const row = known.get(student)
     if (row === undefined) return student
-    return {
-      ...student,
-      name: row.name,
-      key: row.key,
-      ...emailOf(row),
-      host: row.host === undefined ? student.host : row.host
-    }
+    const isSameHost = row.host === undefined || row.host === student.host
+    const host = isSameHost ? {} : { host: row.host, hostId: null }
+    return { ...student, name: row.name, key: row.key, ...emailOf(row), ...host }
   })
   const rows = new Map(Array.from(known, ([{ id }, row]) => [id, row]))
   const used = new Set([...taken, ...former.map(({ copy }) => copy)])

@@ -1,0 +1,38 @@
+/** Gives the hosts of students the role operator in their copies, and ends it. */
+import type { Service } from '#api/contract.ts'
+import type { Student } from '#core/class/class.ts'
+import { formerHostId } from '#core/class/hosts.ts'
+import { findCopy, inParallel, type Warn } from './copies.ts'
+
+/** Adds the ids that a class of release 0.3.0 lacks, from the roles in its copies. */
+export function withFormerHostIds(service: Service, students: readonly Student[]): Promise<Student[]> {
+  return inParallel(students, async (student) =>
+    student.host === null || student.hostId !== undefined
+      ? student
+      : { ...student, hostId: formerHostId(student, await operatorsOf(service, student)) }
+  )
+}
+
+/** Ends the role of each host that the roster no longer names for its student. */
+export async function withdrawFormerHosts(
+  service: Service,
+  before: readonly Student[],
+  now: readonly Student[]
+): Promise<void> {
+  for (const student of before) {
+    const { hostId = null, violin } = student
+    if (hostId === null || now.find(({ id }) => id === student.id)?.hostId === hostId) continue
+    if ((await operatorsOf(service, student)).some(({ id }) => id === hostId))
+      for await (const _ of service.share({ name: violin ?? '', host: hostId, role: null })) continue
+  }
+}
+
+export async function giveRole(service: Service, violin: string, host: string, warn: Warn): Promise<void> {
+  for await (const row of service.share({ name: violin, host, role: 'operator' }))
+    if (row.kind === 'warning') warn(row.text)
+}
+
+async function operatorsOf(service: Service, student: Student): Promise<{ id: string; name: string }[]> {
+  const roles = (await findCopy(service, student))?.roles ?? []
+  return roles.flatMap(({ id, host, role }) => (role === 'operator' ? { id, name: host } : []))
+}
