@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { accessWarnings, missingVswitch, withBoundAccess } from '#core/access/bind.ts'
 import { describeDecision, explain } from '#core/access/explain.ts'
 import { boundPorts } from '#core/access/ports.ts'
-import { exitWarnings } from '#core/layout/devices.ts'
+import { exitWarnings, withDevice } from '#core/layout/devices.ts'
 import { withGuests, withoutEntity } from '#core/layout/doors.ts'
 import { editableTopology } from '#core/layout/editable-topology.ts'
 import { specFromWire, specToWire } from '#core/records/format/spec-body.ts'
@@ -106,6 +106,20 @@ test('a name keeps its key until the file gives it another', () => {
   assert.equal(explain(given, 'phone', 'nas', '22').allowed, true)
   assert.deepEqual(accessWarnings(given), [])
   assert.equal(applied('{ default: allow }', former).access, undefined)
+})
+
+test('a device that is removed and added again keeps its rules, and an old file cannot undo that', () => {
+  const denying = '{ rules: [{ from: phone, to: nas, action: deny }, { from: members, to: members }] }'
+  const device = { name: 'phone', key: 'cd'.repeat(32), portals: [idOf(1)] }
+  const again = withDevice(withoutEntity(applied(denying), 'phone'), device)
+  assert.equal(explain(again, 'phone', 'nas', '22').allowed, false)
+  assert.deepEqual(accessWarnings(again), [])
+  assert.deepEqual(applied(denying, again, [...again.entities]).access, again.access)
+  const exported = denying.replace('{', `{ keys: { phone: device-${'ab'.repeat(32)} },`)
+  assert.throws(() => applied(exported, again, [...again.entities]), /key of a removed device for phone/)
+  // A device gets none of the rights of a former host.
+  const namesake = withDevice(withoutEntity(applied(rules), 'cafe'), { ...device, name: 'cafe' })
+  assert.equal(explain(namesake, 'cafe', 'nas', '53/udp').allowed, false)
 })
 
 test('a file without the vLAN of the members is refused', () => {

@@ -222,16 +222,13 @@ test('rules apply to devices as sources and destinations, also on one portal', a
   await reaches(laptop, 'nas')
 })
 
-test('the owner is warned when a new key escapes the rules, or a revocation would remove devices', async () => {
+test('the owner learns that a new key gets the former rules, and that a revocation would remove devices', async () => {
   const exported = await office.violin('network', 'export', 'home')
   succeeded(await device('add', 'home', 'tablet'))
   await apply(office, `${exported}access: { rules: [{ from: tablet, to: nas, action: deny }] }\n`)
   succeeded(await device('remove', 'home', 'tablet'))
   const { stderr } = succeeded(await device('add', 'home', 'tablet', '--portal', 'cloud'))
-  assert.match(
-    stderr.replaceAll(/\s+/g, ' '),
-    /tablet in the access rules stands for a key that is not in home/
-  )
+  assert.match(stderr.replaceAll(/\s+/g, ' '), /the access rules of the former tablet apply to the new one/)
   const { warnings = [] } = await connectApi(office.api).revoke({
     host: 'cloud',
     andBelow: false,

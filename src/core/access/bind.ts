@@ -2,6 +2,7 @@
 import { ViolinError } from '../base/errors.ts'
 import { isName } from '../base/name.ts'
 import { closestMatch } from '../base/suggest.ts'
+import { isRemovedDevice } from '../layout/devices.ts'
 import { isSinglePort } from '../spec/access/ports.ts'
 import { type Access, accessLimits, allMembers, internet } from '../spec/access/words.ts'
 import type { Spec } from '../spec/spec.ts'
@@ -36,6 +37,7 @@ export function withBoundAccess(spec: Spec, former: Spec | null): Spec {
     ...spec,
     access: keys.length === 0 ? written : { ...written, keys: Object.fromEntries(keys) }
   }
+  assertNoEscape(bound.access, bound, former?.access)
   const missing = missingVswitch(bound)
   if (missing !== null) throw invalid(missing, 'name a member')
   runTests(bound.access, bound)
@@ -126,6 +128,20 @@ function bindNames(
       )
     return [name, key] as const
   })
+}
+
+/** Rejects a file from before a device was replaced, whose `keys:` would free the new device from rules that deny. */
+function assertNoEscape(access: Access, spec: Spec, former: Access | undefined): void {
+  const denied = (access.rules ?? []).flatMap(({ from, to, action }) =>
+    action === undefined ? [] : [...from, ...to]
+  )
+  const names = new Set(denied.flatMap((word) => namesIn(access, word)))
+  for (const [name, current] of currentKeys(spec))
+    if (names.has(name) && former?.keys?.[name] === current && isRemovedDevice(spec, access.keys?.[name]))
+      throw invalid(
+        `\`keys:\` has the key of a removed device for ${name}, so no rule would deny today's ${name}`,
+        `write \`keys: { ${name}: ${current} }\``
+      )
 }
 
 /** Returns why the rules let no host of a network run its vSwitch; null: one may. */

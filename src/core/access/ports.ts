@@ -1,6 +1,7 @@
 /** Decides which port of a private network may send from which addresses, and whose port it is. */
 import type { HostId } from '../base/ids.ts'
 import { withoutPrefixLength } from '../layout/addresses.ts'
+import { ruleKeyOf } from '../layout/devices.ts'
 import { isAttached } from '../layout/doors.ts'
 import { exitsOf } from '../layout/exits.ts'
 import { offeredRoutes } from '../layout/networks.ts'
@@ -53,7 +54,7 @@ export function subnetsOf({ lans: [lan] }: Spec): string[] {
 
 /** A machine has no key of its own. Only the owner that added it can give its name to another one. */
 function keyOf(entity: SpecEntity): string {
-  if (entity.device !== undefined) return `device-${entity.device.key}`
+  if (entity.device !== undefined) return ruleKeyOf(entity.device)
   if (isAttached(entity)) return entity.hosts[0] ?? ''
   return `machine-${entity.name}${entity.by === undefined ? '' : `@${entity.by}`}`
 }

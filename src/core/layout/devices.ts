@@ -9,6 +9,8 @@ import { attachedEntity } from './attached-entity.ts'
 import { isDevice, withEntity, withoutEntity } from './doors.ts'
 import { anyExit, type Exit, exitsOf } from './exits.ts'
 
+const ruleKeyPrefix = 'device-'
+
 export type DeviceEntity = SpecEntity & { readonly device: Device }
 
 export interface NewDevice extends Device {
@@ -57,7 +59,28 @@ export function withDevice(spec: Spec, { name, lan, ip, portals, ...device }: Ne
       `a device needs a fixed address on ${place.lan}`,
       'choose a vLAN with a subnet, and omit `--ip dhcp`'
     )
-  return withEntity(spec, { ...entity, hosts, device })
+  return withRulesOfFormerDevice(withEntity(spec, { ...entity, hosts, device }), name, device)
+}
+
+/** Passes the access rules of a removed device on to a new one of its name, which would otherwise escape those that deny. */
+function withRulesOfFormerDevice(spec: Spec, name: string, device: Device): Spec {
+  const { access } = spec
+  if (access === undefined || !isRemovedDevice(spec, new Map(Object.entries(access.keys ?? {})).get(name)))
+    return spec
+  return { ...spec, access: { ...access, keys: { ...access.keys, [name]: ruleKeyOf(device) } } }
+}
+
+/** Returns the key by which access rules name a device. */
+export function ruleKeyOf({ key }: Device): string {
+  return `${ruleKeyPrefix}${key}`
+}
+
+/** Returns whether a key of the access rules is that of a device which is not in the network. */
+export function isRemovedDevice(spec: Spec, key: string | undefined): boolean {
+  return (
+    key?.startsWith(ruleKeyPrefix) === true &&
+    !devicesOf(spec).some(({ device }) => ruleKeyOf(device) === key)
+  )
 }
 
 /** Returns a spec in which a device has other portals, or another exit; null: none. Throws ViolinError. */

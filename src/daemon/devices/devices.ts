@@ -12,6 +12,7 @@ import {
   type DeviceEntity,
   devicesOf,
   findDevice,
+  isRemovedDevice,
   withChangedDevice,
   withDevice
 } from '#core/layout/devices.ts'
@@ -66,6 +67,13 @@ export class Devices {
         ...(exit === null ? {} : { exit: findExit(spec, exit) })
       })
     yield* this.#change(violin, device.name, edit)
+    if (
+      isRemovedDevice(
+        violin.spec as Spec,
+        new Map(Object.entries(violin.spec?.access?.keys ?? {})).get(device.name)
+      )
+    )
+      yield { kind: 'step', text: `the access rules of the former ${device.name} apply to the new one` }
     yield { kind: 'done', text: `${device.name} can join ${violin.name}` }
   }
 
@@ -246,7 +254,7 @@ function stateAt(outcome: Outcome, { device }: DeviceEntity): Omit<DeviceRow['po
   return { problem: null, hasPort: state.hasPort, handshakeAgoMs: state.handshakeAgoMs }
 }
 
-/** The rules for a former device of the same name, also those that deny, do not apply to a new key. */
+/** The rules for a former host of the same name do not apply to a device. */
 function ruleWarnings(spec: Spec, { name, device }: DeviceEntity): string[] {
   const isBlocked = device.exit !== undefined && !mayUseExit(spec, currentKeys(spec).get(name) ?? '')
   const remedy = `add \`{ from: ${name}, to: internet }\``
