@@ -28,6 +28,7 @@ const programs = {
   lab: 'src/lab/main.ts',
   'lab-folder': 'src/cli/lab-folder/main.ts',
   'class-server': 'src/cli/classroom/main.ts',
+  'guest-tree': 'src/process/trees/main.ts',
   library: 'src/cli/library/index.ts'
 } as const
 

@@ -1,6 +1,6 @@
 /** Controls one host of a lab: runs commands in its namespace, starts and kills its daemon. */
 import type { ChildProcess } from 'node:child_process'
-import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { closeSync, mkdirSync, openSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
@@ -15,6 +15,7 @@ import type { HostPlan, LabPlan } from './plan.ts'
 import { processScopeOf } from './plan.ts'
 import { argumentsOf, killAllIn, processesIn } from './processes.ts'
 import { findProcess, kill, type ProcessId, waitForExit } from '#process/process-id.ts'
+import { removeGuestFiles } from '#process/trees/guest-files.ts'
 
 /** Time after which a command is killed, unless the lab is busy. */
 const commandTimeoutMs = 120_000
@@ -183,7 +184,7 @@ export class LabHost {
     await this.killAll()
     await Promise.all(controlGroupsOf(this.#plan).map(removeControlGroup))
     mkdirSync(this.folder, { recursive: true, mode: 0o700 })
-    for (const name of readdirSync(this.folder)) rmSync(join(this.folder, name), { recursive: true })
+    for (const name of readdirSync(this.folder)) await removeGuestFiles(join(this.folder, name))
   }
 
   /** Disconnects the host from the underlay. */

@@ -8,7 +8,6 @@
  */
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, rmdirSync, writeFileSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
 import { constants, setPriority } from 'node:os'
 import { createInterface } from 'node:readline'
 import { hostKeyOf, lanKeyOf } from '#core/base/derive.ts'
@@ -34,6 +33,7 @@ import { controlGroupsOf, removeControlGroup } from './control-groups.ts'
 import { killAllIn } from './processes.ts'
 import { findProcess, type ProcessId } from '#process/process-id.ts'
 import { labsFolder } from '#process/labs-folder.ts'
+import { removeGuestFiles } from '#process/trees/guest-files.ts'
 
 /** Time for the underlay to start: its only switch elects itself within a second. */
 const readyTimeoutMs = 15_000
@@ -90,7 +90,7 @@ export async function removeLab(plan: LabPlan): Promise<void> {
   await Promise.all(plan.hosts.flatMap(controlGroupsOf).map(removeControlGroup))
   for (const { namespace } of plan.hosts)
     if (existsSync(`/run/netns/${namespace}`)) ip('netns', 'del', namespace)
-  await rm(plan.folder, { recursive: true, force: true })
+  await removeGuestFiles(plan.folder)
   removeIfEmpty(labsFolder)
 }
 

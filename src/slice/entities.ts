@@ -5,7 +5,7 @@
  */
 import type { Duplex } from 'node:stream'
 import { existsSync } from 'node:fs'
-import { mkdir, rm } from 'node:fs/promises'
+import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
@@ -35,6 +35,9 @@ import type { EntityState, EntityStatus } from './status.ts'
 import type { PortImpairment, PortSource } from './forwarder/base/contract.ts'
 import { toPortImpairment } from './port-impairment.ts'
 import { createEntry, type EntityEntry, type MachineRun, newRun, statusOf } from './entity-state.ts'
+import { inheritedUsers } from '#process/ids/user-namespace.ts'
+import { removeGuestFiles } from '#process/trees/guest-files.ts'
+import { overlayWork } from './machines/netns/kept-root.ts'
 import { type KeptUsage, measureAtStart, watchUsage } from './kept-usage.ts'
 import { Hold } from './machines/hold.ts'
 import type { SharedFolders } from './machines/shared-folders.ts'
@@ -364,12 +367,14 @@ export class Entities {
       throw new ViolinError('refused', `this host has no driver ${spec.driver}`, 'use another driver')
     this.#setState(entry, 'booting', '')
     entry.hasFailed = false
-    if (existsSync(folder)) await rm(folder, { recursive: true, force: true })
+    if (existsSync(folder)) await removeGuestFiles(folder)
     await mkdir(folder, { recursive: true, mode: 0o700 })
-    const kept = await this.#measureKeptFiles(spec)
+    // The driver refuses such a machine, and names the cause. A measurement would fail for the files of its users.
+    const lacksIds = spec.driver === 'netns' && spec.users === true && inheritedUsers() === null
+    const kept = lacksIds ? null : await this.#measureKeptFiles(spec)
     const contents = join(options.contents, entry.name)
     const folders = await Promise.all(
-      (spec.shared ?? []).map((one) => options.shared.open(one, contents, this.#keptMiB))
+      (lacksIds ? [] : (spec.shared ?? [])).map((one) => options.shared.open(one, contents, this.#keptMiB))
     )
     const places = { folder, kept: kept?.path, contents, shared: folders.map(({ path }) => path) }
     const saved = await this.hold.takeSaved(spec)
@@ -390,7 +395,7 @@ export class Entities {
       atStartMiB: 0
     }
     const watched = kept ?? (spec.driver === 'qemu' ? own : null)
-    if (watched !== null) void watchUsage(watched, () => entry.run === run, options.log).then(stop)
+    if (watched !== null) void watchUsage(watched, () => entry.run === run).then(stop)
   }
 
   /** Returns the kept files of a machine; null: it keeps none. Throws if it must not start with them. */
@@ -398,7 +403,7 @@ export class Entities {
     if (keptSince === undefined) return null
     const { kept } = this.#options
     if (kept === null) throw new ViolinError('refused', 'this slice cannot keep files', 'omit `keep:`')
-    return measureAtStart(kept, keptName(name, keptSince), this.#keptMiB)
+    return measureAtStart(kept, keptName(name, keptSince), this.#keptMiB, overlayWork)
   }
 
   /** Starts the machine of an entity, and connects it to the forwarder. */
@@ -522,7 +527,7 @@ export class Entities {
     }
     entry.run = null
     if (run.runningSince !== null) entry.failedChange = null
-    await rm(join(this.#options.folder, entry.name), { recursive: true, force: true })
+    await removeGuestFiles(join(this.#options.folder, entry.name))
     if (entry.state === 'stopped') this.#setState(entry, 'stopped', '')
     this.#reconcilePending(entry)
   }

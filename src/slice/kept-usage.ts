@@ -1,10 +1,10 @@
 /** Watches the disk space of a machine with `keep:`. A folder has no quota, and a sparse disk can fill the host's. */
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { errorData, ViolinError } from '#core/base/errors.ts'
-import type { Log } from '#core/base/log.ts'
+import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { growthSlackMiB, reservedDiskMiB, usageProblem } from '#core/run/kept-files.ts'
-import { freeBytes, usedBytes } from '#process/folder-jail.ts'
+import { freeBytes } from '#process/folder-jail.ts'
+import { usedBytes } from '#process/trees/guest-files.ts'
 
 /** Interval at which the free space of the disk is read. */
 const checkMs = 1_000
@@ -15,24 +15,36 @@ export interface KeptUsage {
   readonly folder: string
   readonly name: string
   readonly path: string
+  /** A folder below it that is not measured; absent: none. */
+  readonly except?: string
   readonly limitMiB: number
   /** Size of the files when the machine started. */
   readonly atStartMiB: number
 }
 
 /** Measures the files of a machine that is about to start. Throws an error with the reason if it must not. */
-export async function measureAtStart(folder: string, name: string, limitMiB: number): Promise<KeptUsage> {
-  const usedMiB = mib(await usedBytes(folder, name))
+export async function measureAtStart(
+  folder: string,
+  name: string,
+  limitMiB: number,
+  except: string = ''
+): Promise<KeptUsage> {
+  const usedMiB = await usedBytes(folder, name, except).then(mib, (error: unknown) => {
+    throw new ViolinError('refused', notMeasured(error), 'see docs/guides/files.md', { cause: error })
+  })
   const problem = usageProblem({ usedMiB, freeMiB: Infinity }, usedMiB, limitMiB)
   if (problem !== null) throw new ViolinError('too-large', problem, 'see docs/guides/files.md')
-  return { folder, name, path: join(folder, name), limitMiB, atStartMiB: usedMiB }
+  return { folder, name, path: join(folder, name), except, limitMiB, atStartMiB: usedMiB }
 }
 
-/** Resolves with the reason when the machine must stop; with null when `isRunning` returns false. */
+/**
+ * Resolves with the reason when the machine must stop, also if its files cannot be measured; with null when `isRunning`
+ * returns false. `tooLarge` replaces the reason for files above a limit.
+ */
 export async function watchUsage(
-  { folder, name, limitMiB, atStartMiB }: KeptUsage,
+  { folder, name, except, limitMiB, atStartMiB }: KeptUsage,
   isRunning: () => boolean,
-  log: Log
+  tooLarge?: string
 ): Promise<string | null> {
   let measuredAt = performance.now()
   /** The most free space since the last measurement. */
@@ -46,13 +58,17 @@ export async function watchUsage(
       if (mostFreeMiB - freeMiB < roomMiB && performance.now() - measuredAt < measureMs) continue
       mostFreeMiB = freeMiB
       measuredAt = performance.now()
-      usedMiB = mib(await usedBytes(folder, name))
+      usedMiB = mib(await usedBytes(folder, name, except))
       const problem = usageProblem({ usedMiB, freeMiB }, atStartMiB, limitMiB)
-      if (problem !== null) return problem
+      if (problem !== null) return tooLarge ?? problem
     } catch (error: unknown) {
-      log.warn('files not measured', { name, error: errorData(error).message })
+      if (isRunning()) return `${notMeasured(error)}; use violin restart, or violin reset`
     }
   return null
+}
+
+function notMeasured(error: unknown): string {
+  return `its files cannot be measured: ${reasonOf(error)}`
 }
 
 function mib(bytes: number): number {

@@ -192,7 +192,7 @@ export class Slice {
       moved: start.moved ?? null,
       kept: start.kept ?? null,
       contents: start.contents ?? '',
-      shared: new SharedFolders(start.kept ?? join(start.folder, sliceFiles.shared), log),
+      shared: new SharedFolders(start.kept ?? join(start.folder, sliceFiles.shared)),
       machines,
       log,
       macOf: (entity, nic): Mac => macOf(hash, start.violin, entity, nic),

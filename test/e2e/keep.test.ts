@@ -167,7 +167,9 @@ test('a host stops a machine above its limit, and does not take over larger file
   }
   await lab.waitUntilConverged()
   succeeded(await home.runViolin(['restart', 'net/n']))
-  await exec(home, 'net/n', 'fallocate', '-l', '250M', '/root/big')
+  // The path of the file is longer than PATH_MAX.
+  const deep = 'cd /root; n=$(printf %0200d 0); for i in $(seq 24); do mkdir -p $n; cd -P $n; done'
+  await exec(home, 'net/n', 'sh', '-ec', `${deep}; fallocate -l 250M big`)
   await until(
     'the end of n',
     entities,
@@ -175,7 +177,8 @@ test('a host stops a machine above its limit, and does not take over larger file
     120_000
   )
   succeeded(await home.runViolin(['restart', 'net/n']))
-  await inside(home, 'net/n', 'sh', '-ec', 'rm /root/big; fallocate -l 20M /root/small; : >/run/mark')
+  await inside(home, 'net/n', 'sh', '-ec', `${deep}; rm big; for i in $(seq 24); do cd -P ..; rmdir $n; done`)
+  await inside(home, 'net/n', 'sh', '-ec', 'fallocate -l 20M /root/small; : >/run/mark')
   await home.runViolin(['migrate', 'net/n', '--to', 'p2', '--timeout', '1s'])
   await until(
     'the refusal',

@@ -25,7 +25,7 @@ function slice(moved: string | null = null) {
   const unused = (): never => assert.fail()
   const entities = new Entities({
     ...{ violin: 'a1'.repeat(32) as ViolinId, folder, images: '', moved, kept: null, contents: '' },
-    shared: new SharedFolders(folder, silentLog),
+    shared: new SharedFolders(folder),
     machines: {
       uml: (setup) => {
         setImmediate(() => starts.emit('start', setup))

@@ -1,9 +1,9 @@
 /**
  * Creates, packs and unpacks the files of a machine with `keep:`. A `netns` machine has a folder, which only programs in
- * a jail read or write. A virtual machine has a sparse disk, whose content only its own jail interprets.
+ * a jail pack or unpack. A virtual machine has a sparse disk, whose content only its own jail interprets.
  */
 import { once } from 'node:events'
-import { constants, lstatSync } from 'node:fs'
+import { constants } from 'node:fs'
 import { chown, type FileHandle, mkdir, open, readdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
@@ -13,10 +13,11 @@ import { printable } from '#core/base/printable.ts'
 import { driverTraits } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { renameDurably, syncFileSystem, syncPath } from '#process/durable.ts'
-import { inFolder, removeGuestFiles, runInFolder } from '#process/folder-jail.ts'
+import { inFolder } from '#process/folder-jail.ts'
 import { idsProblem } from '#process/ids/subordinate-ids.ts'
 import { programPath } from '#process/programs.ts'
 import { run, spawn } from '#process/spawn.ts'
+import { discardGuestFiles, removeGuestFiles } from '#process/trees/guest-files.ts'
 import { nextData } from '#syscalls/files/sparse-file.ts'
 import { idsForFiles } from '../slices/kept-folder.ts'
 
@@ -111,10 +112,8 @@ async function* outputOf(folder: string, args: readonly string[]): AsyncGenerato
 
 /** Removes an entry if it exists, and what an interrupted write of it has left. */
 export async function removeEntry(entry: KeptEntry): Promise<void> {
-  // No guest can change these files while they are deleted.
-  await removeGuestFiles(stagingPath(entry))
-  if (lstatSync(join(entry.folder, entry.name), { throwIfNoEntry: false }) === undefined) return
-  await runInFolder(entry.folder, ['rm', '-rf', `./${entry.name}`])
+  await discardGuestFiles(stagingPath(entry))
+  await removeGuestFiles(join(entry.folder, entry.name))
 }
 
 /** Fills a folder where the slice cannot reach it, and then gives it to the slice. */

@@ -14,6 +14,7 @@ import { generationOf } from '#core/run/claims.ts'
 import { unsyncedFolders } from '#core/run/shared-folders.ts'
 import type { Spec, SpecEntity } from '#core/spec/spec.ts'
 import { runInFolder } from '#process/folder-jail.ts'
+import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { sharedName, sharedNamePattern, unwrittenFraction } from '#slice/shared-name.ts'
 import type { Records } from '../records/records.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
@@ -25,8 +26,6 @@ import type { SharedNotes } from './shared-notes.ts'
 /** Prints nothing for a copy that no machine has written to: all of its entries still have the time that the slice gave them. */
 const findWrite = `/busybox find "$1" -exec /busybox stat -c %y {} + 2>&1 |
   /busybox awk '!index($0, "${unwrittenFraction.toFixed(9).slice(1)}") { print; exit }'`
-/** A machine can still run. By the mode, the removal of these files does not reach the folder of its lab (cli/lab-folder). */
-const removeCopy = '/busybox chmod 0 "$1"; exec /busybox rm -rf "$1"'
 
 export interface SharedFilesParts {
   readonly self: HostId
@@ -177,9 +176,8 @@ export class SharedFiles {
           notes.set(violin, entity, { ...note, copies })
         }
       await notes.saved()
-      await runInFolder(keptFilesFolder(keptFolder, violin), ['sh', '-c', removeCopy, 'sh', entry]).catch(
-        (error: unknown) =>
-          log.warn('shared folder not removed', { violin, reason: errorData(error).message })
+      await removeCopy(keptFilesFolder(keptFolder, violin), entry).catch((error: unknown) =>
+        log.warn('shared folder not removed', { violin, reason: errorData(error).message })
       )
       await slices.closeKeptFolder(violin)
     }
@@ -211,4 +209,10 @@ function keeps({ keptSince }: SpecEntity): boolean {
 
 function mayShare(entity: SpecEntity | undefined): boolean {
   return (entity?.shared ?? entity?.fileSets) !== undefined
+}
+
+/** A machine can still run. By the mode, the removal of these files does not reach the folder of its lab (cli/lab-folder). */
+async function removeCopy(folder: string, name: string): Promise<void> {
+  await runInFolder(folder, ['chmod', '0', `./${name}`]).catch(() => undefined)
+  await removeGuestFiles(join(folder, name))
 }

@@ -18,7 +18,7 @@ import { hex256, type HostId, type PublicKey, type Signer } from '#core/base/ids
 import { makeFolder, placeFolder, removeFile, renameDurably, replaceFile } from '#process/durable.ts'
 import { parseJson } from '#core/base/json.ts'
 import { bodyLimits } from '#core/records/format/bodies.ts'
-import { removeGuestFiles } from '#process/folder-jail.ts'
+import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { pendingJoinsName } from './pending-joins-file.ts'
 import { settingsCopyName } from './settings.ts'
 import { crypto, signerOf } from './crypto.ts'
@@ -450,7 +450,7 @@ export async function deleteIdentity(dir: string): Promise<string> {
     pendingJoinsName,
     settingsCopyName
   ])
-    await removeGuestFiles(join(dir, name))
+    await discardGuestFiles(join(dir, name))
   return savedKey
 }
 

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { JoinOptions, Rejoined } from '#api/tasks.ts'
 import { ViolinError } from '#core/base/errors.ts'
-import { removeGuestFiles } from '#process/folder-jail.ts'
+import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { renameDurably } from '#process/durable.ts'
 import { openOrRepair } from '#store/level.ts'
 import { eventsFolderName, loadIdentity } from '../local/identity.ts'
@@ -48,7 +48,7 @@ export async function replaceIdentity(dir: string, token: string, options: JoinO
     throw error
   })
   // First, so that an interruption never leaves the new keys with the records of the former host.
-  for (const folder of formerState) await removeGuestFiles(join(dir, folder))
+  for (const folder of formerState) await discardGuestFiles(join(dir, folder))
   // Kept, because they can be the only copy of a root key or an owner key.
   const formerKeys = await mkdtemp(join(dir, 'identity.former-'))
   await renameDurably(join(dir, 'identity'), formerKeys)

@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { SliceSessionRequest } from '#core/base/session.ts'
-import { removeGuestFiles } from '#process/folder-jail.ts'
+import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { sliceCapabilities, type SliceCapability } from '#core/spec/capabilities.ts'
 import { contractVersion, type SliceMethods, type SliceSpec } from '#slice/contract.ts'
 import type { SliceEvent, SliceStatus, KeyShare } from '#slice/status.ts'
@@ -155,7 +155,7 @@ export class Slice {
     const jail = await readJail(pathsOf(options).home)
     if (jail !== null && !(await killProcess(jail)))
       throw new ViolinError('internal', `process ${jail.pid} of a slice cannot be killed`, 'reboot this host')
-    await removeGuestFiles(pathsOf(options).home)
+    await discardGuestFiles(pathsOf(options).home)
     await options.groups?.remove(options.violin)
   }
 

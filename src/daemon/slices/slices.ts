@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
-import { removeGuestFiles } from '#process/folder-jail.ts'
+import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import type { SliceMessage } from './connection.ts'
 import type { ControlGroups } from './control-groups.ts'
 import { defaultProgram, type SliceProgram } from './jail.ts'
@@ -151,7 +151,7 @@ export class Slices {
       const record = await readJail(join(folder, name))
       if (record === null) {
         // The folder of an interrupted start: its slice exits by itself when the folder is gone.
-        if (/^[0-9a-f]{16}$/.test(name)) await removeGuestFiles(join(folder, name))
+        if (/^[0-9a-f]{16}$/.test(name)) await discardGuestFiles(join(folder, name))
         return null
       }
       const violin = record.violin as ViolinId

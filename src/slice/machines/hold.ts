@@ -3,7 +3,7 @@
  * has a lease, so that no failure of a daemon leaves machines paused.
  */
 import { existsSync } from 'node:fs'
-import { mkdir, rm } from 'node:fs/promises'
+import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorData, ViolinError } from '#core/base/errors.ts'
@@ -12,6 +12,7 @@ import { hasState, holdLeaseMs, stagedName } from '#core/run/checkpoints.ts'
 import { isMachine } from '#core/spec/drivers.ts'
 import type { LinkSettings } from '#core/spec/link.ts'
 import { renameDurably } from '#process/durable.ts'
+import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import type { HoldStep, SliceEntity } from '../contract.ts'
 import type { EntityEntry, MachineRun } from '../entity-state.ts'
 
@@ -109,7 +110,7 @@ export class Hold {
     if (!run.isRestored) return
     this.#paused.add(run)
     // The daemon removes what is left.
-    rm(this.#pathOf(run.spec, 'loading'), { recursive: true, force: true }).catch(() => undefined)
+    removeGuestFiles(this.#pathOf(run.spec, 'loading')).catch(() => undefined)
     if (this.#held === null) void this.#resume(entry)
   }
 

@@ -7,7 +7,6 @@ import { existsSync } from 'node:fs'
 import { chmod, copyFile, mkdir, rm, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
-import type { Log } from '#core/base/log.ts'
 import { reservedDiskMiB } from '#core/run/kept-files.ts'
 import { sizeOfFile, parentFolders } from '#core/spec/stored-files.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
@@ -18,18 +17,16 @@ import { sharedName, unwrittenFraction } from '../shared-name.ts'
 
 export interface OpenFolder {
   readonly path: string
-  /** Resolves with the reason when its machines must stop, because it is too large; with null when it is deleted. */
+  /** Resolves with the reason when its machines must stop, because it is too large or cannot be measured; with null when it is deleted. */
   readonly problem: Promise<string | null>
 }
 
 export class SharedFolders {
   readonly #folder: string
-  readonly #log: Log
   readonly #copies = new Map<string, Promise<OpenFolder>>()
 
-  constructor(folder: string, log: Log) {
+  constructor(folder: string) {
     this.#folder = folder
-    this.#log = log
   }
 
   /** Returns the copy of a folder, and makes it from `contents` if necessary. Throws if it is too large. */
@@ -67,10 +64,10 @@ export class SharedFolders {
       if (!(error instanceof ViolinError) || error.code !== 'too-large') throw error
       throw new Error(`${tooLarge}; raise keptMiB, or remove the folder from the topology`)
     })
-    const watched = watchUsage(usage, () => isCurrent() && existsSync(path), this.#log)
+    const remedy = 'use violin restart, and delete files in it'
     return {
       path,
-      problem: watched.then((problem) => problem && `${tooLarge}; use violin restart, and delete files in it`)
+      problem: watchUsage(usage, () => isCurrent() && existsSync(path), `${tooLarge}; ${remedy}`)
     }
   }
 }

@@ -6,6 +6,9 @@
 /** Mount point of the machine's folder while the overlay is mounted. */
 export const keptMount = '/run/kept'
 
+/** The kernel's own folder in the machine's folder. It has the mode 000, and no guest reaches it. */
+export const overlayWork = 'work/work'
+
 /**
  * Returns the script that changes to this root. It runs inside the jail, because bubblewrap would follow the guest's links
  * while it still sees the files of the slice. /run stays in memory.

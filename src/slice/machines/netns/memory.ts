@@ -4,12 +4,13 @@
  * criu in that of the machine.
  */
 import { existsSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
-import { mkdir, rm, stat } from 'node:fs/promises'
+import { mkdir, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { findProgram } from '#process/programs.ts'
 import { run } from '#process/spawn.ts'
+import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { runInside } from './inside.ts'
 import type { Jail } from './jail.ts'
 import { adaptImages } from './memory-images.ts'
@@ -130,7 +131,7 @@ export async function finishRestore(jail: Jail, { folder }: SavedMemory): Promis
 for path in images criu lib; do umount ${mount}/$path; done
 rm ${mount}/criu /run/violin/stats-restore; rmdir ${mount}/images ${mount}/lib ${mount}`
   await runScript(jail, `{ ${script}; } > /dev/null 2>&1; true`)
-  await rm(folder, { recursive: true, force: true })
+  await removeGuestFiles(folder)
 }
 
 function runScript(jail: Jail, script: string): Promise<string> {

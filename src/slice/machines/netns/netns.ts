@@ -4,7 +4,7 @@
  */
 import type { Duplex } from 'node:stream'
 import { closeSync } from 'node:fs'
-import { readFile, rm } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import { firewallPath, runLogPath, startedPath } from '#core/routing/config-paths.ts'
@@ -32,6 +32,7 @@ import { canEnter } from '#syscalls/jails/enter.ts'
 import { serveSession } from './session.ts'
 import { MachineNames } from './names.ts'
 import { failSession } from '#process/fail-session.ts'
+import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { changeScript, environmentOf, networkScript } from '../guest-setup.ts'
 import { limitMemory } from '../control-groups.ts'
 import { watchMemoryKills } from '../memory-kills.ts'
@@ -230,7 +231,7 @@ class NetnsMachine implements Machine {
     try {
       return movedMemory === null ? null : await unpackMemory(movedMemory, folder)
     } catch (error: unknown) {
-      await rm(folder, { recursive: true, force: true })
+      await removeGuestFiles(folder)
       process.stderr.write(`memory of ${this.#setup.entity.name}: ${errorData(error).message}\n`)
       return null
     }

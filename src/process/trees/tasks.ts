@@ -1,0 +1,62 @@
+/** Measures and removes an entry of a folder with the rights of this process. Both throw unless they reach all files. */
+import { lstatSync } from 'node:fs'
+import { rmdir, unlink } from 'node:fs/promises'
+import { codeOf, ignoring, TreeFolder, walkTree } from './tree.ts'
+
+/** Walks of a tree that changes meanwhile. */
+const maxWalks = 8
+/** Files with several names that are counted once. Further ones count for each name. */
+const maxLinkedFiles = 200_000
+/** The unit of `st_blocks` (stat(2)). */
+const blockBytes = 512
+
+/** Returns the disk space of an entry, bytes; 0: it does not exist. `except`: a folder below it that is not entered. */
+export async function measureTree(folder: string, name: string, except: string = ''): Promise<number> {
+  using root = TreeFolder.root(folder)
+  using skipped =
+    except === '' ? null : ignoring(['ENOENT', 'ENOTDIR'], () => root.below(`${name}/${except}`))
+  const skippedIdentity = skipped?.identity
+  for (let walk = 0; walk < maxWalks; walk++) {
+    const linked = new Set<string>()
+    let bytes = 0
+    const enter = (path: Buffer): boolean => {
+      const info = ignoring(['ENOENT'], () => lstatSync(path, { bigint: true }))
+      if (info === null) return false
+      const identity = `${info.dev} ${info.ino}`
+      if (!linked.has(identity)) bytes += Number(info.blocks) * blockBytes
+      if (info.isDirectory()) return identity !== skippedIdentity
+      if (info.nlink > 1 && linked.size < maxLinkedFiles) linked.add(identity)
+      return false
+    }
+    if (await walkTree(root, name, { enter })) return bytes
+  }
+  throw new Error('its deep folders keep moving, or have too many entries')
+}
+
+/** Removes an entry if it exists. */
+export async function removeTree(folder: string, name: string): Promise<void> {
+  using root = ignoring(['ENOENT'], () => TreeFolder.root(folder))
+  if (root === null) return
+  const visitor = {
+    // An empty folder needs no permission to enter it.
+    enter: async (path: Buffer) =>
+      (await remains(unlink(path), 'EISDIR')) && remains(rmdir(path), 'ENOTEMPTY'),
+    leave: async (path: Buffer) => void (await remains(rmdir(path), 'ENOTEMPTY'))
+  }
+  for (let walk = 0; walk < maxWalks; walk++) {
+    await walkTree(root, name, visitor)
+    if (ignoring(['ENOENT'], () => lstatSync(root.pathOf(name))) === null) return
+  }
+  throw new Error('new files keep appearing in it')
+}
+
+/** Returns whether a removal failed with `code`. An entry that is gone or replaced is left to the next walk. */
+function remains(removal: Promise<void>, code: string): Promise<boolean> {
+  return removal.then(
+    () => false,
+    (error: unknown) => {
+      if (![code, 'ENOENT', 'ENOTDIR'].includes(codeOf(error))) throw error
+      return codeOf(error) === code
+    }
+  )
+}
