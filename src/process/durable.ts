@@ -26,6 +26,8 @@ type Content = string | Uint8Array | ((file: FileHandle) => Promise<void>)
 
 /** Above this number of entries, one syncfs(2) is faster than an fsync(2) for each, which waits for the disk. */
 const maxSingleSyncs = 32
+/** A name below a longer path can exceed PATH_MAX. */
+const maxSyncedPathBytes = 3_800
 
 /**
  * Creates or replaces a file: writes it beside the target, syncs it, renames it and syncs the folder. An existing file
@@ -134,11 +136,12 @@ async function overwrite(path: string, bytes: Uint8Array): Promise<void> {
   await file.sync()
 }
 
-/** Returns a folder with all files and folders below it; null: there are more than {@link maxSingleSyncs}. */
+/** Returns a folder with all files and folders below it; null: there are more than {@link maxSingleSyncs}, or long paths. */
 async function listFewEntries(root: string): Promise<string[] | null> {
   const folders = [root]
   const files: string[] = []
   for (const folder of folders) {
+    if (Buffer.byteLength(folder) > maxSyncedPathBytes) return null
     for (const entry of await readdir(folder, { withFileTypes: true })) {
       if (entry.isDirectory()) folders.push(join(folder, entry.name))
       else if (entry.isFile()) files.push(join(folder, entry.name))

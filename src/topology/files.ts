@@ -1,7 +1,7 @@
 /** Reads the files, folders and scripts of a topology. */
 import { posix } from 'node:path'
 import { sameBytes } from '#core/base/cbor.ts'
-import { errorData, reasonOf } from '#core/base/errors.ts'
+import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { clickPath, firewallPath, frrPath, servicePaths } from '#core/routing/config-paths.ts'
 import { contentAt, withUnixLines } from '#core/spec/line-ends.ts'
 import type { EntityFile, SharedFolder, TopologyEntity } from '#core/spec/spec.ts'
@@ -372,7 +372,9 @@ export class LocalFiles {
       throw this.#source.errorAt(
         at,
         `${local} cannot be read: ${reasonOf(error)}`,
-        'paths are relative to the topology file; to write the content itself, begin it with `|` and a new line'
+        error instanceof ViolinError && error.code === 'refused'
+          ? error.remedy
+          : 'paths are relative to the topology file; to write the content itself, begin it with `|` and a new line'
       )
     }
   }

@@ -84,18 +84,18 @@ describe('an archive is unpacked', () => {
         await writeFile(join(source, 'empty'), '')
         await chmod(join(source, 'odd'), 0o4751)
         await link(join(source, 'odd'), join(source, 'same'))
-        await symlink('../outside', join(source, 'away'))
+        await symlink('../odd', join(source, 'sub', 'near'))
         await chmod(join(source, 'sub'), 0o555)
         const archive = execFileSync(tool, [...args, '-C', source, '-cf', '-', '.'], {
           stdio: ['ignore', 'pipe', 'inherit']
         })
-        assert.equal(await unpack(pieces(archive, 700), target), 0)
+        assert.deepEqual(await unpack(pieces(archive, 700), target), { special: 0, links: [] })
         assert.equal(await readFile(join(target, 'sub', long, 'file'), 'utf8'), 'deep')
         assert.deepEqual(await readFile(join(target, 'same')), Buffer.alloc(1000, 7))
         assert.equal((await stat(join(target, 'odd'))).mode & 0o7777, 0o751)
         assert.equal((await stat(join(target, 'sub'))).mode & 0o777, 0o555)
         assert.equal((await stat(join(target, 'empty'))).size, 0)
-        assert.equal(await readlink(join(target, 'away')), '../outside')
+        assert.equal(await readlink(join(target, 'sub', 'near')), '../odd')
         await chmod(join(target, 'sub'), 0o755)
       }
     )
@@ -103,7 +103,7 @@ describe('an archive is unpacked', () => {
 
   it('without devices and pipes, which it counts', async () => {
     const archive = Buffer.concat([entry('dev', '4'), entry('pipe', '6'), entry('file', '0', 'x'), end])
-    assert.equal(await unpack(pieces(archive, 512), target), 2)
+    assert.equal((await unpack(pieces(archive, 512), target)).special, 2)
     assert.deepEqual(await readdir(target), ['file'])
   })
 })
@@ -113,15 +113,24 @@ describe('an archive cannot leave its folder', () => {
     ['by a path upwards', entry('../evil', '0', 'x')],
     ['by a path upwards in the middle', entry('a/../../evil', '0', 'x')],
     ['by a hard link to a file outside', entry('evil', '1', '', '../../etc/passwd')],
-    ['by a path through a link to a folder', entry('a', '2', '', '..'), entry('a/evil', '0', 'x')],
-    ['by a link through a link', entry('a', '2', '', '..'), entry('a/evil', '2', '', '/etc/passwd')],
-    ['by a link in the place of a file', entry('a', '0', 'x'), entry('a', '2', '', '/etc/passwd')]
+    ['by a path through a link to a folder', entry('a', '2', '', '.'), entry('a/evil', '0', 'x')],
+    ['by a link through a link', entry('a', '2', '', '.'), entry('a/evil', '2', '', '..')],
+    ['by a hard link to a link', entry('a/up', '2', '', '..'), entry('evil', '1', '', 'a/up')],
+    ['by a link in the place of a file', entry('a', '0', 'x'), entry('a', '2', '', 'b')]
   ] as const) {
     it(what, async () => {
       await assert.rejects(unpack(pieces(Buffer.concat([...parts, end]), 512), target))
       assert.deepEqual(await readdir(folder), ['target'])
     })
   }
+
+  it('by links, which are skipped', async () => {
+    const targets = { 'd/top': '..', absolute: '/etc/passwd', 'd/above': '../../x', chained: 'd/top/../x' }
+    const links = Object.entries(targets).map(([name, to]) => entry(name, '2', '', to))
+    const skipped = await unpack(pieces(Buffer.concat([...links, end]), 512), target)
+    assert.deepEqual([await readdir(target), await readdir(join(target, 'd'))], [['d'], ['top']])
+    assert.deepEqual(skipped.links, ['absolute', 'd/above', 'chained'])
+  })
 
   it('by an absolute path, which becomes relative', async () => {
     await unpack(pieces(Buffer.concat([entry('/evil', '0', 'x'), end]), 512), target)

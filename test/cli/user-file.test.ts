@@ -1,9 +1,17 @@
 import assert from 'node:assert/strict'
-import { mkdtempDisposableSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  mkdtempDisposableSync,
+  realpathSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
+import { readTopology, readTopologyPaths } from '#cli/input/topology-file.ts'
 import { listLocal } from '../../src/cli/base/user-file.ts'
 
 test('a folder above the limit of files is refused before any of them is read', () => {
@@ -16,3 +24,36 @@ test('a folder above the limit of files is refused before any of them is read', 
   writeFileSync(join(folder.path, 'c'), 'x')
   assert.throws(() => listLocal(folder.path), /its files together are larger than/)
 })
+
+/** Returns a topology file with these `files:`. Its folder `site` has the link `note` to `target`. */
+function withLink(root: string, target: string, files: string): string {
+  mkdirSync(join(root, 'lab/site'), { recursive: true })
+  writeFileSync(join(root, 'secret'), 'of the host')
+  writeFileSync(join(root, 'lab/common'), 'of the topology')
+  symlinkSync(target, join(root, 'lab/site/note'))
+  const file = join(root, 'lab/web.violin.yaml')
+  writeFileSync(file, `name: web\nlans: { l: {} }\nhosts:\n  a: { lan: l, files: { ${files} } }\n`)
+  return file
+}
+
+test("`apply` and `save` refuse a link in a folder that leaves the topology's folder", async () => {
+  using root = mkdtempDisposableSync(join(tmpdir(), 'violin-files-'))
+  const file = withLink(root.path, '../../secret', '/site: site')
+  const refusal = { message: /site\/note cannot be read: it is a link out of/, remedy: /name its target/ }
+  await assert.rejects(readTopology(file), refusal)
+  assert.throws(() => readTopologyPaths(file, new Map()), refusal)
+})
+
+for (const [what, target, files, content] of [
+  ['a link inside the folder', '../common', '/site: site', 'of the topology'],
+  ['a link that the topology names', '../../secret', '/site/note: site/note', 'of the host'],
+  ['the named target of a link', '../../secret', '/site: site, /site/note: ../secret', 'of the host']
+] as const)
+  test(`${what} is read, and reported if it is outside`, async () => {
+    using root = mkdtempDisposableSync(join(tmpdir(), 'violin-files-'))
+    const outside: string[] = []
+    const onOutside = (path: string): number => outside.push(path)
+    const { entities } = await readTopology(withLink(root.path, target, files), undefined, { onOutside })
+    assert.equal(Buffer.from(entities[0]?.files[0]?.data ?? []).toString(), content)
+    assert.deepEqual(outside, content === 'of the host' ? [realpathSync(join(root.path, 'secret'))] : [])
+  })

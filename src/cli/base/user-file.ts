@@ -1,11 +1,22 @@
 /** Reads and writes the files that users name in commands. */
 import { randomBytes } from 'node:crypto'
-import { constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fstatSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  type Stats,
+  statSync
+} from 'node:fs'
 import { access, rm } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { maxFileCount, maxFilesBytes } from '#core/spec/stored-files.ts'
 import { makeFolder, renameDurably, replaceFile } from '#process/durable.ts'
+import { ignoring, TreeFolder } from '#process/trees/tree.ts'
 import type { LocalFile } from '#topology/files.ts'
 
 /** Maximum size of a file to read, bytes. */
@@ -24,28 +35,57 @@ export function readFileAt(path: string, remedy: string, maxBytes: number = maxR
 
 /** Reads a regular file of at most `maxBytes`. */
 export function readLocal(path: string, maxBytes: number = maxReadBytes): LocalFile {
-  const info = statSync(path)
+  return readChecked(path, statSync(path), maxBytes)
+}
+
+/** As {@link readLocal}, for a file that the user has not named. Null: a link leads out of all of these folders. */
+export function readInside(path: string, folders: readonly string[], maxBytes: number): LocalFile | null {
+  const real = realpathSync(path)
+  const inside = folders.map((folder) => realpathSync(folder)).find((folder) => isBelow(real, folder))
+  if (inside === undefined) return null
+  using root = TreeFolder.root(inside)
+  using parent = root.below(dirname(relative(inside, real)))
+  const fd = parent.openFile(basename(real), constants.O_RDONLY)
+  try {
+    return readChecked(fd, fstatSync(fd), maxBytes)
+  } finally {
+    closeSync(fd)
+  }
+}
+
+/** Returns whether a path is the folder or below it. Both are without links. */
+export function isBelow(path: string, folder: string): boolean {
+  return relative(folder, path).split('/')[0] !== '..'
+}
+
+function readChecked(file: string | number, info: Stats, maxBytes: number): LocalFile {
   if (!info.isFile()) throw new Error('not a regular file')
   if (info.size > maxBytes) throw new Error(`larger than ${maxBytes} bytes`)
-  return { data: readFileSync(path), mode: (info.mode & 0o111) === 0 ? 0o644 : 0o755 }
+  return { data: readFileSync(file), mode: (info.mode & 0o111) === 0 ? 0o644 : 0o755 }
 }
 
 /** Returns the paths of the files below a folder, without `.git`; null: it is no folder. Links to folders are not followed. */
 export function listLocal(root: string): string[] | null {
   if (statSync(root, { throwIfNoEntry: false })?.isDirectory() !== true) return null
   const paths: string[] = []
-  const walk = (folder: string): void => {
-    for (const entry of readdirSync(join(root, folder), { withFileTypes: true })) {
+  let bytes = 0
+  const walk = (folder: TreeFolder, path: string): void => {
+    for (const entry of readdirSync(folder.path, { withFileTypes: true })) {
       if (entry.name === '.git') continue
-      if (entry.isDirectory()) walk(join(folder, entry.name))
-      else if (paths.push(join(folder, entry.name)) > maxFileCount)
+      if (entry.isDirectory()) {
+        using below = folder.child(entry.name)
+        walk(below, join(path, entry.name))
+        continue
+      }
+      if (paths.push(join(path, entry.name)) > maxFileCount)
         throw new Error(`more than ${maxFileCount} files`)
+      // Only the size comes through a link. `readInside` decides about the content.
+      bytes += ignoring(['ENOENT'], () => statSync(folder.pathOf(entry.name)))?.size ?? 0
     }
   }
-  walk('')
-  const sizes = paths.map((path) => statSync(join(root, path), { throwIfNoEntry: false })?.size ?? 0)
-  if (sizes.reduce((sum, size) => sum + size, 0) > maxFilesBytes)
-    throw new Error(`its files together are larger than ${maxFilesBytes} bytes`)
+  using top = TreeFolder.root(root)
+  walk(top, '')
+  if (bytes > maxFilesBytes) throw new Error(`its files together are larger than ${maxFilesBytes} bytes`)
   return paths.toSorted()
 }
 

@@ -1,5 +1,5 @@
 /** Finds and reads the topology file of `apply`, `plan` and `run`. */
-import { existsSync, readdirSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import { tinyImage } from '#core/spec/image.ts'
@@ -31,7 +31,7 @@ import { type ExecPlaces, reportNotes } from './import-notes.ts'
 import { findImages, type GetImages } from './lab-images.ts'
 import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
 import { issueCertificates } from '../lab-folder/certificates.ts'
-import { listLocal, maxReadBytes, readFileAt, readLocal } from '../base/user-file.ts'
+import { isBelow, listLocal, maxReadBytes, readFileAt, readInside, readLocal } from '../base/user-file.ts'
 
 /** Name of standard input in messages. */
 const inputName = 'standard input'
@@ -62,6 +62,8 @@ export interface InlineTopology {
   readonly folder: string
 }
 
+type OnOutside = (path: string) => void
+
 /** Settings that replace those of the file. */
 export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' | 'keep'> {
   /** Pulls a container image that this host does not have; absent: the topology is refused. */
@@ -78,6 +80,8 @@ export interface ReadOptions extends Pick<ParseOptions, 'variables' | 'driver' |
   readonly followLab?: (next: Topology, lab: ForeignLab) => Promise<Topology>
   /** Writes the certificates of a lab to its folder; absent: nothing is written. */
   readonly issuesCertificates?: true
+  /** Gets the real path of each file from outside the folder of the topology file. */
+  readonly onOutside?: OnOutside
   /** Replaces the name in the file. */
   readonly name?: string | undefined
 }
@@ -97,16 +101,17 @@ export async function readTopology(
     onLab,
     followLab,
     issuesCertificates,
+    onOutside,
     name,
     ...settings
   }: ReadOptions = {}
 ): Promise<Topology> {
   const opened =
     typeof file === 'object'
-      ? { text: file.text, file: file.file, ...readBeside(file.folder) }
+      ? { text: file.text, file: file.file, ...readBeside(file.folder, onOutside) }
       : file === '-'
-        ? openInput(await readInput())
-        : openTopology(file ?? findTopologyFile('.'), labRoot)
+        ? openInput(await readInput(), onOutside)
+        : openTopology(file ?? findTopologyFile('.'), labRoot, onOutside)
   const parse = async ({ text, ...source }: TopologyText): Promise<Topology> =>
     service === undefined
       ? parseTopology(text, { ...source, ...settings })
@@ -223,21 +228,27 @@ function withNeededMemory(entities: readonly TopologyEntity[], rows: readonly Im
   })
 }
 
-function openTopology(source: string, labRoot: string | undefined): TopologyText | OpenedLab {
+function openTopology(
+  source: string,
+  labRoot: string | undefined,
+  onOutside?: OnOutside
+): TopologyText | OpenedLab {
   const isFolder = existsSync(source) && statSync(source).isDirectory()
   if (isFolder && topologyFilesIn(source).length === 0) return importLab(source, labRoot)
   const file = isFolder ? findTopologyFile(source) : source
   if (isNamedAsLab(file)) return importLab(file, labRoot)
   const text = readText(file)
-  return isContainerlab(file, text) ? importLab(file, labRoot) : { text, file, ...readBeside(dirname(file)) }
+  return isContainerlab(file, text)
+    ? importLab(file, labRoot)
+    : { text, file, ...readBeside(dirname(file), onOutside) }
 }
 
 /** Returns the topology or lab of standard input, whose files are in this folder. */
-function openInput(data: Uint8Array): TopologyText | OpenedLab {
+function openInput(data: Uint8Array, onOutside?: OnOutside): TopologyText | OpenedLab {
   const notes = new Notes()
   const lab = readLabInput(data, inputName, notes)
   if (lab !== null) return { lab, source: inputName, notes }
-  return { text: decodeText(data, inputName), file: inputName, ...readBeside('.') }
+  return { text: decodeText(data, inputName), file: inputName, ...readBeside('.', onOutside) }
 }
 
 function importLab(source: string, labRoot: string | undefined): OpenedLab {
@@ -258,18 +269,43 @@ function convertLab(
   }
 }
 
-/** Reads each file once, because a topology is parsed again after its images are known. */
-export function readBeside(folder: string): Required<Omit<FileAccess, 'onFiles'>> {
+/**
+ * Reads each file once, because a topology is parsed again after its images are known. A path that the topology names may
+ * lead anywhere. A link that is only found in a folder may come from a guest, and must stay in that folder or in `folder`.
+ */
+export function readBeside(folder: string, onOutside?: OnOutside): Required<Omit<FileAccess, 'onFiles'>> {
   const files = new Map<string, LocalFile>()
-  const readFile: ReadFile = (local) => {
-    const path = resolve(folder, local)
-    const file = files.get(path) ?? readLocal(path, maxFilesBytes)
-    files.set(path, file)
+  /** The folder in which each file was found. */
+  const found = new Map<string, string>()
+  const read = (path: string): LocalFile => {
+    const listed = found.get(path)
+    const file =
+      listed === undefined
+        ? readLocal(path, maxFilesBytes)
+        : readInside(path, [listed, folder], maxFilesBytes)
+    if (file === null)
+      throw new ViolinError(
+        'refused',
+        "it is a link out of the topology's folder",
+        'remove it; if you made it, name its target in `files:`, or copy that'
+      )
+    if (onOutside !== undefined && !isBelow(realpathSync(path), realpathSync(folder)))
+      onOutside(realpathSync(path))
     return file
   }
   return {
-    readFile,
-    listFolder: (local) => listLocal(resolve(folder, local)),
+    readFile: (local) => {
+      const path = resolve(folder, local)
+      const file = files.get(path) ?? read(path)
+      files.set(path, file)
+      return file
+    },
+    listFolder: (local) => {
+      const listed = resolve(folder, local)
+      const paths = listLocal(listed)
+      for (const path of paths ?? []) found.set(join(listed, path), listed)
+      return paths
+    },
     statFile: (local) => ({ path: resolve(folder, local), bytes: statSync(resolve(folder, local)).size })
   }
 }

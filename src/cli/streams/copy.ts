@@ -1,15 +1,17 @@
 /** Copies files and folders to and from an entity, through sessions. */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { type FileHandle, lstat, mkdtemp, open, rm, stat, writeFile } from 'node:fs/promises'
+import { type FileHandle, lstat, mkdtemp, open, stat, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { PassThrough, type Readable, Writable } from 'node:stream'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
+import { listFirst } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
 import type { Service } from '#api/contract.ts'
 import { placeFolder, replaceFile } from '#process/durable.ts'
 import { programPath } from '#process/programs.ts'
 import { spawn } from '#process/spawn.ts'
+import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { cannotWrite } from '../base/user-file.ts'
 import { runSession } from './session.ts'
 import { unpack } from './unpack.ts'
@@ -20,7 +22,7 @@ const quotedLength = 500
 export interface CopyOptions {
   /** Called with the number of bytes of each transfer. */
   readonly onTransfer?: (bytes: number) => void
-  /** Called if devices or pipes are skipped. */
+  /** Called if devices, pipes or links are skipped. */
   readonly onWarning?: (text: string) => void
   /** Gets the messages of `tar` and the entity's programs; absent: an error quotes them. */
   readonly errors?: Writable
@@ -169,10 +171,13 @@ async function copyFolderOut(service: Service, source: Remote, target: string): 
         archive.end()
       )
     ])
-    if (skipped > 0) source.onWarning?.(`skipped ${skipped} devices or pipes`)
+    if (skipped.special > 0) source.onWarning?.(`skipped ${skipped.special} devices or pipes`)
+    const links = skipped.links.map((path) => printable(path, quotedLength))
+    if (links.length > 0)
+      source.onWarning?.(`skipped links that lead out of the folder: ${listFirst(links, 3)}`)
     await placeFolder(part, target)
   } catch (error: unknown) {
-    await rm(part, { recursive: true, force: true })
+    await removeGuestFiles(part)
     throw error
   }
 }

@@ -19,7 +19,7 @@ export const cp: Command<Context> = buildCommand<NoFlags, [from: string, to: str
   docs: {
     brief: 'Copy files and folders to or from an entity',
     fullDescription:
-      'Copies with modes, in either direction: `violin cp FILE NAME/ENTITY:PATH`. An existing file is replaced. Write ./a:b for a local file with a colon in its name.'
+      'Copies with modes, in either direction: `violin cp FILE NAME/ENTITY:PATH`. An existing file is replaced. A folder from an entity arrives without the links that lead out of it. Write ./a:b for a local file with a colon in its name.'
   },
   parameters: {
     flags: {},

@@ -1,7 +1,7 @@
 import { buildCommand, type Command } from '@stricli/core'
 import { ViolinError } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
-import { print, printJson, reportLine, styled } from '#terminal/print.ts'
+import { print, printJson, printLine, reportLine, styled } from '#terminal/print.ts'
 import type { Context } from '../base/context.ts'
 import { formatPlan, formatWiring, isNew } from '../base/plan-text.ts'
 import { readTopology } from '../input/topology-file.ts'
@@ -35,15 +35,21 @@ export const plan: Command<Context> = buildCommand<
     positional: fileArgument
   },
   async func({ json, update, name, labRoot, local, ...settings }, file) {
+    const outside = new Set<string>()
     const topology = await readTopology(file, this.service, {
       ...topologySettings(settings),
       name,
       labRoot,
+      onOutside: (path) => outside.add(path),
       followLab: (next, lab) => withRunningLab(this.service, next, lab, false)
     })
     const planned = await this.service.plan(await planRequest(this.service, topology, { local, update }))
-    if (json === true) printJson(planned)
+    if (json === true) printJson(outside.size === 0 ? planned : { ...planned, outsideFiles: [...outside] })
     else print(styled(formatPlan(planned), isNew(planned) ? formatWiring(topology) : ''))
+    if (json !== true && outside.size > 0) {
+      printLine("\nFiles from outside the topology's folder:")
+      for (const path of outside) printLine(`  ${printable(path, 4_096)}`)
+    }
     const clash = describeClash(planned)
     if (json !== true && clash !== null)
       reportLine(printable(`${clash}; at a terminal, \`apply\` asks before it replaces it`))

@@ -1,4 +1,4 @@
-import { existsSync, rmSync, statSync } from 'node:fs'
+import { lstatSync, rmSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
@@ -275,7 +275,9 @@ async function saveGeneratedFrr(
     if (text === null || isSameFrrConfig(text, generated.text)) continue
     // Another topology in the folder can have a router of the same name.
     let local = `${entity}.frr.conf`
-    for (let copy = 2; existsSync(join(dirname(file), local)); copy++) local = `${entity}.${copy}.frr.conf`
+    // A link that leads nowhere takes the name, too.
+    for (let copy = 2; lstatSync(join(dirname(file), local), { throwIfNoEntry: false }); copy++)
+      local = `${entity}.${copy}.frr.conf`
     const yaml = withFrrFile(decodeText(readFileAt(file, 'choose its folder'), file), entity, local)
     if (yaml === null) {
       skipped.push(`the FRR configuration of ${entity}: ${file} does not list it under \`routers:\``)
