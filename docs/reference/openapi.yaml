@@ -871,6 +871,8 @@ paths:
                   type: string
                   minLength: 1
                   maxLength: 256
+                withOwnLab:
+                  type: boolean
               required:
                 - name
               additionalProperties: false
@@ -4663,6 +4665,19 @@ components:
           type: string
           minLength: 1
           maxLength: 4096
+        ownLab:
+          type: object
+          properties:
+            folder:
+              type: string
+            sources:
+              type: array
+              items:
+                type: string
+          required:
+            - folder
+            - sources
+          additionalProperties: false
         checks:
           $ref: "#/components/schemas/Checks"
         among:

@@ -176,7 +176,11 @@ export interface Service extends DeviceService {
     readonly timeoutMs: number
   }): AsyncIterable<Progress>
   /** Returns the topology of a VIOLIN of this host's owner. Applied unchanged, it changes nothing. */
-  topology(request: { readonly name: string }): Promise<Topology>
+  topology(request: {
+    readonly name: string
+    /** Permits the field `ownLab` in the result, which clients of release 0.3.0 reject. */
+    readonly withOwnLab?: boolean
+  }): Promise<Topology>
   /** Lists the VIOLINs that this host knows. */
   list(request: Record<string, never>): Promise<readonly ListRow[]>
   /** Shows a VIOLIN. With `here`, throws if this host knows no entities of the VIOLIN; the remedy names its hosts. */

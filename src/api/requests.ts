@@ -155,6 +155,7 @@ export const topology: z.ZodType<Topology> = z.strictObject({
   name,
   ...topologyParts,
   labFolder: z.string().min(1).max(4_096).exactOptional(),
+  ownLab: z.strictObject({ folder: z.string(), sources: z.array(z.string()) }).exactOptional(),
   checks: checks.exactOptional(),
   among: z.array(name).min(1).max(10_000).exactOptional(),
   fileIndex: contentHash.exactOptional(),
@@ -212,7 +213,9 @@ export const requests: { readonly [M in Method]: z.ZodType<Request<M>> } = {
   }),
   plan: z.strictObject({ topology, update } satisfies Shape<Request<'plan'>>),
   apply: z.strictObject({ topology, update, wait: z.boolean(), timeoutMs } satisfies Shape<Request<'apply'>>),
-  topology: z.strictObject({ name } satisfies Shape<Request<'topology'>>),
+  topology: z.strictObject({ name, withOwnLab: z.boolean().exactOptional() } satisfies Shape<
+    Request<'topology'>
+  >),
   list: noFields,
   show: z.strictObject({ name, here: z.boolean().exactOptional() } satisfies Shape<Request<'show'>>),
   watch: z.strictObject({ name } satisfies Shape<Request<'watch'>>),

@@ -147,7 +147,7 @@ function methodsOf(parts: ServiceParts): Service {
     putFiles: (request) => parts.images.topologyFiles.put(request.parts).then(() => ({})),
     plan: ({ topology, update }) => changes.plan(topology, update),
     apply: ({ topology, wait, timeoutMs, update }) => changes.apply(topology, wait, timeoutMs, update),
-    topology: ({ name }) => Promise.resolve(localTopology(parts, name)),
+    topology: ({ name, withOwnLab = false }) => localTopology(parts, name, withOwnLab),
     list: () => violins.list(),
     show: ({ name, here = false }) => (here ? violins.show(name) : show(parts, name)),
     watch: ({ name }) => watchViolin(parts, name),
@@ -246,14 +246,15 @@ function exitMethods(
 }
 
 /** Returns a topology with the parts that only this host stores. */
-function localTopology({ violins, changes }: ServiceParts, name: string): Topology {
+async function localTopology(
+  { violins, changes }: ServiceParts,
+  name: string,
+  withOwnLab: boolean
+): Promise<Topology> {
   const { id } = violins.find(name)
-  const [checks, labFolder] = [changes.checksOf(id), changes.labFolderOf(id)]
-  return {
-    ...violins.topology(name),
-    ...(checks.length === 0 ? {} : { checks }),
-    ...(labFolder === undefined ? {} : { labFolder })
-  }
+  const [topology, checks] = [violins.topology(name), changes.checksOf(id)]
+  const lab = await changes.labs.fieldsOf(id, topology, withOwnLab)
+  return { ...topology, ...(checks.length === 0 ? {} : { checks }), ...lab }
 }
 
 function settingsMethods(

@@ -81,6 +81,6 @@ test('invalid settings and a link to another folder are notes, and nothing is wr
   assert.deepEqual(readdirSync(folder), ['x.clab.yml'])
   mkdirSync(join(work, 'other'))
   symlinkSync(join(work, 'other'), join(folder, 'clab-x'))
-  assert.match(issue(folder), /clab-x is not a folder/)
+  assert.match(issue(folder), /clab-x\S* is not a folder/)
   assert.deepEqual(readdirSync(join(work, 'other')), [])
 })

@@ -10,21 +10,21 @@ import {
   ftruncateSync,
   futimesSync,
   lstatSync,
+  lutimesSync,
   mkdirSync,
-  openSync,
   readdirSync,
   readFileSync,
   renameSync,
   rmdirSync,
-  rmSync,
   type Stats,
   statSync,
-  utimesSync,
+  unlinkSync,
   writeFileSync
 } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { reasonOf } from '#core/base/errors.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
+import { codeOf, ignoring, TreeFolder } from '#process/trees/tree.ts'
 import { asideFolder, maxLabEntries, ownPrefix } from '#topology/import/startup/lab-paths.ts'
 import {
   type Entries,
@@ -76,22 +76,22 @@ export class LocalFolder {
     this.#asideName = `${new Date().toISOString().replaceAll(':', '')}-${randomBytes(2).toString('hex')}`
     const entries = new Map<string, Entry>()
     const skipped: string[] = []
-    const namesIn = (folder: string): string[] | null => {
+    const attempt = <T>(path: string, work: () => T): T | null => {
       try {
-        // This also fails without the permission to search the folder.
-        return readdirSync(`${this.fileOf(folder)}/.`)
+        return work()
       } catch (error: unknown) {
-        if (folder === '') throw error
-        skipped.push(`${this.fileOf(folder)}: ${reasonOf(error)}`)
+        skipped.push(`${this.fileOf(path)}: ${reasonOf(error)}`)
         return null
       }
     }
-    const walk = (folder: string, names: readonly string[] | null): void => {
-      for (const name of names ?? []) {
-        const path = `${folder}/${name}`
-        const info = isOwnFile(path) ? undefined : lstatSync(this.fileOf(path), { throwIfNoEntry: false })
+    const walk = (folder: TreeFolder, above: string, names: readonly string[]): void => {
+      for (const name of names) {
+        const path = `${above}/${name}`
+        const info = isOwnFile(path) ? undefined : lstatSync(folder.pathOf(name), { throwIfNoEntry: false })
         if (info === undefined) continue
-        const below = info.isDirectory() && isCopied(path) ? namesIn(path) : null
+        using child = info.isDirectory() && isCopied(path) ? attempt(path, () => folder.child(name)) : null
+        // This also fails without the permission to search the folder.
+        const below = child === null ? null : attempt(path, () => readdirSync(child.path))
         const { mode, size, mtimeMs } = info
         entries.set(path, {
           version: below === null ? null : folderVersion,
@@ -101,11 +101,12 @@ export class LocalFolder {
           modified: Math.floor(mtimeMs / 1_000)
         })
         if (entries.size > maxLabEntries) throw new Error(`it has more than ${maxLabEntries} files`)
-        walk(path, below)
+        if (child !== null) walk(child, path, below ?? [])
       }
     }
     this.#asOwner(() => {
-      if (this.#hasFolders(`${this.#source}/`, false)) walk('', namesIn(''))
+      using top = this.#open(this.#source, false)
+      if (top !== null) walk(top, '', readdirSync(top.path))
     })
     const tooLarge = oversized(entries)
     for (const [path, entry] of entries) {
@@ -132,9 +133,11 @@ export class LocalFolder {
     old: Entry | undefined,
     isConflict: boolean
   ): void {
-    const [file, below] = [this.fileOf(path), this.#source + path]
     this.#asOwner(() => {
-      this.#hasFolders(below, content !== 'none')
+      using folder = this.#open(dirname(this.#source + path), content !== 'none')
+      if (folder === null && old === undefined) return
+      if (folder === null) throw new Error('it changed meanwhile')
+      const file = folder.pathOf(basename(path))
       const now = lstatSync(file, { throwIfNoEntry: false })
       const isFolder = now?.isDirectory() === true
       if (isFolder && content === 'folder') return
@@ -143,11 +146,14 @@ export class LocalFolder {
       const isKept = isConflict || this.#written.get(path) !== old?.version
       const remove = (): void => {
         if (isFolder) rmdirSync(file)
-        else if (now !== undefined && isKept) renameSync(file, this.#asideOf(path, now.size))
-        else if (typeof content === 'string') rmSync(file, { force: true })
+        else if (now !== undefined && isKept) {
+          using aside = this.#open(dirname(this.#asideOf(path, now.size)), true) as TreeFolder
+          renameSync(file, aside.pathOf(basename(path)))
+        } else if (typeof content === 'string') ignoring(['ENOENT'], () => unlinkSync(file))
       }
       if (typeof content === 'string') remove()
-      else if (now === undefined || !this.#append(path, content, now)) place(file, content, remove)
+      else if (now === undefined || !this.#append(path, content, now))
+        place(folder, basename(path), content, remove)
       else if (isKept) return
       if (content === 'folder') mkdirSync(file)
       if (typeof content === 'string') this.#written.delete(path)
@@ -159,8 +165,9 @@ export class LocalFolder {
   setAside(path: string, content: GuestFile): string {
     return this.#asOwner(() => {
       const aside = this.#asideOf(path, content.data.length)
-      place(aside, content, () => undefined)
-      return aside
+      using folder = this.#open(dirname(aside), true) as TreeFolder
+      place(folder, basename(path), content, () => undefined)
+      return join(this.#lab, aside)
     })
   }
 
@@ -193,7 +200,9 @@ export class LocalFolder {
 
   #withFile<T>(path: string, flags: number, work: (fd: number) => T): T {
     return this.#asOwner(() => {
-      const fd = openSync(this.fileOf(path), flags | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+      using folder = this.#open(dirname(this.#source + path), false)
+      if (folder === null) throw new Error('its folder is gone')
+      const fd = folder.openFile(basename(path), flags)
       try {
         if (!fstatSync(fd).isFile()) throw new Error('it is not a plain file')
         return work(fd)
@@ -203,28 +212,24 @@ export class LocalFolder {
     })
   }
 
+  /** Returns the path in the lab for a version that is moved aside. */
   #asideOf(path: string, bytes: number): string {
     const total = this.#asideBytes + Math.max(bytes, minAsideBytes)
     if (total > maxAsideBytes) throw new Error(`${asideFolder} grew by ${maxAsideBytes / 2 ** 20} MiB`)
     this.#asideBytes = total
-    const aside = `${asideFolder}/${this.#asideName}/${this.#source}${path}`
-    this.#hasFolders(aside, true)
-    return join(this.#lab, aside)
+    return `${asideFolder}/${this.#asideName}/${this.#source}${path}`
   }
 
-  /** Returns whether the folders above a path in the lab exist, after creating them if `creates`. Throws for a link. */
-  #hasFolders(path: string, creates: boolean): boolean {
+  /** Opens a folder in the lab, after creating it if `creates`; null: it does not exist. Throws for a link. */
+  #open(path: string, creates: boolean): TreeFolder | null {
     // A lab that was moved must not look like an empty one.
-    statSync(this.#lab)
-    let folder = this.#lab
-    for (const step of path.split('/').slice(0, -1)) {
-      folder = join(folder, step)
-      const info = lstatSync(folder, { throwIfNoEntry: false })
-      if (info === undefined && !creates) return false
-      if (info === undefined) mkdirSync(folder)
-      else if (!info.isDirectory()) throw new Error(`${folder} is not a folder`)
+    using lab = TreeFolder.root(this.#lab)
+    try {
+      return ignoring(creates ? [] : ['ENOENT'], () => lab.below(path, creates))
+    } catch (error: unknown) {
+      if (codeOf(error) !== 'ENOTDIR') throw error
+      throw new Error(`${join(this.#lab, path)} is not a folder, or is below a link`, { cause: error })
     }
-    return true
   }
 
   /** The ids apply to the whole process, so `work` must not wait. */
@@ -254,14 +259,19 @@ function timeOf(modified: number): number {
 }
 
 /** Writes a file, and calls `remove` for its former version. A full disk leaves that version in its place. */
-function place(file: string, { data, mode, modified }: GuestFile, remove: () => void): void {
-  const temporary = join(dirname(file), `${ownPrefix}${randomBytes(6).toString('hex')}`)
+function place(
+  folder: TreeFolder,
+  name: string,
+  { data, mode, modified }: GuestFile,
+  remove: () => void
+): void {
+  const temporary = folder.pathOf(`${ownPrefix}${randomBytes(6).toString('hex')}`)
   try {
     writeFileSync(temporary, data, { flag: 'wx', mode: (mode & 0o777 & ~0o022) | 0o600 })
-    utimesSync(temporary, timeOf(modified), timeOf(modified))
+    lutimesSync(temporary, timeOf(modified), timeOf(modified))
     remove()
-    renameSync(temporary, file)
+    renameSync(temporary, folder.pathOf(name))
   } finally {
-    rmSync(temporary, { force: true })
+    ignoring(['ENOENT'], () => unlinkSync(temporary))
   }
 }

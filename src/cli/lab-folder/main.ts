@@ -1,5 +1,5 @@
 /**
- * Keeps the shared folders of a lab in sync with its folder: `lab-folder SOCKET VIOLIN LAB-FOLDER`. It runs as the user
+ * Keeps the shared folders of a lab in sync with its folder: `lab-folder SOCKET VIOLIN LAB-FOLDER [wait]`. It runs as the user
  * who applied the lab, and ends with the VIOLIN. `violin save` makes the same pass, and reports what fails.
  */
 import { createHash } from 'node:crypto'
@@ -11,13 +11,15 @@ import { connectApi } from '#api/client.ts'
 import { errorData } from '#core/base/errors.ts'
 import { runProgram } from '#process/program.ts'
 import { FolderSync } from './folder-sync.ts'
-import { RunningLab } from './running-lab.ts'
+import { readRunning, RunningLab } from './running-lab.ts'
 
 /** A pause is as long as its pass, within these limits, so a large capture that grows leaves time for other work. */
 const minPauseMs = 1_000
 const maxPauseMs = 10_000
 /** Time for which it waits for a daemon that does not answer. */
 const maxDaemonWaitMs = 3_600_000
+/** Time for which `wait` waits for a process of release 0.3.0. That ends after its pause if a co-owner has bound a folder. */
+const maxTakeoverMs = 30_000
 
 /** Returns whether no other process has these arguments. The kernel releases the name when a process ends. */
 function isOnlyOne(args: readonly string[]): Promise<boolean> {
@@ -41,7 +43,7 @@ async function follow(socket: string, violin: string, lab: string): Promise<void
   ) {
     const beganMs = performance.now()
     try {
-      const running = new RunningLab(service, violin, await service.topology({ name: violin }))
+      const running = new RunningLab(service, violin, await readRunning(service, violin))
       answeredMs = performance.now()
       if (running.folder !== lab || !running.hasFolders) return
       await running.save(sync)
@@ -53,7 +55,12 @@ async function follow(socket: string, violin: string, lab: string): Promise<void
 }
 
 runProgram(async () => {
-  const [socket = '', violin = '', lab = ''] = process.argv.slice(2)
-  if (await isOnlyOne([socket, violin, lab])) await follow(socket, violin, lab)
+  const [socket = '', violin = '', lab = '', wait] = process.argv.slice(2)
+  const endMs = performance.now() + (wait === undefined ? 0 : maxTakeoverMs)
+  while (!(await isOnlyOne([socket, violin, lab]))) {
+    if (performance.now() >= endMs) return 0
+    await setTimeout(minPauseMs)
+  }
+  await follow(socket, violin, lab)
   return 0
 })

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { Writable } from 'node:stream'
 import type { Service } from '#api/contract.ts'
 import type { Progress, ShowEntity } from '#api/results.ts'
-import { reasonOf } from '#core/base/errors.ts'
+import { errorData, reasonOf } from '#core/base/errors.ts'
 import { printable } from '#core/base/printable.ts'
 import { labMarkPrefix } from '#core/run/shared-folders.ts'
 import type { SharedFolder, Topology, TopologyEntity } from '#core/spec/spec.ts'
@@ -116,6 +116,15 @@ export async function saveLabs(service: Service, host?: string): Promise<Running
   return saved
 }
 
+/** Returns the topology of a VIOLIN, with the folders that this host syncs. Throws ViolinError. */
+export function readRunning(service: Service, name: string): Promise<Topology> {
+  return service.topology({ name, withOwnLab: true }).catch((error: unknown) => {
+    // A daemon of release 0.3.0 rejects the field.
+    if (errorData(error).code !== 'usage') throw error
+    return service.topology({ name })
+  })
+}
+
 export class RunningLab {
   readonly #service: Service
   readonly #violin: string
@@ -123,7 +132,7 @@ export class RunningLab {
 
   /** A VIOLIN whose topology this host cannot read has nothing to run or save. The command that follows reports any error. */
   static async open(service: Service, violin: string): Promise<RunningLab> {
-    return new RunningLab(service, violin, await service.topology({ name: violin }).catch(() => null))
+    return new RunningLab(service, violin, await readRunning(service, violin).catch(() => null))
   }
 
   constructor(service: Service, violin: string, topology: Topology | null) {
@@ -134,7 +143,7 @@ export class RunningLab {
 
   /** The folder from which this host applied the lab; undefined: it is no lab. */
   get folder(): string | undefined {
-    return this.#topology?.labFolder
+    return this.#topology?.ownLab?.folder ?? this.#topology?.labFolder
   }
 
   get hasFolders(): boolean {
@@ -165,7 +174,7 @@ export class RunningLab {
   /** A lab from another folder keeps nothing of the one that it replaces. */
   withNetwork(next: Topology, source: ForeignLab): Topology {
     const running = this.#topology
-    return running !== null && running.labFolder === next.labFolder
+    return running !== null && this.folder === next.labFolder
       ? withRunningNetwork(next, source, running)
       : next
   }
@@ -202,11 +211,12 @@ export class RunningLab {
 
   /** Starts the process that repeats {@link save}. It ends at once if one runs already. `dir`: the folder of the host. */
   keepInSync(dir: string): void {
-    if (this.#topology?.labFolder === undefined || !this.hasFolders) return
+    if (this.#topology === null || this.folder === undefined || !this.hasFolders) return
     const { program, args } = programCommand('lab-folder', [
       join(dir, 'api.sock'),
       this.#topology.name,
-      this.#topology.labFolder
+      this.folder,
+      ...(this.#topology.ownLab === undefined ? [] : ['wait'])
     ])
     spawn(program, args, { stdio: 'ignore', detached: true, cwd: '/' })
       .once('error', (error) => reportLine(`only \`violin save\` copies shared files: ${reasonOf(error)}`))
@@ -282,10 +292,13 @@ export class RunningLab {
   }
 
   #foldersOf(entity: TopologyEntity): LabFolder[] {
-    if (this.#topology?.labFolder === undefined) return []
+    if (this.folder === undefined) return []
+    const own = this.#topology?.ownLab?.sources
     return (entity.shared ?? []).flatMap((folder) => {
       const source = labSourceOf(entity, folder)
-      return source === null ? [] : [{ entity: entity.name, folder, source }]
+      return source === null || own?.includes(source) === false
+        ? []
+        : [{ entity: entity.name, folder, source }]
     })
   }
 }

@@ -161,6 +161,11 @@ export interface Topology extends ViolinWords {
   readonly former?: Pick<Topology, 'lans' | 'entities'>
   /** For a lab of another tool: its folder on the host that applies it. */
   readonly labFolder?: string
+  /**
+   * From the daemon, if another host has bound further folders: the lab's folder, and those in it that this host bound.
+   * It replaces `labFolder`, with which a process of release 0.3.0 would sync all of them.
+   */
+  readonly ownLab?: { readonly folder: string; readonly sources: readonly string[] }
   /** Only the host that applies the topology stores them. */
   readonly checks?: readonly Check[]
   /** Hosts, by name or id: machines without `on:` run whole on one of them, or else on several (placement/whole.ts). */

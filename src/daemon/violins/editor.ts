@@ -29,6 +29,7 @@ import { signingKeyFor } from '../peers/owner-keys.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
 import { untilFilesArrive } from './file-arrival.ts'
 import { conflictError, refusalError, type StateWaiter } from '../status/state-waiter.ts'
+import { AppliedLabs } from './applied-labs.ts'
 import { DefinedMachines } from './defined-machines.ts'
 import type { Check } from '#core/spec/check.ts'
 import { LocalTexts } from './local-texts.ts'
@@ -56,8 +57,8 @@ export class ViolinEditor {
   readonly #parts: ViolinEditorParts
   readonly #defined: DefinedMachines
   readonly #planner: Planner
-  /** The folder of each lab. Labs are often named after their folder, so names clash. */
-  readonly #labFolders: LocalTexts
+  /** Labs are often named after their folder, so names clash. */
+  readonly labs: AppliedLabs
   /** The checks of each topology, as JSON. */
   readonly #checks: LocalTexts
   readonly #draftParts: DraftParts
@@ -69,7 +70,7 @@ export class ViolinEditor {
     this.#parts = parts
     this.#defined = new DefinedMachines(parts.store)
     this.#planner = new Planner(parts, this.#defined)
-    this.#labFolders = new LocalTexts(parts.store, 'lab-folders')
+    this.labs = new AppliedLabs(parts.store, parts.records.view.violins.values(), parts.images.topologyFiles)
     this.#checks = new LocalTexts(parts.store, 'checks')
     this.#draftParts = parts
   }
@@ -106,7 +107,7 @@ export class ViolinEditor {
     { existing, changes }: Planned
   ): Pick<Plan, 'replacesLab' | 'replacesViolin'> {
     if (labFolder === undefined || existing === null) return {}
-    const folder = this.#labFolders.get(existing.id)
+    const folder = this.labs.folderOf(existing.id)
     if (folder !== undefined) return folder === labFolder ? {} : { replacesLab: folder }
     // Earlier releases stored no folder, so their machines may be those of this lab before an edit.
     const mayRestart = new Set(this.#defined.others(existing).map(({ name }) => name))
@@ -129,11 +130,6 @@ export class ViolinEditor {
     this.#onApplied = listener
   }
 
-  /** Returns the folder of the lab that this host applied last; undefined: none. */
-  labFolderOf(violin: ViolinId): string | undefined {
-    return this.#labFolders.get(violin)
-  }
-
   /** Returns the checks of the topology that this host applied last. */
   checksOf(violin: ViolinId): readonly Check[] {
     return JSON.parse(this.#checks.get(violin) ?? '[]') as Check[]
@@ -152,7 +148,7 @@ export class ViolinEditor {
     const { topology } = opened
     const { planned, violin } = await this.#sign(opened, update)
     await this.#onApplied(violin)
-    if (topology.labFolder !== undefined) await this.#labFolders.set(violin.id, topology.labFolder)
+    await this.labs.remember(violin.id, topology)
     const plan = this.#formatPlan(topology, planned)
     await this.#checks.set(violin.id, topology.checks && JSON.stringify(topology.checks))
     yield { kind: 'plan', plan }
@@ -391,7 +387,7 @@ export class ViolinEditor {
       const ended = { name: violin.name, hosts: [...new Set([...hosts, ...deletionHolders])] }
       const end = await this.#publish(violin, { spec: null, ended })
       await this.#defined.update(end, () => false)
-      await this.#labFolders.set(end.id, undefined)
+      await this.labs.forget(end.id)
       await this.#checks.set(end.id, undefined)
       return { violin, deletionHolders, end }
     })

@@ -36,11 +36,22 @@ export function takesChanges(source: string): boolean {
 }
 
 /** Returns the folder of the lab that gets the changes in a shared folder; null: none does. */
-export function labSourceOf({ files }: TopologyEntity, { path, source }: SharedFolder): string | null {
+export function labSourceOf(
+  { files }: Pick<TopologyEntity, 'files'>,
+  { path, source }: SharedFolder
+): string | null {
   if (!files.some((file) => file.path === labFunctionsPath)) return null
   // Only the folder of Kathará can begin empty.
   if (source === '') return path === '/shared' ? 'shared' : null
   const prefix = appliedSourceOf('')
   const local = source.slice(prefix.length)
   return source.startsWith(prefix) && takesChanges(local) ? local : null
+}
+
+/** Returns the folders of the lab that get the changes of these entities. */
+export function labSourcesOf(entities: readonly Pick<TopologyEntity, 'files' | 'shared'>[]): string[] {
+  const all = entities.flatMap((entity) =>
+    (entity.shared ?? []).flatMap((folder) => labSourceOf(entity, folder) ?? [])
+  )
+  return [...new Set(all)]
 }

@@ -1,0 +1,66 @@
+/** Stores the folder of each lab that this host applied, and the folders in it that this `apply` bound. No record can add one. */
+import type { ViolinId } from '#core/base/ids.ts'
+import type { ViolinView } from '#core/records/view.ts'
+import type { Topology } from '#core/spec/spec.ts'
+import type { Store } from '#store/contract.ts'
+import { labSourcesOf } from '#topology/import/startup/lab-paths.ts'
+import type { TopologyFiles } from '../images/topology-files.ts'
+import { LocalTexts } from './local-texts.ts'
+
+export class AppliedLabs {
+  readonly #folders: LocalTexts
+  /** As JSON. */
+  readonly #sources: LocalTexts
+  readonly #upgraded: Promise<unknown>
+
+  /** `violins`: those in the store at the daemon's start. */
+  constructor(store: Store, violins: Iterable<ViolinView>, files: Pick<TopologyFiles, 'specOf'>) {
+    this.#folders = new LocalTexts(store, 'lab-folders')
+    this.#sources = new LocalTexts(store, 'lab-sources')
+    // Release 0.3.0 stored no sources. Its labs keep those that they have now; a failed write leaves them none.
+    const former = [...violins].filter(
+      ({ id }) => this.folderOf(id) !== undefined && this.#sources.get(id) === undefined
+    )
+    this.#upgraded = Promise.allSettled(
+      former.map((one) => this.#setSources(one.id, files.specOf(one)?.entities ?? []))
+    )
+  }
+
+  /** Returns the folder of the lab that this host applied last; undefined: none. */
+  folderOf(violin: ViolinId): string | undefined {
+    return this.#folders.get(violin)
+  }
+
+  /** Stores what a request of this host binds, if it is a lab. */
+  async remember(violin: ViolinId, { labFolder, entities }: Topology): Promise<void> {
+    if (labFolder === undefined) return
+    // A crash in between must not leave one folder with the sources of another.
+    if (labFolder !== this.folderOf(violin)) await this.#setSources(violin, [])
+    await this.#folders.set(violin, labFolder)
+    await this.#setSources(violin, entities)
+  }
+
+  async forget(violin: ViolinId): Promise<void> {
+    await this.#folders.set(violin, undefined)
+    await this.#sources.set(violin, undefined)
+  }
+
+  /** Returns the fields that say which folders of this host follow the shared folders of a topology. */
+  async fieldsOf(
+    violin: ViolinId,
+    { entities }: Topology,
+    withOwnLab: boolean
+  ): Promise<Pick<Topology, 'labFolder' | 'ownLab'>> {
+    await this.#upgraded
+    const folder = this.folderOf(violin)
+    if (folder === undefined) return {}
+    const sources = JSON.parse(this.#sources.get(violin) ?? '[]') as string[]
+    const isAllOwn = labSourcesOf(entities).every((source) => sources.includes(source))
+    if (isAllOwn) return { labFolder: folder }
+    return withOwnLab ? { ownLab: { folder, sources } } : {}
+  }
+
+  #setSources(violin: ViolinId, entities: Parameters<typeof labSourcesOf>[0]): Promise<void> {
+    return this.#sources.set(violin, JSON.stringify(labSourcesOf(entities)))
+  }
+}
