@@ -95,7 +95,12 @@ test('a paused copy is neither graded nor collected, and the others are', async 
     '0s'
   )
   assert.match(succeeded(secret).stdout, /1\/1/)
-  refused(await run('class', 'collect', 'ex'), /not collected: bob/)
+  const links = 'ln -s /nonexistent old; ln -s circle circle; ln -s . here; ln -s ../answer linked'
+  await inside(teacher, 'ex-ada/a', 'sh', '-ec', `mkdir -p /etc/frr; cd /etc/frr; ${links}`)
+  const collected = await run('class', 'collect', 'ex')
+  refused(collected, /not collected: bob/)
+  assert.match(collected.stderr, /a: skipped broken links and special files:\s+\/etc\/frr\/circle/)
+  assert.equal(read('ex.work/ada/a/files/etc/frr/linked'), 'ada\n')
   assert.equal(read('ex.work/ada/a/files/etc/answer'), 'ada\n')
   refused(await run('class', 'collect', 'ex'), /ex.work\/ada already exists/)
 })

@@ -1,5 +1,5 @@
 import { lstatSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp } from 'node:fs/promises'
 import { join, posix } from 'node:path'
 import { buildCommand, type Command } from '@stricli/core'
 import type { Service } from '#api/contract.ts'
@@ -7,13 +7,14 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { Student } from '#core/class/class.ts'
 import { dnsmasqPath, firewallPath } from '#core/routing/config-paths.ts'
 import { makeFolder, placeFolder } from '#process/durable.ts'
+import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import type { Context } from '../base/context.ts'
 import { cannotWrite } from '../base/user-file.ts'
-import { readOutput } from '../streams/entity-output.ts'
 import { durationFlag, type JsonFlag, jsonFlag } from '../verbs/common.ts'
 import { ownMachines } from '../verbs/power.ts'
 import { chooseStudents, classArgument, type StudentFlag, studentFlag } from './arguments.ts'
 import { forEachCopy, getCopy, reportOutcomes, stateOf, type Warn } from './copies.ts'
+import { packWork } from './pack-work.ts'
 import { readClass } from './store.ts'
 import { unpackWork } from './unpack-work.ts'
 
@@ -23,25 +24,7 @@ interface Flags extends JsonFlag, StudentFlag {
   readonly timeout: number
 }
 
-/** Most bytes that one machine may send. */
-const maxCollectedBytes: number = 16 * 2 ** 20
-
 const usualPaths = ['/etc/frr', '/etc/network/interfaces', firewallPath, dnsmasqPath]
-
-/**
- * Writes a tar archive with the paths in its arguments that exist, and with the settings that are in no file. It links all
- * of them into one folder, so that one call of tar gets them.
- */
-const packScript = `d=$(mktemp -d /run/violin-collect.XXXXXX) && cd "$d" || exit 1
-trap 'rm -rf "$d"' EXIT
-save() { f=$1; shift; "$@" >"$f" 2>/dev/null; [ -s "$f" ] || rm "$f"; }
-save addresses.txt ip addr
-save routes.txt sh -c 'ip route; ip -6 route'
-save running-frr.conf vtysh -c 'show running-config'
-save running-nftables.conf nft list ruleset
-mkdir files
-for p; do [ ! -e "$p" ] || { mkdir -p "files$(dirname "$p")" && ln -s "$p" "files$p"; } || exit 1; done
-tar -chf - .`
 
 export const collect: Command<Context> = buildCommand<Flags, [name: string], Context>({
   docs: {
@@ -125,12 +108,15 @@ async function collectCopy(service: Service, student: Student, collecting: Colle
     for (const entity of machines) {
       const own = entities.find(({ name }) => name === entity)?.files.map(({ path }) => path) ?? []
       const wanted = [...usualPaths, ...own.filter((path) => /^\/etc\/(?!violin\/)/.test(path)), ...paths]
-      const archive = await pack(service, copy.id, entity, wanted, timeoutMs).catch(errorData)
+      const warnOf = (text: string): void => warn(`${entity}: ${text}`)
+      const archive = await packWork(
+        service,
+        { violin: copy.id, entity, paths: wanted, timeoutMs },
+        warnOf
+      ).catch(errorData)
       const problem =
         archive instanceof Uint8Array
-          ? await unpackWork(archive, join(staging, entity), (text) => warn(`${entity}: ${text}`)).catch(
-              failed
-            )
+          ? await unpackWork(archive, join(staging, entity), warnOf).catch(failed)
           : archive.message
       if (problem !== null) problems.push(`${entity}: ${problem}`)
     }
@@ -142,32 +128,6 @@ async function collectCopy(service: Service, student: Student, collecting: Colle
         `see \`violin show ${copy.name}\`, or use \`violin cp\``
       )
   } finally {
-    await rm(staging, { recursive: true, force: true })
+    await removeGuestFiles(staging)
   }
-}
-
-async function pack(
-  service: Service,
-  violin: string,
-  entity: string,
-  paths: readonly string[],
-  timeoutMs: number
-): Promise<Uint8Array> {
-  const outermost = [...new Set(paths)].filter((path) => !paths.some((other) => path.startsWith(`${other}/`)))
-  const argv = ['sh', '-c', packScript, 'sh', ...outermost]
-  const signal = AbortSignal.timeout(timeoutMs)
-  const refuse = (why: string): ViolinError => new ViolinError('refused', why, '')
-  const archive = await readOutput(service, {
-    violin,
-    entity,
-    argv,
-    maxBytes: maxCollectedBytes,
-    signal
-  }).catch((error: unknown) => {
-    if (signal.aborted) throw refuse(`it did not send its files within ${timeoutMs / 1_000} s`)
-    if (errorData(error).code !== 'too-large') throw error
-    throw refuse(`its files exceed ${maxCollectedBytes / 2 ** 20} MiB`)
-  })
-  if (archive === null) throw refuse('tar failed in it')
-  return archive
 }

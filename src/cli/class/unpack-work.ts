@@ -1,10 +1,10 @@
 /** Unpacks the files of a student's machine. The student controls all of the archive, and the teacher opens the result. */
 import { mkdir, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { readTar, type TarEntry } from '#archive/tar.ts'
 import { listFirst } from '#core/base/list-first.ts'
 import { printable } from '#core/base/printable.ts'
+import { TreeFolder } from '#process/trees/tree.ts'
 
 /** Most files of one machine. */
 const maxCollectedFiles = 1_000
@@ -25,13 +25,14 @@ export async function unpackWork(
   warn: (text: string) => void
 ): Promise<string | null> {
   await mkdir(folder)
+  using root = TreeFolder.root(folder)
   const skipped: string[] = []
   let count = 0
   try {
     for await (const entry of readTar(Readable.from([archive]))) {
       if (entry.kind === 'folder') continue
       if (++count > maxCollectedFiles) return `it has more than ${maxCollectedFiles} files`
-      if (!(await write(entry, folder))) skipped.push(printable(entry.name, maxPathLength))
+      if (!(await write(entry, root))) skipped.push(printable(entry.name, maxPathLength))
     }
   } catch (error: unknown) {
     // Only the errors of the reader have no code.
@@ -43,15 +44,14 @@ export async function unpackWork(
 }
 
 /** Returns false for an entry that is not written. */
-async function write({ kind, name, body }: TarEntry, folder: string): Promise<boolean> {
+async function write({ kind, name, body }: TarEntry, root: TreeFolder): Promise<boolean> {
   const steps = name.split('/').filter((step) => step !== '' && step !== '.')
   // Git runs commands from the configuration of a repository, and Windows takes a backslash for a separator.
   const isUnsafe = steps.some((step) => /^(?:\.\.|\.git)$|[\\\p{C}]/iu.test(step))
   if (kind !== 'file' || isUnsafe || steps.length === 0 || name.length > maxPathLength) return false
-  const path = join(folder, ...steps)
   try {
-    await mkdir(dirname(path), { recursive: true })
-    await writeFile(path, body, { flag: 'wx' })
+    using parent = root.below(steps.slice(0, -1).join('/'), true)
+    await writeFile(parent.pathOf(steps.at(-1) as string), body, { flag: 'wx' })
     return true
   } catch (error: unknown) {
     if (nameErrors.has((error as NodeJS.ErrnoException).code)) return false
