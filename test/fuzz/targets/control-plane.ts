@@ -630,7 +630,8 @@ const guard = (): RequestVerifier =>
       set: { root: root.publicKey },
       view: {
         violins: new Map([[violin, { spec: specOn(ids), founding, name: 'figure2', ownerHost: ids[0] }]]),
-        members: new Map()
+        members: new Map(),
+        revoked: new Set()
       }
     } as unknown as Records
   )
