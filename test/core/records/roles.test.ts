@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { shareRoles } from '#core/records/format/sharing-body.ts'
-import { grantedRole } from '#core/records/sharing/access.ts'
+import { grantedRole, needsCopy } from '#core/records/sharing/access.ts'
 import { hasAccepted, noConsent, roleState } from '#core/records/sharing/consent.ts'
 import { roleOf } from '#core/records/sharing/rights.ts'
 import { viewRecords } from '#core/records/view.ts'
@@ -57,6 +57,16 @@ test('only the consent that a host has stored makes its role accepted', () => {
     consents.map((one) => roleState(b.view, b.id, { ...noConsent, ...one })),
     ['pending', 'pending', 'accepted', 'declined']
   )
+})
+
+test('a host whose only grant has stopped counting signs no further copy', () => {
+  const [a, b, c] = sharedByTwo()
+  const admin = permanentAdmin()
+  admin.handOver(a, [b.keys.signer.publicKey])
+  b.share(c, 'owner')
+  c.pull(b).copy()
+  a.share(b, 'viewer')
+  assert.equal(needsCopy(c.pull(a, admin).view, c.id, c.keys.owner.publicKey, false), false)
 })
 
 test('only a permanent admin can hand roles over', () => {

@@ -49,12 +49,14 @@ export function nextSharing(
  * `key`: the owner key with which the host signs.
  */
 export function needsCopy(
-  { sharing, ended }: Pick<ViolinView, 'sharing' | 'ended'>,
+  { sharing, ended, founding }: Pick<ViolinView, 'sharing' | 'ended' | 'founding'>,
   host: HostId,
   key: PublicKey,
   isOwner: boolean
 ): boolean {
   if (sharing === null) return false
+  // A record is valid only if one of its grants names its signer.
+  if (!founding.owners.includes(key) && !sharing.roles.grants.has(host)) return false
   const own = sharing.records.find(({ author }) => author === key)
   if (own === undefined) return isOwner && ended === null
   // Hosts with the same key have one record together. A copy by one could replace a change by the other.
