@@ -1,6 +1,6 @@
 /**
  * Plays five years of a mesh that loses its founder in the first week, with partitions, hosts that are off for up to two
- * years, 400 days in which all are off, and hostile members.
+ * years, 400 days in which all are off, hostile members, and a shared VIOLIN whose owners are revoked.
  */
 import { issueFoundingChain, issueRenewedChain } from '#core/admission/chain.ts'
 import { never } from '#core/admission/link.ts'
@@ -15,12 +15,13 @@ import { Random } from '../random.ts'
 import { admit, invite, renew, revoke, signViolin } from './admins.ts'
 import { inventByAdmin, inventByInvite, revokeAsOwnerKey } from './hostile.ts'
 import { dayMs, type Host, Mesh } from './mesh.ts'
+import { SharedViolin } from './roles.ts'
 
 export const preparations = ['nothing', 'recovery file', 'more admins'] as const
 export type Preparation = (typeof preparations)[number]
 
 /** Defects that the checks must detect. */
-export type YearsBug = 'memberships-expire' | 'no-handover'
+export type YearsBug = 'memberships-expire' | 'no-handover' | 'no-role-handover'
 
 /** Fewest hosts: the founder, two admins, an owner, a hostile member, and some to revoke. */
 export const minHosts = 12
@@ -28,6 +29,8 @@ const stepDays = 28
 const lastDay = 5 * 365
 const blackout = { from: 616, days: 400 }
 const disputeDay = 1_296
+/** Hosts that get roles in the shared VIOLIN. */
+const sharingHosts = 8
 
 export interface YearsOutcome {
   /** The first violation; null: there was none. */
@@ -36,6 +39,8 @@ export interface YearsOutcome {
   readonly revoked: number
   readonly invented: number
   readonly joinedLater: number
+  /** Grants that revoked keys have signed. */
+  readonly forged: number
 }
 
 export function playYears(
@@ -66,6 +71,8 @@ class Story {
   readonly #invented: Host[] = []
   /** The revoked and invented hosts that the records of each host have refused once. */
   readonly #refused = new Map<Host, ReadonlySet<Host>>()
+  readonly #shared: SharedViolin
+  readonly #sharingRandom: Random
   #joinedLater = 0
 
   constructor(preparation: Preparation, count: number, seed: number, bug: YearsBug | null) {
@@ -82,6 +89,10 @@ class Story {
     for (let slot = 0; slot < count - 1; slot++) this.#join(this.#founder, this.#firstInvite, slot)
     this.#steady = mesh.hosts.slice(1, 5)
     this.#hostile = [this.#steady[3] as Host, ...this.#random.sample(mesh.hosts.slice(5), count / 20)]
+    const [keeper, accomplice] = this.#steady.slice(2) as [Host, Host]
+    const members = mesh.hosts.slice(5, 5 + sharingHosts)
+    this.#sharingRandom = new Random(seed, 'roles')
+    this.#shared = new SharedViolin(mesh, { members, keeper, accomplice }, this.#sharingRandom)
   }
 
   play(): YearsOutcome {
@@ -99,7 +110,8 @@ class Story {
       members: viewRecords((this.#steady[2] as Host).set, mesh.now).members.size,
       revoked: this.#revoked.size,
       invented: this.#invented.length,
-      joinedLater: this.#joinedLater
+      joinedLater: this.#joinedLater,
+      forged: this.#shared.forged
     }
   }
 
@@ -131,6 +143,7 @@ class Story {
       this.#turnOff(host, mesh.day + random.below(730))
     if (random.chance(0.4)) mesh.separate(mesh.running.filter(() => random.chance(0.4)))
     if (this.#admin !== null) this.#administer(this.#admin)
+    this.#shared.step()
     this.#attack()
   }
 
@@ -164,6 +177,9 @@ class Story {
     const mesh = this.#mesh
     const candidates = mesh.hosts.filter((host) => !this.#steady.includes(host) && !this.#revoked.has(host))
     if (candidates.length > 0 && this.#random.chance(0.5)) this.#revoke(admin, this.#random.pick(candidates))
+    const owners = this.#shared.ownersIn(admin.set)
+    if (owners.length > 0 && this.#sharingRandom.chance(0.1))
+      this.#revoke(admin, this.#sharingRandom.pick(owners))
     if (this.#join(admin, invite(mesh, admin, 1), 0)) this.#joinedLater++
   }
 
@@ -183,6 +199,9 @@ class Story {
   }
 
   #revoke(admin: Host, target: Host, withRoot = false): void {
+    // The founder is revoked itself, and its handovers with it.
+    if (admin !== this.#founder)
+      this.#shared.beforeRevocation(admin, target, this.#bug !== 'no-role-handover')
     revoke(this.#mesh, admin, target, { withRoot, withHandover: this.#bug !== 'no-handover' })
     this.#revoked.add(target)
     this.#turnOff(target, Infinity)
@@ -229,7 +248,7 @@ class Story {
       const missing = this.#missingViolin(set)
       if (missing !== null) return missing
     }
-    return null
+    return this.#admin === null ? null : this.#shared.check(this.#admin.set)
   }
 
   #missingViolin(set: RecordSet): string | null {
