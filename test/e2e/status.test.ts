@@ -78,7 +78,7 @@ test('a host whose frames pass is not called dead while the daemons have no conn
     const { path, frames = [] } = (await h2.json('ping', 'h3')) as HostPing
     assert.deepEqual([path, ...frames.map(({ ping }) => ping?.result)], ['none', 'passed', 'passed'])
     assert.match(await textOf(h2, 'show', 'net'), /^net is running frames of h3 pass, .* b running h3 /)
-    assert.match(await textOf(h2, 'share', 'net'), /h3 viewer h1 frames-only/)
+    assert.match(await textOf(h2, 'share', 'net'), /h3 viewer \(pending\) h1 frames-only/)
     assert.match(await textOf(h2, 'network', 'show', 'home'), /frames of h3 pass, .* h3 \S+ \S+ direct /)
   } finally {
     await h3.startDaemon()
