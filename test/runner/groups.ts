@@ -77,11 +77,14 @@ export const groups: Readonly<Record<string, Group>> = {
     sources:
       src(`core/access/ core/doors/ core/ip/ daemon/networks/ daemon/doors/ daemon/exits/ daemon/devices/
       daemon/dns/ cli/verbs/network cli/verbs/attach.ts`),
-    tests: tests(
-      'e2e',
-      `access-devices access-rules attach exits jetway join-storm joins joins-tutorial network-dns network-faults network-restart
+    tests: [
+      ...tests(
+        'e2e',
+        `access-devices access-rules attach exits jetway join-storm joins joins-tutorial network-dns network-faults network-restart
       network-subnets network-without-owner offer private-network quiet`
-    )
+      ),
+      'daemon/wireguard.test.ts'
+    ]
   },
   imports: {
     sources: src(

@@ -2,7 +2,9 @@
  * A WireGuard interface in a network namespace, whose UDP socket is in the network of this host (wireguard.com/netns).
  * The kernel runs the protocol if it can, and wireguard-go otherwise. Both end with this process.
  */
+import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
+import { connect } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import { bypassMark } from '#core/doors/mesh-bypass.ts'
@@ -59,7 +61,9 @@ export class WireGuard {
     const implementation = isInKernel ? deleteOnExit(name, namespace) : startUserspace(name)
     const wireguard = new WireGuard(plan, implementation, isInKernel)
     try {
-      await wireguard.#retry(() => runIn(null, [programPath('sh'), '-c', set], privateKey))
+      // wg deletes a socket that refuses connections. wireguard-go exits if that happens before it listens.
+      if (!isInKernel) await wireguard.#retry(() => probeControlSocket(name))
+      await runIn(null, [programPath('sh'), '-c', set], privateKey)
       await ip([`link set ${name} netns ${namespacePath(namespace)}`])
       return wireguard
     } catch (error: unknown) {
@@ -136,6 +140,17 @@ export class WireGuard {
       const why = await Promise.race([this.broken, setTimeout(retryMs, null)])
       if (why !== null) throw new ViolinError('internal', why, 'run `violin doctor`')
     }
+  }
+}
+
+async function probeControlSocket(name: string): Promise<void> {
+  const socket = connect(`/var/run/wireguard/${name}.sock`)
+  try {
+    await once(socket, 'connect')
+  } catch {
+    throw new ViolinError('internal', 'wireguard-go does not open its control socket', 'run `violin doctor`')
+  } finally {
+    socket.destroy()
   }
 }
 
