@@ -3,9 +3,10 @@
  * that leaves the former state.
  */
 import { randomBytes } from 'node:crypto'
-import type { Stats } from 'node:fs'
+import { constants, type Stats } from 'node:fs'
 import {
   type FileHandle,
+  lstat,
   mkdir,
   open,
   readdir,
@@ -41,7 +42,13 @@ export async function replaceFile(path: string, content: Content, mode: number =
     await using device = await open(path, 'w')
     return await write(device, content)
   }
-  const target = await followLinks(path)
+  await replaceEntry(await followLinks(path), content, mode)
+}
+
+/** As {@link replaceFile}, but follows no link in the last step of the path, and rejects all but regular files. */
+export async function replaceEntry(target: string, content: Content, mode: number = 0o666): Promise<void> {
+  const former = await lstat(target).catch(ignoring('ENOENT'))
+  if (former?.isFile() === false) throw new Error('not a regular file')
   const temporary = join(dirname(target), `.violin-${randomBytes(6).toString('hex')}`)
   const file = await open(temporary, 'wx', former === null ? mode : 0o600).catch((error: unknown) => {
     // A writable file may be in a folder that is not.
@@ -56,7 +63,7 @@ export async function replaceFile(path: string, content: Content, mode: number =
     // A file that is a mount point, as /etc/hosts in a container, cannot be replaced.
     const isRenamed = hasSameOwner && (await rename(temporary, target).catch(ignoring('EBUSY'))) !== null
     if (isRenamed) await syncPath(dirname(target))
-    else await overwrite(target, await readFile(temporary))
+    else await overwrite(target, await readFile(temporary, { flag: constants.O_NOFOLLOW }))
   } finally {
     await rm(temporary, { force: true })
     await file.close()
@@ -125,12 +132,15 @@ async function copyOwnerAndMode(file: FileHandle, { uid, gid, mode }: Stats): Pr
 
 /** Writes into a file that cannot be replaced. The file grows first, so that a full disk leaves it unchanged. */
 async function overwrite(path: string, bytes: Uint8Array): Promise<void> {
-  await using file = await open(path, 'r+')
+  await using file = await open(path, constants.O_RDWR | constants.O_NOFOLLOW)
   const { size } = await file.stat()
-  await writeFile(path, bytes.subarray(size), { flag: 'a' }).catch(async (error: unknown) => {
+  try {
+    for (let at = size; at < bytes.length;)
+      at += (await file.write(bytes, at, bytes.length - at, at)).bytesWritten
+  } catch (error: unknown) {
     await file.truncate(size)
     throw error
-  })
+  }
   await file.writeFile(bytes)
   await file.truncate(bytes.length)
   await file.sync()

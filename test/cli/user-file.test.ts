@@ -2,7 +2,9 @@ import assert from 'node:assert/strict'
 import {
   mkdirSync,
   mkdtempDisposableSync,
+  readFileSync,
   realpathSync,
+  rmSync,
   symlinkSync,
   truncateSync,
   writeFileSync
@@ -11,6 +13,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
+import { Notes } from '#topology/import/foreign.ts'
+import { readSource } from '#cli/input/import-source.ts'
 import { readTopology, readTopologyPaths } from '#cli/input/topology-file.ts'
 import { listLocal } from '../../src/cli/base/user-file.ts'
 
@@ -57,3 +61,36 @@ for (const [what, target, files, content] of [
     assert.equal(Buffer.from(entities[0]?.files[0]?.data ?? []).toString(), content)
     assert.deepEqual(outside, content === 'of the host' ? [realpathSync(join(root.path, 'secret'))] : [])
   })
+
+for (const [swapped, target] of [
+  ['site/sub/note', '../../../other/note'],
+  ['site/sub', '../../other']
+] as const)
+  test(`\`save\` does not write through ${swapped} if it becomes a link after it was read`, async () => {
+    using root = mkdtempDisposableSync(join(tmpdir(), 'violin-files-'))
+    const file = withLink(root.path, '../common', '/site: site')
+    for (const folder of ['lab/site/sub', 'other']) {
+      mkdirSync(join(root.path, folder))
+      writeFileSync(join(root.path, folder, 'note'), 'before')
+    }
+    const { beside } = readTopologyPaths(file, new Map())
+    await beside.writeFile('site/note', Buffer.from('saved'))
+    assert.equal(readFileSync(join(root.path, 'lab/common'), 'utf8'), 'saved')
+    rmSync(join(root.path, 'lab', swapped), { recursive: true })
+    symlinkSync(target, join(root.path, 'lab', swapped))
+    await assert.rejects(beside.writeFile('site/sub/note', Buffer.from('saved')), /it is a link out of/)
+    assert.equal(readFileSync(join(root.path, 'other/note'), 'utf8'), 'before')
+  })
+
+test('the main file of a lab is read through a link out of its folder only if it is named', () => {
+  using root = mkdtempDisposableSync(join(tmpdir(), 'violin-files-'))
+  const lab = join(root.path, 'lab')
+  mkdirSync(lab)
+  writeFileSync(
+    join(root.path, 'other'),
+    'name: x\ntopology:\n  nodes:\n    a: { kind: linux, image: alpine }\n'
+  )
+  symlinkSync('../other', join(lab, 'x.clab.yml'))
+  assert.throws(() => readSource(lab, new Notes()), /a link to a target outside the lab/)
+  assert.equal(readSource(join(lab, 'x.clab.yml'), new Notes()).nodes.length, 1)
+})

@@ -15,8 +15,8 @@ import { access, rm } from 'node:fs/promises'
 import { basename, dirname, join, relative } from 'node:path'
 import { errorData, reasonOf, ViolinError } from '#core/base/errors.ts'
 import { maxFileCount, maxFilesBytes } from '#core/spec/stored-files.ts'
-import { makeFolder, renameDurably, replaceFile } from '#process/durable.ts'
-import { ignoring, TreeFolder } from '#process/trees/tree.ts'
+import { makeFolder, renameDurably, replaceEntry, replaceFile } from '#process/durable.ts'
+import { codeOf, ignoring, TreeFolder } from '#process/trees/tree.ts'
 import type { LocalFile } from '#topology/files.ts'
 
 /** Maximum size of a file to read, bytes. */
@@ -41,16 +41,37 @@ export function readLocal(path: string, maxBytes: number = maxReadBytes): LocalF
 /** As {@link readLocal}, for a file that the user has not named. Null: a link leads out of all of these folders. */
 export function readInside(path: string, folders: readonly string[], maxBytes: number): LocalFile | null {
   const real = realpathSync(path)
-  const inside = folders.map((folder) => realpathSync(folder)).find((folder) => isBelow(real, folder))
-  if (inside === undefined) return null
-  using root = TreeFolder.root(inside)
-  using parent = root.below(dirname(relative(inside, real)))
+  using parent = openParent(real, folders)
+  if (parent === null) return null
   const fd = parent.openFile(basename(real), constants.O_RDONLY)
   try {
     return readChecked(fd, fstatSync(fd), maxBytes)
   } finally {
     closeSync(fd)
   }
+}
+
+/** As {@link writeUserFile}, for a file that the user has not named. Refuses a link out of all of these folders. */
+export async function writeInside(path: string, folders: readonly string[], data: Uint8Array): Promise<void> {
+  try {
+    const real =
+      ignoring(['ENOENT'], () => realpathSync(path)) ?? join(realpathSync(dirname(path)), basename(path))
+    using parent = openParent(real, folders)
+    if (parent === null) throw new Error("it is a link out of the topology's folder")
+    const entry = parent.pathOf(basename(real)).toString()
+    await assertWritable(entry)
+    await replaceEntry(entry, data)
+  } catch (error: unknown) {
+    throw cannotWrite(path, error)
+  }
+}
+
+/** Opens the folder of a real path, and fails if a link has appeared in it. Null: it is in none of these folders. */
+function openParent(real: string, folders: readonly string[]): TreeFolder | null {
+  const inside = folders.map((folder) => realpathSync(folder)).find((folder) => isBelow(real, folder))
+  if (inside === undefined) return null
+  using root = TreeFolder.root(inside)
+  return root.below(dirname(relative(inside, real)))
 }
 
 /** Returns whether a path is the folder or below it. Both are without links. */
@@ -93,13 +114,17 @@ export function listLocal(root: string): string[] | null {
 export async function writeUserFile(path: string, data: string | Uint8Array, mode?: number): Promise<void> {
   try {
     await makeFolder(dirname(path))
-    await access(path, constants.W_OK).catch((error: unknown) => {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
-    })
+    await assertWritable(path)
     await replaceFile(path, data, mode)
   } catch (error: unknown) {
     throw cannotWrite(path, error)
   }
+}
+
+async function assertWritable(path: string): Promise<void> {
+  await access(path, constants.W_OK).catch((error: unknown) => {
+    if (codeOf(error) !== 'ENOENT') throw error
+  })
 }
 
 /**

@@ -1,9 +1,10 @@
 /** Detects the format of a lab and reads it. Labs are untrusted input, so all sizes are limited. */
-import { lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
-import { basename, dirname, join, relative, resolve, sep } from 'node:path'
+import { lstatSync, readdirSync, realpathSync, statSync } from 'node:fs'
+import { basename, dirname, join, relative, resolve } from 'node:path'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { decodeText } from '#core/base/text-file.ts'
 import { maxFilesBytes } from '#core/spec/stored-files.ts'
+import { TreeFolder } from '#process/trees/tree.ts'
 import { checkTotalSize, type LocalFile } from '#topology/files.ts'
 import {
   looksLikeContainerlab,
@@ -18,13 +19,14 @@ import { readKathara } from '#topology/import/formats/kathara.ts'
 import { readTopotest } from '#topology/import/formats/topotest.ts'
 import { maxLabEntries, ownPrefix } from '#topology/import/startup/lab-paths.ts'
 import { readZipFolder } from './zip-folder.ts'
-import { readLocal } from '../base/user-file.ts'
+import { isBelow, readFileAt, readInside } from '../base/user-file.ts'
 
 /** Maximum size of the main file of a lab; the largest graph of the Topology Zoo has half a MiB. */
 const maxSourceBytes: number = 4 * 1024 * 1024
 /** Maximum depth of folders. */
 const maxDepth = 24
 
+const outsideLink = 'a link to a target outside the lab'
 const remedy = 'choose a Kathará folder, a *.clab.yml, a GNS3 project, a CORE scenario or a .graphml file'
 
 /** Reads a lab of any supported format. A containerlab file can bind the files below `root`. Throws ViolinError. */
@@ -33,7 +35,7 @@ export function readSource(source: string, notes: Notes, root?: string): Foreign
   const folder = dirname(path)
   if (isKathara(path)) return readKathara(readFolder(folder), folder, notes, basename(resolve(folder)))
   if (/\.gns3p(?:roject)?$/i.test(path)) return readPortableGns3(path, notes)
-  const data = readBounded(path)
+  const data = path === source ? readFileAt(path, remedy, maxSourceBytes) : readFound(path)
   if (isGraph(path)) return readXml(decodeXml(data, path), path, notes)
   const text = decodeText(data, path)
   if (/\.gns3$/i.test(path)) return readGns3(text, path, readFolder(folder), folder, notes)
@@ -140,17 +142,20 @@ function mainFileOf(folder: string): string {
   )
 }
 
-function readBounded(path: string): Uint8Array {
+/** Reads the main file that was found in the folder of a lab. */
+function readFound(path: string): Uint8Array {
   try {
-    const info = statSync(path)
-    if (!info.isFile()) throw new Error('not a regular file')
-    if (info.size > maxSourceBytes) throw new Error(`larger than ${maxSourceBytes} bytes`)
-    return readFileSync(path)
+    return readInLab(path, dirname(path), maxSourceBytes).data
   } catch (error: unknown) {
-    throw new ViolinError('usage', `${path} cannot be read: ${reasonOf(error)}`, remedy, {
-      cause: error
-    })
+    const what = `${path} cannot be read: ${reasonOf(error)}`
+    throw new ViolinError('usage', what, 'name the file of the lab instead of its folder', { cause: error })
   }
+}
+
+function readInLab(path: string, root: string, maxBytes: number): LocalFile {
+  const file = readInside(path, [root], maxBytes)
+  if (file === null) throw new Error(outsideLink)
+  return file
 }
 
 /** Decodes XML by its byte-order mark or declaration. */
@@ -172,9 +177,9 @@ function readFolder(root: string): Required<Folder> {
   const folders: string[] = []
   const skipped: { path: string; why: string }[] = []
   let entries = 0
-  const walk = (folder: string, depth: number): void => {
-    for (const name of readdirSync(join(root, folder)).toSorted()) {
-      const path = folder === '' ? name : `${folder}/${name}`
+  const walk = (folder: TreeFolder, above: string, depth: number): void => {
+    for (const name of readdirSync(folder.path).toSorted()) {
+      const path = above === '' ? name : `${above}/${name}`
       if (name === '.git' || name.startsWith(ownPrefix)) continue
       if (++entries > maxLabEntries || depth > maxDepth)
         throw new ViolinError(
@@ -182,15 +187,17 @@ function readFolder(root: string): Required<Folder> {
           `${root} has more than ${maxLabEntries} files, or folders ${maxDepth} deep`,
           'import a folder that contains only the lab'
         )
-      const why = rejectionReason(join(root, path), real)
+      const why = rejectionReason(folder.pathOf(name), real)
       if (why !== null) skipped.push({ path, why })
-      else if (lstatSync(join(root, path)).isDirectory()) {
+      else if (lstatSync(folder.pathOf(name)).isDirectory()) {
         folders.push(path)
-        walk(path, depth + 1)
+        using below = folder.child(name)
+        walk(below, path, depth + 1)
       } else files.push(path)
     }
   }
-  walk('', 0)
+  using top = TreeFolder.root(real)
+  walk(top, '', 0)
   // Many nodes can bind the same file.
   const contents = new Map<string, LocalFile>()
   let bytes = 0
@@ -199,7 +206,7 @@ function readFolder(root: string): Required<Folder> {
     if (known !== undefined) return known
     if (bytes + statSync(join(root, path)).size > maxFilesBytes)
       throw new Error(`the files of the lab exceed the limit of ${maxFilesBytes / 2 ** 20} MiB`)
-    const file = readLocal(join(root, path), maxFilesBytes)
+    const file = readInLab(join(real, path), real, maxFilesBytes)
     bytes += file.data.length
     contents.set(path, file)
     return file
@@ -218,7 +225,7 @@ function readFolder(root: string): Required<Folder> {
 
 /** Lists the files below `root` by their paths relative to `folder`, which is inside it. */
 function readAround(folder: string, root: string): Folder {
-  if (!isFolder(root) || relative(realpathSync(root), realpathSync(folder)).split(sep)[0] === '..')
+  if (!isFolder(root) || !isBelow(realpathSync(folder), realpathSync(root)))
     throw new ViolinError(
       'usage',
       `${root} does not contain the lab`,
@@ -236,11 +243,12 @@ function readAround(folder: string, root: string): Folder {
   }
 }
 
-function rejectionReason(path: string, root: string): string | null {
+/** Only the kind of a target comes through a link. `readInLab` decides about the content. */
+function rejectionReason(path: Buffer, root: string): string | null {
   try {
     const link = lstatSync(path).isSymbolicLink()
     const info = statSync(path)
-    if (link && !realpathSync(path).startsWith(`${root}${sep}`)) return 'a link to a target outside the lab'
+    if (link && !isBelow(realpathSync.native(path), root)) return outsideLink
     if (link && info.isDirectory()) return 'a link to a folder'
     if (!info.isFile() && !info.isDirectory()) return 'not a regular file'
     return null

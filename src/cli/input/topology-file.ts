@@ -1,6 +1,6 @@
 /** Finds and reads the topology file of `apply`, `plan` and `run`. */
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { ViolinError } from '#core/base/errors.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { imageNameOf, parseReference } from '#core/spec/image-reference.ts'
@@ -31,7 +31,16 @@ import { type ExecPlaces, reportNotes } from './import-notes.ts'
 import { findImages, type GetImages } from './lab-images.ts'
 import { isContainerlab, isNamedAsLab, labFolderOf, readLabInput, readSource } from './import-source.ts'
 import { issueCertificates } from '../lab-folder/certificates.ts'
-import { isBelow, listLocal, maxReadBytes, readFileAt, readInside, readLocal } from '../base/user-file.ts'
+import {
+  isBelow,
+  listLocal,
+  maxReadBytes,
+  readFileAt,
+  readInside,
+  readLocal,
+  writeInside,
+  writeUserFile
+} from '../base/user-file.ts'
 
 /** Name of standard input in messages. */
 const inputName = 'standard input'
@@ -60,6 +69,12 @@ export interface InlineTopology {
   readonly file: string
   /** The folder to which its paths are relative. */
   readonly folder: string
+}
+
+/** The files that a topology uses, by their paths in it. */
+export interface FilesBeside extends Required<Omit<FileAccess, 'onFiles'>> {
+  /** Throws ViolinError. */
+  readonly writeFile: (local: string, data: Uint8Array) => Promise<void>
 }
 
 type OnOutside = (path: string) => void
@@ -273,7 +288,7 @@ function convertLab(
  * Reads each file once, because a topology is parsed again after its images are known. A path that the topology names may
  * lead anywhere. A link that is only found in a folder may come from a guest, and must stay in that folder or in `folder`.
  */
-export function readBeside(folder: string, onOutside?: OnOutside): Required<Omit<FileAccess, 'onFiles'>> {
+export function readBeside(folder: string, onOutside?: OnOutside): FilesBeside {
   const files = new Map<string, LocalFile>()
   /** The folder in which each file was found. */
   const found = new Map<string, string>()
@@ -299,6 +314,11 @@ export function readBeside(folder: string, onOutside?: OnOutside): Required<Omit
       const file = files.get(path) ?? read(path)
       files.set(path, file)
       return file
+    },
+    writeFile: (local, data) => {
+      const listed = found.get(resolve(folder, local))
+      const path = isAbsolute(local) ? local : join(folder, local)
+      return listed === undefined ? writeUserFile(path, data) : writeInside(path, [listed, folder], data)
     },
     listFolder: (local) => {
       const listed = resolve(folder, local)
@@ -354,15 +374,17 @@ export function readTopologyPaths(
 ): {
   readonly topology: Topology
   readonly paths: readonly TopologyPath[]
+  readonly beside: FilesBeside
 } {
+  const beside = readBeside(dirname(file))
   const paths: TopologyPath[] = []
   const topology = parseTopology(readText(file), {
     file,
     variables,
-    ...readBeside(dirname(file)),
+    ...beside,
     onFiles: (entities, declared) => paths.push(...entities.map((entity) => ({ entity, ...declared })))
   })
-  return { topology, paths }
+  return { topology, paths, beside }
 }
 
 async function readInput(): Promise<Uint8Array> {

@@ -18,6 +18,7 @@ import { resolveViolin } from '../input/names.ts'
 import { RunningLab } from '../lab-folder/running-lab.ts'
 import { readOutput } from '../streams/entity-output.ts'
 import {
+  type FilesBeside,
   findTopologyFile,
   readTopologyPaths,
   readVariableNames,
@@ -26,7 +27,7 @@ import {
   type TopologyPath
 } from '../input/topology-file.ts'
 import { type JsonFlag, jsonFlag, setFlag, type TopologyFlags, violinArgument } from './common.ts'
-import { readFileAt, writeUserFile } from '../base/user-file.ts'
+import { readFileAt, writeInside, writeUserFile } from '../base/user-file.ts'
 
 interface Saved {
   /** Written files, with the entities from which they come. */
@@ -84,7 +85,7 @@ export const save: Command<Context> = buildCommand<
     const file = info?.isFile() === true ? place : findTopologyFile(place, `violin save ${name}`)
     const { entities, stale, name: running } = await this.service.show({ name })
     const variables = new Map([...readVariablesOfName(file, running), ...(set ?? [])])
-    const { topology, paths } = readTopologyPaths(file, variables)
+    const { topology, paths, beside } = readTopologyPaths(file, variables)
     if (topology.name !== running && force !== true)
       throw new ViolinError(
         'refused',
@@ -96,7 +97,7 @@ export const save: Command<Context> = buildCommand<
         (one) => one.name === entity && one.state === 'running' && !stale.includes(one.host ?? '')
       )
     const stopped = topology.entities.filter(({ name: one, kind }) => kind !== 'jetway' && !isRunning(one))
-    const own = await saveFiles(this.service, name, paths, file, isRunning)
+    const own = await saveFiles(this.service, name, { paths, beside }, file, isRunning)
     const generated = await saveGeneratedFrr(this.service, name, paths, file, isRunning)
     const saved: Saved = {
       files: [...own.files, ...generated.files],
@@ -168,7 +169,7 @@ async function describeNewFiles(
 async function saveFiles(
   service: Service,
   violin: string,
-  paths: readonly TopologyPath[],
+  { paths, beside }: { readonly paths: readonly TopologyPath[]; readonly beside: FilesBeside },
   topologyFile: string,
   isRunning: (entity: string) => boolean
 ): Promise<Saved> {
@@ -183,9 +184,7 @@ async function saveFiles(
     const first = users[0] as TopologyPath
     const isInline = isFileContent(first.local)
     const file = fileOf(first)
-    const former = isInline
-      ? Buffer.from(first.local)
-      : readFileAt(file, 'choose the folder of the topology', maxFilesBytes)
+    const former = isInline ? Buffer.from(first.local) : beside.readFile(first.local).data
     const changed: { readonly user: TopologyPath; readonly data: Uint8Array }[] = []
     for (const user of users.filter(({ entity }) => isRunning(entity))) {
       const data = await readChange(service, violin, user.entity, user.path, former)
@@ -205,7 +204,7 @@ async function saveFiles(
     else if (content === null)
       skipped.push(`a text of ${entities.join(', ')}: ${topologyFile} cannot contain it; put it into a file`)
     else {
-      await writeUserFile(file, content)
+      await (isInline ? writeUserFile(file, content) : beside.writeFile(first.local, data))
       files.push({ file, entities })
     }
   }
@@ -283,7 +282,11 @@ async function saveGeneratedFrr(
       skipped.push(`the FRR configuration of ${entity}: ${file} does not list it under \`routers:\``)
       continue
     }
-    await writeUserFile(join(dirname(file), local), Buffer.from(withoutAddedLines(text), 'latin1'))
+    await writeInside(
+      join(dirname(file), local),
+      [dirname(file)],
+      Buffer.from(withoutAddedLines(text), 'latin1')
+    )
     await writeUserFile(file, yaml).catch((error: unknown) => {
       rmSync(join(dirname(file), local))
       throw error
