@@ -140,6 +140,36 @@ test('attach rejects overlapping networks and vLANs of other owners', async () =
   assert.deepEqual(await namesOf(), ['a', 'b', 'm', 'c', 'r'])
 })
 
+test('a host installs no route that an owner adds after `attach`, and names it', async () => {
+  const grown = (lans: string, nics: string): string => `
+name: grown
+driver: netns
+lans: { lan1: { subnet: 10.11.0.0/24 }, lan2: { subnet: 10.11.1.0/24 }${lans} }
+routers: { r: { nics: [{ lan: lan1 }, { lan: lan2 }${nics}], on: h1 } }
+`
+  const routes = async (): Promise<string> => succeeded(await h1.run(['ip', 'route'])).stdout
+  await apply(h1, grown('', ''))
+  const first = await attach(h1, 'grown/lan1')
+  let output = ''
+  first.child.stdout?.on('data', (chunk: Buffer) => (output += chunk.toString())).resume()
+  await apply(h1, grown(', far: { subnet: 198.51.100.0/24 }', ', { lan: far }'))
+  await until('the former route', routes, (now) => now.includes('10.11.1.0/24 via'))
+  assert.doesNotMatch(await routes(), /198\.51\.100/)
+  const warning = /added 198\.51\.100\.0\/24; .* violin detach grown\/lan1, then violin attach grown\/lan1/
+  await until(
+    'the warning',
+    () => Promise.resolve(output),
+    (text) => warning.test(text)
+  )
+  await h1.violin('detach', 'grown/lan1')
+  await first.ended
+  const second = await attach(h1, 'grown/lan1')
+  assert.match(await routes(), /198\.51\.100\.0\/24 via/)
+  await h1.violin('detach', 'grown/lan1')
+  await second.ended
+  await remove(h1, 'grown')
+})
+
 /** Returns the DHCP clients that run on a host. */
 const clients = (): number => h1.processes().filter(({ pid }) => argumentsOf(pid).includes('udhcpc')).length
 

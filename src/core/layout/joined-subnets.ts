@@ -1,6 +1,6 @@
 /**
- * Limits the record of a private network to the subnets that this host has joined. An owner can write any address into
- * the record, and a member would send its traffic for that address to the owner. Pure.
+ * Limits a record to the subnets to which this host has agreed with `violin network join` or `violin attach`. An owner can
+ * write any address into the record, and this host would send its traffic for that address to the owner. Pure.
  */
 import { ViolinError } from '../base/errors.ts'
 import { findByName } from '../base/find-by-name.ts'
@@ -63,12 +63,13 @@ export function withJoinedAddresses(entity: SpecEntity, subnets: readonly string
 export function addressRefusal(
   network: string,
   { nics }: SpecEntity,
-  subnets: readonly string[]
+  subnets: readonly string[],
+  remedy: string = joinRemedy(network)
 ): ViolinError | null {
   const address = nics[0] === undefined ? undefined : addressOf(nics[0], false)
   if (address === undefined || isWithin(subnets)(address)) return null
   const what = `an owner of ${network} gave this host the address ${address}, outside the subnet that it joined`
-  return new ViolinError('refused', what, joinRemedy(network))
+  return new ViolinError('refused', what, remedy)
 }
 
 /** Returns a vLAN with the joined subnets in place of its own. */
@@ -93,6 +94,33 @@ export function unjoinedWarnings(
       (subnet) =>
         `an owner gave ${network} the subnet ${subnet}, which this host has not joined; ${joinRemedy(network)}`
     )
+}
+
+/** The subnets of a vLAN, and the destinations of the routes beyond it, at the time of `violin attach`. */
+export interface AttachedNetworks {
+  readonly subnets: readonly string[]
+  readonly routes: readonly string[]
+}
+
+export function attachedNetworks({ routes }: SpecEntity, lan: SpecLan | undefined): AttachedNetworks {
+  return { subnets: subnetsOfLan(lan), routes: routes.map(({ to }) => to) }
+}
+
+/** Returns an entity with only the routes to these destinations. An owner can still change their gateways. */
+export function withAgreedRoutes(entity: SpecEntity, agreed: readonly string[]): SpecEntity {
+  return { ...entity, routes: entity.routes.filter(({ to }) => agreed.includes(to)) }
+}
+
+/** Returns the networks that an owner has added since `violin attach`. */
+export function addedNetworks(agreed: AttachedNetworks, now: AttachedNetworks): string[] {
+  return [
+    ...now.subnets.filter((one) => !agreed.subnets.includes(one)),
+    ...now.routes.filter((one) => !agreed.routes.includes(one))
+  ]
+}
+
+export function attachRemedy(violin: string, lan: string): string {
+  return `to accept the change: violin detach ${violin}/${lan}, then violin attach ${violin}/${lan}`
 }
 
 function joinRemedy(network: string): string {

@@ -15,8 +15,10 @@ import { jetwayPermissionOf, type Limits } from '#core/layout/limits.ts'
 import {
   addressRefusal,
   asJoinedLan,
+  attachRemedy,
   joinedSubnets,
   lanOfMember,
+  withAgreedRoutes,
   withJoinedAddresses
 } from '#core/layout/joined-subnets.ts'
 import { addressOf } from '#core/layout/addresses.ts'
@@ -67,8 +69,10 @@ export interface Reservation {
   readonly reach: readonly string[]
   /** Whether the door outlives this daemon, within a lease, as that of a private network does. */
   readonly isLeased: boolean
-  /** The subnets of that network that this host has stored. */
+  /** The subnets to which this host has agreed; absent: a membership has stored none. */
   readonly subnets?: readonly string[]
+  /** The destinations of the entity's routes to which `violin attach` has agreed. */
+  readonly routes?: readonly string[]
 }
 
 interface OpenDoor extends AdoptedDoor {
@@ -81,7 +85,7 @@ interface DoorSettings {
   readonly reach: readonly string[]
   /** Ports of this host that it publishes. */
   readonly ports: readonly string[]
-  /** The subnets that it may install; null: it is not the door of a private network. */
+  /** The subnets that it may install; null: it does not attach this host. */
   readonly subnets: readonly string[] | null
 }
 
@@ -343,12 +347,21 @@ export class Doors {
     return isPermitted && lan !== undefined ? { entity, lan } : null
   }
 
-  /** Limits the door of a private network to the subnets that this host has joined, or returns why it cannot open. */
+  /** Limits an attachment to the subnets and routes to which this host has agreed, or returns why it cannot open. */
   #asJoined(violin: ViolinId, { entity, lan }: Side): Side | ViolinError {
     const { subnets } = this.#settingsOf(violin, entity.name)
     if (subnets === null || !isAttached(entity)) return { entity, lan }
-    const refusal = addressRefusal(this.#parts.records.view.violins.get(violin)?.name ?? '', entity, subnets)
-    return refusal ?? { entity: withJoinedAddresses(entity, subnets), lan: asJoinedLan(lan, subnets) }
+    const name = this.#parts.records.view.violins.get(violin)?.name ?? ''
+    const { isLeased, routes = [] } = this.#reserved.get(keyOf(violin, entity.name)) ?? {}
+    // A member of a private network installs none of these routes, and needs them to find those of release 0.3.0.
+    const routed = isLeased === true ? entity : withAgreedRoutes(entity, routes)
+    const refusal = addressRefusal(
+      name,
+      entity,
+      subnets,
+      isLeased === true ? undefined : attachRemedy(name, lan.name)
+    )
+    return refusal ?? { entity: withJoinedAddresses(routed, subnets), lan: asJoinedLan(lan, subnets) }
   }
 
   #permissionOf(violin: ViolinView): ReturnType<typeof jetwayPermissionOf> {
@@ -365,7 +378,8 @@ export class Doors {
     return {
       reach: reserved?.reach ?? permission?.reach ?? [],
       ports: jetway?.ports ?? [],
-      subnets: reserved?.isLeased === true ? joinedSubnets(reserved.subnets, lan) : null
+      subnets:
+        reserved?.isLeased === true ? joinedSubnets(reserved.subnets, lan) : (reserved?.subnets ?? null)
     }
   }
 

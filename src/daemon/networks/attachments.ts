@@ -8,6 +8,13 @@ import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { attachedEntity, freeName } from '#core/layout/attached-entity.ts'
+import {
+  addedNetworks,
+  type AttachedNetworks,
+  attachedNetworks,
+  attachRemedy
+} from '#core/layout/joined-subnets.ts'
+import { listFirst } from '#core/base/list-first.ts'
 import type { Spec, SpecEntity, SpecLan } from '#core/spec/spec.ts'
 import type { AttachedRow, AttachRow } from '#api/results.ts'
 import { cancellable } from '#api/cancellable.ts'
@@ -149,7 +156,8 @@ export class Attachments {
     const ended = Promise.withResolvers<void>()
     const attachment: Attachment = { violin: id, lan, entity, closing, ended: ended.promise }
     this.#active.add(attachment)
-    doors.reserve(id, entity, { reach: [], isLeased: false })
+    const agreed = attachedNetworks(newEntity, lanOf(spec as Spec, lan))
+    doors.reserve(id, entity, { reach: [], isLeased: false, ...agreed })
     let isAdded = false
     const removed = new AbortController()
     let unlisten = (): void => undefined
@@ -163,7 +171,7 @@ export class Attachments {
       const attached = await this.waitAttached(id, entity, ends)
       if (attached !== null) {
         yield attached
-        await onceAborted(ends)
+        yield* this.#warnOfAdded(attachment, agreed, ends)
       }
       if (!closing.signal.aborted)
         throw new ViolinError(
@@ -180,6 +188,34 @@ export class Attachments {
       } finally {
         ended.resolve()
       }
+    }
+  }
+
+  /** Reports each network that an owner adds to an attachment, until `ends` aborts. */
+  async *#warnOfAdded(
+    { violin: id, lan, entity }: Attachment,
+    agreed: AttachedNetworks,
+    ends: AbortSignal
+  ): AsyncGenerator<AttachRow, void, void> {
+    let reported: readonly string[] = []
+    while (!ends.aborted) {
+      const { promise: changed, resolve } = Promise.withResolvers<void>()
+      const wake = (): void => resolve()
+      using listeners = new DisposableStack()
+      listeners.defer(this.#parts.records.onChange(wake))
+      ends.addEventListener('abort', wake)
+      listeners.defer(() => ends.removeEventListener('abort', wake))
+      const now = this.#entityOf(id, entity)
+      if (now !== null) {
+        const { name, spec } = now.violin
+        const nowLan = lanOf(spec as Spec, now.entity.nics[0]?.lan ?? '')
+        const added = addedNetworks(agreed, attachedNetworks(now.entity, nowLan))
+        const fresh = added.filter((one) => !reported.includes(one))
+        reported = added
+        const what = `an owner of ${name} added ${listFirst(fresh, 3)}; this host installs no route for that`
+        if (fresh.length > 0) yield { kind: 'warning', text: `${what}; ${attachRemedy(name, lan)}` }
+      }
+      await changed
     }
   }
 
