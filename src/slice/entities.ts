@@ -18,6 +18,7 @@ import { bootQueueReason } from '#core/run/move-reports.ts'
 import { isDeepEqual } from '#core/spec/equality.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { type DriverName, isMachine } from '#core/spec/drivers.ts'
+import type { SharedFolder } from '#core/spec/spec.ts'
 import { lanMtu, type RestartPolicy } from '#core/spec/words.ts'
 import type { TapRequest } from './tap-requests.ts'
 import {
@@ -40,7 +41,8 @@ import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { overlayWork } from './machines/netns/kept-root.ts'
 import { type KeptUsage, measureAtStart, watchUsage } from './kept-usage.ts'
 import { Hold } from './machines/hold.ts'
-import type { SharedFolders } from './machines/shared-folders.ts'
+import type { OpenFolder, SharedFolders } from './machines/shared-folders.ts'
+import { sharedName } from './shared-name.ts'
 import type { Machine, MachineEvents, MachineSetup, StartMachine } from './machines/contract.ts'
 
 /** Maximum number of machines that boot at the same time, because booting needs much processor time. */
@@ -180,8 +182,11 @@ export class Entities {
         `${request.entity} is ${entry.state}${entry.reason === '' ? '' : `: ${entry.reason}`}`,
         entry.reason === scriptNotice ? scriptRemedy : 'wait for it: violin wait'
       )
-    if (this.hold.includes(entry) || this.hold.isPaused(run))
+    const measurement = this.hold.measurementOf(run)
+    if (this.hold.includes(entry) || (this.hold.isPaused(run) && measurement === null))
       throw new ViolinError('refused', `${entry.name} is held for a checkpoint or a rollback`, 'try again')
+    if (measurement !== null)
+      return (stream) => void measurement.then(() => run.machine.session(request, stream))
     return (stream) => run.machine.session(request, stream)
   }
 
@@ -312,6 +317,8 @@ export class Entities {
   /** Takes one step and returns true; returns false if there is nothing to do. */
   async #step(entry: EntityEntry): Promise<boolean> {
     const { run } = entry
+    // A paused machine would stop without a shutdown.
+    if (run !== null && this.hold.measurementOf(run) !== null) return false
     const desired = this.#isUnguarded(entry) ? null : entry.desired
     const isRunning = run !== null && !entry.hasFailed && run.runningSince !== null
     if (isRunning) this.#setChanging(entry, desired !== null && !needsSameMachine(run.spec, desired))
@@ -374,7 +381,7 @@ export class Entities {
     const kept = lacksIds ? null : await this.#measureKeptFiles(spec)
     const contents = join(options.contents, entry.name)
     const folders = await Promise.all(
-      (lacksIds ? [] : (spec.shared ?? [])).map((one) => options.shared.open(one, contents, this.#keptMiB))
+      (lacksIds ? [] : (spec.shared ?? [])).map((one) => this.#openShared(one, contents))
     )
     const places = { folder, kept: kept?.path, contents, shared: folders.map(({ path }) => path) }
     const saved = await this.hold.takeSaved(spec)
@@ -395,7 +402,20 @@ export class Entities {
       atStartMiB: 0
     }
     const watched = kept ?? (spec.driver === 'qemu' ? own : null)
-    if (watched !== null) void watchUsage(watched, () => entry.run === run).then(stop)
+    if (watched !== null)
+      void watchUsage(
+        watched,
+        () => entry.run === run,
+        (work) => this.hold.whilePaused((one) => one === run, work)
+      ).then(stop)
+  }
+
+  #openShared(folder: SharedFolder, contents: string): Promise<OpenFolder> {
+    const isUser = ({ spec }: MachineRun): boolean =>
+      spec.shared?.some((one) => sharedName(one) === sharedName(folder)) === true
+    return this.#options.shared.open(folder, contents, this.#keptMiB, (work) =>
+      this.hold.whilePaused(isUser, work)
+    )
   }
 
   /** Returns the kept files of a machine; null: it keeps none. Throws if it must not start with them. */

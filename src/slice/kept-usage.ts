@@ -4,12 +4,19 @@ import { setTimeout } from 'node:timers/promises'
 import { reasonOf, ViolinError } from '#core/base/errors.ts'
 import { growthSlackMiB, reservedDiskMiB, usageProblem } from '#core/run/kept-files.ts'
 import { freeBytes } from '#process/folder-jail.ts'
-import { usedBytes } from '#process/trees/guest-files.ts'
+import { measureGuestFiles } from '#process/trees/guest-files.ts'
 
 /** Interval at which the free space of the disk is read. */
 const checkMs = 1_000
 /** Measuring the files takes long. It is done when the free space has shrunk enough, and at least at this interval. */
 const measureMs = 60_000
+/** A measurement of folders that change is not exact. Unless the files may be too large, it suffices for this long. */
+const maxInexactMs = 600_000
+/** Waits before each measurement of paused machines, until the ctime of their last change is in the past. */
+const settleMs = [50, 1_100, 1_100]
+
+/** Runs `work` while the machines that can write the files are paused. */
+export type WhilePaused = <T>(work: () => Promise<T>) => Promise<T>
 
 export interface KeptUsage {
   readonly folder: string
@@ -29,9 +36,12 @@ export async function measureAtStart(
   limitMiB: number,
   except: string = ''
 ): Promise<KeptUsage> {
-  const usedMiB = await usedBytes(folder, name, except).then(mib, (error: unknown) => {
-    throw new ViolinError('refused', notMeasured(error), 'see docs/guides/files.md', { cause: error })
-  })
+  const usedMiB = await measureGuestFiles(folder, name, except).then(
+    ({ bytes }) => mib(bytes),
+    (error: unknown) => {
+      throw new ViolinError('refused', notMeasured(error), 'see docs/guides/files.md', { cause: error })
+    }
+  )
   const problem = usageProblem({ usedMiB, freeMiB: Infinity }, usedMiB, limitMiB)
   if (problem !== null) throw new ViolinError('too-large', problem, 'see docs/guides/files.md')
   return { folder, name, path: join(folder, name), except, limitMiB, atStartMiB: usedMiB }
@@ -42,12 +52,15 @@ export async function measureAtStart(
  * returns false. `tooLarge` replaces the reason for files above a limit.
  */
 export async function watchUsage(
-  { folder, name, except, limitMiB, atStartMiB }: KeptUsage,
+  usage: KeptUsage,
   isRunning: () => boolean,
+  whilePaused: WhilePaused,
   tooLarge?: string
 ): Promise<string | null> {
+  const { folder, name, except, limitMiB, atStartMiB } = usage
   let measuredAt = performance.now()
-  /** The most free space since the last measurement. */
+  let exactAt = measuredAt
+  /** The most free space since the last exact measurement. */
   let mostFreeMiB = 0
   let usedMiB = atStartMiB
   for (; isRunning(); await setTimeout(checkMs, undefined, { ref: false }))
@@ -55,16 +68,35 @@ export async function watchUsage(
       const freeMiB = mib(await freeBytes(folder))
       mostFreeMiB = Math.max(mostFreeMiB, freeMiB)
       const roomMiB = Math.max(growthSlackMiB, freeMiB < reservedDiskMiB ? 0 : limitMiB - usedMiB)
-      if (mostFreeMiB - freeMiB < roomMiB && performance.now() - measuredAt < measureMs) continue
-      mostFreeMiB = freeMiB
+      const hasShrunk = mostFreeMiB - freeMiB >= roomMiB
+      if (!hasShrunk && performance.now() - measuredAt < measureMs) continue
       measuredAt = performance.now()
-      usedMiB = mib(await usedBytes(folder, name, except))
-      const problem = usageProblem({ usedMiB, freeMiB }, atStartMiB, limitMiB)
+      const problemAt = (sizeMiB: number): string | null =>
+        usageProblem({ usedMiB: sizeMiB, freeMiB }, atStartMiB, limitMiB)
+      const { bytes, isExact } = await measureGuestFiles(folder, name, except)
+      const mayWait = !hasShrunk && problemAt(mib(bytes)) === null && measuredAt - exactAt < maxInexactMs
+      if (!isExact && mayWait) continue
+      usedMiB = mib(isExact ? bytes : await measurePaused(usage, whilePaused))
+      mostFreeMiB = freeMiB
+      exactAt = measuredAt
+      const problem = problemAt(usedMiB)
       if (problem !== null) return tooLarge ?? problem
     } catch (error: unknown) {
       if (isRunning()) return `${notMeasured(error)}; use violin restart, or violin reset`
     }
   return null
+}
+
+/** Returns the exact size, bytes. A guest can evade a pause, so the measurement decides whether it has worked. */
+async function measurePaused({ folder, name, except }: KeptUsage, whilePaused: WhilePaused): Promise<number> {
+  for (const waitMs of settleMs) {
+    const { bytes, isExact } = await whilePaused(async () => {
+      await setTimeout(waitMs)
+      return measureGuestFiles(folder, name, except)
+    })
+    if (isExact) return bytes
+  }
+  throw new Error('its folders keep changing, even during a pause')
 }
 
 function notMeasured(error: unknown): string {

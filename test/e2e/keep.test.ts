@@ -167,6 +167,9 @@ test('a host stops a machine above its limit, and does not take over larger file
   }
   await lab.waitUntilConverged()
   succeeded(await home.runViolin(['restart', 'net/n']))
+  // Only a pause makes the measurement of such a machine exact.
+  const renames = 'cd /root; mkdir -p a; for i in $(seq 50000); do mv a b; mv b a; done'
+  await inside(home, 'net/n', 'sh', '-c', `setsid sh -c '${renames}' </dev/null >/dev/null 2>&1 &`)
   // The path of the file is longer than PATH_MAX.
   const deep = 'cd /root; n=$(printf %0200d 0); for i in $(seq 24); do mkdir -p $n; cd -P $n; done'
   await exec(home, 'net/n', 'sh', '-ec', `${deep}; fallocate -l 250M big`)

@@ -16,7 +16,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
-import { removeGuestFiles, usedBytes } from '#process/trees/guest-files.ts'
+import { measureGuestFiles, removeGuestFiles } from '#process/trees/guest-files.ts'
 import { TreeFolder, walkTree } from '#process/trees/tree.ts'
 import { measureAtStart, watchUsage } from '#slice/kept-usage.ts'
 import { forMachines, needs } from '../abilities.ts'
@@ -42,7 +42,7 @@ function writeBelow(root: string, path: string, name: string | Buffer): void {
 }
 
 async function usedMiB(root: string): Promise<number> {
-  return Math.floor((await usedBytes(root, 'guest')) / 2 ** 20)
+  return Math.floor((await measureGuestFiles(root, 'guest')).bytes / 2 ** 20)
 }
 
 test('files below a long path, or with a name that is not UTF-8, are counted and removed', async (t) => {
@@ -53,7 +53,7 @@ test('files below a long path, or with a name that is not UTF-8, are counted and
   assert.equal(await usedMiB(root), 3)
   await removeGuestFiles(join(root, 'guest'))
   assert.deepEqual(readdirSync(root), ['host'])
-  assert.equal(await usedBytes(root, 'guest'), 0)
+  assert.equal((await measureGuestFiles(root, 'guest')).bytes, 0)
 })
 
 test('a walk of 2,000 levels keeps few descriptors, and leaves none', async (t) => {
@@ -122,8 +122,8 @@ test('an ordinary user measures and removes folders with the mode 000', needs(..
   const root = scratch(t)
   writeBelow(root, 'guest/locked/below', 'file')
   for (const path of ['guest/locked/below', 'guest/locked']) chmodSync(join(root, path), 0)
-  const script = `import { removeGuestFiles, usedBytes } from '${import.meta.resolve('#process/trees/guest-files.ts')}'
-    console.log(await usedBytes('${root}', 'guest') >> 20)
+  const script = `import { measureGuestFiles, removeGuestFiles } from '${import.meta.resolve('#process/trees/guest-files.ts')}'
+    console.log((await measureGuestFiles('${root}', 'guest')).bytes >> 20)
     await removeGuestFiles('${root}/guest')`
   const node = [process.execPath, '--input-type=module', '--eval', script]
   const asUser = ['--map-user=4242', '--map-group=4242']
@@ -137,7 +137,61 @@ test('a machine whose files cannot be measured must stop', async (t) => {
   rmdirSync(join(root, 'guest'))
   let checks = 0
   assert.match(
-    (await watchUsage(usage, () => ++checks < 3)) ?? '',
+    (await watchUsage(
+      usage,
+      () => ++checks < 3,
+      (work) => work()
+    )) ?? '',
     /^its files cannot be measured: no such file/
   )
+})
+
+/**
+ * Watches a guest with a limit of 16 MiB that renames the folder of its files in every turn of the event loop. Returns the
+ * reason for its stop, and the number of pauses. `stepMs`: the time between two readings of the clock.
+ */
+async function watchRenaming(
+  t: TestContext,
+  { sizeMiB, stepMs, obeysPause }: { sizeMiB: number; stepMs: number; obeysPause: boolean }
+): Promise<[string | null, number]> {
+  const root = scratch(t)
+  const usage = await measureAtStart(root, 'guest', 16)
+  for (let file = 0; file < sizeMiB; file++) writeBelow(root, 'guest/0', `${file}`)
+  let [nowMs, names, checks, pauses, isPaused] = [0, 0, 0, 0, false]
+  t.mock.method(performance, 'now', () => (nowMs += stepMs))
+  const rename = (): void => {
+    if (!isPaused) renameSync(join(root, `guest/${names}`), join(root, `guest/${++names}`))
+    renaming = setImmediate(rename)
+  }
+  let renaming = setImmediate(rename)
+  const problem = await watchUsage(
+    usage,
+    () => ++checks < 2 || pauses > 1,
+    async (work) => {
+      pauses++
+      isPaused = obeysPause
+      return work().finally(() => (isPaused = false))
+    }
+  )
+  clearImmediate(renaming)
+  return [problem, pauses]
+}
+
+test('a guest above its limit that keeps renaming its folder is stopped', async (t) => {
+  const [problem, pauses] = await watchRenaming(t, { sizeMiB: 20, stepMs: 600_000, obeysPause: true })
+  assert.match(problem ?? '', /^its files have 20 MiB, above the limit/)
+  assert.equal(pauses, 1)
+})
+
+test('a busy guest below its limit is paused and continues', async (t) => {
+  assert.deepEqual(await watchRenaming(t, { sizeMiB: 1, stepMs: 600_000, obeysPause: true }), [null, 1])
+})
+
+test('a busy guest is not paused for a routine measurement', async (t) => {
+  assert.deepEqual(await watchRenaming(t, { sizeMiB: 1, stepMs: 60_000, obeysPause: true }), [null, 0])
+})
+
+test('a guest that renames during its pauses is stopped', async (t) => {
+  const [problem] = await watchRenaming(t, { sizeMiB: 1, stepMs: 600_000, obeysPause: false })
+  assert.match(problem ?? '', /^its files cannot be measured: its folders keep changing/)
 })

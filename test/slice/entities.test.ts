@@ -4,6 +4,7 @@ import { EventEmitter, once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { after, test } from 'node:test'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
 import { silentLog } from '#core/base/log.ts'
@@ -21,16 +22,20 @@ function slice(moved: string | null = null) {
   const shutdown = Promise.withResolvers<void>()
   const change = Promise.withResolvers<void>()
   const reports: EntityStatus[] = []
+  const calls: string[] = []
+  const note = (call: string) => async (): Promise<void> => void calls.push(call)
   const ignore = (): Promise<void> => Promise.resolve()
   const unused = (): never => assert.fail()
   const entities = new Entities({
-    ...{ violin: 'a1'.repeat(32) as ViolinId, folder, images: '', moved, kept: null, contents: '' },
+    ...{ violin: 'a1'.repeat(32) as ViolinId, folder, images: '', moved, kept: folder, contents: '' },
     shared: new SharedFolders(folder),
     machines: {
       uml: (setup) => {
         setImmediate(() => starts.emit('start', setup))
         return {
-          session: unused,
+          session: note('session'),
+          pause: note('pause'),
+          resume: note('resume'),
           updateNames: ignore,
           change: () => change.promise,
           stop: () => shutdown.promise
@@ -43,7 +48,7 @@ function slice(moved: string | null = null) {
     onChange: (status) => reports.push(status),
     log: silentLog
   })
-  return { entities, starts, shutdown, change, reports }
+  return { entities, starts, shutdown, change, reports, calls }
 }
 
 test('a failed machine that is started again during its shutdown no longer counts as failed', async () => {
@@ -138,4 +143,28 @@ test('a failed live change lasts until the next machine runs, which warns of it'
   assert.deepEqual(reports.at(-1)?.warnings, [
     'it restarted, because the live change to version 2 failed: no gateway'
   ])
+})
+
+test('a session and a checkpoint wait for the pause of a measurement', async () => {
+  const { entities, starts, shutdown, calls } = slice()
+  const machine = { ...specEntity('vm', { driver: 'uml', nics: [], keptSince: 1 }), claim: 1 }
+  entities.configure({ entities: [machine], names: [], version: 1 })
+  const [{ events }] = (await once(starts, 'start')) as [MachineSetup]
+  events.state('running', '')
+  await new Promise(setImmediate)
+  const walk = Promise.withResolvers<void>()
+  const measured = entities.hold.whilePaused(
+    () => true,
+    () => walk.promise
+  )
+  entities.session({ entity: 'vm' } as Parameters<Entities['session']>[0])(new PassThrough())
+  const paused = entities.hold.step('checkpoint', 'pause')
+  await new Promise(setImmediate)
+  assert.deepEqual(calls, ['pause'])
+  walk.resolve()
+  await Promise.all([measured, paused])
+  assert.deepEqual(calls, ['pause', 'resume', 'session', 'pause'])
+  await entities.hold.end()
+  shutdown.resolve()
+  await entities.stop()
 })

@@ -17,7 +17,7 @@ import type { Log } from '#core/base/log.ts'
 import { holdTimeoutMs, type KeptState } from '#core/run/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { usedBytes } from '#process/trees/guest-files.ts'
+import { measureGuestFiles } from '#process/trees/guest-files.ts'
 import { sendOutput } from '#process/send-output.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
@@ -108,7 +108,7 @@ export class KeptHandover {
     if (note.kind === 'moved') return { kind: 'moved', to: note.to }
     if (!store.has(id)) return { kind: 'none' }
     const { folder, name } = store.entryOf(id)
-    return { kind: 'here', bytes: await usedBytes(folder, name) }
+    return { kind: 'here', bytes: (await measureGuestFiles(folder, name)).bytes }
   }
 
   /** Takes the files over from a host, for a machine that this host has claimed. Throws ViolinError. */

@@ -8,16 +8,14 @@ import { basename, dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { withRightsOfMachines } from '../folder-jail.ts'
 import { run } from '../spawn.ts'
-import { measureTree, removeTree } from './tasks.ts'
+import { type Measurement, measureTree, removeTree } from './tasks.ts'
 import { codeOf } from './tree.ts'
 
-/** Returns the disk space of an entry of the folder, bytes. `except`: as for {@link measureTree}. Throws Error. */
-export function usedBytes(folder: string, name: string, except: string = ''): Promise<number> {
+/** Returns the disk space of an entry of the folder. `except`: as for {@link measureTree}. Throws Error. */
+export function measureGuestFiles(folder: string, name: string, except: string = ''): Promise<Measurement> {
   return measureTree(folder, name, except).catch(async (error: unknown) => {
     if (!lacksRights(error)) throw error
-    const output = await runAsMachines('measure', folder, name, except)
-    if (!/^\d+\n$/.test(output)) throw error
-    return Number(output)
+    return JSON.parse(await runAsMachines('measure', folder, name, except)) as Measurement
   })
 }
 

@@ -7,7 +7,7 @@ runProgram(async () => {
   const [task, folder = '', name = '', except] = process.argv.slice(2)
   try {
     if (task === 'remove') await removeTree(folder, name)
-    else process.stdout.write(`${await measureTree(folder, name, except)}\n`)
+    else process.stdout.write(JSON.stringify(await measureTree(folder, name, except)))
     return 0
   } catch (error: unknown) {
     process.stderr.write(`${reasonOf(error)}\n`)

@@ -9,16 +9,29 @@ const maxWalks = 8
 const maxLinkedFiles = 200_000
 /** The unit of `st_blocks` (stat(2)). */
 const blockBytes = 512
+/** The kernel takes the times of files from a clock that lags by up to a tick, at least 100 Hz. */
+const clockLagMs = 20
 
-/** Returns the disk space of an entry, bytes; 0: it does not exist. `except`: a folder below it that is not entered. */
-export async function measureTree(folder: string, name: string, except: string = ''): Promise<number> {
+export interface Measurement {
+  readonly bytes: number
+  /** False: a folder changed during the walk, so files that were renamed can be missed, or counted twice. */
+  readonly isExact: boolean
+}
+
+/** Returns the disk space of an entry; 0: it does not exist. `except`: a folder below it that is not entered. */
+export async function measureTree(folder: string, name: string, except: string = ''): Promise<Measurement> {
   using root = TreeFolder.root(folder)
   using skipped =
     except === '' ? null : ignoring(['ENOENT', 'ENOTDIR'], () => root.below(`${name}/${except}`))
   const skippedIdentity = skipped?.identity
   for (let walk = 0; walk < maxWalks; walk++) {
     const linked = new Set<string>()
-    let bytes = 0
+    const startMs = Date.now()
+    let [bytes, isExact] = [0, true]
+    // A file escapes the walk only by leaving a folder before the walk does, which sets the ctime of that folder.
+    const leave = (path: Buffer): void => {
+      isExact &&= !hasChanged(path, startMs)
+    }
     const enter = (path: Buffer): boolean => {
       const info = ignoring(['ENOENT'], () => lstatSync(path, { bigint: true }))
       if (info === null) return false
@@ -28,9 +41,18 @@ export async function measureTree(folder: string, name: string, except: string =
       if (info.nlink > 1 && linked.size < maxLinkedFiles) linked.add(identity)
       return false
     }
-    if (await walkTree(root, name, { enter })) return bytes
+    if (await walkTree(root, name, { enter, leave })) return { bytes, isExact }
   }
   throw new Error('its deep folders keep moving, or have too many entries')
+}
+
+/** A guest cannot set a ctime. One in the future comes from a clock that was set back. */
+function hasChanged(path: Buffer, sinceMs: number): boolean {
+  const info = ignoring(['ENOENT'], () => lstatSync(path))
+  if (info === null) return true
+  // Some file systems store only whole seconds.
+  const roundedMs = info.ctimeMs % 1_000 === 0 ? 1_000 : 0
+  return info.ctimeMs + roundedMs + clockLagMs >= sinceMs && info.ctimeMs <= Date.now() + clockLagMs
 }
 
 /** Removes an entry if it exists. */

@@ -19,7 +19,7 @@ export interface Visitor {
   /** Returns whether to walk into the entry. The last step of `path` can be a link, and the entry can be gone. */
   enter(path: Buffer): boolean | Promise<boolean>
   /** Gets a folder after its entries. */
-  leave?(path: Buffer): Promise<void>
+  leave?(path: Buffer): void | Promise<void>
 }
 
 export class TreeFolder implements Disposable {

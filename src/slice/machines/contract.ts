@@ -101,7 +101,7 @@ export interface Machine {
    */
   change(entity: SpecEntity, macs: ReadonlyMap<string, Mac>): Promise<void>
   /**
-   * Pauses a running machine for a checkpoint. From then on it sends no data, and `kept` is complete and does not change,
+   * Pauses a machine for a checkpoint or a measurement. It then sends no data, and `kept` is complete and does not change,
    * so that the daemon can copy it. Only `save`, `resume`, `setCarrier` and `stop` are called on a paused machine, and
    * `stop` then ends it without a shutdown. Absent: it has no state to save.
    */

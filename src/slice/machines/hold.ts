@@ -1,6 +1,6 @@
 /**
  * Holds the machines of a slice during a checkpoint or a rollback: their ports pass no frames, and no machine boots. A hold
- * has a lease, so that no failure of a daemon leaves machines paused.
+ * has a lease, so that no failure of a daemon leaves machines paused. A measurement of their files pauses machines here, too.
  */
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
@@ -41,6 +41,8 @@ export class Hold {
   readonly #options: HoldOptions
   readonly #paused = new WeakSet<MachineRun>()
   #held: Held | null = null
+  /** The pause for a measurement; never rejects. */
+  #measuring: { readonly runs: readonly MachineRun[]; readonly ended: Promise<unknown> } | null = null
 
   constructor(options: HoldOptions) {
     this.#options = options
@@ -50,7 +52,7 @@ export class Hold {
   async step(id: string, step: HoldStep): Promise<boolean> {
     if (this.#held === null && (step === 'pause' || step === 'hold')) this.#begin(id, step === 'pause')
     const held = this.#held
-    if (held === null) throw new ViolinError('timeout', 'its machines were released too early', 'try again')
+    if (held === null) throw releasedEarly()
     if (held.id !== id)
       throw new ViolinError('refused', 'another checkpoint or rollback is running', 'try again after it')
     held.lease.refresh()
@@ -75,6 +77,35 @@ export class Hold {
       Promise.all(entries.map((entry) => this.#resume(entry))),
       sleep(answerWithinMs, undefined, { ref: false })
     ])
+  }
+
+  /** Runs a measurement while the chosen machines are paused. It also runs if one fails to pause. */
+  async whilePaused<T>(isChosen: (run: MachineRun) => boolean, work: () => Promise<T>): Promise<T> {
+    while (this.#measuring !== null) await this.#measuring.ended
+    const chosen = [...this.#options.entries()].flatMap((entry) => {
+      const { run, state } = entry
+      // A machine that loads its memory starts paused.
+      const isActive = state === 'running' || (state === 'booting' && run?.isRestored === false)
+      return run !== null && isActive && !this.#paused.has(run) && isChosen(run) ? [{ entry, run }] : []
+    })
+    const runs = chosen.map(({ run }) => run)
+    const { promise: ended, resolve } = Promise.withResolvers<void>()
+    this.#measuring = { runs, ended }
+    try {
+      for (const run of runs) this.#paused.add(run)
+      await Promise.allSettled(runs.map(async ({ machine }) => machine.pause?.()))
+      return await work()
+    } finally {
+      await Promise.all(chosen.map(({ entry, run }) => this.#resumeRun(entry, run)))
+      this.#measuring = null
+      resolve()
+      for (const { entry } of chosen) this.#options.onChange(entry)
+    }
+  }
+
+  /** Returns the end of a machine's pause for a measurement; null: it has none. */
+  measurementOf(run: MachineRun): Promise<unknown> | null {
+    return this.#measuring?.runs.includes(run) === true ? this.#measuring.ended : null
   }
 
   isPaused(run: MachineRun): boolean {
@@ -135,13 +166,16 @@ export class Hold {
       const { name, run, desired, state, isReconciling } = entry
       const spec = run?.spec ?? desired
       if (spec === null || !hasState(spec)) continue
-      if (run === null || state !== 'running' || isReconciling || this.#paused.has(run))
+      const isLoaded = run !== null && this.#paused.has(run) && this.measurementOf(run) === null
+      if (run === null || state !== 'running' || isReconciling || isLoaded)
         throw new ViolinError('refused', `${name} is changing`, 'wait for it: violin wait')
       yield [entry, run]
     }
   }
 
   async #forAll({ id, paused }: Held, step: 'pause' | 'save' | 'check'): Promise<void> {
+    while (this.#measuring !== null) await this.#measuring.ended
+    if (this.#held?.id !== id) throw releasedEarly()
     const work = Array.from(paused ?? [], async ([entry, run]) => {
       try {
         if (entry.run !== run || entry.state !== 'running') throw new Error('it has ended')
@@ -164,18 +198,23 @@ export class Hold {
 
   async #resume(entry: EntityEntry): Promise<void> {
     const { run } = entry
-    if (run === null || entry.state !== 'running' || !this.#paused.has(run)) return
+    if (run === null || entry.state !== 'running' || this.measurementOf(run) !== null) return
+    if (!this.#paused.has(run)) return
+    await this.#resumeRun(entry, run)
+    this.#options.onChange(entry)
+  }
+
+  async #resumeRun(entry: EntityEntry, run: MachineRun): Promise<void> {
     try {
       await run.machine.resume?.()
     } catch (error: unknown) {
       if (entry.run === run && entry.state === 'running')
-        this.#options.onFailure(
-          entry,
-          run,
-          `it did not resume after a checkpoint: ${errorData(error).message}`
-        )
+        this.#options.onFailure(entry, run, `it did not resume after a pause: ${errorData(error).message}`)
     }
     this.#paused.delete(run)
-    this.#options.onChange(entry)
   }
+}
+
+function releasedEarly(): ViolinError {
+  return new ViolinError('timeout', 'its machines were released too early', 'try again')
 }

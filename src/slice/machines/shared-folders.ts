@@ -12,7 +12,7 @@ import { sizeOfFile, parentFolders } from '#core/spec/stored-files.ts'
 import type { SharedFolder } from '#core/spec/spec.ts'
 import { placeFolder } from '#process/durable.ts'
 import { freeBytes } from '#process/folder-jail.ts'
-import { measureAtStart, watchUsage } from '../kept-usage.ts'
+import { measureAtStart, watchUsage, type WhilePaused } from '../kept-usage.ts'
 import { sharedName, unwrittenFraction } from '../shared-name.ts'
 
 export interface OpenFolder {
@@ -30,7 +30,12 @@ export class SharedFolders {
   }
 
   /** Returns the copy of a folder, and makes it from `contents` if necessary. Throws if it is too large. */
-  async open(shared: SharedFolder, contents: string, limitMiB: number): Promise<OpenFolder> {
+  async open(
+    shared: SharedFolder,
+    contents: string,
+    limitMiB: number,
+    whilePaused: WhilePaused
+  ): Promise<OpenFolder> {
     const name = sharedName(shared)
     const known = this.#copies.get(name)
     if (known !== undefined) {
@@ -38,10 +43,10 @@ export class SharedFolders {
       const opened = await known.catch(() => null)
       if (opened !== null && existsSync(opened.path)) return opened
       if (this.#copies.get(name) === known) this.#copies.delete(name)
-      return this.open(shared, contents, limitMiB)
+      return this.open(shared, contents, limitMiB, whilePaused)
     }
     const isCurrent = (): boolean => this.#copies.get(name) === copy
-    const copy = this.#watch(shared, contents, limitMiB, isCurrent)
+    const copy = this.#watch(shared, contents, limitMiB, whilePaused, isCurrent)
     this.#copies.set(name, copy)
     void copy
       .then(({ problem }) => problem)
@@ -54,6 +59,7 @@ export class SharedFolders {
     shared: SharedFolder,
     contents: string,
     limitMiB: number,
+    whilePaused: WhilePaused,
     isCurrent: () => boolean
   ): Promise<OpenFolder> {
     const name = sharedName(shared)
@@ -67,7 +73,7 @@ export class SharedFolders {
     const remedy = 'use violin restart, and delete files in it'
     return {
       path,
-      problem: watchUsage(usage, () => isCurrent() && existsSync(path), `${tooLarge}; ${remedy}`)
+      problem: watchUsage(usage, () => isCurrent() && existsSync(path), whilePaused, `${tooLarge}; ${remedy}`)
     }
   }
 }

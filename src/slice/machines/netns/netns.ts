@@ -108,7 +108,7 @@ class NetnsMachine implements Machine {
   }
 
   async pause(): Promise<void> {
-    if (this.#jail === null || !this.#running) throw new Error('the machine is not running')
+    if (this.#jail === null) throw new Error('the machine is not running')
     this.#paused = new PausedProcesses()
     await this.#paused.pauseJail(this.#jail.pid)
   }

@@ -100,14 +100,15 @@ class UmlMachine implements Machine {
 
   async pause(): Promise<void> {
     const paused = (this.#paused = new PausedProcesses())
-    await this.#runScript(pauseScript)
+    // During the boot, the agent takes no script.
+    if (this.#lifecycle.isRunning) await this.#runScript(pauseScript)
     // The guest's first process ignores SIGSTOP, and could still write.
     await paused.pause(this.#jail?.kernel() ?? [])
   }
 
   async resume(): Promise<void> {
     this.#paused?.resume()
-    await this.#runScript(resumeScript)
+    if (this.#lifecycle.isRunning) await this.#runScript(resumeScript)
     this.#paused = null
   }
 
