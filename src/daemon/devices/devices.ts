@@ -78,9 +78,10 @@ export class Devices {
   }
 
   async *change({ violin: violinName, name, portals, exit }: RequestOf<'changeDevice'>): Rows {
-    const { violins } = this.#parts
+    const { violins, host } = this.#parts
     if (portals === undefined && exit === undefined) {
       const violin = violins.find(violinName)
+      if (isGuestHost(violin.spec as Spec, host.identity.id)) violins.assertRole(violin, 'viewer')
       const entity = findDevice(violin.spec as Spec, name)
       return yield* this.#settings(violin, entity, await this.#askAll(violin, entity.hosts))
     }
