@@ -25,7 +25,7 @@ import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import type { DeepReadonly } from '#core/base/fields.ts'
 import { crypto } from '../local/crypto.ts'
-import type { Host } from '../peers/host.ts'
+import { type Host, localMembership } from '../peers/host.ts'
 import { findOwnerKey, signingKeyFor } from '../peers/owner-keys.ts'
 import { hostRecordVersion, isHostKey, newestHostRecord } from '../peers/older-dht-records.ts'
 import { type Peers, findOwnerHost } from '../peers/peers.ts'
@@ -117,12 +117,18 @@ export class Pointers {
 
   /**
    * Finds a VIOLIN that is unknown on this host, by id or name@owner. Null: there is no pointer to it. Throws
-   * `ambiguous-name`, and `nobody-reachable` if none of the VIOLIN's hosts answers.
+   * `ambiguous-name`, `revoked`, and `nobody-reachable` if none of the VIOLIN's hosts answers.
    */
   async find(nameOrId: string): Promise<Show | null> {
     const pointer = await this.#pointerTo(nameOrId)
     if (pointer === null || pointer.hosts === null) return null
-    const { peers } = this.#parts
+    const { peers, records } = this.#parts
+    if (localMembership(this.#parts.host, records) === 'revoked')
+      throw new ViolinError(
+        'revoked',
+        `this host was revoked, so no member shows it ${pointer.name}`,
+        'ask an admin of the mesh for a new invite, and join in a new folder'
+      )
     const unreachable: string[] = []
     for (const host of pointer.hosts) {
       const summary = await this.#requestSummary(host, pointer.violin)
