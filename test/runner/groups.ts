@@ -66,7 +66,7 @@ export const groups: Readonly<Record<string, Group>> = {
     tests: [
       ...tests(
         'e2e',
-        'addresses mdns network operator owner proxy recovery revocation rights sharing trust years'
+        'addresses mdns network operator owner proxy recovery revocation rights rights-device sharing trust years'
       ),
       ...tests('daemon', 'admins invites keys port-mappings renewal revocation slot-recovery'),
       ...tests('mesh', 'hub liveness'),
