@@ -6,6 +6,8 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { CaptureTarget } from '#core/base/session.ts'
 import type { CaptureHostsRow } from '#api/results.ts'
 import { cancellable } from '#api/cancellable.ts'
+import { ownerRevocationError } from '../membership/own-revocation.ts'
+import type { Host } from '../peers/host.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { StatusMap } from './show.ts'
@@ -13,13 +15,14 @@ import type { Statuses } from './statuses.ts'
 import type { Violins } from './violins.ts'
 
 export interface CaptureHostsParts {
+  readonly host: Host
   readonly records: Records
   readonly violins: Violins
   readonly statuses: Statuses
   readonly peers: Peers
 }
 
-/** Runs until the caller ends the iteration. Throws `unknown-violin`. */
+/** Runs until the caller ends the iteration. Throws `unknown-violin` and `revoked`. */
 export function captureHosts(
   parts: CaptureHostsParts,
   name: string,
@@ -30,14 +33,18 @@ export function captureHosts(
 }
 
 async function* follow(
-  { records, statuses, peers }: CaptureHostsParts,
+  { host: own, records, statuses, peers }: CaptureHostsParts,
   id: ViolinId,
   what: CaptureTarget,
   ended: AbortSignal
 ): AsyncGenerator<CaptureHostsRow, void, void> {
   // Also follow former hosts: an entity that moves keeps running on its former host until it runs on the new one.
   const followedHosts = new Set<HostId>()
+  const isRevoked = (): boolean => records.set.isRevoked(own.chain)
   while (!ended.aborted) {
+    // No other host answers a revoked one.
+    const revocation = isRevoked() ? ownerRevocationError(own, records) : null
+    if (revocation !== null) throw revocation
     const violin = records.view.violins.get(id)
     const entities = violin?.spec?.entities.filter(({ name, nics }) =>
       'lan' in what ? nics.some(({ lan }) => lan === what.lan) : name === what.entity
@@ -47,7 +54,7 @@ async function* follow(
     for (const host of entities.flatMap(({ hosts }) => hosts)) followedHosts.add(host)
     const changed = new AbortController()
     const unlisten = records.onChange(() => {
-      if (records.view.violins.get(id)?.version !== violin.version) changed.abort()
+      if (isRevoked() || records.view.violins.get(id)?.version !== violin.version) changed.abort()
     })
     try {
       for await (const latest of statuses.follow(

@@ -8,7 +8,7 @@ import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey, ViolinId } from '#core/base/ids.ts'
 import { type Limits, ownerRefusal } from '#core/layout/limits.ts'
 import { hostAsOwner } from '#core/records/sharing/access.ts'
-import { isCreatorKey, may } from '#core/records/sharing/rights.ts'
+import { type Actor, isCreatorKey, may } from '#core/records/sharing/rights.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { SliceSessionRequest } from '#core/base/session.ts'
 import { sessionRequest } from '#api/requests.ts'
@@ -25,6 +25,8 @@ import type { Slices } from '../slices/slices.ts'
 import { guardAgainstMoves, type MoveGuardParts } from './move-guard.ts'
 
 const openTimeoutMs = 5_000
+/** Time for a host that has lost its right to read the reason. */
+const closeTimeoutMs = 1_000
 
 const peerRequest: z.ZodType<SliceSessionRequest> = z.union([
   sessionRequest,
@@ -98,15 +100,22 @@ export class Sessions {
       const sender = { host: from, needs: 'operator' } as const
       const { violin, request } = this.#verifier.verify('session', signed, peerRequest, sender)
       const current = this.#records.view.violins.get(violin) as ViolinView
-      this.#guard(stream, current, from, signed.owner as PublicKey)
-      splice(stream, await this.#openLocal(violin, request))
+      const key = signed.owner as PublicKey
+      this.#assertPermitted(current, from, key)
+      const session = await this.#openLocal(violin, request)
+      splice(stream, session)
+      this.#watchRight(stream, current, { host: from, keys: [key] }, () => {
+        // Only the session of an entity arrives in whole frames, so that another frame can follow.
+        if ('entity' in request) cutOff(stream, session, request.violin)
+        else stream.destroy()
+      })
     } catch (error: unknown) {
       failSession(stream, error)
     }
   }
 
-  /** Ends the session of a host when it loses its right. Throws ViolinError if this host's settings exclude that host. */
-  #guard(stream: Duplex, violin: ViolinView, host: HostId, key: PublicKey): void {
+  /** Throws ViolinError if this host's settings exclude a host. */
+  #assertPermitted(violin: ViolinView, host: HostId, key: PublicKey): void {
     const { view } = this.#records
     if (
       !isCreatorKey(violin, view, key) &&
@@ -117,17 +126,42 @@ export class Sessions {
         `the settings of ${this.#host.identity.name} do not permit this host`,
         'ask its operator, or move the machine to another host'
       )
-    const unlisten = this.#records.onChange(() => {
-      const current = this.#records.view.violins.get(violin.id)
+  }
+
+  /** Calls `onLost` once if a host loses its right while its stream is open. */
+  #watchRight(stream: Duplex, violin: ViolinView, actor: Actor, onLost: () => void): void {
+    if (stream.destroyed) return
+    const check = (): void => {
+      const { view } = this.#records
+      const current = view.violins.get(violin.id)
       // The record of a revoked host is missing until another host with the same key has signed it again.
       const hasRight =
         current === undefined
-          ? isCreatorKey(violin, this.#records.view, key)
-          : may(current, this.#records.view, { host, keys: [key] }, 'operator')
-      if (!hasRight) stream.destroy()
-    })
+          ? actor.keys.some((key) => isCreatorKey(violin, view, key))
+          : may(current, view, actor, 'operator')
+      if (hasRight) return
+      unlisten()
+      onLost()
+    }
+    const unlisten = this.#records.onChange(check)
     stream.once('close', unlisten)
+    check()
   }
+}
+
+/** Stops the traffic of a session at once, and sends the reason. */
+function cutOff(stream: Duplex, session: Duplex, violin: string): void {
+  stream.unpipe(session).resume()
+  session.unpipe(stream)
+  failSession(
+    stream,
+    new ViolinError(
+      'not-owner',
+      `the session ended: this host's role in ${violin} was withdrawn, or its key was revoked`,
+      'see `violin events`, and ask an owner for a new role'
+    )
+  )
+  setTimeout(() => stream.destroy(), closeTimeoutMs).unref()
 }
 
 function parseHeader(line: string): SignedRequest {
