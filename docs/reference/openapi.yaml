@@ -6801,6 +6801,9 @@ components:
             - violin
         text:
           type: string
+        remedy:
+          description: How to remove it without ending the VIOLIN.
+          type: string
     ListRow:
       type: object
       required:

@@ -125,6 +125,8 @@ export interface LeftBehind {
   readonly id: string
   readonly kind: 'violin' | 'role' | 'device' | 'offer' | 'route'
   readonly text: string
+  /** How to remove it without ending the VIOLIN. */
+  readonly remedy?: string
 }
 
 export interface Revoked {

@@ -75,7 +75,7 @@ const takeRole: Record<HostRole, () => Promise<unknown>> = {
     runHere(creator, 'offer lab/lan2 --to actor').then(() => untilActorHas('lab', { api, creator })),
   viewer: () => runHere(creator, 'offer lab/lan2 --to actor --withdraw').then(() => give('viewer')),
   operator: () => give('operator').then(() => answer('--accept')),
-  'pending owner': () => give('owner'),
+  'pending owner': () => give('viewer').then(() => give('owner')),
   'co-owner': () => answer('--accept'),
   async 'holder of a recovery file'() {
     await answer('--decline')

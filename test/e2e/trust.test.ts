@@ -31,6 +31,16 @@ const messagesOf = async (host: LabHost, ...args: string[]): Promise<string> => 
   return `${stderr}${stdout}`.replaceAll(/\s+/g, ' ')
 }
 
+/** Opens a session. The result waits for its end, and returns its messages. */
+async function sessionOn(host: LabHost, entity: string): Promise<() => Promise<string>> {
+  const session = host.spawn(host.violinArgv('exec', entity, '--', 'sh', '-c', 'echo in; sleep 600'))
+  let messages = ''
+  session.stderr?.on('data', (data: Buffer) => (messages += data.toString()))
+  const ended = once(session, 'close')
+  await once(session.stdout as NodeJS.ReadableStream, 'data')
+  return () => ended.then(() => messages)
+}
+
 test('a file with the name of a pending role makes a VIOLIN of this host', async () => {
   await apply(purdue, topology('shop', 'purdue'))
   await share(purdue, 'shop', washington, 'owner')
@@ -53,6 +63,13 @@ test('a change that names the owner accepts the role, also after a restart', asy
   await washington.startDaemon()
   await apply(washington, topology('shop', 'purdue', 'ours'))
   assert.equal(await inside(purdue, 'shop/a', 'sh', '-c', 'echo $SECRET'), 'ours')
+})
+
+test('a higher role is pending again, and keeps the rights that were accepted', async () => {
+  await share(purdue, 'shop', washington, 'operator')
+  await share(purdue, 'shop', washington, 'owner')
+  await washington.violin('link', 'set', 'shop/a:eth0', '--delay', '2ms')
+  refused(await washington.runViolin(['stop', 'shop/a']), /violin share shop@purdue --accept/)
 })
 
 test('a host can give up a role while the owner is off, and the next role is pending again', async () => {
@@ -88,17 +105,34 @@ test('a pending role keeps no VIOLIN alive, and `revoke` lists and removes what 
   await chicago.violin('share', 'office', '--accept')
   await chicago.violin('network', 'device', 'add', 'office', 'spare', '--portal', 'princeton')
   await chicago.violin('offer', 'office/lan', '--to', 'purdue')
-  await share(chicago, 'office', washington, 'operator')
+  await share(chicago, 'office', washington, 'owner')
+  const addSecond = ['network', 'device', 'add', 'office@princeton', 'second', '--portal', 'princeton']
+  await washington.violin(...addSecond)
   // The admin does not hold this one.
   await apply(chicago, topology('far', 'purdue'))
   await share(chicago, 'far', purdue, 'owner')
   await purdue.violin('share', 'far', '--accept')
 
+  await apply(princeton, topology('seen', 'princeton'))
+  await share(princeton, 'seen', chicago, 'operator')
+
   const text = await messagesOf(princeton, 'revoke', 'chicago', '--yes')
+  await until(
+    'the revocation',
+    () => clientOf(chicago).api.about({}),
+    ({ isRevoked }) => isRevoked === true
+  )
+  refused(await chicago.runViolin(['capture', 'seen/a:eth0']), /this host was revoked/)
+  assert.doesNotMatch(text, /can still give roles|violin revoke/)
+  assert.deepEqual(await rolesOn(princeton, 'office'), [
+    'princeton owner',
+    'chicago owner',
+    'washington owner'
+  ])
   assert.match(text, /this ends stay of chicago/)
   assert.match(
     text,
-    /stays in office: the role operator of washington; the device spare; the offer of lan to purdue/
+    /stays in office: the role owner of washington; the device \w+; the device \w+; the offer of lan to purdue .* violin share office --with chicago --withdraw --purge/
   )
   assert.match(text, /stays in far: the VIOLIN itself, which continues with purdue; the role owner of purdue/)
   await forgets(princeton, 'stay')
@@ -106,9 +140,13 @@ test('a pending role keeps no VIOLIN alive, and `revoke` lists and removes what 
 
   assert.match(
     await messagesOf(princeton, 'share', 'office', '--with', 'chicago', '--withdraw'),
-    /stays: the device spare, the offer of lan to purdue; .* --purge/
+    /stays: the device spare, the offer of lan to purdue; .* --purge.* stays: the device second; .* washington --withdraw --purge/
   )
-  await princeton.violin('revoke', 'chicago', '--purge', '--yes')
+  await princeton.violin('share', 'office', '--with', 'washington', '--withdraw', '--purge')
+  assert.match(
+    await messagesOf(princeton, 'revoke', 'chicago', '--purge', '--yes'),
+    /this ends far, although it also belongs to purdue/
+  )
   assert.deepEqual(await princeton.json('network', 'device', 'list', 'office'), [])
   assert.deepEqual((await show(princeton, 'office')).offers, [])
   await forgets(purdue, 'far')
@@ -119,18 +157,30 @@ test('the revoked key of a creator enters no machine, and its open sessions end'
   await apply(purdue, topology('key', 'princeton'))
   await share(purdue, 'key', princeton, 'owner')
   await princeton.violin('share', 'key', '--accept')
+  await purdue.violin('network', 'create', 'den', '--subnet', '10.70.5.0/24')
+  await share(purdue, 'den', princeton, 'owner')
+  await princeton.violin('share', 'den', '--accept')
+  await princeton.violin('network', 'join', 'den')
+  await princeton.violin('network', 'portal', 'open', 'den')
   await purdue.violin('backup', file)
   await washington.violin('restore', file)
-  const session = washington.spawn(
-    washington.violinArgv('exec', 'key/a', '--', 'sh', '-c', 'echo in; sleep 600')
-  )
-  const ended = once(session, 'close')
-  await once(session.stdout as NodeJS.ReadableStream, 'data')
+  await washington.violin('network', 'device', 'add', 'den', 'thief', '--portal', 'princeton')
   assert.match(
-    await messagesOf(princeton, 'refuse', 'key', '--everywhere', '--yes'),
-    /continues with princeton/
+    await messagesOf(princeton, 'revoke', 'purdue', '--yes'),
+    /stays valid on washington, with all rights in .*key.*: violin refuse purdue --everywhere/
   )
-  await ended
+  const hasEnded = await sessionOn(washington, 'key/a')
+  const text = await messagesOf(princeton, 'refuse', 'purdue', '--everywhere', '--yes')
+  assert.match(text, /stays in key: the VIOLIN itself, which continues with princeton/)
+  assert.match(text, /the device thief .* violin share den --with purdue --withdraw --purge/)
+  assert.match(await hasEnded(), /its key was revoked/)
+  await princeton.violin('share', 'den', '--with', 'purdue', '--withdraw', '--purge')
+  assert.deepEqual(await princeton.json('network', 'device', 'list', 'den'), [])
   assert.equal((await exec(washington, 'key/a', 'true')).status, 125)
   assert.equal(await inside(princeton, 'key/a', 'hostname'), 'a')
+  assert.doesNotMatch(
+    await messagesOf(princeton, 'revoke', 'purdue', '--purge', '--yes'),
+    /another host|key: /
+  )
+  await forgets(princeton, 'key')
 })

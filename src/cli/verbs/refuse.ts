@@ -1,8 +1,8 @@
 import { buildCommand, type Command } from '@stricli/core'
-import { printJson, printLine, reportLine } from '#terminal/print.ts'
+import { printJson, printLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
-import { reportLeftBehind } from './revoke.ts'
+import { reportLeftBehind, reportParagraph } from './revoke.ts'
 
 interface Flags extends JsonFlag {
   readonly undo?: boolean
@@ -52,7 +52,7 @@ export const refuse: Command<Context> = buildCommand<Flags, [owner: string], Con
     const done = await this.service.refuse({ owner, undo, everywhere })
     if (json === true) return printJson(done)
     reportLeftBehind(done.leftBehind ?? [], 'this stays in')
-    for (const warning of done.warnings ?? []) reportLine(warning)
+    for (const warning of done.warnings ?? []) reportParagraph(warning)
     printLine(done.text)
   }
 })

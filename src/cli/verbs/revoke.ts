@@ -1,6 +1,6 @@
 import { buildCommand, type Command } from '@stricli/core'
 import type { LeftBehind } from '#api/results.ts'
-import { printJson, printLine, reportLine } from '#terminal/print.ts'
+import { paragraph, printJson, printLine, report, reportLine } from '#terminal/print.ts'
 import { confirm, type Context } from '../base/context.ts'
 import { type JsonFlag, jsonFlag, yesFlag } from './common.ts'
 
@@ -35,7 +35,7 @@ export const revoke: Command<Context> = buildCommand<Flags, [host: string], Cont
         kind: 'boolean',
         optional: true,
         withNegated: false,
-        brief: 'Also remove what it leaves behind'
+        brief: 'Also remove what it leaves behind; its VIOLINs end'
       },
       ...yesFlag,
       ...jsonFlag
@@ -47,12 +47,11 @@ export const revoke: Command<Context> = buildCommand<Flags, [host: string], Cont
     const { others, warnings = [], leftBehind = [] } = await this.service.revoke({ ...request, dryRun: true })
     if (others.length > 0)
       reportLine(`revoking ${host} also revokes hosts that it admitted: ${others.map(nameAndId).join(', ')}`)
-    for (const warning of warnings) reportLine(warning)
+    for (const warning of warnings) reportParagraph(warning)
     reportLeftBehind(leftBehind, purge ? 'this removes from' : 'this stays in')
-    if (leftBehind.length > 0 && !purge) reportLine(`to remove that: violin revoke ${host} --purge`)
     await confirm(`revoke ${host}${andBelow ? ' and all hosts that it admitted' : ''} for good?`, yes)
     const revoked = await this.service.revoke(request)
-    for (const warning of revoked.warnings ?? []) if (!warnings.includes(warning)) reportLine(warning)
+    for (const warning of revoked.warnings ?? []) if (!warnings.includes(warning)) reportParagraph(warning)
     if (json === true) return printJson(revoked)
     const alsoRevoked = revoked.others.length === 0 ? '' : ` and ${revoked.others.map(nameAndId).join(', ')}`
     const text = revoked.isKnown
@@ -62,10 +61,16 @@ export const revoke: Command<Context> = buildCommand<Flags, [host: string], Cont
   }
 })
 
-/** Prints one line for each VIOLIN. */
+/** Prints one paragraph for each VIOLIN, and its remedy. */
 export function reportLeftBehind(rows: readonly LeftBehind[], start: string): void {
-  for (const own of Map.groupBy(rows, ({ id }) => id).values())
-    reportLine(`${start} ${own[0]?.violin}: ${own.map(({ text }) => text).join('; ')}`)
+  for (const own of Map.groupBy(rows, ({ id }) => id).values()) {
+    reportParagraph(`${start} ${own[0]?.violin}: ${own.map(({ text }) => text).join('; ')}`)
+    for (const text of new Set(own.flatMap(({ remedy }) => remedy ?? []))) reportParagraph(text)
+  }
+}
+
+export function reportParagraph(text: string): void {
+  report(paragraph(text, process.stderr))
 }
 
 function nameAndId({ id, name }: { readonly id: string; readonly name: string }): string {

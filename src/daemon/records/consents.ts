@@ -1,8 +1,14 @@
 /** Stores which roles this host has accepted or declined. */
 import * as z from 'zod'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import { shareRoles } from '#core/records/format/sharing-body.ts'
-import { type Consent, noConsent, type RoleState, roleState } from '#core/records/sharing/consent.ts'
+import { type ShareRole, shareRoles } from '#core/records/format/sharing-body.ts'
+import {
+  agreedRole,
+  type Consent,
+  noConsent,
+  type RoleState,
+  roleState
+} from '#core/records/sharing/consent.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Store } from '#store/contract.ts'
 import { encodeJson, parseJsonBytes } from '../local/wire.ts'
@@ -10,7 +16,10 @@ import { encodeJson, parseJsonBytes } from '../local/wire.ts'
 /** Section of the store; its keys are the ids of VIOLINs. */
 const section = 'consents'
 
-const stored: z.ZodType<Consent> = z.object({ accepted: z.enum(shareRoles).nullable(), declined: z.int() })
+const stored: z.ZodType<Consent> = z.object({
+  accepted: z.object({ role: z.enum(shareRoles), serial: z.int() }).nullable(),
+  declined: z.int()
+})
 
 export class Consents {
   readonly #store: Store
@@ -30,6 +39,10 @@ export class Consents {
 
   stateOf(violin: ViolinView): RoleState {
     return roleState(violin, this.#self, this.get(violin.id) ?? noConsent)
+  }
+
+  agreedRole(violin: ViolinView): ShareRole | null {
+    return agreedRole(violin, this.#self, this.get(violin.id) ?? noConsent)
   }
 
   /** Returns whether the records give this host a role to which it has not agreed. */

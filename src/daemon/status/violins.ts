@@ -141,7 +141,7 @@ export class Violins {
   /** Finds a VIOLIN in which this host has accepted a role with these rights. Throws `not-owner` as well. */
   findToChange(nameOrId: string, needed: ShareRole): ViolinView {
     const violin = this.assertRole(this.find(nameOrId), needed)
-    if (!this.isPending(violin)) return violin
+    if (!this.needsConsent(violin, needed)) return violin
     throw new ViolinError(
       'not-owner',
       `${this.#parts.host.identity.name} has not accepted the role ${this.roleIn(violin)} in ${this.fullName(violin)}`,
@@ -189,6 +189,11 @@ export class Violins {
     return this.#parts.records.consents.stateOf(violin) === 'pending' && !this.isCreator(violin)
   }
 
+  /** Returns whether a pending role has to be accepted for a change. The role that was accepted before it still counts. */
+  needsConsent(violin: ViolinView, needed: ShareRole): boolean {
+    return this.isPending(violin) && !includesRole(this.#parts.records.consents.agreedRole(violin), needed)
+  }
+
   /** Returns whether a host has a role that it has not accepted. A host of release 0.3.0 takes every role. */
   #isPendingOn(violin: ViolinView, host: HostId): boolean {
     const { host: own, records } = this.#parts
@@ -213,7 +218,9 @@ export class Violins {
     return Array.from(hosts, (host): RoleRow => {
       const grant = violin.sharing?.roles.grants.get(host)
       const state: RoleRow['state'] = framesOnly.has(host) ? 'frames-only' : this.#stateOf(host)
-      const row = { host: peers.nameOf(host), id: host, state, isPending: this.#isPendingOn(violin, host) }
+      // The answer of a revoked host no longer counts.
+      const isPending = state !== 'revoked' && this.#isPendingOn(violin, host)
+      const row = { host: peers.nameOf(host), id: host, state, isPending }
       if (grant?.role == null) return { ...row, role: 'owner', by: null }
       const issuer = violin.founding.owners.includes(grant.by) ? violin.ownerHost : hostIdOf(grant.by)
       return { ...row, role: grant.role, by: peers.nameOf(issuer) }

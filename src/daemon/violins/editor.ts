@@ -8,7 +8,7 @@ import { replacesAll, startedBy } from '#core/run/plan.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Grant, ShareRole } from '#core/records/format/sharing-body.ts'
 import { describeLostParts, lostParts } from '#core/records/sharing/access.ts'
-import { keepsAlive, noConsent } from '#core/records/sharing/consent.ts'
+import { keepsAlive, consentTo } from '#core/records/sharing/consent.ts'
 import { may } from '#core/records/sharing/rights.ts'
 import { isBasedOn, signedVersionOf } from '#core/records/lineage.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -23,7 +23,7 @@ import type { Plan, Progress } from '#api/results.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
 import type { Store } from '#store/contract.ts'
 import { hostIdOf } from '#core/admission/host-id.ts'
-import { withRole } from '#core/records/sharing/grants.ts'
+import { resolveRoles, withRole } from '#core/records/sharing/grants.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { signingKeyFor } from '../peers/owner-keys.ts'
 import type { OpenedTopology } from '../images/topology-files.ts'
@@ -231,7 +231,8 @@ export class ViolinEditor {
       if (!may(before, records.view, lost, 'owner') || !keepsAlive(before, lost.host)) return null
       const shared = { id, founders: before.founding.owners, roles: before.sharing.roles }
       const grants = withRole(shared, lostHost, host.identity.id, 'owner')
-      await records.consents.set(id, { ...noConsent, accepted: 'owner' })
+      const roles = grants === null ? shared.roles : resolveRoles(shared.founders, grants)
+      await records.consents.set(id, consentTo(roles.grants.get(host.identity.id)))
       return this.#publish(before, { spec: before.spec as Spec, ended: null }, grants ?? undefined)
     })
   }

@@ -1,7 +1,6 @@
 /** Derives the consent of a host that has signed for a VIOLIN without storing one: release 0.3.0, or after a lost store. */
 import type { HostId } from '#core/base/ids.ts'
-import { grantedRole } from '#core/records/sharing/access.ts'
-import { type Consent, hasAccepted, noConsent } from '#core/records/sharing/consent.ts'
+import { type Consent, consentTo, grantTo, hasAccepted, noConsent } from '#core/records/sharing/consent.ts'
 import { historyOf, roleOfRecord, signerOf } from '#core/records/sharing/shared-state.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Store } from '#store/contract.ts'
@@ -14,7 +13,5 @@ export function formerConsent(violin: ViolinView, self: HostId, store: Store): C
   // The daemon of an owner changes a private network without a command, whenever a host joins.
   const isCommand = spec?.admit === undefined || store.get('networks', id) !== null
   const hasChanged = historyOf(own).seen.has(self) && roleOfRecord(own, sharing.roles) !== null && isCommand
-  return hasChanged || hasAccepted(violin, self)
-    ? { ...noConsent, accepted: grantedRole(violin, self) }
-    : noConsent
+  return hasChanged || hasAccepted(violin, self) ? consentTo(grantTo(violin, self)) : noConsent
 }

@@ -14,6 +14,7 @@ import { isInvalidRecord, type RoleHandoverRecord, verifyRecord } from '#core/re
 import { grantedRole } from '#core/records/sharing/access.ts'
 import { isSignedGrant } from '#core/records/sharing/grants.ts'
 import {
+  endedOwners,
   grantsBy,
   type Leaving,
   type Leftover,
@@ -36,7 +37,8 @@ const maxListed = 2_048
 
 const key = z.string().regex(hex256)
 const hostId = z.string().refine(isHostId)
-const question = z.strictObject({ hosts: z.array(hostId).max(maxListed), keys: z.array(key).max(maxListed) })
+const keyList = z.array(key).max(maxListed)
+const question = z.strictObject({ hosts: z.array(hostId).max(maxListed), keys: keyList, copied: keyList })
 const reportedGrant = z.strictObject({
   by: key,
   to: hostId,
@@ -52,6 +54,8 @@ const leftover = z.strictObject({
 const report = z.strictObject({
   id: key,
   name: z.string().refine(isName),
+  owner: key,
+  ended: z.array(hostId).max(maxListed),
   leftovers: z.array(leftover).max(maxListed),
   /** The keys of the question that could give roles. */
   issuers: z.array(key).max(maxGrants),
@@ -66,10 +70,19 @@ const protocol = jsonProtocol(
   z.strictObject({ reports: z.array(report).max(maxListed) })
 )
 
+export interface Question extends Leaving {
+  /** The own owner keys of the hosts that stay valid, because another member has a copy. */
+  readonly copied: readonly PublicKey[]
+}
+
 /** What all answering holders know of one VIOLIN. */
 export interface Finding {
   readonly id: ViolinId
   readonly name: string
+  /** The key of its creator. */
+  readonly owner: PublicKey
+  /** As returned by {@link endedOwners}. */
+  readonly ended: readonly HostId[]
   readonly holders: readonly HostId[]
   readonly leftovers: readonly Leftover[]
   readonly issuers: readonly PublicKey[]
@@ -97,11 +110,11 @@ export class LeftoverReports {
     protocol.serve(parts.mesh, async (leaving, from) => {
       if (parts.records.view.members.get(from)?.role !== 'admin')
         throw new ViolinError('refused', 'only an admin can ask that', 'run the command on an admin')
-      return { reports: this.#ownReports(leaving as Leaving) }
+      return { reports: this.#ownReports(leaving as Question) }
     })
   }
 
-  async collect(leaving: Leaving): Promise<Findings> {
+  async collect(leaving: Question): Promise<Findings> {
     const { records, peers, mesh } = this.#parts
     const others = [...records.view.members.values()]
       .filter(({ host, body }) => host !== mesh.self && !body.left && !leaving.hosts.includes(host))
@@ -127,7 +140,7 @@ export class LeftoverReports {
 
   #merge(reports: readonly (Report & { readonly holder: HostId })[], { keys }: Leaving): Finding {
     const { set } = this.#parts.records
-    const { id: text, name } = reports[0] as Report
+    const { id: text, name, owner } = reports[0] as Report
     const id = text as ViolinId
     const leftovers = reports.flatMap((one) => one.leftovers as readonly Leftover[])
     const issuers = keys.filter((one) => reports.some((other) => other.issuers.includes(one)))
@@ -142,23 +155,27 @@ export class LeftoverReports {
     })
     return {
       ...{ id, name, issuers, grants, handovers },
+      owner: owner as PublicKey,
+      ended: [...new Set(reports.flatMap(({ ended }) => ended as readonly HostId[]))],
       holders: reports.map(({ holder }) => holder),
       leftovers: [...new Map(leftovers.map((one) => [JSON.stringify(one), one])).values()]
     }
   }
 
-  #ownReports(leaving: Leaving): readonly Report[] {
+  #ownReports(leaving: Question): readonly Report[] {
     const { view, set } = this.#parts.records
     return [...view.violins.values()]
       .filter(({ spec }) => spec !== null)
       .flatMap((violin) => {
         const issuers = leaving.keys.filter((one) => canGrant(violin, one))
-        const leftovers = leftoversOf(violin, leaving).slice(0, maxListed)
+        const leftovers = leftoversOf(violin, view, leaving).slice(0, maxListed)
         const handovers = set.entries(violin.id).filter((record) => record.kind === 'role-handover')
         const isSigner = handovers.some(({ author }) => leaving.keys.includes(author))
-        if (issuers.length + leftovers.length === 0 && !isSigner) return []
+        if (issuers.length + leftovers.length === 0 && !isSigner && !leaving.copied.includes(violin.owner))
+          return []
         return {
-          ...{ id: violin.id, name: violin.name, leftovers, issuers },
+          ...{ id: violin.id, name: violin.name, owner: violin.owner, leftovers, issuers },
+          ended: endedOwners(violin, view, leaving),
           grants: grantsBy(violin, issuers).map((grant) => ({ ...grant, signature: hex(grant.signature) })),
           handovers: handovers.map(({ bytes }) => Buffer.from(bytes).toString('base64'))
         }

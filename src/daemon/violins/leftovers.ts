@@ -5,16 +5,19 @@ import { isPermanentAdmin } from '#core/admission/promotion.ts'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey, WallTime } from '#core/base/ids.ts'
 import { listFirst } from '#core/base/list-first.ts'
-import { announcedOwners } from '#core/records/format/bodies.ts'
+import { announcedOwners, type HostBody } from '#core/records/format/bodies.ts'
+import { hostsOfOwner } from '#core/records/owners.ts'
 import { maxLifetimeMs } from '#core/records/record.ts'
 import {
   describeLeftover,
+  endedOwners,
   type Leaving,
+  type Leftover,
   leftParts,
   withoutLeftover
 } from '#core/records/sharing/leftovers.ts'
 import { nextRoleHandover } from '#core/records/sharing/role-handover.ts'
-import type { ViolinView } from '#core/records/view.ts'
+import type { MeshView, ViolinView } from '#core/records/view.ts'
 import type { LeftBehind, Progress } from '#api/results.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { answerTimeout } from '#mesh/limits/answer-timeout.ts'
@@ -24,10 +27,10 @@ import type { Peers } from '../peers/peers.ts'
 import type { Records } from '../records/records.ts'
 import type { Violins } from '../status/violins.ts'
 import type { ViolinEditor } from './editor.ts'
-import { type Finding, type Findings, LeftoverReports } from './leftover-reports.ts'
+import { type Finding, type Findings, LeftoverReports, type Question } from './leftover-reports.ts'
 
 const sendTimeoutMs = 5_000
-/** Hosts that a warning names. */
+/** Hosts or VIOLINs that a warning names. */
 const maxNamed = 5
 
 const protocol = jsonProtocol('role-handover', z.strictObject({ record: z.base64() }), z.strictObject({}))
@@ -43,7 +46,12 @@ interface Parts {
 
 /** The state before a revocation. Grants that its keys sign later do not count. */
 export interface Survey extends Findings {
-  readonly leaving: Leaving
+  readonly leaving: Question
+  readonly view: MeshView
+}
+
+function isPart({ kind }: Leftover): boolean {
+  return kind !== 'violin' && kind !== 'role'
 }
 
 export class Leftovers {
@@ -61,15 +69,24 @@ export class Leftovers {
 
   /** Surveys some hosts, with the owner keys that no other member has. */
   surveyHosts(hosts: readonly HostId[]): Promise<Survey> {
-    const { set, former, membership } = this.#parts.records
+    const { view, membership } = this.#parts.records
     const others = membership.hostRecords().filter(({ body }) => !hosts.includes(body.host) && !body.left)
-    const keptKeys = new Set(others.flatMap(({ body }) => announcedOwners(body).map(({ key }) => key)))
+    const announced = new Set(others.flatMap(({ body }) => announcedOwners(body).map(({ key }) => key)))
+    const isKept = (key: PublicKey): boolean => announced.has(key) && !view.revoked.has(key)
     const hostKeys = hosts.map((host) => publicKeyOf(host) as PublicKey)
-    const ownerKeys = hostKeys
-      .flatMap((key) => set.get('host', key, '') ?? former.hostOf(key) ?? [])
-      .flatMap(({ body }) => announcedOwners(body).map(({ key }) => key))
-      .filter((key) => !keptKeys.has(key))
-    return this.#survey({ hosts, keys: [...new Set([...hostKeys, ...ownerKeys])] })
+    const bodies = hosts.flatMap((host) => this.#bodyOf(host) ?? [])
+    const ownerKeys = bodies.flatMap(announcedOwners).map(({ key }) => key)
+    return this.#survey({
+      hosts,
+      keys: [...new Set([...hostKeys, ...ownerKeys.filter((key) => !isKept(key))])],
+      copied: bodies.flatMap(({ owner }) => owner?.key ?? []).filter(isKept)
+    })
+  }
+
+  #bodyOf(host: HostId): HostBody | undefined {
+    const { set, former } = this.#parts.records
+    const key = publicKeyOf(host) as PublicKey
+    return (set.get('host', key, '') ?? former.hostOf(key))?.body
   }
 
   /** Surveys an owner key, with the hosts whose own key it is. */
@@ -79,32 +96,83 @@ export class Leftovers {
     )
     return this.#survey({
       hosts: members.map(({ host }) => host),
-      keys: [key, ...members.map((one) => one.key)]
+      keys: [key, ...members.map((one) => one.key)],
+      copied: []
     })
   }
 
-  async #survey(leaving: Leaving): Promise<Survey> {
-    return { ...(await this.#reports.collect(leaving)), leaving }
+  async #survey(leaving: Question): Promise<Survey> {
+    const { view } = this.#parts.records
+    return { ...(await this.#reports.collect(leaving)), leaving, view }
   }
 
-  describe({ violins, silent }: Survey): { readonly leftBehind: LeftBehind[]; readonly warnings: string[] } {
+  describe(
+    survey: Survey,
+    purge: boolean
+  ): { readonly leftBehind: LeftBehind[]; readonly warnings: string[] } {
+    const { violins, silent, leaving } = survey
     const nameOf = (host: HostId): string => this.#parts.peers.nameOf(host)
-    const leftBehind = violins.flatMap(({ id, name, leftovers }) =>
-      leftovers.map((one) => ({ violin: name, id, kind: one.kind, text: describeLeftover(one, nameOf) }))
+    const leftBehind: LeftBehind[] = []
+    const warnings = this.#describeCopies(survey)
+    for (const finding of violins) {
+      const { id, name, leftovers } = finding
+      const itself = leftovers.find(({ kind }) => kind === 'violin')
+      if (purge && itself !== undefined) {
+        const owners = listFirst(itself.hosts.map(nameOf), maxNamed)
+        warnings.push(
+          `this ends ${name}, although it also belongs to ${owners}; to keep it, leave out --purge`
+        )
+        continue
+      }
+      const what = itself === undefined ? 'that' : 'the devices, offers and routes'
+      const remedy = `to remove ${what}, ${this.#remedyFor(finding, leaving)}`
+      for (const one of leftovers) {
+        const hasRemedy = !purge && (itself === undefined || isPart(one))
+        const text = describeLeftover(one, nameOf)
+        leftBehind.push({ violin: name, id, kind: one.kind, text, ...(hasRemedy && { remedy }) })
+      }
+    }
+    if (silent.length > 0)
+      warnings.push(
+        `shared VIOLINs that only ${listFirst(silent.map(nameOf), maxNamed)} can report are not covered; repeat this when they are on, and have release 0.4.0`
+      )
+    return { leftBehind, warnings }
+  }
+
+  /** Names the members that keep the rights of a revoked host, because they have its owner key. */
+  #describeCopies({ violins, leaving }: Survey): string[] {
+    const { records, peers } = this.#parts
+    return leaving.hosts.flatMap((host) => {
+      const key = this.#bodyOf(host)?.owner?.key
+      const names = violins.filter(({ owner }) => owner === key).map(({ name }) => name)
+      if (key === undefined || !leaving.copied.includes(key) || names.length === 0) return []
+      const holders = hostsOfOwner(records.set.tree('hosts'), key)
+        .filter((one) => !leaving.hosts.includes(one))
+        .map((one) => peers.nameOf(one))
+      const name = peers.nameOf(host)
+      return `the owner key of ${name} stays valid on ${listFirst(holders, maxNamed)}, with all rights in ${listFirst(names, maxNamed)}; if it was stolen: violin refuse ${name} --everywhere`
+    })
+  }
+
+  #remedyFor({ name, ended }: Finding, { hosts }: Leaving): string {
+    const named = ended.filter((host) => hosts.includes(host))
+    const commands = (named.length > 0 ? named : ended.slice(0, 1)).map(
+      (host) => `violin share ${name} --with ${this.#parts.peers.nameOf(host)} --withdraw --purge`
     )
-    const names = listFirst(silent.map(nameOf), maxNamed)
-    const warning = `shared VIOLINs that only ${names} can report are not covered; repeat this when they are on, and have release 0.4.0`
-    return { leftBehind, warnings: silent.length === 0 ? [] : [warning] }
+    return `run on an owner: ${commands.join('; ')}`
   }
 
   /** Fixes the grants of the revoked keys. `purge`: none of them stays, and no other leftover. Returns warnings. */
-  async settle({ violins, leaving }: Survey, purge: boolean): Promise<string[]> {
+  async settle(survey: Survey, purge: boolean): Promise<string[]> {
+    const { violins, leaving } = survey
     const warnings = violins.map(async (finding) => {
       try {
         await this.#handOver(finding, leaving, purge)
-        if (purge) await this.#purge(finding, leaving)
+        if (purge) await this.#purge(finding, survey)
         return []
       } catch (error: unknown) {
+        // The VIOLIN has ended with its only owner, so its hosts store no handover.
+        if (leaving.keys.includes(finding.owner) && finding.leftovers.length === 0) return []
         const { message, remedy } = errorData(error)
         return [`${finding.name}: ${message}; ${remedy}`]
       }
@@ -122,24 +190,18 @@ export class Leftovers {
   }
 
   /** Without the roles that its creator gave, a VIOLIN ends. Throws ViolinError if something stays. */
-  async #purge({ id, name, leftovers, issuers }: Finding, { hosts }: Leaving): Promise<void> {
-    const { records, violins, peers } = this.#parts
-    const violin = records.view.violins.get(id)
-    const isCreator = leftovers.some(({ kind }) => kind === 'violin')
-    if (violin !== undefined && violins.isMine(violin))
-      for await (const _ of this.removeParts(violin, hosts)) continue
-    else if (!isCreator && leftovers.some(({ kind }) => kind !== 'role'))
+  async #purge(finding: Finding, { leaving, view }: Survey): Promise<void> {
+    const { records, violins } = this.#parts
+    const { id, owner, leftovers } = finding
+    if (leaving.keys.includes(owner) || !leftovers.some(isPart)) return
+    const [before, violin] = [view.violins.get(id), records.view.violins.get(id)]
+    if (before === undefined || violin === undefined || !violins.isMine(violin))
       throw new ViolinError(
         'not-owner',
         'only an owner can remove its devices, offers and routes',
-        `run there: violin share ${name} --with ${peers.nameOf(hosts[0] as HostId)} --withdraw --purge`
+        this.#remedyFor(finding, leaving)
       )
-    if (isCreator && issuers.length === 0)
-      throw new ViolinError(
-        'refused',
-        'it continues, because another host has the key that created it',
-        'delete it there, or revoke that host, too'
-      )
+    for await (const _ of this.removeParts(violin, endedOwners(before, view, leaving))) continue
   }
 
   /** Signs which grants stay, and takes over the handovers that a revoked admin has signed. Throws ViolinError. */

@@ -5,6 +5,7 @@
 import { isHostId } from '#core/admission/host-id.ts'
 import { ViolinError } from '#core/base/errors.ts'
 import type { HostId, PublicKey } from '#core/base/ids.ts'
+import type { HostBody } from '#core/records/format/bodies.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
 import type { Service } from '#api/contract.ts'
 import type { Revoked } from '#api/results.ts'
@@ -48,7 +49,7 @@ export async function revokeHost(
 ): Promise<Revoked> {
   const preview = await revocations.revoke(host, andBelow, true, undo)
   const survey = await leftovers.surveyHosts([preview, ...preview.others].map(({ id }) => id as HostId))
-  const { leftBehind, warnings } = leftovers.describe(survey)
+  const { leftBehind, warnings } = leftovers.describe(survey, purge)
   const revoked = dryRun ? preview : await revocations.revoke(host, andBelow, false, undo)
   const failures = dryRun ? [] : await leftovers.settle(survey, purge)
   return { ...revoked, leftBehind, warnings: [...(revoked.warnings ?? []), ...warnings, ...failures] }
@@ -114,7 +115,7 @@ async function revokeOwner(parts: Parts, whose: ResolvedOwner): ReturnType<Servi
   const name = whose.name === owner ? `the owner ${owner}` : `the owner of ${whose.name} (${owner})`
   const { records, revocations, leftovers } = parts
   const survey = await leftovers.surveyOwner(owner)
-  const { leftBehind, warnings } = leftovers.describe(survey)
+  const { leftBehind, warnings } = leftovers.describe(survey, false)
   const wasRevoked = records.view.revoked.has(owner)
   const isKnown = wasRevoked || (await revocations.revokeOwner(owner, whose.hosts, name))
   const ends = isKnown ? 'its VIOLINs end' : 'this host knows none of its VIOLINs; those on other hosts end'
@@ -197,11 +198,13 @@ function ownerOf(parts: Parts, nameOrKey: string): OwnerRef {
 function resolveOwner({ records, violins }: Parts, nameOrKey: string): ResolvedOwner {
   const { members } = records.view
   const hostsOf = (key: PublicKey): readonly HostId[] => hostsOfOwner(records.set.tree('hosts'), key)
-  if (isHostId(nameOrKey) || [...members.values()].some(({ body }) => body.name === nameOrKey)) {
-    const id = isHostId(nameOrKey) ? nameOrKey : findMember(nameOrKey, records).id
-    const member = members.get(id)
-    const key = member?.body.owner?.key
-    const name = member?.body.name ?? id
+  const isMember = [...members.values()].some(({ body }) => body.name === nameOrKey)
+  const revoked = isMember ? undefined : findRevoked(records, nameOrKey)
+  if (isHostId(nameOrKey) || isMember || revoked !== undefined) {
+    const id = revoked?.host ?? (isHostId(nameOrKey) ? nameOrKey : findMember(nameOrKey, records).id)
+    const body = revoked ?? members.get(id)?.body
+    const key = body?.owner?.key
+    const name = body?.name ?? id
     if (key === undefined) return { ref: id, name, keys: [], hosts: [id] }
     return { ref: id, name, keys: [key], hosts: [id, ...hostsOf(key)] }
   }
@@ -211,12 +214,24 @@ function resolveOwner({ records, violins }: Parts, nameOrKey: string): ResolvedO
   }
   const { owner, founding, ownerHost } = violins.find(nameOrKey)
   const keys = [owner, ...founding.owners]
+  // `ownerHost` may only have a copy of the key.
+  const origin = [...members.values(), ...records.former.revokedHosts].find(
+    ({ body }) => body.owner?.key === owner
+  )
   return {
     ref: owner,
-    name: members.get(ownerHost)?.body.name ?? owner,
+    name: origin?.body.name ?? owner,
     keys,
     hosts: [ownerHost, ...keys.flatMap(hostsOf)]
   }
+}
+
+/** Finds the only revoked host with an id, or with a name that no VIOLIN has. */
+function findRevoked({ former, view }: Records, nameOrId: string): HostBody | undefined {
+  if ([...view.violins.values()].some(({ name, spec }) => spec !== null && name === nameOrId))
+    return undefined
+  const [only, other] = former.revokedHosts.filter(({ body }) => [body.host, body.name].includes(nameOrId))
+  return other === undefined ? only?.body : undefined
 }
 
 function nameOf({ records }: Parts, owner: OwnerRef): string {

@@ -5,7 +5,7 @@
 import { errorData } from '#core/base/errors.ts'
 import type { ViolinId } from '#core/base/ids.ts'
 import { describeLostParts, grantedRole, lostParts, needsCopy } from '#core/records/sharing/access.ts'
-import { grantTo, keepsAlive, needsAnswer, noConsent } from '#core/records/sharing/consent.ts'
+import { followGrant, keepsAlive, needsAnswer } from '#core/records/sharing/consent.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import type { Progress } from '#api/results.ts'
 import type { Store } from '#store/contract.ts'
@@ -96,17 +96,13 @@ export class SharedCopies {
     return update
   }
 
-  /** Ends the consent of this host with its role, so that the next role needs one again. */
+  /** Stores the consent that remains under the current grant. */
   #followRole(violin: ViolinView): void {
     const { host, records, store } = this.#parts
     const stored = records.consents.get(violin.id)
-    const hasEnded = stored?.accepted != null && grantTo(violin, host.identity.id)?.role === null
-    const next =
-      violin.spec === null
-        ? null
-        : hasEnded
-          ? noConsent
-          : (stored ?? formerConsent(violin, host.identity.id, store))
+    const self = host.identity.id
+    const consent = violin.spec === null ? null : (stored ?? formerConsent(violin, self, store))
+    const next = consent && followGrant(violin, self, consent)
     // After a failed write, the next daemon does this again.
     if (next !== (stored ?? null)) records.consents.set(violin.id, next).catch(() => undefined)
   }

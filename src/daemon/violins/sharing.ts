@@ -1,15 +1,16 @@
 /** Gives and withdraws the roles of hosts in a VIOLIN, and answers those of this host. */
 import * as z from 'zod'
 import { ViolinError } from '#core/base/errors.ts'
-import { hex256, type HostId, type ViolinId } from '#core/base/ids.ts'
-import { isHostId } from '#core/admission/host-id.ts'
+import { hex256, type HostId, type PublicKey, type ViolinId } from '#core/base/ids.ts'
+import { isHostId, publicKeyOf } from '#core/admission/host-id.ts'
 import { type Limits, newOwnerRefusal } from '#core/layout/limits.ts'
 import { type Grant, maxSharedHosts, type ShareRole } from '#core/records/format/sharing-body.ts'
 import { hostsOfOwner } from '#core/records/owners.ts'
 import { grantedHosts, grantedRole, hostAsOwner, ownersOf } from '#core/records/sharing/access.ts'
-import { grantTo, noConsent } from '#core/records/sharing/consent.ts'
+import { consentTo, grantTo, noConsent } from '#core/records/sharing/consent.ts'
 import { includesRole, resolveRoles, withRole } from '#core/records/sharing/grants.ts'
-import { describeLeftover, leftParts } from '#core/records/sharing/leftovers.ts'
+import { describeLeftover, endedOwners, leftParts } from '#core/records/sharing/leftovers.ts'
+import { isCreatorKey } from '#core/records/sharing/rights.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { namedHosts } from '#core/run/reconcile.ts'
 import type { Spec } from '#core/spec/spec.ts'
@@ -75,7 +76,7 @@ export class Sharing {
     const to = this.#findHost(known, hostName, role)
     const called = peers.nameOf(to)
     if (grantedRole(known, to) === role) {
-      if (role === null) yield* this.#reportLeftovers(known, to, purge)
+      if (role === null) yield* this.#reportLeftovers(known, known, to, purge)
       const text = `${called} ${role === null ? 'has no role' : `is already ${role}`} in ${known.name}`
       return yield { kind: 'done', text }
     }
@@ -97,7 +98,7 @@ export class Sharing {
           kind: 'warning',
           text: `${peers.nameOf(host)} loses its role, too, because it came from ${called}`
         }
-    if (role === null) yield* this.#reportLeftovers(violin, to, purge)
+    if (role === null) yield* this.#reportLeftovers(before, violin, to, purge)
     const needsAnswer = includesRole(role, 'operator') && records.hasCapability(to, 'roleConsent')
     const answer = needsAnswer ? `; to make changes, it must run: ${violins.acceptCommand(violin)}` : ''
     yield {
@@ -106,23 +107,31 @@ export class Sharing {
     }
   }
 
-  /** Names the devices, offers and routes that came from a host, or removes them. */
+  /** Names the devices, offers and routes of the hosts whose right ends with that of a host, or removes them. */
   async *#reportLeftovers(
+    before: ViolinView,
     violin: ViolinView,
-    host: HostId,
+    to: HostId,
     purge: boolean
   ): AsyncGenerator<Progress, void, void> {
-    const { peers, leftovers } = this.#parts
-    const parts = leftParts(violin, [host]).map((one) => describeLeftover(one, (id) => peers.nameOf(id)))
-    if (parts.length === 0) return
-    if (purge) yield* leftovers.removeParts(violin, [host])
-    const what = `what came from ${peers.nameOf(host)}`
-    yield purge
-      ? { kind: 'step', text: `removed ${what}: ${parts.join(', ')}` }
-      : {
-          kind: 'warning',
-          text: `${what} stays: ${parts.join(', ')}; to remove it, repeat this with --purge`
-        }
+    const { peers, leftovers, records } = this.#parts
+    const isRevokedCreator =
+      to === before.sharing?.creator.host && !isCreatorKey(before, records.view, before.owner)
+    const keys = [publicKeyOf(to) as PublicKey, ...(isRevokedCreator ? [before.owner] : [])]
+    const hosts = endedOwners(before, records.view, { hosts: [to], keys }).filter(
+      (host) => leftParts(violin, [host]).length > 0
+    )
+    if (purge && hosts.length > 0) yield* leftovers.removeParts(violin, hosts)
+    for (const host of hosts) {
+      const called = peers.nameOf(host)
+      const parts = leftParts(violin, [host]).map((one) => describeLeftover(one, (id) => peers.nameOf(id)))
+      yield purge
+        ? { kind: 'step', text: `removed what came from ${called}: ${parts.join(', ')}` }
+        : {
+            kind: 'warning',
+            text: `what came from ${called} stays: ${parts.join(', ')}; to remove it: violin share ${violin.name} --with ${called} --withdraw --purge`
+          }
+    }
   }
 
   /** Accepts or declines the role of this host. Throws ViolinError. */
@@ -142,10 +151,10 @@ export class Sharing {
       )
     if (accepts) violins.assertRole(violin, 'viewer')
     if (grant?.role == null) return yield { kind: 'done', text: `this host has no role in ${fullName}` }
-    await records.consents.set(violin.id, {
-      ...noConsent,
-      ...(accepts ? { accepted: grant.role } : { declined: grant.serial })
-    })
+    await records.consents.set(
+      violin.id,
+      accepts ? consentTo(grant) : { ...noConsent, declined: grant.serial }
+    )
     yield* await copies.publishAnswer(violin)
     const isOut = (one: HostId): boolean => one === host.identity.id || peers.isRevoked(one)
     if (!accepts && violins.actingOwners(violin).every(isOut))
@@ -155,7 +164,7 @@ export class Sharing {
 
   /** Accepts a pending role if a change names its VIOLIN as NAME@OWNER or by its id, and the role permits the change. */
   acceptIfNamed(text: string, needed: ShareRole): void {
-    const { violins, records } = this.#parts
+    const { host, violins, records } = this.#parts
     let violin: ViolinView
     try {
       violin = violins.find(text)
@@ -164,20 +173,25 @@ export class Sharing {
       return
     }
     const role = violins.roleIn(violin)
-    if (text === violin.name || !violins.isPending(violin) || !includesRole(role, needed)) return
+    if (text === violin.name || !violins.needsConsent(violin, needed) || !includesRole(role, needed)) return
     // The change fails, too, if nothing can be stored.
-    records.consents.set(violin.id, { ...noConsent, accepted: role }).catch(() => undefined)
+    records.consents.set(violin.id, consentTo(grantTo(violin, host.identity.id))).catch(() => undefined)
   }
 
-  /** Finds a member, or a former member that still has a role. */
+  /** Finds a member, or a former member that still has a role or has created the VIOLIN. */
   #findHost(violin: ViolinView, nameOrId: string, role: ShareRole | null): HostId {
     const { peers, records } = this.#parts
-    const former = [...(violin.sharing?.roles.grants.keys() ?? [])].find(
+    const { sharing } = violin
+    const former = (sharing === null ? [] : [...sharing.roles.grants.keys(), sharing.creator.host]).find(
       (host) => peers.isFormerMember(host) && [host, peers.nameOf(host)].includes(nameOrId)
     )
     const to = (role === null ? former : undefined) ?? findMember(nameOrId, records).id
     const hasKey = hostsOfOwner(records.set.tree('hosts'), violin.owner).includes(to)
-    if ((hasKey || to === violin.ownerHost) && (role !== null || grantedRole(violin, to) === null))
+    const isCreator =
+      (hasKey || to === violin.ownerHost) &&
+      !peers.isRevoked(to) &&
+      isCreatorKey(violin, records.view, violin.owner)
+    if (isCreator && (role !== null || grantedRole(violin, to) === null))
       throw new ViolinError(
         'refused',
         `${peers.nameOf(to)} has the key that created ${violin.name}, and stays its owner`,

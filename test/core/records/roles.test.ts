@@ -2,9 +2,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { shareRoles } from '#core/records/format/sharing-body.ts'
+import { type ShareRole, shareRoles } from '#core/records/format/sharing-body.ts'
 import { grantedRole, needsCopy } from '#core/records/sharing/access.ts'
-import { hasAccepted, noConsent, roleState } from '#core/records/sharing/consent.ts'
+import {
+  agreedRole,
+  consentTo,
+  followGrant,
+  grantTo,
+  hasAccepted,
+  noConsent,
+  roleState
+} from '#core/records/sharing/consent.ts'
+import { endedOwners } from '#core/records/sharing/leftovers.ts'
 import { roleOf } from '#core/records/sharing/rights.ts'
 import { viewRecords } from '#core/records/view.ts'
 import { founder, invite, join, start, witnessOf } from '../admission/keys.ts'
@@ -52,11 +61,47 @@ test('a decline ends a role with the roles that came from it, until the next gra
 test('only the consent that a host has stored makes its role accepted', () => {
   const [, b] = sharedByTwo()
   b.answer(true)
-  const consents = [{}, { accepted: 'operator' }, { accepted: 'owner' }, { declined: 1 }] as const
+  const consents = [
+    {},
+    { accepted: { role: 'operator', serial: 1 } },
+    { accepted: { role: 'owner', serial: 1 } },
+    { declined: 1 }
+  ] as const
   assert.deepEqual(
     consents.map((one) => roleState(b.view, b.id, { ...noConsent, ...one })),
     ['pending', 'pending', 'accepted', 'declined']
   )
+})
+
+test('only a lesser role inherits a consent, and a higher one keeps the accepted rights', () => {
+  const agreedAfter = (isOn: boolean, ...roles: (ShareRole | null)[]): ShareRole | null => {
+    const [a, b] = sharedByTwo()
+    let consent = consentTo(grantTo(a.view, b.id))
+    for (const role of roles) {
+      a.share(b, role)
+      if (isOn) consent = followGrant(a.view, b.id, consent)
+    }
+    return agreedRole(a.view, b.id, consent)
+  }
+  assert.equal(agreedAfter(true, 'viewer', 'owner'), 'viewer')
+  assert.equal(agreedAfter(true, 'operator', 'owner'), 'operator')
+  assert.equal(agreedAfter(true, null, 'viewer'), null)
+  assert.equal(agreedAfter(false, null, 'owner'), null)
+  assert.equal(agreedAfter(false, 'viewer', 'owner'), null)
+})
+
+test('the right of an owner ends with the owner that gave it, but not with the creator', () => {
+  const [a, b, c, d] = sharedByTwo()
+  b.share(c, 'owner')
+  c.pull(b).share(d, 'owner')
+  const endedWith = ({ id, keys: own }: Replica): string[] =>
+    endedOwners(c.view, viewRecords(c.set, start), {
+      hosts: [id],
+      keys: [own.signer.publicKey, own.owner.publicKey]
+    })
+  assert.deepEqual(new Set(endedWith(b)), new Set([b.id, c.id, d.id]))
+  assert.deepEqual(endedWith(d), [d.id])
+  assert.deepEqual(endedWith(a), [a.id])
 })
 
 test('a host whose only grant has stopped counting signs no further copy', () => {

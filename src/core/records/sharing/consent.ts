@@ -10,8 +10,8 @@ import { roleOfRecord, signerOf } from './shared-state.ts'
 
 /** What a host has stored about its role in one VIOLIN. */
 export interface Consent {
-  /** The highest role to which it has agreed; null: none. */
-  readonly accepted: ShareRole | null
+  /** The grant to which it has agreed; null: none. */
+  readonly accepted: { readonly role: ShareRole; readonly serial: number } | null
   /** The serial of the grant that it has declined; 0: none. */
   readonly declined: number
 }
@@ -26,12 +26,38 @@ export function grantTo({ sharing }: Shared, host: HostId): Grant | undefined {
   return sharing?.roles.grants.get(host)
 }
 
+export function consentTo(grant: Grant | undefined): Consent {
+  return grant?.role == null
+    ? noConsent
+    : { ...noConsent, accepted: { role: grant.role, serial: grant.serial } }
+}
+
+/**
+ * Returns the role with which this host may make changes. Of two different roles, the lesser one counts. Another grant
+ * of the same role needs a new consent, because a withdrawal may lie between the two.
+ */
+export function agreedRole(violin: Shared, self: HostId, { accepted }: Consent): ShareRole | null {
+  const grant = grantTo(violin, self)
+  if (grant?.role == null || accepted === null) return null
+  if (grant.role === accepted.role) return grant.serial === accepted.serial ? grant.role : null
+  return includesRole(accepted.role, grant.role) ? grant.role : accepted.role
+}
+
+/** Returns the consent to store under the current grant. It never grows, so a former role does not return. */
+export function followGrant(violin: Shared, self: HostId, consent: Consent): Consent {
+  const grant = grantTo(violin, self)
+  const { accepted } = consent
+  if (grant === undefined || accepted === null || grant.serial < accepted.serial) return consent
+  const role = agreedRole(violin, self, consent)
+  return role === accepted.role ? consent : consentTo({ ...grant, role })
+}
+
 /** Returns the state of the role that the records give to this host. `declined`: they do not show that yet. */
-export function roleState(violin: Shared, self: HostId, { accepted, declined }: Consent): RoleState {
+export function roleState(violin: Shared, self: HostId, consent: Consent): RoleState {
   const grant = grantTo(violin, self)
   if (grant?.role == null) return 'none'
-  if (grant.serial === declined) return 'declined'
-  return includesRole(accepted, grant.role) ? 'accepted' : 'pending'
+  if (grant.serial === consent.declined) return 'declined'
+  return agreedRole(violin, self, consent) === grant.role ? 'accepted' : 'pending'
 }
 
 /** Returns whether the records show that a host has accepted its role. */

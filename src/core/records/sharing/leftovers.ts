@@ -3,12 +3,14 @@ import type { HostId, PublicKey } from '../../base/ids.ts'
 import { isDevice, withoutEntity, withoutOffer } from '../../layout/doors.ts'
 import { offeredRoutes, withOfferedRoutes } from '../../layout/networks.ts'
 import type { Spec } from '../../spec/spec.ts'
+import { announcedOwners } from '../format/bodies.ts'
 import type { Grant } from '../format/sharing-body.ts'
-import type { ViolinView } from '../view.ts'
+import type { MeshView, ViolinView } from '../view.ts'
 import { grantedRole } from './access.ts'
 import { keepsAlive } from './consent.ts'
-import { grantsOf } from './grants.ts'
+import { grantsOf, resolveRoles, type Roles } from './grants.ts'
 import { entityPart, offerPart } from './parts.ts'
+import { may } from './rights.ts'
 
 export const leftoverKinds = ['violin', 'role', 'device', 'offer', 'route'] as const
 
@@ -26,19 +28,54 @@ export interface Leaving {
   readonly keys: readonly PublicKey[]
 }
 
-export function leftoversOf(violin: ViolinView, leaving: Leaving): Leftover[] {
+type Mesh = Pick<MeshView, 'members' | 'revoked'>
+
+/**
+ * Returns the hosts whose right to change a VIOLIN ends with some hosts and keys: also those with a copy of such a key,
+ * and those whose role came from such a host. The roles that the creator gave do not count, because all others rest on
+ * them. The result is the same after the revocation, so a command can be repeated.
+ */
+export function endedOwners(violin: ViolinView, mesh: Mesh, { hosts, keys }: Leaving): HostId[] {
+  const { founding, sharing } = violin
+  if (sharing === null) return []
+  const others = new Map([...mesh.revoked].filter(([key]) => !keys.includes(key)))
+  const retired = new Set([...sharing.retired].filter((key) => !keys.includes(key)))
+  const kept = grantsOf(sharing.roles).filter(({ by }) => founding.owners.includes(by) || !keys.includes(by))
+  const mayChange = (host: HostId, roles: Roles, revoked: Mesh['revoked']): boolean => {
+    const body = mesh.members.get(host)?.body
+    const actor = { host, keys: body === undefined ? [] : announcedOwners(body).map(({ key }) => key) }
+    const state = { founding, sharing: { ...sharing, roles, retired } }
+    return may(state, { members: mesh.members, revoked }, actor, 'owner')
+  }
+  const rolesAfter = resolveRoles(founding.owners, kept)
+  const revokedAfter = new Map([...others, ...keys.map((key) => [key, false] as const)])
+  const involved = new Set([
+    sharing.creator.host,
+    ...sharing.history.seen.keys(),
+    ...sharing.roles.grants.keys()
+  ])
+  return [...involved].filter(
+    (host) =>
+      hosts.includes(host) ||
+      (host === sharing.creator.host && keys.includes(violin.owner)) ||
+      (mayChange(host, sharing.roles, others) && !mayChange(host, rolesAfter, revokedAfter))
+  )
+}
+
+export function leftoversOf(violin: ViolinView, mesh: Mesh, leaving: Leaving): Leftover[] {
+  const ended = endedOwners(violin, mesh, leaving)
+  const isCreator = leaving.keys.includes(violin.owner)
   const stays = (host: HostId): boolean =>
-    !leaving.hosts.includes(host) &&
-    (grantedRole(violin, host) === null ? !leaving.keys.includes(violin.owner) : keepsAlive(violin, host))
+    ![...leaving.hosts, ...ended].includes(host) &&
+    (grantedRole(violin, host) === null ? !isCreator : keepsAlive(violin, host))
   const owners = violin.ownerHosts.filter(stays)
   if (violin.spec === null || owners.length === 0) return []
-  const isCreator = leaving.hosts.includes(violin.ownerHost) || leaving.keys.includes(violin.owner)
   return [
     ...(isCreator ? [{ kind: 'violin', name: violin.name, hosts: owners } as const] : []),
     ...grantsBy(violin, leaving.keys).flatMap(({ to, role }): Leftover[] =>
       role === null || grantedRole(violin, to) === null ? [] : [{ kind: 'role', name: role, hosts: [to] }]
     ),
-    ...leftParts(violin, leaving.hosts)
+    ...leftParts(violin, ended)
   ]
 }
 
