@@ -12,8 +12,9 @@ const checkMs = 1_000
 const measureMs = 60_000
 /** A measurement of folders that change is not exact. Unless the files may be too large, it suffices for this long. */
 const maxInexactMs = 600_000
+const maxPauses = 3
 /** Waits before each measurement of paused machines, until the ctime of their last change is in the past. */
-const settleMs = [50, 1_100, 1_100]
+const settleMs = { first: 50, later: 1_100 } as const
 
 /** Runs `work` while the machines that can write the files are paused. */
 export type WhilePaused = <T>(work: () => Promise<T>) => Promise<T>
@@ -89,9 +90,9 @@ export async function watchUsage(
 
 /** Returns the exact size, bytes. A guest can evade a pause, so the measurement decides whether it has worked. */
 async function measurePaused({ folder, name, except }: KeptUsage, whilePaused: WhilePaused): Promise<number> {
-  for (const waitMs of settleMs) {
+  for (let pause = 0; pause < maxPauses; pause++) {
     const { bytes, isExact } = await whilePaused(async () => {
-      await setTimeout(waitMs)
+      await setTimeout(pause === 0 ? settleMs.first : settleMs.later)
       return measureGuestFiles(folder, name, except)
     })
     if (isExact) return bytes
