@@ -21,3 +21,16 @@ test('such a name selects no machine if two nodes were converted to it', async (
     await assert.rejects(resolvePart(lab, text), /PC_1 can mean several parts of lab/)
   assert.equal((await resolvePart(lab, 'lab/pc-1')).entity, 'pc-1')
 })
+
+test('a part without its VIOLIN never resolves to a text that accepts a pending role', async () => {
+  const own = { name: 'shop', id: 'web', owner: 'ada', mine: true }
+  const pending = { name: 'shop', id: 'db', owner: 'bob', mine: false, role: 'owner', isPending: true }
+  const hostWith = (...rows: object[]): Service =>
+    ({
+      list: () => Promise.resolve(rows),
+      show: ({ name }: { name: string }) => Promise.resolve({ entities: [{ name }] })
+    }) as unknown as Service
+  await assert.rejects(resolvePart(hostWith(own, pending), 'db'), /db is in shop@bob, .* pending/)
+  assert.equal((await resolvePart(hostWith(pending), 'db')).violin, 'shop')
+  assert.equal((await resolvePart(hostWith(own, { ...pending, isPending: false }), 'db')).violin, 'shop@bob')
+})

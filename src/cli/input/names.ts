@@ -74,6 +74,12 @@ export async function resolvePart(
   const named = parts.filter((part) => isNamed(part, text))
   const found = named.some(({ mine }) => mine) ? named.filter(({ mine }) => mine) : named
   const [only] = found
+  if (found.length === 1 && only?.acceptsRole === true)
+    throw new ViolinError(
+      'usage',
+      `${text} is in ${only.violin}, where the role of this host is pending`,
+      `write ${choices(found)}; a change then accepts the role`
+    )
   if (only !== undefined && found.length === 1)
     return checkConverted(service, text, { violin: only.violin, entity: only.entity }, kind)
   if (only !== undefined)
@@ -140,7 +146,12 @@ export async function resolveNic(service: Service, text: string): Promise<Target
   )
 }
 
-type Part = Target & { readonly name: string; readonly mine: boolean }
+interface Part extends Target {
+  readonly name: string
+  readonly mine: boolean
+  /** Whether a change with the text `violin` would accept a pending role. The user must type such a text. */
+  readonly acceptsRole: boolean
+}
 
 /** Returns the name that the import gives a node of a lab, such as pc-1 for PC_1. */
 function validNameOf(text: string): string {
@@ -175,6 +186,7 @@ async function listParts(service: Service, kind: PartKind): Promise<Part[]> {
   const parts = rows.map(async (row) => {
     const { name, id, mine } = row
     const violin = distinctName(row, rows)
+    const acceptsRole = row.isPending === true && row.role !== 'viewer' && violin !== name
     const show = await service.show({ name: id, here: true }).catch((error: unknown) => {
       // It was deleted meanwhile.
       if (error instanceof ViolinError && error.code === 'unknown-violin') return null
@@ -182,7 +194,7 @@ async function listParts(service: Service, kind: PartKind): Promise<Part[]> {
     })
     return show === null
       ? []
-      : partKinds[kind](show).map((part) => ({ violin, entity: part.name, name, mine }))
+      : partKinds[kind](show).map((part) => ({ violin, entity: part.name, name, mine, acceptsRole }))
   })
   return (await Promise.all(parts)).flat()
 }
