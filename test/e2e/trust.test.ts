@@ -47,6 +47,7 @@ test('a file with the name of a pending role makes a VIOLIN of this host', async
   assert.deepEqual(await rolesOn(purdue, 'shop'), ['purdue owner', 'washington pending'])
   assert.equal(await inside(washington, 'shop/a', 'hostname'), 'a')
   refused(await washington.runViolin(['stop', 'shop/a']), /violin share shop@purdue --accept/)
+  refused(await washington.runViolin(['stop', 'shop@washington/a']), /no VIOLIN shop@washington/)
   const { stderr } = succeeded(
     await washington.runViolin(['apply', '-'], { input: topology('shop', 'washington', 'mine') })
   )
@@ -91,6 +92,7 @@ test('a pending role decides nothing about the private networks of a host', asyn
   await washington.violin('network', 'create', 'home', '--subnet', '10.70.1.0/24')
   await purdue.violin('network', 'create', 'home', '--subnet', '10.70.2.0/24')
   await share(purdue, 'home', princeton, 'owner')
+  assert.match(await purdue.violin('network', 'show', 'home'), /owned by purdue$/m)
   refused(await princeton.runViolin(['network', 'join', 'home']), /2 such private networks/)
   await princeton.violin('network', 'create', 'home', '--subnet', '10.70.3.0/24')
   for (const host of [princeton, purdue, washington]) await host.violin('network', 'leave', 'home')

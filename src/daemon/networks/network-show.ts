@@ -138,7 +138,7 @@ function rowOf(violin: ViolinView, parts: Parts): NetworkRow {
     name: violin.name,
     id: violin.id,
     owner: ownerOf(
-      violin,
+      { ownerHosts: parts.violins.actingOwners(violin) },
       (one) => memberName(peers, violin, one),
       (one) => peers.isFormerMember(one)
     ),

@@ -130,7 +130,7 @@ export class Violins {
     // A revoked host is no longer a member, but VIOLINs can still be found by its name.
     const isOwnerHost = (one: HostId): boolean =>
       host === null ? this.#parts.peers.nameOf(one) === owner : one === host
-    return (violin) => violin.owner === owner || violin.ownerHosts.some(isOwnerHost)
+    return (violin) => violin.owner === owner || this.actingOwners(violin).some(isOwnerHost)
   }
 
   /** Finds a VIOLIN that this host's owner may change. Throws `not-owner` as well. */
