@@ -13,7 +13,7 @@ import {
   noConsent,
   roleState
 } from '#core/records/sharing/consent.ts'
-import { endedOwners } from '#core/records/sharing/leftovers.ts'
+import { endedOwners, leftoversOf } from '#core/records/sharing/leftovers.ts'
 import { roleOf } from '#core/records/sharing/rights.ts'
 import { viewRecords } from '#core/records/view.ts'
 import { founder, invite, join, start, witnessOf } from '../admission/keys.ts'
@@ -88,6 +88,19 @@ test('only a lesser role inherits a consent, and a higher one keeps the accepted
   assert.equal(agreedAfter(true, null, 'viewer'), null)
   assert.equal(agreedAfter(false, null, 'owner'), null)
   assert.equal(agreedAfter(false, 'viewer', 'owner'), null)
+})
+
+test('a VIOLIN does not continue with a pending owner that has signed only with the ending key', () => {
+  const [a, b] = sharedByTwo()
+  const leaving = { hosts: [a.id], keys: [a.keys.owner.publicKey] }
+  const { sharing, ...view } = a.view
+  assert.ok(sharing !== null)
+  // After a restore of the creator's recovery file, the record has its key and the chain of another host.
+  const records = sharing.records.map((one) => ({ ...one, chain: b.keys.ownerChain }))
+  const restored = { ...view, sharing: { ...sharing, records } }
+  assert.deepEqual(leftoversOf(restored, viewRecords(a.set, start), leaving), [])
+  b.answer(true)
+  assert.deepEqual(leftoversOf(b.view, viewRecords(b.set, start), leaving)[0]?.hosts, [b.id])
 })
 
 test('the right of an owner ends with the owner that gave it, but not with the creator', () => {

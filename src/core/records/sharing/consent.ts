@@ -2,7 +2,7 @@
  * Decides whether a host has agreed to its role. That follows only from what was typed on the host: another owner could
  * leave an answer out of its record, or repeat an old one.
  */
-import type { HostId } from '../../base/ids.ts'
+import type { HostId, PublicKey } from '../../base/ids.ts'
 import type { Grant, ShareRole } from '../format/sharing-body.ts'
 import type { ViolinView } from '../view.ts'
 import { includesRole } from './grants.ts'
@@ -70,10 +70,12 @@ export function needsAnswer(violin: Shared, self: HostId, state: RoleState): boo
   return state === 'declined' || (state === 'accepted' && !hasAccepted(violin, self))
 }
 
-/** Returns whether a record of a host keeps a VIOLIN alive. Release 0.3.0 signs one without consent. */
-export function keepsAlive({ sharing }: Shared, host: HostId): boolean {
+/** Returns whether a record of a host keeps a VIOLIN alive after some keys end. Release 0.3.0 signs one without consent. */
+export function keepsAlive({ sharing }: Shared, host: HostId, ending: readonly PublicKey[] = []): boolean {
   return (
-    sharing?.records.some((one) => signerOf(one) === host && roleOfRecord(one, sharing.roles) === 'owner') ===
-    true
+    sharing?.records.some(
+      (one) =>
+        signerOf(one) === host && !ending.includes(one.author) && roleOfRecord(one, sharing.roles) === 'owner'
+    ) === true
   )
 }

@@ -67,7 +67,7 @@ export function leftoversOf(violin: ViolinView, mesh: Mesh, leaving: Leaving): L
   const isCreator = leaving.keys.includes(violin.owner)
   const stays = (host: HostId): boolean =>
     ![...leaving.hosts, ...ended].includes(host) &&
-    (grantedRole(violin, host) === null ? !isCreator : keepsAlive(violin, host))
+    (grantedRole(violin, host) === null ? !isCreator : keepsAlive(violin, host, leaving.keys))
   const owners = violin.ownerHosts.filter(stays)
   if (violin.spec === null || owners.length === 0) return []
   return [
