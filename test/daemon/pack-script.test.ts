@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { gunzipSync } from 'node:zlib'
-import { packScript } from '#daemon/files/pack-script.ts'
+import { packScript } from '#daemon/files/release-0.3/pack-script.ts'
 import { busyboxPath } from '#process/guest-system.ts'
 import { asNamespaceRoot, needs } from '../abilities.ts'
 

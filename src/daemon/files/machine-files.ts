@@ -32,8 +32,8 @@ import { firstLine } from '../local/first-line.ts'
 import { parseJsonBytes } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
-import { lateScript, moveScript, noMarkStatus, packScript, skippedPaths } from './pack-script.ts'
-import type { PackedMoves } from './packed-moves.ts'
+import { lateScript, moveScript, noMarkStatus, packScript, skippedPaths } from './release-0.3/pack-script.ts'
+import type { PackedMoves } from './release-0.3/packed-moves.ts'
 import type { SentFiles } from './sent-files.ts'
 
 /** Maximum size of the compressed files of a machine that moves, unless it has a disk image. */

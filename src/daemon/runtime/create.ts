@@ -17,7 +17,7 @@ import { Reconciler } from './reconciler.ts'
 import type { CheckpointSteps } from '../files/checkpoint-steps.ts'
 import type { SentFiles } from '../files/sent-files.ts'
 import { createFiles } from '../files/create.ts'
-import type { PackedMoves } from '../files/packed-moves.ts'
+import type { PackedMoves } from '../files/release-0.3/packed-moves.ts'
 
 interface Needs {
   readonly dir: string

@@ -22,7 +22,7 @@ import { signingKeyFor } from '../peers/owner-keys.ts'
 import { RequestVerifier, type SignedRequest, signRequest, signedRequest } from '../peers/owner-request.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
-import { guardAgainstMoves, type MoveGuardParts } from './move-guard.ts'
+import { guardAgainstMoves, type MoveGuardParts } from './release-0.3/move-guard.ts'
 
 const openTimeoutMs = 5_000
 /** Time for a host that has lost its right to read the reason. */

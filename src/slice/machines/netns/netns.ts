@@ -39,7 +39,7 @@ import { watchMemoryKills } from '../memory-kills.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { hostFolders, storedFilesScript } from '../stored-files.ts'
 import { programScript, programStopMs } from '../program-script.ts'
-import { installScripts } from '../unpack-scripts.ts'
+import { installScripts } from '../release-0.3/unpack-scripts.ts'
 
 /** Time for the start script, and for the entity's own `run` script. */
 const runTimeoutMs = 300_000

@@ -16,7 +16,7 @@ import type { Lifecycle } from '../virtual/lifecycle.ts'
 import { Sessions } from '../virtual/sessions.ts'
 import { GuestAgent, sessionScript } from './guest-agent.ts'
 import type { Connections, Guest, GuestState, LiveState } from './guest.ts'
-import { OverlaySender } from './overlay-sender.ts'
+import { OverlaySender } from '../release-0.3/overlay-sender.ts'
 import type { Seed } from './seed.ts'
 import { SerialConsole } from './serial-console.ts'
 

@@ -19,7 +19,7 @@ import { hostsFile } from '../hosts-file.ts'
 import { keptSetup } from '../kept-setup.ts'
 import { type HostFolder, storedFilesScript } from '../stored-files.ts'
 import { programScript, programStopMs } from '../program-script.ts'
-import { installScripts } from '../unpack-scripts.ts'
+import { installScripts } from '../release-0.3/unpack-scripts.ts'
 import { bootScript, initStopMs } from './boot-script.ts'
 
 /** The inputs of the archive. */

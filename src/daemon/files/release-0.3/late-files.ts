@@ -12,9 +12,9 @@ import type { HostId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
 import { encodeSessionFrame, maxSessionPayload, sessionFrameType } from '#core/base/session.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
-import { scriptCommand } from '../slices/guest-tools.ts'
-import type { Slice } from '../slices/slice.ts'
-import { type MachineFiles, receiveArchive, sessionOutput } from './machine-files.ts'
+import { scriptCommand } from '../../slices/guest-tools.ts'
+import type { Slice } from '../../slices/slice.ts'
+import { type MachineFiles, receiveArchive, sessionOutput } from '../machine-files.ts'
 
 /** Longest time for which these files delay the end of a move. */
 const lateFilesTimeoutMs = 20_000

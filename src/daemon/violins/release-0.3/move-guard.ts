@@ -7,11 +7,11 @@ import type { HostId, ViolinId } from '#core/base/ids.ts'
 import { encodeSessionFrame, SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { fateOfPackedFiles, type MachineReport } from '#core/run/move-reports.ts'
 import { failureFrame } from '#process/fail-session.ts'
-import type { PackedMove, PackedMoves } from '../files/packed-moves.ts'
-import type { Records } from '../records/records.ts'
-import type { Reconciler } from '../runtime/reconciler.ts'
-import type { Slice } from '../slices/slice.ts'
-import type { Statuses } from '../status/statuses.ts'
+import type { PackedMove, PackedMoves } from '../../files/release-0.3/packed-moves.ts'
+import type { Records } from '../../records/records.ts'
+import type { Reconciler } from '../../runtime/reconciler.ts'
+import type { Slice } from '../../slices/slice.ts'
+import type { Statuses } from '../../status/statuses.ts'
 
 const askEveryMs = 500
 

@@ -1,6 +1,6 @@
 /** Remembers the hosts for whose moves the machines of a slice have packed their files. */
 import type { HostId } from '#core/base/ids.ts'
-import type { Slice } from '../slices/slice.ts'
+import type { Slice } from '../../slices/slice.ts'
 
 export interface PackedMove {
   readonly entity: string

@@ -6,8 +6,8 @@ import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import { holdTimeoutMs } from '#core/run/kept-files.ts'
 import { sendOutput } from '#process/send-output.ts'
-import { packOverlay } from './overlay.ts'
-import type { Pauses } from './saving/pauses.ts'
+import { packOverlay } from '../qemu/overlay.ts'
+import type { Pauses } from '../qemu/saving/pauses.ts'
 
 /** Largest overlay of which `snapshot:` takes a copy. The machine pauses while it is copied. */
 const maxCopiedOverlayMiB = 512
