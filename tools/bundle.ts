@@ -5,7 +5,7 @@
  * Run by `npm run build`.
  */
 import { execFileSync } from 'node:child_process'
-import { cp, glob, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { chmod, cp, glob, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { isBuiltin } from 'node:module'
 import { basename, join, resolve } from 'node:path'
 import { build, type BuildOptions, type Plugin } from 'esbuild'
@@ -125,8 +125,11 @@ async function bundle(): Promise<void> {
   const thirdParty = thirdPartyOf(root, [...Object.keys(metafile.inputs), ...page])
   await writeFile(join(out, 'third-party.json'), `${JSON.stringify(thirdParty, null, 2)}\n`)
   await cp(join(root, 'src/guest'), join(out, 'guest'), { recursive: true })
-  for await (const library of glob('src/**/*.so', { cwd: root }))
+  for await (const library of glob('src/**/*.so', { cwd: root })) {
     await cp(join(root, library), join(out, basename(library)))
+    // The users of slices start some of them, whatever the umask of the checkout.
+    await chmod(join(out, basename(library)), 0o755)
+  }
   const sizes = await Promise.all(
     Object.keys(programs).map(async (name) => (await stat(join(out, `${name}.js`))).size)
   )

@@ -4,10 +4,10 @@
  * `--check` fails if a library differs from what its source gives. Other releases of gcc give other bytes.
  */
 import { execFileSync } from 'node:child_process'
-import { createHash } from 'node:crypto'
 import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, relative, resolve } from 'node:path'
+import { hashOfSource } from './native-sources.ts'
 
 const root = resolve(import.meta.dirname, '..')
 /** Compilers by Node's names of processors. */
@@ -22,7 +22,7 @@ const flags = [
 const scratch = process.argv.includes('--check') ? mkdtempSync(join(tmpdir(), 'violin-native-')) : null
 for (const name of globSync('src/**/*.c', { cwd: root })) {
   const source = resolve(root, name)
-  const hash = createHash('sha256').update(readFileSync(source)).digest('hex')
+  const hash = hashOfSource(source)
   for (const [arch, compiler] of Object.entries(compilers)) {
     // These are for User-Mode Linux, which runs only on x86-64.
     if (name.startsWith('src/images/') && arch !== 'x64') continue

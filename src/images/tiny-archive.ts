@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { copyTreePath } from '#process/copy/program.ts'
 import { busyboxCommands } from './busybox.ts'
 import { tinyFolders, tinyLinks } from './layout.ts'
 import { type ArchiveEntry, newcArchive } from './newc.ts'
@@ -29,6 +30,7 @@ export async function tinyArchive(busybox: string, modules: string): Promise<Uin
     { kind: 'character', path: 'dev/console', mode: 0o600, major: 5, minor: 1 },
     { kind: 'character', path: 'dev/null', mode: 0o666, major: 1, minor: 3 },
     { kind: 'file', path: 'bin/busybox', mode: 0o755, data: await readFile(busybox) },
+    { kind: 'file', path: 'lib/violin/copy-tree', mode: 0o755, data: await readFile(copyTreePath) },
     ...commands.map((name) => link(`bin/${name}`, 'busybox')),
     link('init', 'bin/busybox'),
     link('etc/mtab', '/proc/mounts'),

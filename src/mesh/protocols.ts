@@ -35,6 +35,7 @@ export interface Protocols {
   image: 'a part of an image'
   'image-meaning': 'the images for which a name stands'
   'moved-files': 'the changed files of a running machine'
+  'move-state': 'whether the new host still starts the machine that is frozen for it'
   'machine-memory': 'its programs with their memory'
   'snapshot-history': 'the history of a stored copy'
   snapshots: 'the stored copy'

@@ -14,11 +14,18 @@ import { nextTurn } from './trees/tree.ts'
 
 const busybox = '/busybox'
 
-/** Returns the program and the arguments that run a command in the folder. `user`: the user id, if the caller is root. */
+interface FolderOptions {
+  /** The user id, if the caller is root; absent: the owner of the folder. */
+  readonly user?: number
+  /** A static program of this host; absent: busybox. */
+  readonly program?: string
+}
+
+/** Returns the program and the arguments that run a command in the folder. */
 export function inFolder(
   folder: string,
   command: readonly string[],
-  user: number = statSync(folder).uid
+  { user = statSync(folder).uid, program: own }: FolderOptions = {}
 ): [program: string, args: string[]] {
   const isRoot = process.getuid?.() === 0
   const { enter, asRoot } = isRoot ? { enter: [], asRoot: [] } : rootOfMachines()
@@ -28,6 +35,7 @@ export function inFolder(
       ? // The shell starts a background command only with /dev/null.
         ['--proc', '/proc', '--dev-bind', '/dev/null', '/dev/null']
       : asRoot,
+    own === undefined ? [] : ['--ro-bind', own, '/program'],
     [
       '--ro-bind',
       busyboxPath,
@@ -41,7 +49,12 @@ export function inFolder(
       '/folder'
     ],
     // Only root can reach the folder, so it builds the jail before it becomes the user.
-    ['--', ...(isRoot && user !== 0 ? become(user) : []), busybox, ...command]
+    [
+      '--',
+      ...(isRoot && user !== 0 ? become(user) : []),
+      own === undefined ? busybox : '/program',
+      ...command
+    ]
   ]
   const [program, ...rest] = [...enter, programPath('bwrap'), ...args.flat()] as [string, ...string[]]
   return [program, rest]
@@ -71,10 +84,9 @@ export async function runInFolder(folder: string, command: readonly string[]): P
 /** Returns the command before bubblewrap, and its arguments, that give an ordinary user the rights of its machines' root. */
 function rootOfMachines(): { readonly enter: string[]; readonly asRoot: string[] } {
   const enter = withMachineIds()
-  const ofOwners = ['CAP_CHOWN', 'CAP_FOWNER', 'CAP_FSETID'].flatMap((one) => ['--cap-add', one])
-  const asRoot =
-    enter.length === 0 ? ['--unshare-user', '--uid', '0', '--gid', '0'] : ['--cap-drop', 'ALL', ...ofOwners]
-  return { enter, asRoot: [...asRoot, '--cap-add', 'CAP_DAC_OVERRIDE'] }
+  const capabilities = ['CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'FSETID', 'SETFCAP']
+  const asRoot = enter.length === 0 ? ['--unshare-user', '--uid', '0', '--gid', '0'] : ['--cap-drop', 'ALL']
+  return { enter, asRoot: [...asRoot, ...capabilities.flatMap((one) => ['--cap-add', `CAP_${one}`])] }
 }
 
 /** Returns the start of a command that has the ids of the machines of this slice or ordinary user; empty: they have one. */

@@ -10,7 +10,7 @@ import type { MachineSpec } from '#core/run/machine-change.ts'
 import type { PingOutcome, PingRoute } from '#core/run/ping.ts'
 import type { ErrorData } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { SliceSessionRequest } from '#core/base/session.ts'
+import type { CopyRequest, SliceSessionRequest } from '#core/base/session.ts'
 import type { Acceleration } from '#core/spec/drivers.ts'
 import type { SpecLan } from '#core/spec/spec.ts'
 import type { KeyShare, SliceCounters, SliceEvent, SliceStatus, TrunkPathKind } from './status.ts'
@@ -54,7 +54,7 @@ export interface SliceStart {
   /** Folder of the daemon's socket for descriptors; absent: a daemon of an older release, without root. */
   readonly daemon?: string
   /**
-   * Folder with the changed files of machines that move here, by the entity's name: archives of cpio, compressed. Absent:
+   * Folder with the changed files of machines that move here, by the entity's name (copies/archive.ts). Absent:
    * a daemon of an older release.
    */
   readonly moved?: string
@@ -244,9 +244,11 @@ export interface SliceMethods {
    * step is done. Needs the capability `checkpoints`.
    */
   hold: [{ readonly id: string; readonly step: HoldStep }, { readonly isDone: boolean }]
+  /** Continues a machine whose move has failed, if it still has this freeze. Needs the capability `treeCopies`. */
+  thaw: [{ readonly entity: string; readonly freeze: string }, Record<string, never>]
   /** Shuts down all entities, then the slice. */
   stop: [Record<string, never>, Record<string, never>]
-  session: [SliceSessionRequest, Record<string, never>]
+  session: [SliceSessionRequest | CopyRequest, Record<string, never>]
 }
 
 export type SliceRequestLine = {

@@ -153,8 +153,7 @@ export class Control {
       socket.pause()
       const sessionBytes = connection.lines.rest()
       if (sessionBytes.length > 0) socket.unshift(sessionBytes)
-      serve(socket)
-      socket.resume()
+      serve(socket.resume())
     } catch (error: unknown) {
       socket.end(encodeLine({ id: request.id, error: errorData(error) }))
     }
@@ -189,6 +188,7 @@ const methods: ReadonlySet<string> = new Set<Method>([
   'trunkJoin',
   'trunkRenew',
   'measureRate',
+  'thaw',
   'sendDatagram',
   'tryShortcuts',
   'ping',

@@ -24,8 +24,6 @@ import type { TapRequest } from './tap-requests.ts'
 import {
   failedChangeNotice,
   heldNotice,
-  copyName,
-  movedMemoryName,
   retryNotice,
   scriptNotice,
   scriptRemedy,
@@ -35,11 +33,14 @@ import {
 import type { EntityState, EntityStatus } from './status.ts'
 import type { PortImpairment, PortSource } from './forwarder/base/contract.ts'
 import { toPortImpairment } from './port-impairment.ts'
-import { createEntry, type EntityEntry, type MachineRun, newRun, statusOf } from './entity-state.ts'
+import { createEntry, type EntityEntry, type MachineRun, statusOf } from './entity-state.ts'
 import { inheritedUsers } from '#process/ids/user-namespace.ts'
 import { removeGuestFiles } from '#process/trees/guest-files.ts'
 import { overlayWork } from './machines/netns/kept-root.ts'
 import { type KeptUsage, measureAtStart, watchUsage } from './kept-usage.ts'
+import { failSession } from '#process/fail-session.ts'
+import { filesAtStart, hasMovedHere } from './copies/incoming.ts'
+import { OutgoingCopies } from './copies/outgoing.ts'
 import { Hold } from './machines/hold.ts'
 import type { OpenFolder, SharedFolders } from './machines/shared-folders.ts'
 import { sharedName } from './shared-name.ts'
@@ -92,6 +93,7 @@ export interface EntitiesOptions {
 
 export class Entities {
   readonly hold: Hold
+  readonly copies: OutgoingCopies
   readonly #options: EntitiesOptions
   readonly #entries = new Map<string, EntityEntry>()
   readonly #portUp = new Map<number, boolean>()
@@ -111,6 +113,16 @@ export class Entities {
       ...{ kept: options.kept, log: options.log, entries: () => this.#entries.values() },
       onChange: (entry) => {
         this.#setLinks(entry)
+        if (entry.run !== null) this.#updateNames(entry, entry.run)
+        void this.#reconcile(entry)
+      },
+      onFailure: (entry, run, reason) => this.#handleFailure(entry, run, reason)
+    })
+    this.copies = new OutgoingCopies({
+      hold: this.hold,
+      entryOf: (name) => this.#entries.get(name),
+      onChange: (entry) => {
+        options.onChange(this.#status(entry))
         if (entry.run !== null) this.#updateNames(entry, entry.run)
         void this.#reconcile(entry)
       },
@@ -182,12 +194,20 @@ export class Entities {
         `${request.entity} is ${entry.state}${entry.reason === '' ? '' : `: ${entry.reason}`}`,
         entry.reason === scriptNotice ? scriptRemedy : 'wait for it: violin wait'
       )
-    const measurement = this.hold.measurementOf(run)
-    if (this.hold.includes(entry) || (this.hold.isPaused(run) && measurement === null))
+    const endOfPause = (): Promise<unknown> | undefined => this.hold.measurementOf(run) ?? run.freeze?.ended
+    if (this.hold.includes(entry) || (this.hold.isPaused(run) && endOfPause() === undefined))
       throw new ViolinError('refused', `${entry.name} is held for a checkpoint or a rollback`, 'try again')
-    if (measurement !== null)
-      return (stream) => void measurement.then(() => run.machine.session(request, stream))
-    return (stream) => run.machine.session(request, stream)
+    const serve = (stream: Duplex): void => {
+      const end = endOfPause()
+      if (end !== undefined) {
+        // The input waits, too.
+        stream.pause()
+        void end.then(() => serve(stream.resume()))
+      } else if (entry.run !== run || entry.state !== 'running')
+        failSession(stream, new ViolinError('not-running-here', `${entry.name} has ended here`, 'try again'))
+      else if (!stream.destroyed) run.machine.session(request, stream)
+    }
+    return serve
   }
 
   /** Handles that the machine of a port connected or disconnected. */
@@ -351,9 +371,8 @@ export class Entities {
   /** Returns whether the `wait:` of an entity still delays its start. The first call begins that time. */
   #waits(entry: EntityEntry, { waitSeconds }: SliceEntity): boolean {
     if (waitSeconds === undefined || entry.wait === 'over') return false
-    // During a move, the former machine would keep writing files that stay behind.
-    const has = (name: string): boolean => movedArchive(this.#options.moved, name) !== null
-    if (has(entry.name) && !has(copyName(entry.name))) return false
+    // During a move, the former machine would stay frozen for that time.
+    if (hasMovedHere(this.#options.moved, entry.name)) return false
     this.#setState(entry, 'pending', `waits ${waitSeconds} s before its start`)
     if (entry.wait === 'running') return true
     entry.wait = 'running'
@@ -444,14 +463,11 @@ export class Entities {
     // A driver may report its state before it returns the machine.
     let earlyReport: Parameters<MachineEvents['state']> | null = null
     let up = false
-    const movedFiles = movedArchive(options.moved, entry.name)
-    const identity = newRun(movedFiles, spec)
+    const { identity, ...files } = filesAtStart(options.moved, spec)
     const { violin, images, acceleration } = options
     const machine = start({
       ...{ violin, images, acceleration, saved, entity: spec, macs: this.#macsOf(spec), names: this.#names },
-      movedFiles,
-      isCopy: movedArchive(options.moved, copyName(entry.name)) !== null,
-      movedMemory: movedArchive(options.moved, movedMemoryName(entry.name)),
+      ...files,
       attach: (nic, source) => {
         const { lan, mac } = nicSettings(nic)
         ports.set(nic, options.addPort(lan, mac, source, this.#impairmentOf(entry, nic)))
@@ -482,6 +498,8 @@ export class Entities {
       spec,
       machine,
       identity,
+      copy: files.copy,
+      freeze: null,
       ports,
       removedPorts: new Set(),
       startedAt: performance.now(),
@@ -540,7 +558,9 @@ export class Entities {
   async #stopMachine(entry: EntityEntry, run: MachineRun): Promise<void> {
     if (!entry.hasFailed) this.#setState(entry, 'stopped', 'stopping')
     this.#options.cancelTaps(entry.name)
-    await run.machine.stop()
+    run.freeze?.cancel()
+    run.copy?.stream.destroy()
+    await run.machine.stop(run.freeze !== null)
     for (const port of run.ports.values()) {
       this.#options.removePort(port)
       this.#portUp.delete(port)
@@ -603,7 +623,7 @@ export class Entities {
     const ranMs = run.runningSince === null ? null : performance.now() - run.runningSince
     if (ranMs !== null && ranMs > failureResetMs) entry.failures = 0
     entry.failures++
-    // After a move the former machine still runs, and a later start would have outdated files.
+    // After a failed move the former machine continues, and a later start would have outdated files.
     const hasOtherHost = restart === 'failover' || run.identity.origin !== null
     const neverCameUp = ranMs === null && entry.failures === 1 && hasOtherHost
     if (entry.retryTimer === null) {
@@ -671,10 +691,4 @@ export class Entities {
       isUp: (port) => this.#portUp.get(port) === true
     })
   }
-}
-
-/** Returns the path of an archive from the former host of a machine; null: there is none. */
-function movedArchive(folder: string | null, name: string): string | null {
-  const path = folder === null ? '' : join(folder, name)
-  return existsSync(path) ? path : null
 }

@@ -1,16 +1,25 @@
 /** The state that a slice keeps for each of its entities, and the status derived from it. */
-import { randomBytes } from 'node:crypto'
-import type { Mac } from '#core/base/ids.ts'
+import type { HostId, Mac } from '#core/base/ids.ts'
 import type { SliceEntity } from './contract.ts'
 import type { EntityRun, EntityState, EntityStatus } from './status.ts'
-import { maxWarnings, type Machine } from './machines/contract.ts'
-import { readHistory } from './archive-history.ts'
+import { maxWarnings, type IncomingCopy, type Machine } from './machines/contract.ts'
+
+/** The time in which the programs of a machine stand still for a copy (copies/outgoing.ts). */
+interface Freeze {
+  readonly id: string
+  readonly movesTo: HostId | undefined
+  readonly cancel: () => void
+  /** Never rejects. */
+  readonly ended: Promise<void>
+}
 
 /** A machine, from its start to its end. */
 export interface MachineRun {
   spec: SliceEntity
   readonly machine: Machine
   readonly identity: EntityRun
+  readonly copy: IncomingCopy | undefined
+  freeze: Freeze | null
   readonly startedAt: number
   /** Whether it started from the memory of a checkpoint. */
   readonly isRestored: boolean
@@ -71,15 +80,6 @@ export function createEntry(name: string): EntityEntry {
   }
 }
 
-/** Returns the identity of a run that starts with the files of an archive; null: without one. */
-export function newRun(archive: string | null, { keptSince }: SliceEntity): EntityRun {
-  return {
-    id: randomBytes(8).toString('hex'),
-    origin: archive === null ? null : readHistory(archive),
-    ...(keptSince === undefined ? {} : { keptSince })
-  }
-}
-
 /** Returns the status of an entity for the daemon. `isUp` returns whether a machine is connected to a port. */
 export function statusOf(
   entry: EntityEntry,
@@ -102,11 +102,17 @@ export function statusOf(
   return {
     ...{ name, state, reason, claim, superseded, again: entry.retryTimer !== null, bootMs, nics },
     ...(firstProcess === null ? {} : { firstProcess }),
-    ...(run === null ? {} : { run: run.identity }),
+    ...(run === null ? {} : { run: reportedRun(run) }),
     ...(run?.isRestored === true ? { isRestored: true } : {}),
     ...(entry.isChanging && desired !== null ? { isChanging: true } : {}),
     ...(warnings.length === 0 ? {} : { warnings })
   }
+}
+
+function reportedRun({ identity, freeze }: MachineRun): EntityRun {
+  return freeze?.movesTo === undefined
+    ? identity
+    : { ...identity, freeze: { id: freeze.id, movesTo: freeze.movesTo } }
 }
 
 function killWarnings({ killed }: MachineRun): string[] {

@@ -264,6 +264,10 @@ export class Slice {
         return none
       },
       hold: async ({ id, step }) => ({ isDone: await this.#entities.hold.step(id, step) }),
+      thaw: ({ entity, freeze }) => {
+        this.#entities.copies.thaw(entity, freeze)
+        return none
+      },
       stop: () => {
         // Stop only after the reply was sent, because stopping closes the connection.
         setImmediate(() => void this.stop())
@@ -272,6 +276,7 @@ export class Slice {
       session: (request) => {
         if (request.violin !== this.#parts.start.violin)
           throw new ViolinError('unknown-violin', 'the session is for another VIOLIN', 'try again')
+        if ('copyOf' in request) return this.#entities.copies.open(request)
         if ('probeMark' in request) return this.#probes.open(request)
         return 'capture' in request ? this.#captures.open(request) : this.#entities.session(request)
       }

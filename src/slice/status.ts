@@ -45,7 +45,11 @@ const entityRun = z.object({
   /** History of the archive with which the machine started; null: it started without one. */
   origin: fileHistory.nullable(),
   /** The kept files that it uses; absent: none. */
-  keptSince: count.exactOptional()
+  keptSince: count.exactOptional(),
+  /** That archive was one instant of the whole tree; absent: release 0.3.0 has packed it, or there was none. */
+  isFromTree: z.literal(true).exactOptional(),
+  /** It is frozen, because a host has got its copy for a move. */
+  freeze: z.object({ id: runId, movesTo: hostId }).exactOptional()
 })
 
 const nicStatus = z.object({

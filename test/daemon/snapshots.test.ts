@@ -20,7 +20,15 @@ async function beginsCopy(t: TestContext, state: string, isConnected: boolean): 
   const view = { violins: new Map([[id, { id, spec: { entities: [entity] } }]]), runs: new Map([[id, runs]]) }
   const mesh = { serve() {}, serveStream() {}, isMember: () => isConnected }
   const records = { view, runsOfHolders: () => [...runs] }
-  const parts = { self: 'old', records, mesh, folder: folder.path, runsHere: () => true }
+  const parts = {
+    self: 'old',
+    records,
+    mesh,
+    dir: folder.path,
+    limitMiB: () => 64,
+    folder: folder.path,
+    runsHere: () => true
+  }
   const files = new MachineFiles(parts as never)
   const open = t.mock.method(files, 'open', () =>
     Promise.reject(new ViolinError('refused', 'no machine', ''))
@@ -50,9 +58,9 @@ test('a machine that hangs does not stop the copies of others', async (t) => {
   const entities = [entity, { ...entity, name: 'next' }]
   const records = { view: { violins: new Map([[id, { id, spec: { entities } }]]) } }
   const opened = { m: Promise.withResolvers<void>(), next: Promise.withResolvers<void>() }
-  const open = (_host: string, _violin: string, name: keyof typeof opened) =>
+  const open = (_host: string, _violin: string, { name }: { name: keyof typeof opened }) =>
     new Promise(() => opened[name].resolve())
-  const files = { isMoving: () => false, open: t.mock.fn(open) }
+  const files = { isMoving: () => false, roomFor: () => 1, open: t.mock.fn(open) }
   const mesh = { serve() {}, serveStream() {} }
   t.mock.timers.enable({ apis: ['setInterval', 'setTimeout'] })
   const parts = { self: 'old', records, mesh, files, folder: folder.path, runsHere: () => true }

@@ -6,9 +6,10 @@ import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
-import { gunzipSync } from 'node:zlib'
+import { zstdDecompressSync } from 'node:zlib'
 import type { ShowEntity } from '#api/results.ts'
 import { type LabHost, outcomeOf } from '#lab/host.ts'
+import { flatten, nestTooDeep, tooDeep } from './deep-tree.ts'
 import { vmDriver } from './drivers.ts'
 import { apply, exec, inside, killSlices, meshOf, refused, remove, show, succeeded, until } from './world.ts'
 
@@ -41,7 +42,10 @@ function copiesOn({ folder }: LabHost, pattern = 'm.tiny'): string[] {
 }
 
 async function untilCopied(host: LabHost, text: string, pattern?: string): Promise<void> {
-  const hasText = (path: string): boolean => gunzipSync(readFileSync(path)).includes(text)
+  const hasText = (path: string): boolean => {
+    const archive = readFileSync(path)
+    return zstdDecompressSync(archive.subarray(archive.indexOf('\n') + 1)).includes(text)
+  }
   const ask = async (): Promise<boolean> => setTimeout(100, copiesOn(host, pattern).some(hasText))
   await until(`a copy on ${host.name}`, ask, Boolean)
 }
@@ -162,7 +166,7 @@ test('a move after a failed one has the files that were written in between', asy
 
 test('`migrate` says at once why files cannot move, and a command can mend that', async () => {
   await apply(home, single('stuck', ''))
-  await inside(home, 'stuck/m', 'touch', '/TRAILER!!!')
+  await inside(home, 'stuck/m', 'sh', '-ec', nestTooDeep)
   const migrate = home.spawn(home.violinArgv('migrate', 'stuck/m', '--to', await otherHostOf('stuck')))
   let output = ''
   migrate.stderr?.on('data', (chunk) => (output += chunk))
@@ -170,10 +174,10 @@ test('`migrate` says at once why files cannot move, and a command can mend that'
   await until(
     'the reason',
     () => setTimeout(100, output),
-    (text) => text.includes('cpio cannot pack')
+    (text) => text.includes(tooDeep)
   )
   // Its status is 125 if the next attempt begins before it ends.
-  await exec(home, 'stuck/m', 'sh', '-c', 'touch /root/work; rm /TRAILER*')
+  await exec(home, 'stuck/m', 'sh', '-c', `touch /root/work; ${flatten}`)
   succeeded(await ended)
   assert.equal(await inside(home, 'stuck/m', 'ls', '/root'), 'work')
   await remove(home, 'stuck')
@@ -184,7 +188,7 @@ test('a command during a slow move fails, or its files arrive', async () => {
   await inside(home, 'slow/m', 'touch', '/root/first')
   const written = ['first']
   const move = { hasEnded: false }
-  // This command begins before the move, and writes when its files were packed.
+  // This command begins before the move, and would write after its copy.
   const late = 'echo; read _; touch /root/late'
   const session = home.spawn(home.violinArgv('exec', '-i', 'slow/m', '--', 'sh', '-c', late))
   await once(session.stdout as Readable, 'data')
@@ -204,7 +208,7 @@ test('a command during a slow move fails, or its files arrive', async () => {
   await moved
   const { status, stderr } = await ended
   assert.equal(status, 125)
-  assert.match(stderr, /m has moved to another host, without the changes/)
+  assert.match(stderr, /has moved to another host/)
   assert.deepEqual((await inside(home, 'slow/m', 'ls', '/root')).split('\n').toSorted(), written.toSorted())
   await remove(home, 'slow')
 })
@@ -236,9 +240,9 @@ test('a copy replaces no new file of the topology, and fits another driver', asy
 
 test('`show` warns as long as the copies of a machine fail', async () => {
   const warnings = async (): Promise<string> => String((await show(home, 'driver')).entities[0]?.warnings)
-  await inside(home, 'driver/m', 'touch', '/TRAILER!!!')
+  await inside(home, 'driver/m', 'sh', '-ec', nestTooDeep)
   await until('the warning', warnings, (text) =>
-    text.includes('its files are not copied: they could not be packed')
+    text.includes(`its files are not copied: folders are ${tooDeep}`)
   )
   await home.violin('restart', 'driver/m')
   assert.equal(await warnings(), '')
@@ -260,7 +264,6 @@ for (const driver of ['netns', vmDriver])
     for (const _ of ['there', 'back']) {
       await home.violin('migrate', 'kinds/m', '--to', await otherHostOf('kinds'))
       assert.equal(await shell(describe), before)
-      assert.equal(await shell('cat /var/lib/violin/replaced/www/html/index'), '1')
     }
     await apply(home, single('kinds', `${words('second')}, on: ${await otherHostOf('kinds')}`))
     assert.equal(await shell('cat /etc/own'), 'second')

@@ -1,10 +1,24 @@
 /** Commands and failures while a machine boots on the target of its move. */
 import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
+import { text as readText } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import type { ShowEntity } from '#api/results.ts'
-import { apply, exec, inside, killSlices, meshOf, refused, show, succeeded, until } from './world.ts'
+import { flatten, nestTooDeep, tooDeep } from './deep-tree.ts'
+import {
+  apply,
+  clientOf,
+  exec,
+  inside,
+  killSlices,
+  meshOf,
+  refused,
+  show,
+  succeeded,
+  until
+} from './world.ts'
 
 const lab = await meshOf('p1', 'p2', 'p3', 'p4')
 after(() => lab[Symbol.asyncDispose]())
@@ -42,19 +56,19 @@ async function beginMove(to: string) {
   return { ended }
 }
 
-/** Starts a program in `m` that creates a file named after each second. */
-async function startWriter(): Promise<void> {
-  const loop = 'while sleep 0.2; do echo data >/tmp/$(date +%s); done'
-  await inside(home, 'net/m', 'sh', '-c', `setsid sh -c '${loop}' >/dev/null 2>&1 & sleep 0.5`)
-}
-
-const nextSecond = (): number => Math.ceil(Date.now() / 1_000)
-
-/** Asserts that the file of a second is in the folder that a warning names. */
-async function assertSetAside(second: number, warning: string): Promise<void> {
-  const [, folder] =
-    /during its move: \/tmp\/\d+ and \d+ more are in (\S+)/.exec(warning) ?? assert.fail(warning)
-  assert.equal(await inside(home, 'net/m', 'cat', `${folder}/tmp/${second}`), 'data')
+/** Starts a program in `m` that appends lines to a file. Returns the function that asserts that all have arrived. */
+async function startWriter(): Promise<() => Promise<void>> {
+  const loop = ': >/tmp/lines; while sleep 0.05; do echo line >>/tmp/lines; echo line; done'
+  const writer = await clientOf(home).violin('net').spawn('m', ['sh', '-c', loop])
+  await writer.waitForLine('line')
+  const acknowledged = readText(writer.stdout)
+  return async () => {
+    await writer.stop()
+    assert.ok(
+      `${await inside(home, 'net/m', 'cat', '/tmp/lines')}\n`.startsWith(`line\n${await acknowledged}`)
+    )
+    assert.deepEqual((await entity()).warnings, [])
+  }
 }
 
 test('a machine keeps its files when it gets new targets during a move', async () => {
@@ -68,20 +82,25 @@ test('a machine keeps its files when it gets new targets during a move', async (
   assert.deepEqual((await entity()).warnings, [])
 })
 
-test('files that a program writes during a move are set aside, and `migrate` says where', async () => {
-  await startWriter()
-  const [to] = await otherHosts()
-  const { ended } = await beginMove(to)
-  const second = nextSecond()
-  await assertSetAside(second, succeeded(await ended).stderr)
-  assert.match(readFileSync(lab.host(to).log, 'utf8'), /m starts without the files that it had changed/)
+test('a machine stays frozen during its move while its daemon restarts', async () => {
+  if ((await entity()).host === 'p1') await home.violin('migrate', 'net/m', '--to', 'p2')
+  const former = lab.host((await entity()).host as string)
+  await inside(home, 'net/m', 'sh', '-c', 'setsid sleep 987 >/dev/null 2>&1 & sleep 0.5')
+  const countUnfrozen = (): string =>
+    spawnSync('pgrep', ['-c', '-r', 'S,R', '-xf', 'sleep 987']).stdout.toString()
+  assert.equal(countUnfrozen(), '1\n')
+  const { ended } = await beginMove((await otherHosts())[0])
+  await former.killDaemon()
+  await former.startDaemon()
+  do assert.equal(countUnfrozen(), '0\n')
+  while ((await Promise.race([ended, setTimeout(200, null)])) === null)
+  succeeded(await ended)
 })
 
 test('no acknowledged file is lost if the daemon of the target restarts', async () => {
   const target = lab.host((await otherHosts())[0])
-  await startWriter()
+  const assertArrived = await startWriter()
   const { ended } = await beginMove(target.name)
-  const second = nextSecond()
   await target.killDaemon()
   const writing = exec(home, 'net/m', 'touch', '/root/late')
   // The machine ends its boot without a daemon.
@@ -90,14 +109,15 @@ test('no acknowledged file is lost if the daemon of the target restarts', async 
   const { status } = await writing
   succeeded(await ended)
   assert.match(await inside(home, 'net/m', 'ls', '/root'), status === 0 ? /^late\nwork$/ : /work$/)
-  await assertSetAside(second, String((await entity()).warnings))
+  await assertArrived()
 })
 
-test('a move warns if the former machine ends before it has sent its last changes', async () => {
+test('a move loses nothing if the former machine ends after its copy', async () => {
   const former = lab.host((await entity()).host as string)
   const { ended } = await beginMove((await otherHosts())[0])
   killSlices(former)
-  assert.match(succeeded(await ended).stderr, /during its move, if any: /)
+  succeeded(await ended)
+  assert.deepEqual((await entity()).warnings, [])
   assert.match(await inside(home, 'net/m', 'ls', '/root'), /work$/)
 })
 
@@ -118,14 +138,14 @@ test('a target does not repeat a failed start with the files of its first attemp
 
 test('a machine whose files cannot move stays through a drain, an `apply` and further targets', async () => {
   await apply(home, topology('second'))
-  await inside(home, 'net/once', 'touch', '/TRAILER!!!', '/root/work')
+  await inside(home, 'net/once', 'sh', '-ec', `touch /root/work; ${nestTooDeep}`)
   const former = lab.host((await entity('once')).host as string)
   const targets = await otherHosts('once')
   const untilStuck = (name: string) =>
     until(
       'a failed transfer',
       () => setTimeout(50, readFileSync(lab.host(name).log, 'utf8')),
-      (logs) => logs.includes('cpio cannot pack')
+      (logs) => logs.includes(tooDeep)
     )
   for (const to of targets) {
     await home.runViolin(['migrate', 'net/once', '--to', to, '--timeout', '1s'])
@@ -134,7 +154,7 @@ test('a machine whose files cannot move stays through a drain, an `apply` and fu
   await former.runViolin(['drain', '--timeout', '1s'])
   succeeded(await home.runViolin(['apply', '-', '--no-wait'], { input: topology('second') }))
   assert.ok((await entity('once')).hosts.includes(former.name))
-  const mend = () => exec(home, 'net/once', 'rm', '-f', '/TRAILER!!!')
+  const mend = () => exec(home, 'net/once', 'sh', '-c', flatten)
   await until('the removal', mend, ({ status }) => status === 0)
   await until(
     'the move',

@@ -72,7 +72,11 @@ export function treeDifferences(expected: Tree, found: Tree): string[] {
  * Starts a program that commits rows until its machine ends or {@link checkDatabase} runs, and waits for the first.
  * Returns a function that closes the session, and returns the keys of the acknowledged rows.
  */
-export async function startWriter(host: LabHost, target: string, path: string): Promise<() => Promise<string[]>> {
+export async function startWriter(
+  host: LabHost,
+  target: string,
+  path: string
+): Promise<() => Promise<string[]>> {
   const [violin = '', entity = ''] = target.split('/')
   const writer = await clientOf(host).violin(violin).spawn(entity, [treeToolPath, 'write', path])
   const first = await writer.waitForLine('')

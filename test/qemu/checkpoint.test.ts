@@ -1,9 +1,13 @@
 /** Rolls two QEMU routers on two hosts back to the middle of a TCP transfer and of their OSPF adjacency. */
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { globSync, readFileSync, writeFileSync } from 'node:fs'
+import { globSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, test } from 'node:test'
+import { copyTreePath } from '#process/copy/program.ts'
+import { savedNames } from '#slice/machines/qemu/saving/saved-folder.ts'
 import { killSlices, meshOf, refused, remove, succeeded, until } from '../e2e/world.ts'
 import { giveRouterImage } from '../images/router-image.ts'
 import { debianDisk } from './debian-disk.ts'
@@ -143,9 +147,21 @@ function forgeVersion(part: string): void {
   const sha256 = (text: string): string => createHash('sha256').update(text, 'latin1').digest('hex')
   const [archive, list] = [join(part, 'receiver.memory'), join(part, 'part.json')]
   const before = readFileSync(archive, 'latin1')
-  const [, line = '', hash = ''] = /(\{"format":\d+,.*)\n(\w{64})\n/.exec(before) ?? assert.fail()
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'violin-forged-'))
+  execFileSync(copyTreePath, ['receive', folder.path], { input: readFileSync(archive) })
+  const manifest = join(folder.path, savedNames.machine)
+  const [line = ''] = readFileSync(manifest, 'latin1').split('\n')
   const forged = line.replace(/(?<="version":")[\d.]+/, (version) => version.replaceAll(/\d/g, '0'))
-  const after = before.replace(`${line}\n${hash}`, () => `${forged}\n${sha256(forged)}`)
+  writeFileSync(manifest, `${forged}\n${sha256(forged)}\n`, 'latin1')
+  const after = execFileSync(copyTreePath, ['send', folder.path], {
+    input: 'l',
+    maxBuffer: Infinity
+  }).toString('latin1')
   writeFileSync(archive, after, 'latin1')
-  writeFileSync(list, readFileSync(list, 'utf8').replace(sha256(before), sha256(after)))
+  writeFileSync(
+    list,
+    readFileSync(list, 'utf8')
+      .replace(sha256(before), sha256(after))
+      .replace(`:${before.length},`, `:${after.length},`)
+  )
 }

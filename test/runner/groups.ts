@@ -54,9 +54,12 @@ export const groups: Readonly<Record<string, Group>> = {
   },
   moves: {
     sources: src(`core/run/ core/layout/ core/liveness/ daemon/files/ daemon/runtime/ daemon/violins/
-      daemon/status/`),
+      daemon/status/ process/copy/ slice/copies/`),
     tests: [
-      ...tests('e2e', 'checkpoint departure entities files keep overlapping-moves placement topology-files'),
+      ...tests(
+        'e2e',
+        'checkpoint copies departure entities files keep move-pauses overlapping-moves placement topology-files'
+      ),
       ...tests('daemon', 'departure file-sets liveness moves owner-policy pointers')
     ]
   },

@@ -16,7 +16,7 @@ export const migrate: Command<Context> = buildCommand<Flags, [target: string], C
   docs: {
     brief: "Move an entity, or a vLAN's vSwitch, to another host",
     fullDescription:
-      'An entity starts on the new host with its image and its changed files, then stops on the old one. Its programs start again, or continue if both hosts can move memory. A vSwitch moves without losing frames.'
+      'An entity pauses while its last changes are copied, and starts on the new host with all of its files. Its programs start again, or continue if both hosts can move memory. A vSwitch moves without losing frames.'
   },
   parameters: {
     flags: {

@@ -33,7 +33,7 @@ export interface SessionRequest {
   readonly argv: readonly string[]
   /** Starts a terminal of this size, which combines stdout and stderr. */
   readonly terminal?: { readonly rows: number; readonly columns: number }
-  /** The program packs the changed files. A machine with a disk image sends its overlay instead. */
+  /** For release 0.3.0: the program packs the changed files. A machine with a disk image sends its overlay instead. */
   readonly changedFiles?: true
   /** The overlay is for a move, and the new host accepts this size. Absent: it is for a copy. */
   readonly diskRoomMiB?: number
@@ -57,6 +57,16 @@ export interface ProbeWatchRequest {
   readonly violin: string
   /** The byte that fills the payload of the probe, or `tcp` for SYNs. */
   readonly probeMark: number | 'tcp'
+}
+
+/** A request of a daemon for a copy of a machine without `keep:` (slice/copies/archive.ts). */
+export interface CopyRequest {
+  readonly violin: string
+  readonly copyOf: string
+  /** The host to which it moves. The machine then stays frozen after the copy. */
+  readonly movesTo?: string
+  /** The largest overlay of a disk image that this host accepts. */
+  readonly diskRoomMiB?: number
 }
 
 /** The sessions that a slice serves. */

@@ -102,7 +102,7 @@ export function decideAll(inputs: readonly ClaimInput[], view: HostView): Decisi
   const retryInMs = Math.min(takeoverTurnMs, ...turnsMs)
   const batch = Math.max(maxConcurrentTakeovers, Math.floor(inputs.length / maxTakeoverBatches))
   const freeRestarts = turnsMs.length > batch / 2 ? 0 : batch - turnsMs.length
-  // A machine that still runs elsewhere loses what it writes during its move, so moves must not slow each other down.
+  // A machine is frozen during its move, so moves must not slow each other down.
   const freeMoves = maxConcurrentTakeovers - starting.length
   let begun = 0
   return inputs.map((input): Decision => {
@@ -131,14 +131,16 @@ export function decide(input: ClaimInput, hostView: HostView): Decision {
   if (isMovedHere(input, view, local, rival)) return claimNew(input)
   // The version with the generation of this claim has lost against another one, so the other hosts ignore the claim.
   const isVoid = generationOf(local.claim) > input.generation && input.isCaughtUp
-  const isOutranked = rival !== null && (isVoid || outranks(rival, { host: self, claim: local.claim }, hosts))
-  // The machine here stops only once the entity runs on the other host.
-  if (isOutranked && rival.state === 'running' && !awaitsNewClaim(rival, input, view))
-    return standDown(`runs on another host under claim ${rival.claim}`)
+  const wins = (other: EntityClaim): boolean =>
+    isVoid || outranks(other, { host: self, claim: local.claim }, hosts)
+  // The machine here stops only once the entity runs on another host, even if it already moves on from there.
+  const runner = claimHolder(input, view, 'running')
+  if (runner !== null && wins(runner) && !awaitsNewClaim(runner, input, view))
+    return standDown(`runs on another host under claim ${runner.claim}`)
   if (isVoid) return claimNew({ ...input, local: { ...local, claim: 0 } })
   // An equal claim closes the ports too, if its host is listed before this one.
   if (local.superseded < local.claim) return keepRunning(local.claim, null)
-  if (isOutranked) return keepRunning(local.claim, hostLossTimeoutMs)
+  if (rival !== null && wins(rival)) return keepRunning(local.claim, hostLossTimeoutMs)
   return decideSuperseded(input, view, local)
 }
 
@@ -258,13 +260,21 @@ interface EntityClaim extends PeerClaim {
   readonly host: HostId
 }
 
-/** Returns the highest claim of a peer that is alive, as this host sees it. */
-function claimHolder({ hosts, generation, claims }: ClaimInput, view: HostView): EntityClaim | null {
+/** Returns the highest claim of a peer that is alive, as this host sees it. `state`: only such claims count. */
+function claimHolder(
+  { hosts, generation, claims }: ClaimInput,
+  view: HostView,
+  state?: RunState
+): EntityClaim | null {
   return highestClaim(
     hosts,
     generation,
     claims,
-    (host) => host !== view.self && !view.hasLeft(host) && (view.lostForMs(host) ?? 0) < hostLossTimeoutMs
+    (host) =>
+      host !== view.self &&
+      !view.hasLeft(host) &&
+      (view.lostForMs(host) ?? 0) < hostLossTimeoutMs &&
+      (state === undefined || claims.get(host)?.state === state)
   )
 }
 

@@ -1,7 +1,4 @@
-/**
- * Tells how far the move of a machine is, from the reports of its hosts. The former machine runs until the new one does,
- * but what it writes after its files were packed is only set aside in the new one.
- */
+/** Derives how far the move of a machine is from the reports of its hosts. The former machine ends when the new one runs. */
 export interface MachineReport {
   readonly state: string
   readonly reason: string

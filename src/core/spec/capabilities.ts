@@ -53,6 +53,8 @@ export const hostCapabilities = {
   movedFiles: { release: '0.2.0', name: 'moved-files', version: 1 },
   /** It also sends the edited files of the topology, and changes during a move. Older hosts refuse a request for them. */
   movedEdits: { release: '0.3.0', name: 'moved-files', version: 2 },
+  /** It copies one instant of a machine's whole tree. Older hosts exchange archives of cpio and tar. */
+  treeCopies: { release: '0.4.0', name: 'moved-files', version: 3 },
   /** It sends the programs of a machine that moves. Only hosts with criu announce this. */
   movedMemory: { release: '0.2.0', name: 'machine-memory', version: 1 },
   /** It sends its stored copies of machines with `snapshot:`. */
@@ -117,7 +119,8 @@ export const sliceCapabilities = {
   storedFiles: { release: '0.3.0', flag: 'readsStoredFiles' },
   livingCandidates: { release: '0.4.0', flag: 'followsEligibleHosts' },
   trunkStreams: { release: '0.4.0', flag: 'carriesStreams' },
-  pingFrames: { release: '0.4.0', flag: 'answersPings' }
+  pingFrames: { release: '0.4.0', flag: 'answersPings' },
+  treeCopies: { release: '0.4.0', flag: 'copiesTrees' }
 } as const
 
 export type SliceCapability = keyof typeof sliceCapabilities

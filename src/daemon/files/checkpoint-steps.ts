@@ -35,7 +35,9 @@ type StepRequest = Step & { readonly id: string }
 /** Time for which an operation waits for the end of the one before, whose owner's host may have failed. */
 export const queueMs: number = holdLeaseMs + 1_000
 const queueCheckMs = 100
-const plainSteps = ['pause', 'save', 'seal', 'hold', 'release', 'renew', 'finish', 'abort'] as const
+/** Each such copy has a jail that waits for the pause. Further machines are copied during it. */
+const maxCopiesAhead = 64
+const plainSteps = ['copy', 'pause', 'save', 'seal', 'hold', 'release', 'renew', 'finish', 'abort'] as const
 const id = z.string().regex(operationIdPattern)
 const stepRequest: z.ZodType<StepRequest> = z.union([
   z.object({
@@ -67,6 +69,8 @@ interface Running extends Operation {
   readonly cancel: AbortController
   readonly lease: NodeJS.Timeout
   readonly archives: Archive[]
+  /** For each machine whose files were copied ahead, the function that copies the rest. */
+  readonly rests: Map<string, () => Promise<Archive>>
   /** The last step; never rejects. */
   work: Promise<unknown>
   isHolding: boolean
@@ -143,6 +147,7 @@ export class CheckpointSteps {
     const names = new Set(machines)
     const running: Running = {
       ...{ violin, id, cancel, signal: cancel.signal, archives: [], work: Promise.resolve() },
+      rests: new Map(),
       machines: ownMachinesOf(view.spec).filter(({ name }) => names.has(name)),
       lease: setTimeout(() => void this.#end(running, !running.isPrepared), holdLeaseMs).unref(),
       isHolding: false,
@@ -157,7 +162,8 @@ export class CheckpointSteps {
   async #work(running: Running, request: StepRequest): Promise<void> {
     const { dir, records, checkpoints } = this.#parts
     const withMemory = running.machines.filter(savesMemory)
-    if (request.step === 'pause') {
+    if (request.step === 'copy') await this.#copyAhead(running)
+    else if (request.step === 'pause') {
       // The memory is on the disk twice until the checkpoint is sealed.
       await assertSpace(dir, 2 * withMemory.reduce((sum, { memoryMiB }) => sum + memoryMiB * 2 ** 20, 0))
       await this.#onSlice(running, 'pause')
@@ -178,6 +184,25 @@ export class CheckpointSteps {
       await this.#onSlice(running, request.step)
   }
 
+  async #copyAhead(running: Running): Promise<void> {
+    const { machines, signal, rests } = running
+    for (const machine of machines
+      .filter(({ keptSince }) => keptSince !== undefined)
+      .slice(0, maxCopiesAhead)) {
+      const [ahead, paused] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+      const saved = this.#parts.checkpoints.saveFiles(running, machine, async () => {
+        ahead.resolve()
+        await paused.promise
+        signal.throwIfAborted()
+      })
+      rests.set(machine.name, () => {
+        paused.resolve()
+        return saved
+      })
+      await Promise.race([ahead.promise, saved])
+    }
+  }
+
   async #save(running: Running): Promise<void> {
     const { checkpoints, isUnused } = this.#parts
     await this.#onSlice(running, 'save')
@@ -187,7 +212,10 @@ export class CheckpointSteps {
       const id = { violin: running.violin, entity: name, since: keptSince }
       if (stopped === true && !(await isUnused(id)))
         throw new ViolinError('refused', `${name} has not stopped yet`, 'try again')
-      running.archives.push(await checkpoints.saveFiles(running, machine))
+      running.archives.push(
+        await (running.rests.get(name)?.() ??
+          checkpoints.saveFiles(running, machine, () => Promise.resolve()))
+      )
     }
     await this.#onSlice(running, 'check')
   }
@@ -229,6 +257,7 @@ export class CheckpointSteps {
     // Otherwise the slice has ended, or its lease ends the hold.
     await this.#onSlice(running, 'release').catch(() => undefined)
     await running.work
+    await Promise.allSettled(Array.from(running.rests.values(), (rest) => rest()))
     checkpoints.running.delete(running.violin)
     await checkpoints.prune((_, id) => isAbandoned && id === running.id)
   }

@@ -21,6 +21,7 @@ import {
   savesMemory,
   stagedName
 } from '#core/run/checkpoints.ts'
+import { maxCopyFactor } from '#core/run/copies.ts'
 import { keptName, reservedDiskMiB } from '#core/run/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { makeFolder, renameDurably, replaceFile, syncPath } from '#process/durable.ts'
@@ -32,8 +33,9 @@ import type { Records } from '../records/records.ts'
 import { keptFilesFolder } from '../slices/kept-folder.ts'
 import type { Slices } from '../slices/slices.ts'
 import { storedViolins } from './file-losses.ts'
-import { type KeptEntry, keptFormatOf, memoryFormat, removeEntry } from './kept-formats.ts'
+import { type KeptEntry, keptKindOf, removeEntry, treeFormat } from './kept-formats.ts'
 import type { KeptId, KeptStore } from './kept-store.ts'
+import { packedFormat } from './release-0.3/packed-formats.ts'
 
 /** The free space of the disk is read again after this many bytes. */
 const spaceCheckBytes = 8 * 2 ** 20
@@ -46,13 +48,16 @@ export interface Archive {
   readonly kind: 'files' | 'memory'
   readonly bytes: number
   readonly sha256: string
+  /** Absent: release 0.3.0 has packed it. */
+  readonly isTree?: true
 }
 
 const archive: z.ZodType<Archive> = z.object({
   entity: z.string(),
   kind: z.enum(['files', 'memory']),
   bytes: z.number(),
-  sha256: z.string()
+  sha256: z.string(),
+  isTree: z.literal(true).exactOptional()
 })
 
 /** A checkpoint or a rollback on this host. */
@@ -87,17 +92,16 @@ export class CheckpointStore {
     this.#parts = parts
   }
 
-  /** Copies the kept files of a machine that is paused or stopped. Throws ViolinError. */
-  saveFiles(operation: Operation, machine: SpecEntity): Promise<Archive> {
+  /** Copies the kept files of a machine. `freeze` resolves when it is paused or stopped. Throws ViolinError. */
+  saveFiles(operation: Operation, machine: SpecEntity, freeze: () => Promise<void>): Promise<Archive> {
     const { name, keptSince = 0 } = machine
     const { store, limitMiB } = this.#parts
     const id = { violin: operation.violin, entity: name, since: keptSince }
     return store.inTurn(id, () => {
       if (!store.has(id))
         throw new ViolinError('refused', `${name} has no files there`, 'start the machine, and try again')
-      // Packed files can be larger than those on the disk.
-      const input = keptFormatOf(machine).pack(store.entryOf(id))
-      return this.#write(operation, { entity: name, kind: 'files' }, input, 2 * limitMiB())
+      const input = treeFormat(keptKindOf(machine)).pack(store.entryOf(id), { freeze })
+      return this.#write(operation, { entity: name, kind: 'files' }, input, maxCopyFactor * limitMiB())
     })
   }
 
@@ -108,7 +112,7 @@ export class CheckpointStore {
     const saved = await this.#write(
       operation,
       { entity: name, kind: 'memory' },
-      memoryFormat.pack(entry),
+      treeFormat('folder').pack(entry, { freeze: () => Promise.resolve() }),
       maxMiB
     )
     await removeEntry(entry)
@@ -137,7 +141,9 @@ export class CheckpointStore {
         if (saved === undefined) throw damagedError(machine.name)
         const entry = this.#stagedEntry(violin, stagedName(machine.name, id, kind))
         await assertSpace(entry.folder, saved.bytes)
-        const format = kind === 'memory' ? memoryFormat : keptFormatOf(machine)
+        const format = (saved.isTree ? treeFormat : packedFormat)(
+          kind === 'memory' ? 'folder' : keptKindOf(machine)
+        )
         // An unpacker would report damage as its own failure.
         for await (const _ of readVerified(folder, saved, signal)) continue
         await format.unpack(entry, readVerified(folder, saved, signal))
@@ -247,7 +253,7 @@ export class CheckpointStore {
       hash.update(chunk)
       await file.writeFile(chunk)
     }
-    return { ...name, bytes, sha256: hash.digest('hex') }
+    return { ...name, bytes, sha256: hash.digest('hex'), isTree: true }
   }
 
   #folderOf(violin: ViolinId, id: string): string {

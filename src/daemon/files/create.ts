@@ -13,6 +13,7 @@ import type { Slices } from '../slices/slices.ts'
 import { CheckpointSteps } from './checkpoint-steps.ts'
 import { CheckpointStore } from './checkpoint-store.ts'
 import { FileLosses } from './file-losses.ts'
+import { FrozenMachines, type FrozenMachinesParts } from './frozen-machines.ts'
 import { KeptFiles } from './kept-files.ts'
 import { KeptHandover, type KeptHandoverParts } from './kept-handover.ts'
 import { KeptStore } from './kept-store.ts'
@@ -47,12 +48,16 @@ interface Runtime {
   runsHere: SnapshotsParts['runsHere']
   entitiesOf: MachineFilesParts['entitiesOf']
   isUnused: KeptHandoverParts['isUnused']
+  freezeOf: FrozenMachinesParts['freezeOf']
+  /** Returns whether this daemon has adopted the running slices. */
+  hasStarted: () => boolean
   onChange: () => void
 }
 
 export interface Files {
   readonly packedMoves: PackedMoves
   readonly movedFiles: MovedFiles
+  readonly frozenMachines: FrozenMachines
   readonly sentFiles: SentFiles
   readonly keptFiles: KeptFiles
   readonly sharedFiles: SharedFiles
@@ -63,7 +68,7 @@ export interface Files {
 /** Creates the parts; `cleanup` closes them. */
 export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files {
   const { dir, host, records, mesh, peers, slices, settings, eventLog, log, runtime } = needs
-  const { claimOf, entitiesOf, runsHere, isUnused, onChange } = runtime
+  const { claimOf, entitiesOf, runsHere, isUnused, freezeOf, hasStarted, onChange } = runtime
   const sentFiles = new SentFiles()
   const common = {
     ...{ self: host.identity.id, records, slices, mesh, eventLog, log, onChange, sentFiles },
@@ -75,7 +80,7 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     isConnected: (one: HostId): boolean => mesh.isMember(one)
   }
   const packedMoves = new PackedMoves()
-  const files = new MachineFiles({ ...common, packedMoves, entitiesOf })
+  const files = new MachineFiles({ ...common, dir, packedMoves, entitiesOf })
   const snapshots = cleanup.adopt(
     new Snapshots({
       ...common,
@@ -95,8 +100,11 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
   )
   const folder = join(dir, 'moved')
   const isAllowed = (): boolean => settings.moveMemory
-  const memory = new MachineMemory({ ...common, isSupported: host.savesMemory, isAllowed, folder })
+  const memory = new MachineMemory({ ...common, isSupported: host.savesMemory, isAllowed, freezeOf, folder })
   const movedFiles: MovedFiles = new MovedFiles({ ...common, files, memory, snapshots, losses, folder })
+  const mayRun: FrozenMachinesParts['mayRun'] = (...machine) =>
+    !hasStarted() || (claimOf(...machine) > 0 && !movedFiles.hasFailed(...machine))
+  const frozenMachines = new FrozenMachines({ ...common, freezeOf, mayRun })
   const keeping = {
     ...common,
     isUnused,
@@ -116,5 +124,14 @@ export function createFiles(needs: Needs, cleanup: AsyncDisposableStack): Files 
     connect: (one) => peers.connect(one)
   })
   const checkpointSteps = new CheckpointSteps({ ...keeping, dir, host, checkpoints })
-  return { packedMoves, movedFiles, sentFiles, keptFiles, sharedFiles, checkpoints, checkpointSteps }
+  return {
+    packedMoves,
+    movedFiles,
+    frozenMachines,
+    sentFiles,
+    keptFiles,
+    sharedFiles,
+    checkpoints,
+    checkpointSteps
+  }
 }

@@ -8,6 +8,7 @@ import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
+import { maxCopyFactor } from '#core/run/copies.ts'
 import { expectedKeeper, type KeptState, locateKeptFiles, reservedDiskMiB } from '#core/run/kept-files.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { freeBytes } from '#process/folder-jail.ts'
@@ -15,7 +16,7 @@ import type { SliceEntity } from '#slice/contract.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { FileLosses } from './file-losses.ts'
-import { keptFormatOf } from './kept-formats.ts'
+import { createEntry, keptKindOf } from './kept-formats.ts'
 import type { KeptHandover } from './kept-handover.ts'
 import { type KeptId, type KeptStore, keyOf } from './kept-store.ts'
 
@@ -179,19 +180,19 @@ export class KeptFiles {
       const last = losses.abandonedBy(violin.id, entity)
       const lostOn = place.lostOn ?? (last !== null && hasLeft(last) ? last : null)
       if (lostOn !== null) losses.expect(violin.id, entity.name, `on ${nameOf(lostOn)}`)
-      const format = keptFormatOf(entity)
       return store.inTurn(id, () =>
-        store.add(id, (entry) => format.create(entry, limitMiB), { kind: 'here' })
+        store.add(id, (entry) => createEntry(entry, keptKindOf(entity), limitMiB), { kind: 'here' })
       )
     }
     attempts.reason = `fetches its files from ${nameOf(place.from)}`
     attempts.transfers++
     onChange()
-    // Packed files can be larger than those on the disk.
-    await handover.fetch(place.from, id, entity, 2 * limitMiB * 2 ** 20).catch((error: unknown) => {
-      const message = `cannot fetch its files from ${nameOf(place.from)}: ${errorData(error).message}`
-      throw new ViolinError('refused', message, 'it is retried')
-    })
+    await handover
+      .fetch(place.from, id, entity, maxCopyFactor * limitMiB * 2 ** 20)
+      .catch((error: unknown) => {
+        const message = `cannot fetch its files from ${nameOf(place.from)}: ${errorData(error).message}`
+        throw new ViolinError('refused', message, 'it is retried')
+      })
   }
 
   /**

@@ -1,24 +1,19 @@
 /**
- * Creates, packs and unpacks the files of a machine with `keep:`. A `netns` machine has a folder, which only programs in
- * a jail pack or unpack. A virtual machine has a sparse disk, whose content only its own jail interprets.
+ * Creates, copies and removes the files of a machine with `keep:`. A `netns` machine has a folder, and a virtual machine a
+ * sparse disk, whose content only its own jail interprets. Both are copied in a jail that contains nothing else.
  */
-import { once } from 'node:events'
-import { constants } from 'node:fs'
-import { chown, type FileHandle, mkdir, open, readdir, stat } from 'node:fs/promises'
+import { chown, type FileHandle, lstat, mkdir, open, readdir, rmdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import type { Readable, Writable } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
 import { ViolinError } from '#core/base/errors.ts'
-import { printable } from '#core/base/printable.ts'
 import { driverTraits } from '#core/spec/drivers.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
+import { receiveTree, senderOf, startInFolder } from '#process/copy/program.ts'
+import { type CopySteps, copyTree } from '#process/copy/rounds.ts'
 import { renameDurably, syncFileSystem, syncPath } from '#process/durable.ts'
-import { inFolder } from '#process/folder-jail.ts'
 import { idsProblem } from '#process/ids/subordinate-ids.ts'
 import { programPath } from '#process/programs.ts'
-import { run, spawn } from '#process/spawn.ts'
+import { run } from '#process/spawn.ts'
 import { discardGuestFiles, removeGuestFiles } from '#process/trees/guest-files.ts'
-import { nextData } from '#syscalls/files/sparse-file.ts'
 import { idsForFiles } from '../slices/kept-folder.ts'
 
 /** The files of one machine: an entry in the folder of a slice. */
@@ -27,21 +22,68 @@ export interface KeptEntry {
   readonly name: string
 }
 
-/** `create` and `unpack` need an entry that does not exist, and resolve when it is on the disk. If they fail, they can
- * leave files at {@link stagingPath}. */
+/**
+ * `unpack` needs an entry that does not exist, and resolves when it is on the disk. If it fails, {@link removeEntry} removes
+ * what is left.
+ */
 export interface KeptFormat {
-  create(entry: KeptEntry, sizeMiB: number): Promise<void>
-  pack(entry: KeptEntry): AsyncIterable<Uint8Array>
-  unpack(entry: KeptEntry, input: AsyncIterable<Uint8Array>): Promise<void>
+  pack(entry: KeptEntry, steps: CopySteps): AsyncIterable<Uint8Array>
+  /** `onStored` is called when a round before the freeze is on the disk. */
+  unpack(entry: KeptEntry, input: AsyncIterable<Uint8Array>, onStored?: () => void): Promise<void>
 }
 
-export function keptFormatOf({ driver, users }: Pick<SpecEntity, 'driver' | 'users'>): KeptFormat {
-  if (!driverTraits[driver].sharesHostKernel) return diskFormat
-  return users === true ? ownedFolderFormat : folderFormat
+export type KeptKind = 'disk' | 'folder' | 'folder with owners'
+
+export function keptKindOf({ driver, users }: Pick<SpecEntity, 'driver' | 'users'>): KeptKind {
+  if (!driverTraits[driver].sharesHostKernel) return 'disk'
+  return users === true ? 'folder with owners' : 'folder'
 }
 
-/** Throws ViolinError if tar would lose the owners of a machine's files without an error. */
-async function assertKeepsOwners({ folder }: KeptEntry): Promise<void> {
+export function treeFormat(kind: KeptKind): KeptFormat {
+  return {
+    async *pack(entry, steps) {
+      if (kind === 'folder with owners') await assertKeepsOwners(entry)
+      // `work` belongs to the mounted overlay.
+      yield* copyTree(senderOf(startInFolder(entry.folder, ['send', `./${entry.name}`, '/work'])), steps)
+    },
+    async unpack(entry, input, onStored) {
+      if (kind === 'folder with owners') await assertKeepsOwners(entry)
+      const staging = await makeStaging(entry)
+      const syncs: Promise<void>[] = []
+      await receiveTree(startInFolder(staging, ['receive', 'tree']), input, () => {
+        if (onStored === undefined) return
+        const sync = syncFileSystem(staging)
+        syncs.push(sync)
+        void sync.then(onStored, onStored)
+      })
+      const received = await lstat(join(staging, 'tree'))
+      if (kind === 'disk' ? !received.isFile() : !received.isDirectory())
+        throw new ViolinError('refused', 'they belong to another driver', 'use violin reset')
+      await Promise.all([...syncs, syncFileSystem(staging)])
+      await renameDurably(join(staging, 'tree'), join(entry.folder, entry.name))
+      await rmdir(staging)
+    }
+  }
+}
+
+/** Creates the empty files of a machine. Needs and leaves the same as {@link KeptFormat.unpack}. */
+export function createEntry(entry: KeptEntry, kind: KeptKind, sizeMiB: number): Promise<void> {
+  if (kind !== 'disk') return placeFolder(entry, () => Promise.resolve())
+  return placeDisk(entry, async (disk, path) => {
+    await disk.truncate(sizeMiB * 2 ** 20)
+    // The holes read as zeros, so the journal needs no initialisation.
+    await run(programPath('mke2fs'), ['-q', '-F', '-t', 'ext4', '-m', '0', '-E', 'lazy_journal_init=1', path])
+  })
+}
+
+/** Removes an entry if it exists, and what an interrupted write of it has left. */
+export async function removeEntry(entry: KeptEntry): Promise<void> {
+  await discardGuestFiles(stagingPath(entry))
+  await removeGuestFiles(join(entry.folder, entry.name))
+}
+
+/** Throws ViolinError if a copy would lose the owners of a machine's files without an error. */
+export async function assertKeepsOwners({ folder }: KeptEntry): Promise<void> {
   const problem = idsProblem()
   if (problem !== null)
     throw new ViolinError('refused', `its files would lose their owners: ${problem.cause}`, problem.remedy)
@@ -53,143 +95,16 @@ async function assertKeepsOwners({ folder }: KeptEntry): Promise<void> {
     )
 }
 
-/**
- * Packs the upper layer of the machine `$1`. tar leaves out the attribute of folders that hide those of the image, so
- * these are listed (slice/machines/netns/kept-root.ts). getfattr fails for all other folders.
- */
-const packFolder = String.raw`cd "./$1" && /busybox mkdir -p upper || exit
-/busybox find upper -type d -exec /busybox getfattr -n user.overlay.opaque {} + |
-  /busybox awk '/^# file: upper/ { folder = substr($0, 14) } /^user.overlay.opaque="y"/ { print folder }' >>opaque &&
-  exec /busybox tar -c -f - upper opaque`
-
-const folderFormat: KeptFormat = {
-  create: (entry) => placeFolder(entry, () => Promise.resolve()),
-  pack: ({ folder, name }) => outputOf(folder, ['sh', '-c', packFolder, 'sh', name]),
-  unpack: (entry, input) =>
-    placeFolder(entry, async (path) => {
-      const tar = startTar(path, ['tar', '-x', '--numeric-owner', '-f', '-'])
-      tar.output.resume()
-      await pipeline(input, tar.input).catch(async (error: unknown) => {
-        // If tar has failed first, its message is better than that of the broken pipe.
-        await tar
-          .succeeded()
-          .catch((own: unknown) => Promise.reject(error instanceof ViolinError ? error : own))
-        throw error
-      })
-      await tar.succeeded()
-    })
-}
-
-/** The folder of a machine with `users:`. */
-const ownedFolderFormat: KeptFormat = {
-  ...folderFormat,
-  async *pack(entry) {
-    await assertKeepsOwners(entry)
-    yield* folderFormat.pack(entry)
-  },
-  async unpack(entry, input) {
-    await assertKeepsOwners(entry)
-    await folderFormat.unpack(entry, input)
-  }
-}
-
-/** The folder into which a machine has saved its memory. */
-export const memoryFormat: KeptFormat = {
-  ...folderFormat,
-  pack: ({ folder, name }) => outputOf(folder, ['tar', '-c', '-f', '-', '-C', `./${name}`, '.'])
-}
-
-async function* outputOf(folder: string, args: readonly string[]): AsyncGenerator<Buffer> {
-  const tar = startTar(folder, args)
-  try {
-    tar.input.end()
-    yield* tar.output as AsyncIterable<Buffer>
-    await tar.succeeded()
-  } finally {
-    tar.kill()
-  }
-}
-
-/** Removes an entry if it exists, and what an interrupted write of it has left. */
-export async function removeEntry(entry: KeptEntry): Promise<void> {
-  await discardGuestFiles(stagingPath(entry))
-  await removeGuestFiles(join(entry.folder, entry.name))
-}
-
 /** Fills a folder where the slice cannot reach it, and then gives it to the slice. */
-async function placeFolder(entry: KeptEntry, fill: (path: string) => Promise<void>): Promise<void> {
-  const staging = stagingPath(entry)
-  const { uid, gid } = await stat(entry.folder)
-  await mkdir(staging, { mode: 0o700 })
-  await chown(staging, uid, gid)
+export async function placeFolder(entry: KeptEntry, fill: (path: string) => Promise<void>): Promise<void> {
+  const staging = await makeStaging(entry)
   await fill(staging)
   await ((await readdir(staging)).length === 0 ? syncPath(staging) : syncFileSystem(staging))
   await renameDurably(staging, join(entry.folder, entry.name))
 }
 
-function startTar(
-  folder: string,
-  args: readonly string[]
-): { input: Writable; output: Readable; succeeded: () => Promise<void>; kill: () => void } {
-  const child = spawn(...inFolder(folder, args), { stdio: ['pipe', 'pipe', 'pipe'], cwd: '/' })
-  let errors = ''
-  child.stderr.on('data', (chunk: Buffer) => (errors = (errors + chunk.toString()).slice(-500)))
-  const status = once(child, 'close').then(
-    ([code]) => code as number | null,
-    () => null
-  )
-  const succeeded = async (): Promise<void> => {
-    if ((await status) === 0) return
-    throw new ViolinError(
-      'refused',
-      printable(errors.trim().split('\n').at(-1) || 'tar failed', 200),
-      'it is retried'
-    )
-  }
-  return { input: child.stdin, output: child.stdout, succeeded, kill: () => void child.kill('SIGKILL') }
-}
-
-/** A packed disk is its size, followed by blocks. Each block follows its offset, and holes are left out. */
-const blockBytes = 64 * 1_024
-const numberBytes = 8
-
-const diskFormat: KeptFormat = {
-  create: (entry, sizeMiB) =>
-    placeDisk(entry, async (disk, path) => {
-      await disk.truncate(sizeMiB * 2 ** 20)
-      // The holes read as zeros, so the journal needs no initialisation.
-      await run(programPath('mke2fs'), [
-        '-q',
-        '-F',
-        '-t',
-        'ext4',
-        '-m',
-        '0',
-        '-E',
-        'lazy_journal_init=1',
-        path
-      ])
-    }),
-  async *pack({ folder, name }) {
-    // The slice may have replaced the disk.
-    await using disk = await open(
-      join(folder, name),
-      constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK
-    )
-    const status = await disk.stat()
-    if (!status.isFile()) throw new ViolinError('refused', 'its disk is not a file', 'use violin reset')
-    yield encodeNumber(status.size)
-    for (let at = nextData(disk.fd, 0); at !== null; at = nextData(disk.fd, at + blockBytes)) {
-      const block = Buffer.concat([encodeNumber(at)], numberBytes + blockBytes)
-      await disk.read(block, numberBytes, blockBytes, at)
-      yield block
-    }
-  },
-  unpack: (entry, input) => placeDisk(entry, (disk) => writeBlocks(disk, input))
-}
-
 /** Writes a disk where the slice cannot reach it, and then gives it to the slice. */
-async function placeDisk(
+export async function placeDisk(
   { folder, name }: KeptEntry,
   write: (disk: FileHandle, path: string) => Promise<void>
 ): Promise<void> {
@@ -202,33 +117,15 @@ async function placeDisk(
   await renameDurably(staging, join(folder, name))
 }
 
+async function makeStaging(entry: KeptEntry): Promise<string> {
+  const staging = stagingPath(entry)
+  const { uid, gid } = await stat(entry.folder)
+  await mkdir(staging, { mode: 0o700 })
+  await chown(staging, uid, gid)
+  return staging
+}
+
 /** Returns the path of the files while they are written. */
 function stagingPath({ folder, name }: KeptEntry): string {
   return join(dirname(folder), `${name}.new`)
-}
-
-async function writeBlocks(disk: FileHandle, input: AsyncIterable<Uint8Array>): Promise<void> {
-  let rest = Buffer.alloc(0)
-  let size: number | null = null
-  for await (const chunk of input) {
-    rest = Buffer.concat([rest, chunk])
-    if (size === null && rest.length >= numberBytes) {
-      size = Number(rest.readBigUInt64BE())
-      rest = rest.subarray(numberBytes)
-    }
-    for (; rest.length >= numberBytes + blockBytes; rest = rest.subarray(numberBytes + blockBytes)) {
-      const { bytesWritten } = await disk.write(rest, numberBytes, blockBytes, Number(rest.readBigUInt64BE()))
-      if (bytesWritten < blockBytes)
-        throw new ViolinError('refused', 'the disk of this host is full', 'it is retried')
-    }
-  }
-  if (size === null || rest.length > 0)
-    throw new ViolinError('refused', 'its disk is incomplete', 'it is retried')
-  await disk.truncate(size)
-}
-
-function encodeNumber(value: number): Buffer {
-  const bytes = Buffer.alloc(numberBytes)
-  bytes.writeBigUInt64BE(BigInt(value))
-  return bytes
 }

@@ -1,7 +1,8 @@
 /**
  * Hands the files of a machine with `keep:` from one host to the next, so that exactly one of them may start it:
  *
- * 1. The former host stops the machine and sends the files. The new host stores them as `received`.
+ * 1. The former host copies the files, and stops the machine for the last round.
+ *    The new host stores them as `received`.
  * 2. The new host asks for their release. The former host agrees only if the machine has not run since, notes `moved`,
  *    and deletes its files. It gives the same answer if it is asked again.
  * 3. The new host notes `here`, or deletes what it has received.
@@ -19,16 +20,20 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
 import { measureGuestFiles } from '#process/trees/guest-files.ts'
 import { sendOutput } from '#process/send-output.ts'
+import { firstLine } from '../local/first-line.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
-import { keptFormatOf } from './kept-formats.ts'
+import { type KeptFormat, keptKindOf, treeFormat } from './kept-formats.ts'
 import { hostIdText, type KeptId, type KeptStore, keyOf } from './kept-store.ts'
-import { openMachineStream, serveMachineStream, sessionOutput } from './machine-files.ts'
+import { openMachineStream, serveMachineStream, sessionOutput } from './machine-streams.ts'
+import { packedFormat } from './release-0.3/packed-formats.ts'
 import type { SentFiles } from './sent-files.ts'
 
 /** Time for an answer, for which a host may have to measure or delete many files. */
 const answerTimeoutMs = 60_000
-const stoppedCheckMs = 100
+/** Time for the new host to write and hash a round, while the machine still runs. */
+const storeTimeoutMs = 900_000
+const stoppedCheckMs = 20
 
 const idFields = {
   violin: z.string().regex(hex256) as unknown as z.ZodType<ViolinId>,
@@ -38,7 +43,12 @@ const idFields = {
 const transferId = z.string().regex(/^[0-9a-f]{16}$/)
 const stateQuestion = z.strictObject(idFields)
 const releaseQuestion = z.strictObject({ ...idFields, transfer: transferId })
-const filesRequest = z.object({ ...idFields, transfer: transferId, claim: z.int().min(0) })
+const filesRequest = z.object({
+  ...idFields,
+  transfer: transferId,
+  claim: z.int().min(0),
+  isTree: z.boolean().default(false)
+})
 const keptState: z.ZodType<KeptState> = z.union([
   z.object({ kind: z.literal('none') }),
   z.object({ kind: z.literal('here'), bytes: z.number().min(0) }),
@@ -117,14 +127,16 @@ export class KeptHandover {
     // That host checks the request against the record.
     await records.sync.run(from, [id.violin], AbortSignal.timeout(answerTimeoutMs))
     const transfer = randomBytes(8).toString('hex')
-    const request = { ...id, transfer, claim: claimOf(id.violin, id.entity) }
+    const isTree = records.hasCapability(from, 'treeCopies')
+    const request = { ...id, transfer, claim: claimOf(id.violin, id.entity), isTree }
     await store.inTurn(id, async () => {
       const stream = await openMachineStream(mesh, from, filesProtocol, request)
       try {
         const note = { kind: 'received', from, transfer } as const
         await store.add(
           id,
-          (entry) => keptFormatOf(entity).unpack(entry, sessionOutput(stream, maxBytes)),
+          (entry) =>
+            formatOf(entity, isTree).unpack(entry, sessionOutput(stream, maxBytes), () => stream.write('\n')),
           note
         )
       } finally {
@@ -152,31 +164,36 @@ export class KeptHandover {
   }
 
   async #send(
-    { transfer, claim, ...id }: z.infer<typeof filesRequest>,
+    { transfer, claim, isTree, ...id }: z.infer<typeof filesRequest>,
     stream: Duplex,
     to: HostId
   ): Promise<void> {
     const { store, claimOf, isUnused, onChange, sentFiles } = this.#parts
     const entity = this.#assertMayRun(id, to)
     const hold = { to, transfer }
-    await store.inTurn(id, async () => {
+    const assertMoves = (): void => {
       if (!store.has(id) || claim <= claimOf(id.violin, id.entity))
         throw new ViolinError(
           'refused',
           `${id.entity} does not move from there to this host`,
           'it is retried'
         )
-      this.#holds.set(keyOf(id), hold)
-    })
-    try {
+    }
+    const freeze = async (): Promise<void> => {
+      await store.inTurn(id, async () => {
+        assertMoves()
+        this.#holds.set(keyOf(id), hold)
+      })
       onChange()
       const signal = AbortSignal.timeout(holdTimeoutMs)
       while (!(await isUnused(id))) await sleep(stoppedCheckMs, undefined, { signal })
-      await sendOutput(
-        stream,
-        keptFormatOf(entity).pack(store.entryOf(id)),
-        sentFiles.begin(id.violin, id.entity)
-      )
+    }
+    const stored = async (): Promise<void> =>
+      void (await firstLine(stream, AbortSignal.timeout(storeTimeoutMs)))
+    try {
+      assertMoves()
+      const copy = formatOf(entity, isTree).pack(store.entryOf(id), { stored, freeze })
+      await sendOutput(stream, copy, sentFiles.begin(id.violin, id.entity))
       setTimeout(() => this.#endHold(id, hold), holdTimeoutMs).unref()
     } catch (error: unknown) {
       this.#endHold(id, hold)
@@ -194,12 +211,17 @@ export class KeptHandover {
   }
 
   #release(id: KeptId, { to, transfer }: Hold): Promise<boolean> {
-    const { store } = this.#parts
+    const { store, log } = this.#parts
     return store.inTurn(id, async () => {
       const hold = this.#holds.get(keyOf(id))
       if (hold?.to === to && hold.transfer === transfer) {
         await store.setNote(id, { kind: 'moved', to, transfer }).finally(() => this.#endHold(id, hold))
-        await store.removeFiles(id)
+        // The machine would wait for the removal.
+        store
+          .inTurn(id, async () => (store.noteOf(id).kind === 'moved' ? store.removeFiles(id) : undefined))
+          .catch((error: unknown) =>
+            log.warn('files not deleted', { ...id, reason: errorData(error).message })
+          )
       }
       const note = store.noteOf(id)
       // Without files, this host has nothing newer. It forgets the note together with the VIOLIN's record.
@@ -212,4 +234,8 @@ export class KeptHandover {
     if (entity?.keptSince === since && entity.hosts.includes(host)) return entity
     throw new ViolinError('refused', `the record there does not list this host for ${name}`, 'it is retried')
   }
+}
+
+function formatOf(entity: SpecEntity, isTree: boolean): KeptFormat {
+  return (isTree ? treeFormat : packedFormat)(keptKindOf(entity))
 }

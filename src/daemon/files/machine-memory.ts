@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { mkdir, mkdtemp, readdir, rm, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Duplex } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type * as z from 'zod'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
@@ -27,7 +28,8 @@ import {
 import type { Records } from '../records/records.ts'
 import { freezeMachine } from '../slices/frozen-machine.ts'
 import type { Slices } from '../slices/slices.ts'
-import { machineRequest, openMachineStream, receive, serveMachineStream } from './machine-files.ts'
+import type { FrozenMachinesParts } from './frozen-machines.ts'
+import { machineRequest, openMachineStream, receive, serveMachineStream } from './machine-streams.ts'
 
 const protocol = 'machine-memory'
 /** Maximum size of the saved programs of a machine that moves. */
@@ -37,6 +39,7 @@ export const maxMemoryBytes: number = 256 * 2 ** 20
  * it is their turn, and start again here if that takes too long.
  */
 const maxTransfers = 2
+const frozenCheckMs = 100
 const maxWaitMs = 60_000
 /** Shorter than `frozenMs`, after which the programs continue here by themselves. */
 const runningTimeoutMs = 35_000
@@ -50,6 +53,7 @@ export interface MachineMemoryParts {
   readonly isSupported: boolean
   /** Returns whether the operator allows to save them, for which criu gets rights of the host. */
   readonly isAllowed: () => boolean
+  readonly freezeOf: FrozenMachinesParts['freezeOf']
   readonly records: Records
   readonly slices: Slices
   readonly mesh: Mesh
@@ -138,6 +142,9 @@ export class MachineMemory {
       await runInside(packRunScript(tools), archiveNames.run)
       await sendArchive(stream, folder)
       hasMoved = await this.#waitForHigherClaim(to, violin, name, claim)
+      // criu must not continue the programs of a machine whose files have left.
+      const isFrozen = (): boolean => !hasMoved && this.#parts.freezeOf(violin, name) !== undefined
+      while (isFrozen()) await frozen.prolong().then(() => sleep(frozenCheckMs))
     } finally {
       await frozen.release(hasMoved)
     }

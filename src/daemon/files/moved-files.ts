@@ -1,13 +1,13 @@
 /**
  * Provides the files with which a machine starts on this host. If another host runs the machine, this host first fetches
- * the files that changed since its start there. Otherwise a machine with `snapshot:` gets the newest copy of any host
+ * a copy from there, which freezes it. Otherwise a machine with `snapshot:` gets the newest copy of any host
  * (snapshots.ts).
  */
 import { existsSync, linkSync, renameSync, rmSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorData } from '#core/base/errors.ts'
-import { findByName } from '#core/base/find-by-name.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
 import type { Log } from '#core/base/log.ts'
 import type { ViolinView } from '#core/records/view.ts'
@@ -22,13 +22,15 @@ import type { EntityStatus } from '#slice/status.ts'
 import type { Records } from '../records/records.ts'
 import type { Slices } from '../slices/slices.ts'
 import type { FileLosses } from './file-losses.ts'
-import { fetchLateFiles, type Move } from './release-0.3/late-files.ts'
-import { digestOfFiles, type MachineFiles, type MachineFilesParts, receiveArchive } from './machine-files.ts'
+import type { MachineFiles, MachineFilesParts } from './machine-files.ts'
 import type { MachineMemory } from './machine-memory.ts'
+import { receiveArchive } from './machine-streams.ts'
+import { LateTransfers } from './release-0.3/late-transfers.ts'
+import { digestOfFiles } from './release-0.3/pack-files.ts'
 import type { Snapshots } from './snapshots.ts'
 
 const retryMs = 5_000
-/** Files that no machine has started with after this time are fetched again, because the former machine changes them. */
+/** Files that no machine has started with after this time are fetched again, because the former machine may run again. */
 const maxAgeMs = 10_000
 /** Interval at which this host checks whether the hosts with copies are connected. */
 const connectedCheckMs = 200
@@ -68,26 +70,19 @@ interface Transfer {
   /** The digest of the topology's files for which it was packed. */
   readonly files: string
   endedAt: number
-}
-
-/** The transfer of the files that the former machine changed while a run of the new one started. */
-interface LateTransfer {
-  readonly run: string
-  /** Why the move still waits; empty when the transfer has ended. */
-  reason: string
-  /** See {@link fetchLateFiles}. */
-  missing?: string
+  hasFailed?: true
 }
 
 export class MovedFiles {
   readonly #parts: MovedFilesParts
   readonly #transfers = new Map<string, Transfer>()
-  readonly #lateTransfers = new Map<string, LateTransfer>()
+  readonly #late: LateTransfers
   /** The lost host from which each entity was taken over. Its record still lists the entity at later starts. */
   readonly #lostHosts = new Map<string, HostId>()
 
   constructor(parts: MovedFilesParts) {
     this.#parts = parts
+    this.#late = new LateTransfers({ ...parts, transfers: this.#transfers })
     // Left by an earlier daemon.
     rmSync(parts.folder, { recursive: true, force: true })
     parts.records.onChange((changed) => {
@@ -153,64 +148,23 @@ export class MovedFiles {
     }
   }
 
-  /**
-   * Returns the status that this host reports for a status of its slice. A machine that has moved here counts as booting
-   * until the last changes of the former one have arrived, because the former one stops when this one runs.
-   */
+  /** Returns the status that this host reports for a status of its slice. */
   reportedStatus(violin: ViolinId, status: EntityStatus): EntityStatus {
-    const { name, state, run } = status
-    const packedAt = run?.origin?.at(-1)?.until
-    if (state !== 'running' || run === undefined || packedAt === undefined) return status
-    if (this.#parts.losses.knowsRun(violin, name, run)) return status
-    let late = this.#lateTransfers.get(`${violin} ${name}`)
-    if (late?.run !== run.id) {
-      const move = this.#moveOf(violin, name, packedAt)
-      if (move === null) return status
-      late = { run: run.id, reason: `fetches its last changes from ${this.#parts.nameOf(move.from)}` }
-      this.#lateTransfers.set(`${violin} ${name}`, late)
-      void this.#fetchLate(move, late)
-    }
-    return late.reason === '' ? status : { ...status, state: 'booting', reason: late.reason }
+    return this.#late.reportedStatus(violin, status)
   }
 
-  /** Returns the move with whose files a machine has started; null: it has a copy, or the former host an older release. */
-  #moveOf(violin: ViolinId, name: string, packedAt: number): Move | null {
-    const { records, files, slices, specOf, isLost } = this.#parts
-    const view = records.view.violins.get(violin)
-    const entity = findByName((view && specOf(view))?.entities ?? [], name)
-    const slice = slices.get(violin)
-    if (view === undefined || entity === undefined || slice === null) return null
-    const transfer = this.#transfers.get(`${violin} ${name}`)
-    const hosts = files.otherHosts(
-      view,
-      entity,
-      (host) => !isLost(host) && files.hasMachine(host, violin, name)
-    )
-    // Without a transfer, an earlier daemon has fetched the files.
-    const from =
-      transfer === undefined ? hosts.find((host) => files.ranOn(host, violin, name)) : transfer.from
-    const canSend = (host: HostId): boolean => records.hasCapability(host, 'movedEdits')
-    const others = hosts.filter((host) => host !== from && canSend(host))
-    return from !== undefined && canSend(from) ? { from, packedAt, others, slice, entity } : null
-  }
-
-  async #fetchLate(move: Move, late: LateTransfer): Promise<void> {
-    const { slice, entity } = move
-    const missing = await fetchLateFiles(this.#parts, move)
-    if (this.#lateTransfers.get(`${slice.violin} ${entity.name}`) !== late) return
-    Object.assign(late, { reason: '', missing })
-    // The answer arrives as an event. The end of the slice is reported elsewhere.
-    await slice.call('status', {}).catch(() => undefined)
+  /** Returns whether the last attempt to fetch the files of a machine has failed. */
+  hasFailed(violin: ViolinId, entity: string): boolean {
+    return this.#transfers.get(`${violin} ${entity}`)?.hasFailed === true
   }
 
   /** Handles that a machine runs here: reports the files that it lacks, and deletes those that were fetched. */
-  started(violin: ViolinView, machine: MachineSpec, { run, claim }: EntityStatus): void {
+  started(violin: ViolinView, machine: MachineSpec, status: EntityStatus): void {
+    const { run, claim } = status
     const { losses, snapshots } = this.#parts
     const key = `${violin.id} ${machine.name}`
     const transfer = this.#transfers.get(key)
-    const late = this.#lateTransfers.get(key)
-    this.#lateTransfers.delete(key)
-    if (late?.missing && late.run === run?.id) losses.expect(violin.id, machine.name, late.missing)
+    this.#late.started(violin.id, status)
     const hasCopy = transfer !== undefined && snapshots.ownCopy(violin.id, machine) !== null
     // An earlier daemon may have fetched the files.
     const hasMoved = transfer?.path != null || (run?.origin != null && machine.snapshotSeconds === undefined)
@@ -245,7 +199,7 @@ export class MovedFiles {
   #forget(key: string): void {
     const path = this.#transfers.get(key)?.path ?? null
     this.#transfers.delete(key)
-    this.#lateTransfers.delete(key)
+    this.#late.forget(key)
     for (const one of path === null ? [] : [path, memoryPath(path)]) rmSync(one, { force: true })
   }
 
@@ -276,6 +230,7 @@ export class MovedFiles {
       const { message } = errorData(error)
       const files = from === null ? 'the copy of its files' : `its files from ${nameOf(from)}`
       transfer.reason = `${fetchFailedReason} ${files}: ${message}`
+      transfer.hasFailed = true
       log.warn('files not moved', { violin, entity: name, from, reason: message })
       onChange()
       setTimeout(() => {
@@ -292,15 +247,8 @@ export class MovedFiles {
     // From here on the programs do not change their files.
     await memory.fetch(from, violin, entity, memoryPath(path))
     const roomMiB = (await hasDiskImage(entity)) ? await this.#diskRoomMiB() : undefined
-    // Compression makes random data slightly longer.
-    const limit = roomMiB === undefined ? {} : { maxBytes: Math.ceil(roomMiB * 1.01 + 1) * 2 ** 20 }
-    if (
-      await receiveArchive(
-        () => files.openForMove(from, violin, entity, { diskRoomMiB: roomMiB }),
-        path,
-        limit
-      )
-    )
+    const open = (): Promise<Duplex> => files.openForMove(from, violin, entity, { diskRoomMiB: roomMiB })
+    if (await receiveArchive(open, path, { maxBytes: await files.roomFor(entity), isTemporary: true }))
       return path
     rmSync(memoryPath(path), { force: true })
     return null

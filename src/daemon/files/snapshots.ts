@@ -15,21 +15,23 @@ import type { ViolinView } from '#core/records/view.ts'
 import { descendsFrom, type FileHistory, newestCopy } from '#core/run/file-history.ts'
 import type { SpecEntity } from '#core/spec/spec.ts'
 import type { Mesh } from '#mesh/contract.ts'
-import { readHistory } from '#slice/archive-history.ts'
+import { readHistory } from '#slice/copies/archive-history.ts'
+import { isTreeArchive } from '#slice/copies/archive.ts'
 import { sendOutput } from '#process/send-output.ts'
 import type { EventLog } from '../events/event-log.ts'
 import { jsonProtocol } from '../local/wire.ts'
 import type { Records } from '../records/records.ts'
 import { fileHistory } from '#slice/status.ts'
 import { storedViolins } from './file-losses.ts'
+import type { MachineFiles } from './machine-files.ts'
 import {
-  type MachineFiles,
+  type MachineRequest,
   machineRequest,
   openMachineStream,
   openTimeoutMs,
   receiveArchive,
   serveMachineStream
-} from './machine-files.ts'
+} from './machine-streams.ts'
 
 /** Interval at which this host looks for copies that are due. */
 const checkMs = 5_000
@@ -114,18 +116,24 @@ export class Snapshots {
    * transfer fails.
    */
   async fetchNewest(violin: ViolinId, entity: SpecEntity, hosts: readonly HostId[]): Promise<void> {
-    const { mesh, records, self } = this.#parts
-    const request = { violin, entity: entity.name }
+    const { mesh, records, files, self } = this.#parts
+    const requestTo = (host: HostId): MachineRequest => ({
+      violin,
+      entity: entity.name,
+      ...(files.canUseTrees(violin, [host]) ? { tree: 'snapshot' } : {})
+    })
     const path = this.#pathOf(violin, entity)
     const ask = async (host: HostId): Promise<Copy | null> =>
       host === self
         ? this.#settledCopy(path)
-        : snapshotHistoryProtocol.ask(mesh, host, request, AbortSignal.timeout(openTimeoutMs))
+        : snapshotHistoryProtocol.ask(mesh, host, requestTo(host), AbortSignal.timeout(openTimeoutMs))
     const asked = [self, ...hosts.filter((host) => records.hasCapability(host, 'storedCopies'))]
     const copies = await Promise.all(asked.map(async (host) => ({ host, copy: await ask(host) })))
     const newest = newestCopy(copies.flatMap(({ host, copy }) => (copy === null ? [] : [{ host, ...copy }])))
     if (newest === undefined || newest.host === self) return
-    await this.#store(violin, entity, () => openMachineStream(mesh, newest.host, protocol, request))
+    await this.#store(violin, entity, () =>
+      openMachineStream(mesh, newest.host, protocol, requestTo(newest.host))
+    )
   }
 
   /** Deletes the copies of machines that are stopped or removed, or no longer run or fail over here. */
@@ -162,11 +170,12 @@ export class Snapshots {
     return join(this.#parts.folder, violin, `${name}.${content}${since}`)
   }
 
-  /** Returns the path of the copy that another host requests; empty: that host may not run the machine. */
-  #pathFor({ violin, entity: name }: z.infer<typeof machineRequest>, from: HostId): string {
+  /** Returns the path of the copy that another host requests; empty: that host may not run the machine, or cannot read the copy. */
+  #pathFor({ violin, entity: name, tree }: MachineRequest, from: HostId): string {
     const spec = this.#parts.records.view.violins.get(violin as ViolinId)?.spec
     const entity = findByName(spec?.entities ?? [], name)
-    return entity?.hosts.includes(from) === true ? this.#pathOf(violin as ViolinId, entity) : ''
+    const path = entity?.hosts.includes(from) === true ? this.#pathOf(violin as ViolinId, entity) : ''
+    return tree === undefined && existsSync(path) && isTreeArchive(path) ? '' : path
   }
 
   async #check(): Promise<void> {
@@ -215,7 +224,7 @@ export class Snapshots {
     if (from === null) return
     try {
       // A machine that does not run yet is asked again at the next check.
-      const isStored = await this.#store(violin.id, entity, () => files.open(from, violin.id, entity.name))
+      const isStored = await this.#store(violin.id, entity, () => files.open(from, violin.id, entity))
       if (isStored && from === self) onOwnCopy(violin.id)
       this.#retryAt.delete(path)
       this.#failures.delete(path)
@@ -232,8 +241,9 @@ export class Snapshots {
   /** Receives a copy after all earlier transfers of it have ended. Returns and throws as `receiveArchive`. */
   #store(violin: ViolinId, entity: SpecEntity, open: () => Promise<Duplex>): Promise<boolean> {
     const path = this.#pathOf(violin, entity)
-    const receive = (): Promise<boolean> =>
+    const receive = async (): Promise<boolean> =>
       receiveArchive(open, path, {
+        maxBytes: await this.#parts.files.roomFor(entity),
         beforeReplacing: (received) => this.#setAsideUnlessAncestor(violin, entity, received)
       })
     const transfer = (this.#transfers.get(path) ?? Promise.resolve()).then(receive, receive)

@@ -22,6 +22,7 @@ import { Backoff } from '../local/backoff.ts'
 import type { Claims } from './claims.ts'
 import { SliceSpecs } from './slice-specs.ts'
 import type { CheckpointStore } from '../files/checkpoint-store.ts'
+import type { FrozenMachines } from '../files/frozen-machines.ts'
 import type { KeptFiles } from '../files/kept-files.ts'
 import type { KeptId } from '../files/kept-store.ts'
 import type { MovedFiles } from '../files/moved-files.ts'
@@ -52,6 +53,7 @@ interface ReconcilerParts {
   readonly eventLog: EventLog
   readonly images: Pick<Images, 'setWanted' | 'canUse' | 'topologyFiles' | 'qemuKernel'>
   readonly movedFiles: MovedFiles
+  readonly frozenMachines: FrozenMachines
   readonly keptFiles: KeptFiles
   readonly sharedFiles: SharedFiles
   readonly checkpoints: CheckpointStore
@@ -96,6 +98,10 @@ export class Reconciler {
     records.onChange(() => this.reconcile())
     this.violins.watch(() => this.#publisher.publishSoon())
     doors.onChange((violin) => this.violins.changed(violin))
+  }
+
+  get hasStarted(): boolean {
+    return this.#started
   }
 
   /** Compares records with slices and starts the necessary steps. Cheap when nothing changed. */
@@ -310,6 +316,7 @@ export class Reconciler {
   }
 
   #handleRunning(id: ViolinId, entity: EntityStatus): void {
+    void this.#parts.frozenMachines.watch(id, entity.name)
     const violin = this.#parts.records.view.violins.get(id)
     const machine = this.violins.configured(id, entity.name)
     // Otherwise the status is repeated when the slice is configured.

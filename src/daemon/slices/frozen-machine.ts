@@ -21,7 +21,14 @@ const pollMs = 10
 const checkTimeoutMs = 5_000
 
 /** Names in the folder of the images by which the daemon and the hook of criu communicate. */
-const signs = { hook: 'hook', saved: 'saved', end: 'end', resume: 'resume', log: 'log' } as const
+const signs = {
+  hook: 'hook',
+  saved: 'saved',
+  end: 'end',
+  resume: 'resume',
+  prolong: 'prolong',
+  log: 'log'
+} as const
 /**
  * Criu runs this when all is saved. Then it ends the programs if the status is 0, and otherwise lets them continue. This
  * also happens if the daemon dies.
@@ -34,6 +41,7 @@ for turn in $(seq ${frozenMs / 50}); do
   [ -e ${signs.resume} ] && exit 1
   sleep 0.05
 done
+[ -e ${signs.prolong} ] && rm ${signs.prolong} && exec "$0"
 exit 1
 `
 
@@ -59,6 +67,8 @@ export interface MachineProcess {
 }
 
 export interface FrozenMachine {
+  /** Delays the time at which the programs continue by themselves. */
+  prolong(): Promise<void>
   /** Ends the programs, or lets them continue. */
   release(end: boolean): Promise<void>
 }
@@ -102,6 +112,7 @@ export async function freezeMachine(
   while (!existsSync(join(folder, signs.saved)))
     if (await Promise.race([ended, pause(pollMs, false)])) throw await failure(folder)
   return {
+    prolong: () => writeFile(join(folder, signs.prolong), ''),
     async release(end) {
       await writeFile(join(folder, end ? signs.end : signs.resume), '')
       await ended

@@ -55,7 +55,8 @@ export function openKeptFolder(folder: string, violin: ViolinId, taken: Readonly
   const user = allocateUser(new Set([...taken, ...owners]))
   // Files from a backup, an earlier release or a daemon of another user have other owners.
   const names = readdirSync(files).map((name) => `./${name}`)
-  if (names.length > 0) runSync(...inFolder(files, ['sh', '-c', giveFiles, 'sh', String(user), ...names], 0))
+  if (names.length > 0)
+    runSync(...inFolder(files, ['sh', '-c', giveFiles, 'sh', String(user), ...names], { user: 0 }))
   chownSync(files, user, user)
   return user
 }

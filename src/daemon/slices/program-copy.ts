@@ -62,5 +62,5 @@ async function makeFolder(path: string): Promise<void> {
 
 async function copyReadable(from: string, to: string): Promise<void> {
   await copyFile(from, to)
-  await chmod(to, 0o644)
+  await chmod(to, to.endsWith('.so') ? 0o755 : 0o644)
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { errorData, ViolinError } from '#core/base/errors.ts'
 import type { HostId, ViolinId } from '#core/base/ids.ts'
-import type { SliceSessionRequest } from '#core/base/session.ts'
+import type { CopyRequest, SliceSessionRequest } from '#core/base/session.ts'
 import { discardGuestFiles } from '#process/trees/guest-files.ts'
 import { sliceCapabilities, type SliceCapability } from '#core/spec/capabilities.ts'
 import { contractVersion, type SliceMethods, type SliceSpec } from '#slice/contract.ts'
@@ -204,7 +204,7 @@ export class Slice {
   }
 
   /** Opens a session; the stream carries session frames (core/base/session.ts). Throws ViolinError. */
-  session(request: SliceSessionRequest): Promise<Duplex> {
+  session(request: SliceSessionRequest | CopyRequest): Promise<Duplex> {
     return openSession(pathsOf(this.#options).control, request)
   }
 

@@ -85,7 +85,9 @@ export class CheckpointHosts implements AsyncDisposable {
 
   /** Runs a step on all hosts at once. Returns the size of each host's part. Throws ViolinError. */
   async *all(step: Step, text: string): AsyncGenerator<Progress, Map<HostId, number>, void> {
-    const answers = Array.from(this.#active, async (host) => {
+    const knowsStep = (host: HostId): boolean =>
+      step.step !== 'copy' || this.#parts.records.hasCapability(host, 'treeCopies')
+    const answers = [...this.#active].filter(knowsStep).map(async (host) => {
       if (step.step === 'finish') this.#active.delete(host)
       return [host, await this.#naming(host, this.#ask(host, step, this.signal))] as const
     })

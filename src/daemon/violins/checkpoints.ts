@@ -89,6 +89,7 @@ export class Checkpoints {
     await using hosts = new CheckpointHosts(this.#parts, violin, id, timeoutMs)
     yield* hosts.begin(machinesOn)
     yield* this.#waitFor(hosts, violin, machines.filter(hasState), isSettled)
+    yield* hosts.all({ step: 'copy' }, 'copying the files of the machines')
     const pausedAt = performance.now()
     yield* hosts.all({ step: 'pause' }, 'pausing the machines')
     const at = Date.now()

@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Duplex } from 'node:stream'
+import type { Duplex, Readable } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import type { Mac, ViolinId } from '#core/base/ids.ts'
 import { printable } from '#core/base/printable.ts'
@@ -14,7 +14,8 @@ import { findDisk, type StoredDisk } from '#images/disk/find.ts'
 import { assertDriverBoots } from '#core/layout/placement/image-needs.ts'
 import { diskImageFormat } from '#core/spec/image.ts'
 import type { Acceleration } from '#core/spec/drivers.ts'
-import type { SpecEntity } from '#core/spec/spec.ts'
+import type { EntityFile, SpecEntity } from '#core/spec/spec.ts'
+import type { TreeSender } from '#process/copy/rounds.ts'
 import type { SliceEntity, SliceSpec } from '#slice/contract.ts'
 import type { EntityState } from '#slice/status.ts'
 import type { PortSource } from '#slice/forwarder/base/contract.ts'
@@ -31,7 +32,9 @@ export interface MachineSetup {
   readonly folder: string
   /** Guest images of this host, read-only (`tiny/current/…`, `HASH/root/…`). */
   readonly images: string
-  /** Archive of the files that changed in the machine on its former host (`SliceStart.moved`); null: none. */
+  /** Absent: it starts from its image, or with `kept`. */
+  readonly copy?: IncomingCopy | undefined
+  /** Instead of `copy`, the archive in which release 0.3.0 has packed its changed files; null: none. */
   readonly movedFiles: string | null
   /** That archive can be older than the topology, as a copy of `snapshot:` is. */
   readonly isCopy?: boolean
@@ -69,6 +72,26 @@ export interface MachineSetup {
   readonly events: MachineEvents
 }
 
+/** The copy of a layer from which a machine starts, after a move or with `snapshot:`. */
+export interface IncomingCopy {
+  /** The input for `copy-tree receive`. */
+  readonly stream: Readable
+  /** Whether its machine had the same image and kind of driver. */
+  readonly hasSameBase: boolean
+  /** The files of the topology that the copy lacks, and the paths of those that the topology has lost. */
+  readonly files: readonly EntityFile[]
+  readonly removed: readonly string[]
+}
+
+/** The writable layer of a running machine without `keep:`. Its methods throw ViolinError. */
+export interface Layer {
+  /** `roomMiB`: the largest overlay of a disk image that the receiver accepts. */
+  send(roomMiB?: number): TreeSender | Promise<TreeSender>
+  /** Stops everything that writes to it. Needs a `thaw` even if it fails. */
+  freeze(): Promise<void>
+  thaw(): void | Promise<void>
+}
+
 export interface MachineEvents {
   /** The network is configured, so the ports may open. */
   up(): void
@@ -82,6 +105,8 @@ export interface MachineEvents {
 }
 
 export interface Machine {
+  /** Absent: it has no files, or has not started. */
+  readonly layer?: Layer | undefined
   /** Process id of its first process, from which criu can save all programs; null or absent: that is not possible. */
   readonly firstProcess?: number | null
   /**
@@ -115,9 +140,9 @@ export interface Machine {
   resume?(): Promise<void>
   /**
    * Shuts the machine down, and kills it after a time-out. Resolves when all its resources except its folder are
-   * released.
+   * released. A frozen machine ends without running again.
    */
-  stop(): Promise<void>
+  stop(isFrozen?: boolean): Promise<void>
 }
 
 /** Splits the output of a successful start script into warnings, within the limits of a status. */

@@ -86,7 +86,7 @@ export class Hold {
       const { run, state } = entry
       // A machine that loads its memory starts paused.
       const isActive = state === 'running' || (state === 'booting' && run?.isRestored === false)
-      return run !== null && isActive && !this.#paused.has(run) && isChosen(run) ? [{ entry, run }] : []
+      return run !== null && isActive && !this.isPaused(run) && isChosen(run) ? [{ entry, run }] : []
     })
     const runs = chosen.map(({ run }) => run)
     const { promise: ended, resolve } = Promise.withResolvers<void>()
@@ -109,7 +109,7 @@ export class Hold {
   }
 
   isPaused(run: MachineRun): boolean {
-    return this.#paused.has(run)
+    return this.#paused.has(run) || run.freeze !== null
   }
 
   /** Returns whether the ports of an entity are held, and it accepts no session. */
@@ -175,6 +175,7 @@ export class Hold {
 
   async #forAll({ id, paused }: Held, step: 'pause' | 'save' | 'check'): Promise<void> {
     while (this.#measuring !== null) await this.#measuring.ended
+    for (const run of paused?.values() ?? []) await run.freeze?.ended
     if (this.#held?.id !== id) throw releasedEarly()
     const work = Array.from(paused ?? [], async ([entry, run]) => {
       try {

@@ -41,6 +41,12 @@ export class PausedProcesses {
     while (!this.#isResumed && !pids.every(isStopped) && performance.now() < until) await sleep(pollMs)
   }
 
+  /** Kills the stopped processes of a jail. Those that have only entered it must continue, to reap their children. */
+  killInside(): void {
+    const outside = new Set(childrenOf(process.pid))
+    for (const pid of this.#stopped) if (!outside.has(pid)) signal(pid, 'SIGKILL')
+  }
+
   resume(): void {
     this.#isResumed = true
     for (const pid of [...this.#stopped].toReversed()) signal(pid, 'SIGCONT')

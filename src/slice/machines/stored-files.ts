@@ -40,11 +40,10 @@ function hasStoredFiles({ files }: Pick<SpecEntity, 'files'>): boolean {
  * Returns the script (`sh -e`, with busybox) that runs after the other files are written; empty: there is nothing to do. With
  * `keep:`, kept-setup.ts has installed the files.
  */
-export function storedFilesScript(entity: SpecEntity): string {
+export function storedFilesScript(entity: SpecEntity, written: SpecEntity['files'] = entity.files): string {
   const { shared = [] } = entity
   if (!hasStoredFiles(entity) && shared.length === 0) return ''
-  const files =
-    entity.keptSince === undefined ? entity.files.filter(({ stored }) => stored !== undefined) : []
+  const files = entity.keptSince === undefined ? written.filter(({ stored }) => stored !== undefined) : []
   const paths = files.map(({ path }) => path)
   const lines = [
     'umask 022',

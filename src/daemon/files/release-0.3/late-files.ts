@@ -14,7 +14,8 @@ import { encodeSessionFrame, maxSessionPayload, sessionFrameType } from '#core/b
 import type { SpecEntity } from '#core/spec/spec.ts'
 import { scriptCommand } from '../../slices/guest-tools.ts'
 import type { Slice } from '../../slices/slice.ts'
-import { type MachineFiles, receiveArchive, sessionOutput } from '../machine-files.ts'
+import type { MachineFiles } from '../machine-files.ts'
+import { receiveArchive, sessionOutput } from '../machine-streams.ts'
 
 /** Longest time for which these files delay the end of a move. */
 const lateFilesTimeoutMs = 20_000

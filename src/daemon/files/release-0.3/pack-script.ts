@@ -1,4 +1,8 @@
 /** The script that packs the changed files of a machine. It runs inside the machine, with busybox. */
+import { createReadStream } from 'node:fs'
+import { pipeline } from 'node:stream/promises'
+import { createGunzip } from 'node:zlib'
+import { ViolinError } from '#core/base/errors.ts'
 import { quote } from '#core/base/shell.ts'
 import {
   hasOwnHostsFile,
@@ -131,4 +135,14 @@ export function lateScript(to: string, packedAt: number | null): string {
 since=$(stat -c %Z $mark) fraction=$(stat -c %z $mark | cut -c 20-29) only='! -type d'
 set -- "$@" /var/log
 ${packChanges}`
+}
+
+/** Throws ViolinError if an archive lacks its last entry: release 0.2.0 reports success although cpio has failed. */
+export async function assertWhole(path: string): Promise<void> {
+  let end = Buffer.alloc(0)
+  await pipeline(createReadStream(path), createGunzip(), async (chunks: AsyncIterable<Buffer>) => {
+    for await (const chunk of chunks) end = Buffer.concat([end, chunk.subarray(-1_024)]).subarray(-1_024)
+  })
+  if (!/070701[0-9A-Fa-f]{104}TRAILER!!!\0+$/.test(end.toString('latin1')))
+    throw new ViolinError('refused', 'their archive is incomplete', 'it is retried')
 }

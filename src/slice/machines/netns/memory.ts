@@ -116,8 +116,10 @@ echo ${firstProcess} > /proc/sys/kernel/ns_last_pid`
   // The numbers of the saved processes must be free, so criu and its shell start with higher ones.
   const restore = `cd ${mount} &&
   lib/${basename(realpathSync(loader))} --library-path lib ./criu restore --images-dir images \\
-  --work-dir /run/violin --unprivileged --restore-detached --tcp-established --cpu-cap=ins &&
-  exec kill -9 -${firstProcess}
+  --work-dir /run/violin --unprivileged --restore-detached --tcp-established --cpu-cap=ins && {
+  # A copy of snapshot: may have frozen them just when they were saved.
+  kill -9 -${firstProcess} && { kill -CONT -1; exit 0; }; exit
+}
 # Files with the numbers of processes would confuse programs that start again.
 cd / && cpio -t < ${mount}/images/${archiveNames.run} 2>/dev/null | xargs rm -f 2>/dev/null
 exit 1`

@@ -27,6 +27,7 @@ import { keptOutputLength, type ProgramContext, runInside, stepTimeoutMs } from 
 import { type Jail, makeTools, startJail } from './jail.ts'
 import { finishRestore, restoreMemory, type SavedMemory, unpackMemory } from './memory.ts'
 import { PausedProcesses } from '../paused-processes.ts'
+import { JailLayer } from './layer.ts'
 import { configureNetwork } from './network.ts'
 import { canEnter } from '#syscalls/jails/enter.ts'
 import { serveSession } from './session.ts'
@@ -48,6 +49,7 @@ const runTimeoutMs = 300_000
 export const startNetns: StartMachine = (setup) => new NetnsMachine(setup)
 
 class NetnsMachine implements Machine {
+  layer: JailLayer | undefined
   readonly #setup: MachineSetup
   #env: Record<string, string> = {}
   /** The program of the image; null: none. */
@@ -78,7 +80,9 @@ class NetnsMachine implements Machine {
   }
 
   session(request: SessionRequest, stream: Duplex): void {
-    if (this.#jail !== null && this.#running) return serveSession(this.#jail, request, this.#context, stream)
+    const endedFrozen = async (): Promise<boolean> => (await this.layer?.endedFrozen()) === true
+    if (this.#jail !== null && this.#running)
+      return serveSession({ ...this.#jail, endedFrozen }, request, this.#context, stream)
     const { name } = this.#setup.entity
     failSession(
       stream,
@@ -119,11 +123,13 @@ class NetnsMachine implements Machine {
     return Promise.resolve()
   }
 
-  async stop(): Promise<void> {
+  async stop(isFrozen = false): Promise<void> {
     this.#stopping = true
-    if (this.#jail !== null && this.#running && this.#paused === null) await this.#stopProgram(this.#jail)
+    if (this.#jail !== null && this.#running && this.#paused === null && !isFrozen)
+      await this.#stopProgram(this.#jail)
     this.#jail?.kill()
     // The jail ends only when the programs that entered it have reaped their children.
+    this.layer?.thaw()
     await this.resume()
     await this.#started
     await this.#jail?.ended
@@ -160,6 +166,8 @@ class NetnsMachine implements Machine {
     void jail.ended.then(() => this.#fail('all its processes ended'))
     const endWatch = watchMemoryKills(name, (kills) => events.killed(kills, limitOf(this.#entity)))
     void jail.ended.then(endWatch)
+    this.layer = new JailLayer(jail)
+    if (this.#setup.copy !== undefined) await this.layer.receive(this.#setup.copy)
     for (const { name } of entity.nics) await this.#addNic(jail, name)
     const warnings = await this.#configure(jail, memory)
     if (this.#stopping || this.#failed) return
@@ -247,12 +255,13 @@ class NetnsMachine implements Machine {
     }
   }
 
-  /** Writes the files of the topology, and those from the former host. */
+  /** Writes the files of the topology. */
   async #writeFiles(jail: Jail): Promise<void> {
-    const { entity, kept, contents } = this.#setup
-    const own = kept === undefined ? { files: entity.files, script: '' } : keptSetup(entity, contents)
+    const { entity, kept, contents, copy } = this.#setup
+    const { files } = copy ?? entity
+    const own = kept === undefined ? { files, script: '' } : keptSetup(entity, contents)
     for (const file of own.files) if (file.stored === undefined) await writeFile(jail, file)
-    const input = Buffer.from(own.script + storedFilesScript(entity))
+    const input = Buffer.from(own.script + storedFilesScript(entity, files))
     if (input.length > 0)
       await runInside(jail, [`${jail.tools}/sh`, '-e'], {
         env: { PATH: jail.tools },
@@ -262,7 +271,7 @@ class NetnsMachine implements Machine {
     if (kept === undefined) await this.#restoreFiles(jail)
   }
 
-  /** Marks the time from which files count as changed, and restores those from the former host. */
+  /** Marks the time from which files count as changed, and restores those that release 0.3.0 has packed. */
   async #restoreFiles(jail: Jail): Promise<void> {
     writeInside(jail, { path: startedPath, mode: 0o644, data: new Uint8Array(0) })
     const { movedFiles } = this.#setup

@@ -6,6 +6,7 @@ import { closeSync } from 'node:fs'
 import { constants } from 'node:os'
 import type { Duplex, Readable } from 'node:stream'
 import { ReadStream } from 'node:tty'
+import { ViolinError } from '#core/base/errors.ts'
 import {
   encodeSessionFrame,
   maxSessionPayload,
@@ -19,6 +20,7 @@ import { signalGroup, type PipedProgram, type ProgramContext, spawnInside, spawn
 import { pipeBytes } from '#syscalls/files/pipe.ts'
 import { failSession } from '#process/fail-session.ts'
 import type { Jail } from './jail.ts'
+import type { JailLayer } from './layer.ts'
 
 /** Time between SIGHUP and SIGKILL for a program whose caller has disconnected. */
 const killAfterMs = 2_000
@@ -28,9 +30,11 @@ const emptyAfterMs = 200
 const stoppedNotice =
   'violin: the machine was stopped or moved to another host; run the command again when it runs\n'
 
+type SessionJail = Jail & Pick<JailLayer, 'endedFrozen'>
+
 /** Serves a session. The stream ends with `exit`, or with `failed` if the program cannot be started. */
 export function serveSession(
-  jail: Jail,
+  jail: SessionJail,
   request: SessionRequest,
   context: ProgramContext,
   stream: Duplex
@@ -45,7 +49,11 @@ export function serveSession(
   }
 }
 
-function serveWithPipes(jail: Jail, { child, stdin, stdout, stderr }: PipedProgram, stream: Duplex): void {
+function serveWithPipes(
+  jail: SessionJail,
+  { child, stdin, stdout, stderr }: PipedProgram,
+  stream: Duplex
+): void {
   stdin.on('error', () => undefined)
   stdin.on('drain', () => stream.resume())
   forward(stdout, sessionFrameType.stdout, stream)
@@ -60,7 +68,7 @@ function serveWithPipes(jail: Jail, { child, stdin, stdout, stderr }: PipedProgr
 }
 
 function serveWithTerminal(
-  jail: Jail,
+  jail: SessionJail,
   argv: readonly string[],
   size: { readonly rows: number; readonly columns: number },
   context: ProgramContext,
@@ -142,14 +150,21 @@ function readFrames(stream: Duplex, child: ChildProcess, handleFrame: (frame: Se
 }
 
 function endWith(
-  jail: Jail,
+  jail: SessionJail,
   child: ChildProcess,
   stream: Duplex,
   outputs: readonly Readable[],
   close: () => void
 ): void {
-  const end = (status: number): void => {
+  const end = async (status: number): Promise<void> => {
     close()
+    if (await jail.endedFrozen()) {
+      const message = 'the machine has moved to another host or was stopped during the command'
+      return failSession(
+        stream,
+        new ViolinError('not-running-here', message, 'check its files, and repeat it')
+      )
+    }
     const payload = Buffer.alloc(4)
     payload.writeInt32BE(status)
     if (stream.destroyed) return

@@ -9,13 +9,14 @@ import { quote } from '#core/base/shell.ts'
 import { toolsFolder } from '#images/layout.ts'
 import { failSession } from '#process/fail-session.ts'
 import { stallTimer } from '#process/stall.ts'
-import { type MachineSetup, maxWarnings } from '../contract.ts'
+import { type Layer, type MachineSetup, maxWarnings } from '../contract.ts'
 import { guestPath } from '../guest-setup.ts'
 import { Agent } from '../virtual/agent.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
 import { Sessions } from '../virtual/sessions.ts'
 import { GuestAgent, sessionScript } from './guest-agent.ts'
 import type { Connections, Guest, GuestState, LiveState } from './guest.ts'
+import { overlayLayer } from './overlay-layer.ts'
 import { OverlaySender } from '../release-0.3/overlay-sender.ts'
 import type { Seed } from './seed.ts'
 import { SerialConsole } from './serial-console.ts'
@@ -43,6 +44,7 @@ export class DiskGuest implements Guest {
   readonly #agent: GuestAgent
   readonly #console: SerialConsole
   readonly sessions: Sessions
+  readonly layer: Layer
   readonly #sender: OverlaySender
   /** The process of each session, which leads its group. */
   readonly #processes = new Map<string, Promise<unknown>>()
@@ -55,6 +57,7 @@ export class DiskGuest implements Guest {
     const { connections, setup } = parts
     this.#parts = parts
     this.#agent = new GuestAgent(connections, setup.entity.name)
+    this.layer = overlayLayer(parts.overlay, connections.pauses, () => this.#sync())
     this.#sender = new OverlaySender(parts.overlay, connections.pauses, () => this.#sync())
     const saved = connections.saved?.guest
     this.#console = new SerialConsole(connections.serial, Buffer.from(saved?.console ?? '', 'base64'))

@@ -4,6 +4,7 @@ import { defaultKeptMiB } from '#core/layout/limits.ts'
 import { findUefi } from '#process/qemu.ts'
 import type { MachineSetup } from '../contract.ts'
 import { slots } from './command-line.ts'
+import { receiveOverlay } from './overlay-layer.ts'
 import { DiskGuest } from './disk-guest.ts'
 import { type PreparedGuest, refuse } from './guest.ts'
 import { type BaseDisk, baseMount, copiedOverlay, keptOverlay, ownOverlay } from './overlay.ts'
@@ -56,6 +57,7 @@ function prepareOverlay(setup: MachineSetup, base: BaseDisk): Promise<string> {
   const { folder, kept, saved, movedFiles: archive, keptMiB: limitMiB = defaultKeptMiB } = setup
   if (kept !== undefined) return keptOverlay(base, folder, kept)
   if (saved !== undefined) return copiedOverlay(folder, join(saved, savedNames.overlay))
+  if (setup.copy?.hasSameBase === true) return receiveOverlay(folder, setup.copy)
   return ownOverlay(base, folder, archive === null ? null : { archive, limitMiB })
 }
 

@@ -2,7 +2,7 @@
 import type { Duplex } from 'node:stream'
 import { ViolinError } from '#core/base/errors.ts'
 import type { SessionRequest } from '#core/base/session.ts'
-import type { MachineSetup } from '../contract.ts'
+import type { Layer, MachineSetup } from '../contract.ts'
 import type { HostFolder } from '../stored-files.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
 import type { SavedSessions, Sessions } from '../virtual/sessions.ts'
@@ -64,6 +64,7 @@ export interface GuestState {
 
 export interface Guest {
   readonly sessions: Sessions
+  readonly layer: Layer
   saved(): GuestState
   /** Runs a short script with the system's own commands. Throws ViolinError. */
   run(script: string): Promise<void>

@@ -6,19 +6,21 @@ import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Duplex } from 'node:stream'
+import { errorData } from '#core/base/errors.ts'
 import type { SessionRequest } from '#core/base/session.ts'
 import { tinyNames } from '#images/layout.ts'
 import { newcArchive } from '#images/newc.ts'
 import { systemRemedy } from '#images/system.ts'
 import { moduleEntries } from '#images/tiny-archive.ts'
 import { pcFiles } from '#process/guest-system.ts'
-import { imageFolder, imageProgram, type MachineSetup } from '../contract.ts'
+import { imageFolder, imageProgram, type Layer, type MachineSetup } from '../contract.ts'
 import { type HostFolder, hostFolders } from '../stored-files.ts'
 import { Agent } from '../virtual/agent.ts'
 import { entityArchive, stopMsOf } from '../virtual/archive.ts'
 import { writeInitrd } from '../virtual/initrd.ts'
 import type { Lifecycle } from '../virtual/lifecycle.ts'
-import { Sessions } from '../virtual/sessions.ts'
+import { guestLayer } from '../virtual/layer.ts'
+import { feedPort, Sessions } from '../virtual/sessions.ts'
 import { controlPort, imageFd, slots } from './command-line.ts'
 import { type FolderDisk, folderDisk } from './erofs.ts'
 import { type Connections, type Guest, type GuestState, type PreparedGuest, refuse } from './guest.ts'
@@ -71,7 +73,7 @@ export async function prepareImage(setup: MachineSetup): Promise<PreparedGuest> 
       : [],
     argv: hardware(setup, folders.length > 0),
     image: await imageAsDisk(setup),
-    connect: (connections, lifecycle) => new ImageGuest(connections, lifecycle, haltMs)
+    connect: (connections, lifecycle) => new ImageGuest(setup, connections, lifecycle, haltMs)
   }
 }
 
@@ -138,14 +140,24 @@ function mountScript(folders: readonly HostFolder[], hasShared: boolean): string
 class ImageGuest implements Guest {
   readonly #agent: Agent
   readonly sessions: Sessions
+  readonly layer: Layer
   readonly #haltMs: number
   /** For each session, the function that watches for the end of its ports. */
   readonly #watchers = new Map<string, () => void>()
 
-  constructor({ control, ports, slowness, lastLines }: Connections, lifecycle: Lifecycle, haltMs: number) {
+  constructor(
+    { entity, copy }: MachineSetup,
+    { control, ports, slowness, lastLines, saved }: Connections,
+    lifecycle: Lifecycle,
+    haltMs: number
+  ) {
     this.#haltMs = haltMs * slowness
     const agent = new Agent(control, {
       ...lifecycle.agentEvents(),
+      up: () => {
+        if (lifecycle.isBooting) ports.watcher([feedPort])()
+        lifecycle.up()
+      },
       started: (id) => {
         this.#watchers.get(id)?.()
         this.sessions.started(id)
@@ -174,6 +186,12 @@ class ImageGuest implements Guest {
       (number) => ports.open(number),
       slowness
     )
+    this.layer = guestLayer(entity.image, this.sessions, (script) => agent.change(script))
+    if (copy !== undefined && saved === null)
+      ports
+        .untilOpenInGuest(feedPort)
+        .then(() => this.sessions.feed(copy.stream))
+        .catch((error: unknown) => lifecycle.failSoon(errorData(error).message))
     lifecycle.failAfter(bootTimeoutMs, (ms) => `it did not boot in ${ms} ms: ${lastLines()}`)
   }
 

@@ -15,7 +15,7 @@ import type { SpecEntity } from '#core/spec/spec.ts'
 import { failSession } from '#process/fail-session.ts'
 import { kvmDevice, qemuProgram } from '#process/qemu.ts'
 import type { SliceSpec } from '#slice/contract.ts'
-import { imageDisk, type Machine, type MachineSetup, type StartMachine } from '../contract.ts'
+import { imageDisk, type Layer, type Machine, type MachineSetup, type StartMachine } from '../contract.ts'
 import { changeScript } from '../guest-setup.ts'
 import { hostsChange } from '../hosts-file.ts'
 import { cableScript, namingScript, negotiationScript } from '../virtual/archive.ts'
@@ -105,6 +105,16 @@ class QemuMachine implements Machine {
     this.#started = this.#start().catch((error: unknown) => this.#lifecycle.fail(errorData(error).message))
   }
 
+  get layer(): Layer | undefined {
+    const layer = this.#running?.guest.layer
+    if (layer === undefined) return undefined
+    return {
+      send: (roomMiB) => layer.send(roomMiB),
+      freeze: () => this.#enqueue(() => layer.freeze()),
+      thaw: () => this.#enqueue(async () => layer.thaw())
+    }
+  }
+
   session(request: SessionRequest, stream: Duplex): void {
     if (this.#pause !== null) void this.#pause.end.promise.then(() => this.session(request, stream))
     else if (this.#lifecycle.isRunning) this.#running?.guest.session(request, stream)
@@ -176,8 +186,8 @@ class QemuMachine implements Machine {
     }
   }
 
-  async stop(): Promise<void> {
-    const canHalt = this.#lifecycle.stop() && this.#pause === null
+  async stop(isFrozen = false): Promise<void> {
+    const canHalt = this.#lifecycle.stop() && this.#pause === null && !isFrozen
     await this.#started
     this.#pause?.cancel.abort(this.#lifecycle.notRunning())
     this.#releaseRequests()

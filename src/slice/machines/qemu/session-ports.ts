@@ -10,6 +10,7 @@ import { type Commands, fieldsOf } from './commands.ts'
 
 /** Pauses between the checks after a program has ended. Later ones follow events, which QEMU delays by up to a second. */
 const checkPausesMs = [0, 10, 20, 40, 80, 160, 320]
+const openCheckMs = 100
 
 /** Returns the name of a port's socket and character device. */
 export function portName(port: number): string {
@@ -57,6 +58,14 @@ export class SessionPorts {
       for (const port of ports) if (!port.isClosing) this.#watched.add(port)
       void this.#checkSoon(ports)
     }
+  }
+
+  /**
+   * Resolves when the guest has opened a port. QEMU drops its notice of a connection from before the boot, and the guest
+   * then reads an end of file. Throws ViolinError when QEMU has ended.
+   */
+  async untilOpenInGuest(number: number): Promise<void> {
+    while (!(await openInGuest(this.#monitor)).has(portName(number))) await sleep(openCheckMs)
   }
 
   close(): void {

@@ -1,11 +1,11 @@
-/** Sends the overlay of a running machine to a host, as it would be after a power cut. */
+/** Sends the overlay of a running machine to a host of release 0.3.0, as it would be after a power cut. */
 import { randomUUID } from 'node:crypto'
-import { copyFile, rm, stat } from 'node:fs/promises'
+import { copyFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Duplex } from 'node:stream'
-import { ViolinError } from '#core/base/errors.ts'
 import { holdTimeoutMs } from '#core/run/kept-files.ts'
 import { sendOutput } from '#process/send-output.ts'
+import { assertFits } from '../qemu/overlay-layer.ts'
 import { packOverlay } from '../qemu/overlay.ts'
 import type { Pauses } from '../qemu/saving/pauses.ts'
 
@@ -69,10 +69,6 @@ export class OverlaySender {
 
   async #prepare(roomMiB: number, receiver: string, remedy: string): Promise<void> {
     if (!this.isMoving) await this.#sync()
-    const sizeMiB = Math.ceil((await stat(this.#overlay)).size / 2 ** 20)
-    if (sizeMiB <= roomMiB) return
-    // Only the message reaches the user.
-    const problem = `its disk has ${sizeMiB} MiB, and ${receiver} has room for ${roomMiB}; ${remedy}`
-    throw new ViolinError('too-large', problem, remedy)
+    await assertFits(this.#overlay, roomMiB, receiver, remedy)
   }
 }

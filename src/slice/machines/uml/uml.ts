@@ -14,7 +14,14 @@ import { lanMtu } from '#core/spec/words.ts'
 import type { SliceSpec } from '#slice/contract.ts'
 import type { ConsoleDevice } from '../../vhost/consoles.ts'
 import { nicChanges } from '#core/run/machine-change.ts'
-import { imageFolder, imageProgram, type Machine, type MachineSetup, type StartMachine } from '../contract.ts'
+import {
+  imageFolder,
+  imageProgram,
+  type Layer,
+  type Machine,
+  type MachineSetup,
+  type StartMachine
+} from '../contract.ts'
 import { changeScript } from '../guest-setup.ts'
 import { hostsChange } from '../hosts-file.ts'
 import { Agent } from '../virtual/agent.ts'
@@ -31,8 +38,9 @@ import {
 } from './devices.ts'
 import { writeInitrd } from '../virtual/initrd.ts'
 import { type Jail, jailSockets, startJail } from './jail.ts'
-import { pauseScript, resumeScript } from './pause.ts'
+import { pauseScript, resumeScript } from '../virtual/pause.ts'
 import { PausedProcesses } from '../paused-processes.ts'
+import { guestLayer } from '../virtual/layer.ts'
 import { Lifecycle } from '../virtual/lifecycle.ts'
 import { consolePorts, Sessions } from '../virtual/sessions.ts'
 import { failSession } from '#process/fail-session.ts'
@@ -51,6 +59,7 @@ const diskSyncMs = 20_000
 export const startUml: StartMachine = (setup) => new UmlMachine(setup)
 
 class UmlMachine implements Machine {
+  layer: Layer | undefined
   readonly #setup: MachineSetup
   readonly #started: Promise<void>
   readonly #lifecycle: Lifecycle
@@ -112,8 +121,8 @@ class UmlMachine implements Machine {
     this.#paused = null
   }
 
-  async stop(): Promise<void> {
-    const halting = this.#lifecycle.stop() && this.#paused === null
+  async stop(isFrozen = false): Promise<void> {
+    const halting = this.#lifecycle.stop() && this.#paused === null && !isFrozen
     this.#sessions?.end(`${this.#setup.entity.name} is being stopped`)
     if (halting) this.#agent?.halt()
     else this.#jail?.kill()
@@ -171,6 +180,8 @@ class UmlMachine implements Machine {
     })
     this.#agent = agent
     this.#sessions = new Sessions(agent, (port) => device.openPort(port))
+    this.layer = guestLayer(entity.image, this.#sessions, (script) => this.#runScript(script))
+    if (this.#setup.copy !== undefined) this.#sessions.feed(this.#setup.copy.stream)
     for (const nic of entity.nics.slice(0, ownInterrupts)) this.#attach(nic)
     // The booting kernel must not find the other sockets: it would run out of interrupts.
     control.once('opened', () => {

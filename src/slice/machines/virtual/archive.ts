@@ -20,6 +20,9 @@ import { keptSetup } from '../kept-setup.ts'
 import { type HostFolder, storedFilesScript } from '../stored-files.ts'
 import { programScript, programStopMs } from '../program-script.ts'
 import { installScripts } from '../release-0.3/unpack-scripts.ts'
+import { installScript } from '../../copies/install-script.ts'
+import type { IncomingCopy } from '../contract.ts'
+import { receiveScript } from './layer.ts'
 import { bootScript, initStopMs } from './boot-script.ts'
 
 /** The inputs of the archive. */
@@ -29,7 +32,8 @@ export interface ArchiveInput {
   readonly names: SliceSpec['names']
   /** The program of its image; null: none. */
   readonly program: ImageProgram | null
-  /** Files from its former host, a compressed archive; null: none. */
+  readonly copy?: IncomingCopy | undefined
+  /** The archive in which release 0.3.0 has packed its files; null: none. */
   readonly moved: Uint8Array | null
   /** As in `MachineSetup`. */
   readonly contents?: string
@@ -46,7 +50,7 @@ const mountPoints = ['proc', 'sys', 'dev']
 
 /** Returns the archive, uncompressed. Throws ViolinError `refused` for a file at an impossible path. */
 export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
-  const { entity } = input
+  const { entity, copy } = input
   const scripts = [
     text('violin/hostname', `${entity.name}\n`),
     text(
@@ -70,24 +74,46 @@ export function entityArchive(input: ArchiveInput): Uint8Array<ArrayBuffer> {
   }
   if (entity.run !== '') scripts.push(text('violin/run', entity.run))
   const texts = [
-    text('etc/hostname', `${entity.name}\n`),
     ...(hasOwnHostsFile(entity) ? [] : [text('etc/hosts', hostsFile(entity.name, input.names))]),
-    text('etc/motd', motd(entity))
+    ...(copy?.hasSameBase === true
+      ? []
+      : [text('etc/hostname', `${entity.name}\n`), text('etc/motd', motd(entity))])
   ]
   const kept = entity.keptSince === undefined ? null : keptSetup(entity, input.contents)
   const { folders = [] } = input
   if (folders.length > 0)
     scripts.push(
       text('violin/mount', input.mountScript ?? mountScript(folders)),
-      text('violin/stored', storedFilesScript(entity))
+      text('violin/stored', storedFilesScript(entity, copy?.files))
     )
-  const loaded = (kept ?? entity).files.filter(({ stored }) => stored === undefined)
+  const loaded = (kept ?? copy ?? entity).files.filter(({ stored }) => stored === undefined)
+  if (copy !== undefined)
+    return newcArchive([...scripts, ...copyEntries(entity, copy, [...texts, ...loaded.map(imageEntry)])])
   if (kept !== null) scripts.push(text('violin/keep', kept.script))
   if (entity.image.hash === null && kept !== null) scripts.push(text('violin/tiny', ''))
   if (entity.image.hash === null && kept === null)
     return newcArchive([...scripts, ...texts, ...loaded.flatMap(tinyEntries)])
   const files = newcArchive([...texts, ...loaded.map(imageEntry)])
   return newcArchive([...scripts, { kind: 'file', path: 'violin/files', mode: 0o644, data: files }])
+}
+
+/** Returns the scripts that receive a copy, and then add files to it. */
+function copyEntries(
+  { image }: SpecEntity,
+  copy: IncomingCopy,
+  files: readonly ArchiveEntry[]
+): ArchiveEntry[] {
+  const [name, script] = receiveScript(image, copy)
+  const archive = (path: string, entries: readonly ArchiveEntry[]): ArchiveEntry => {
+    return { kind: 'file', path, mode: 0o644, data: newcArchive(entries) }
+  }
+  return [
+    text(`violin/${name}`, script),
+    text('violin/install', `${installScript(copy)}cd /\ncpio -idu </violin/added\n`),
+    archive('violin/added', files),
+    // By this file the guest knows that it must mount an image.
+    ...(image.hash === null ? [] : [archive('violin/files', [])])
+  ]
 }
 
 function programEntry({ container }: SpecEntity, program: ImageProgram): ArchiveEntry {

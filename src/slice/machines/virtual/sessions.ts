@@ -2,7 +2,7 @@
  * Serves the sessions in one virtual machine. Each session uses ports of the virtio console: three for the standard
  * streams, or one for a terminal. Ports are reused, because each costs the guest 1 MB.
  */
-import type { Duplex, Readable } from 'node:stream'
+import { type Duplex, finished, type Readable } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ViolinError } from '#core/base/errors.ts'
 import {
@@ -28,6 +28,7 @@ const maxSlots = 10
 const portsPerSession = 3
 /** Ports of a machine's console: one for the agent, and those of the sessions. */
 export const consolePorts: number = 1 + maxSlots * portsPerSession
+export const feedPort = 1
 /** Maximum length of a quoted command. The guest's shell takes 40 µs to read each byte. */
 const maxWordsBytes = 65_536
 /** Time for a guest to start a program: tens of milliseconds, more on a busy host. */
@@ -55,6 +56,8 @@ export type SessionAgent = Pick<Agent, 'exec' | 'terminal' | 'signal'>
 interface Session {
   readonly id: string
   readonly started: () => void
+  /** Resolves when its program has started, or never will. */
+  readonly start: Promise<void>
   readonly exit: (status: number) => void
   readonly fail: (error: unknown) => void
 }
@@ -110,6 +113,23 @@ export class Sessions {
     } catch (error: unknown) {
       failSession(stream, error)
     }
+  }
+
+  /** Sends a line break and a copy to the first port, from which a booting guest reads it. Precedes all sessions. */
+  feed(copy: Readable): void {
+    const port = this.#occupy(0, [feedPort])[0] as Duplex
+    port
+      .on('error', () => port.destroy())
+      .resume()
+      .write('\n')
+    whenEnded(port, () => port.end())
+    // After an error, the guest reports an incomplete copy. Otherwise it closes the port first.
+    finished(copy, (error) => error && port.end())
+    copy.pipe(port, { end: false })
+  }
+
+  async allStarted(): Promise<void> {
+    await Promise.all(Array.from(this.#sessions.values(), ({ start }) => start))
   }
 
   started(id: string): void {
@@ -263,11 +283,13 @@ export class Sessions {
     }
     let killTimer: NodeJS.Timeout | undefined
     let statusTimer: NodeJS.Timeout | undefined
+    const { promise: start, resolve: started } = Promise.withResolvers<void>()
+    void start.then(() => clearTimeout(startTimer))
     const finish = (): void => {
       hasEnded = true
       releaseCaller()
       this.#sessions.delete(id)
-      clearTimeout(startTimer)
+      started()
       clearTimeout(killTimer)
       clearTimeout(statusTimer)
       // Background programs may keep writing until they close the ports.
@@ -291,7 +313,7 @@ export class Sessions {
       )
     })
     const exit = (status: number): void => {
-      clearTimeout(startTimer)
+      started()
       void Promise.all(
         outputs.map((output) => output.drained(drainMs * this.#slowness, this.#pauseWatcher()))
       ).then(() => {
@@ -308,7 +330,7 @@ export class Sessions {
       )
     })
     for (const port of ports) port.on('error', fail)
-    this.#sessions.set(id, { id, exit, fail, started: () => clearTimeout(startTimer) })
+    this.#sessions.set(id, { id, exit, fail, start, started })
     // End the program when its caller disconnects.
     const handleDisconnect = (): void => {
       if (hasEnded || !hasCaller) return

@@ -5,12 +5,15 @@
 
 const list = '/run/violin/paused'
 
-/** The agent runs this script, and keeps running itself. The second `sync` writes what the first has left in the journal. */
+/** The agent runs this script, and keeps running itself, as do the sessions that send a copy.
+ * The second `sync` writes what the first has left in the journal. */
 export const pauseScript: string = String.raw`: >${list}
+senders=" $(for pid in $(pidof copy-tree); do cut -d ' ' -f 6 /proc/$pid/stat; done | tr '\n' ' ')"
 is_stopped() {
   read -r line </proc/$pid/stat || return 0
   set -- ${'$'}{line##*) }
   case $1 in T | t | Z | X) return 0 ;; esac
+  case $senders in *" $4 "*) return 0 ;; esac
   # Threads of the kernel ignore signals.
   [ $2 = 2 ]
 } 2>/dev/null

@@ -17,6 +17,12 @@ export function encodeHistory(history: FileHistory): Uint8Array {
   return Buffer.from(header + entries.join('') + trailer, 'latin1')
 }
 
+/** Returns the offset after the history in the first bytes of an archive. */
+export function historyEnd(start: Buffer): number {
+  const hasHistory = start.toString('latin1', 0, header.length) === header
+  return hasHistory ? start.indexOf(0, header.length) + trailer.length : 0
+}
+
 /** Returns the history of an archive; empty if it has no valid one. Throws the errors of the file system. */
 export function readHistory(path: string): FileHistory {
   const start = Buffer.alloc(header.length + maxHistoryRuns * maxEntryLength)

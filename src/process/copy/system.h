@@ -1,0 +1,150 @@
+/* The little of a C library that copy-tree needs. A machine may have none. */
+#include <asm/signal.h>
+#include <asm/unistd.h>
+#include <linux/errno.h>
+#include <linux/falloc.h>
+#include <linux/fs.h>
+#include <linux/inotify.h>
+#include <linux/limits.h>
+#include <linux/mman.h>
+#include <linux/resource.h>
+#include <linux/sched.h>
+#include <linux/time.h>
+#include <stdbool.h>
+#include <stddef.h>
+/* With this macro, the next header would leave the types of files to the C library. */
+#undef __GLIBC__
+#include <linux/stat.h>
+
+typedef unsigned long u64;
+
+/* Returns the result of a system call, or its negative error. */
+#define sys(name, ...) pad_call(__NR_##name, __VA_ARGS__, 0, 0, 0, 0, 0, 0)
+#define pad_call(n, a, b, c, d, e, f, ...) call(n, (long)(a), (long)(b), (long)(c), (long)(d), (long)(e), (long)(f))
+
+#ifdef __x86_64__
+__asm__(".text\n.globl _start\n_start: mov %rsp, %rdi\ncall run");
+
+static long call(long number, long a, long b, long c, long d, long e, long f)
+{
+    register long r10 __asm__("r10") = d, r8 __asm__("r8") = e, r9 __asm__("r9") = f;
+    __asm__ volatile("syscall" : "+a"(number) : "D"(a), "S"(b), "d"(c), "r"(r10), "r"(r8), "r"(r9) : "rcx", "r11", "memory");
+    return number;
+}
+#else
+__asm__(".text\n.globl _start\n_start: mov x0, sp\nbl run");
+
+static long call(long number, long a, long b, long c, long d, long e, long f)
+{
+    register long x0 __asm__("x0") = a, x1 __asm__("x1") = b, x2 __asm__("x2") = c, x3 __asm__("x3") = d;
+    register long x4 __asm__("x4") = e, x5 __asm__("x5") = f, x8 __asm__("x8") = number;
+    __asm__ volatile("svc 0" : "+r"(x0) : "r"(x1), "r"(x2), "r"(x3), "r"(x4), "r"(x5), "r"(x8) : "memory");
+    return x0;
+}
+#endif
+
+/* No loader relocates this program, so the compiler must not replace loops by calls of a library. */
+#pragma GCC optimize("no-tree-loop-distribute-patterns")
+
+static u64 smaller(u64 a, u64 b)
+{
+    return a < b ? a : b;
+}
+
+static void copy_bytes(char *to, const char *from, u64 length)
+{
+    for (; length >= 16; length -= 16, to += 16, from += 16)
+        __builtin_memcpy(to, from, 16);
+    while (length-- > 0)
+        *to++ = *from++;
+}
+
+static u64 length_of(const char *text)
+{
+    u64 length = 0;
+    while (text[length])
+        length++;
+    return length;
+}
+
+static int compare(const char *a, const char *b)
+{
+    while (*a && *a == *b)
+        a++, b++;
+    return (unsigned char)*a - (unsigned char)*b;
+}
+
+/* Returns the rest of a text after a prefix; NULL: it has another start. */
+static const char *after(const char *text, const char *prefix)
+{
+    while (*prefix)
+        if (*text++ != *prefix++)
+            return NULL;
+    return text;
+}
+
+static void print(const char *text)
+{
+    sys(write, 2, text, length_of(text));
+}
+
+static void print_current_path(void);
+
+static _Noreturn void fail(const char *problem)
+{
+    print(problem);
+    print_current_path();
+    print("\n");
+    for (;;)
+        sys(exit, 1);
+}
+
+/* Returns the result of a system call, or ends the program with its error. */
+static long check(long result, const char *action)
+{
+    if (result >= 0)
+        return result;
+    print("cannot ");
+    print(action);
+    if (result == -ENOSPC || result == -EDQUOT)
+        fail(": No space left on device");
+    if (result == -EOPNOTSUPP)
+        fail(": the file system does not support that");
+    char number[] = {'0' + -result / 100, '0' + -result / 10 % 10, '0' + -result % 10, 0};
+    print(": errno ");
+    fail(number + (-result < 100) + (-result < 10));
+}
+
+static char *map(u64 bytes)
+{
+    return (char *)check(sys(mmap, 0, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1), "get memory");
+}
+
+/* Returns zeroed memory that is never freed. */
+static void *allocate(u64 bytes)
+{
+    static char *next;
+    static u64 left;
+    bytes = (bytes + 7) & ~7UL;
+    if (bytes > left)
+        next = map(left = bytes + (1 << 18));
+    left -= bytes;
+    return (next += bytes) - bytes;
+}
+
+/* An array that grows, and may move then. */
+struct list {
+    char *start;
+    u64 bytes, room;
+};
+
+static void append(struct list *list, const void *item, u64 bytes)
+{
+    if (list->bytes + bytes > list->room) {
+        u64 room = 2 * list->room + bytes + 4096;
+        list->start = list->start ? (char *)check(sys(mremap, list->start, list->room, room, MREMAP_MAYMOVE), "get memory") : map(room);
+        list->room = room;
+    }
+    copy_bytes(list->start + list->bytes, item, bytes);
+    list->bytes += bytes;
+}

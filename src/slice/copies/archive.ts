@@ -1,0 +1,95 @@
+/**
+ * The copy of a machine without `keep:`, as hosts send and store it. Its first line has the history of its files and a JSON
+ * header. The stream of copy-tree follows, compressed with zstd. Another host has written it, so it is untrusted.
+ */
+import { createHash } from 'node:crypto'
+import { closeSync, createReadStream, openSync, readSync } from 'node:fs'
+import { pipeline } from 'node:stream'
+import { createZstdDecompress } from 'node:zlib'
+import * as z from 'zod'
+import { ViolinError } from '#core/base/errors.ts'
+import { type FileDigests, topologyChanges } from '#core/run/copies.ts'
+import type { FileHistory } from '#core/run/file-history.ts'
+import { driverTraits } from '#core/spec/drivers.ts'
+import type { SpecEntity } from '#core/spec/spec.ts'
+import type { IncomingCopy } from '../machines/contract.ts'
+import { encodeHistory, historyEnd } from './archive-history.ts'
+
+/** In an archive of release 0.3.0, a gzip member follows the history instead. */
+const mark = 'violin-tree-1 '
+const firstReadBytes = 2 ** 16
+const maxHeaderBytes = 2 ** 25
+const header = z.object({
+  base: z.string(),
+  files: z.array(z.tuple([z.string().startsWith('/'), z.string()]))
+})
+
+export function encodeHeader(history: FileHistory, entity: SpecEntity): Uint8Array {
+  const fields = JSON.stringify({ base: baseOf(entity), files: digestsOf(entity) })
+  return Buffer.concat([encodeHistory(history), Buffer.from(`${mark}${fields}\n`)])
+}
+
+/** Returns whether an archive has this format. Throws the errors of the file system. */
+export function isTreeArchive(path: string): boolean {
+  using opened = new DisposableStack()
+  return headerOffset(readStart(opened.adopt(openSync(path, 'r'), closeSync), firstReadBytes)) !== null
+}
+
+/** Opens the copy from which a machine starts; undefined: it has the format of release 0.3.0. Throws if it is damaged. */
+export function openCopy(path: string, entity: SpecEntity): IncomingCopy | undefined {
+  using opened = new DisposableStack()
+  const fd = opened.adopt(openSync(path, 'r'), closeSync)
+  let start = readStart(fd, firstReadBytes)
+  const offset = headerOffset(start)
+  if (offset === null) return undefined
+  if (!start.includes('\n')) start = readStart(fd, maxHeaderBytes)
+  const end = start.indexOf('\n')
+  const { base, files } = parseHeader(start.toString('utf8', offset, end))
+  const hasSameBase = base === baseOf(entity)
+  const { written, removed } = topologyChanges(files, digestsOf(entity))
+  opened.move()
+  const input = createReadStream('', { fd, start: end + 1, highWaterMark: 2 ** 20 })
+  return {
+    hasSameBase,
+    files: entity.files.filter((file) => !hasSameBase || written.has(file.path)),
+    removed,
+    // An error also reaches the reader.
+    stream: pipeline(input, createZstdDecompress({ chunkSize: 2 ** 18 }), () => undefined)
+  }
+}
+
+function parseHeader(text: string): z.infer<typeof header> {
+  try {
+    return header.parse(JSON.parse(text))
+  } catch (error: unknown) {
+    const remedy = 'use violin restart'
+    throw new ViolinError('boot-failed', `the copy of its files is damaged; ${remedy}`, remedy, {
+      cause: error
+    })
+  }
+}
+
+function readStart(fd: number, bytes: number): Buffer {
+  const start = Buffer.allocUnsafe(bytes)
+  return start.subarray(0, readSync(fd, start, 0, bytes, 0))
+}
+
+function headerOffset(start: Buffer): number | null {
+  const at = historyEnd(start)
+  return start.toString('latin1', at, at + mark.length) === mark ? at + mark.length : null
+}
+
+/** Names the root on which a machine's layer lies. */
+function baseOf({ driver, image, users }: SpecEntity): string {
+  const kind = driverTraits[driver].sharesHostKernel
+    ? `netns${users === true ? ' with users' : ''}`
+    : 'virtual'
+  return `${kind} ${image.hash ?? image.name}`
+}
+
+function digestsOf({ files }: SpecEntity): FileDigests {
+  return files.map(({ path, mode, data, stored }) => {
+    const hash = stored?.hash ?? createHash('sha256').update(data).digest('hex')
+    return [path, `${mode} ${hash.slice(0, 16)}`]
+  })
+}

@@ -1,0 +1,41 @@
+/** Finds the archives that the daemon has provided for the start of a machine (`SliceStart.moved`). */
+import { randomBytes } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { copyName, movedMemoryName, type SliceEntity } from '../contract.ts'
+import type { MachineSetup } from '../machines/contract.ts'
+import type { EntityRun } from '../status.ts'
+import { readHistory } from './archive-history.ts'
+import { openCopy } from './archive.ts'
+
+/** Returns the files with which a machine starts, and the identity of that run. Throws if a copy is damaged. */
+export function filesAtStart(
+  folder: string | null,
+  entity: SliceEntity
+): Pick<MachineSetup, 'copy' | 'movedFiles' | 'isCopy' | 'movedMemory'> & { readonly identity: EntityRun } {
+  const { name, keptSince } = entity
+  const archive = movedArchive(folder, name)
+  const copy = archive === null ? undefined : openCopy(archive, entity)
+  return {
+    identity: {
+      id: randomBytes(8).toString('hex'),
+      origin: archive === null ? null : readHistory(archive),
+      ...(copy === undefined ? {} : { isFromTree: true }),
+      ...(keptSince === undefined ? {} : { keptSince })
+    },
+    copy,
+    movedFiles: copy === undefined ? archive : null,
+    isCopy: movedArchive(folder, copyName(name)) !== null,
+    movedMemory: movedArchive(folder, movedMemoryName(name))
+  }
+}
+
+export function hasMovedHere(folder: string | null, entity: string): boolean {
+  return movedArchive(folder, entity) !== null && movedArchive(folder, copyName(entity)) === null
+}
+
+/** Returns the path of an archive from the former host of a machine; null: there is none. */
+function movedArchive(folder: string | null, name: string): string | null {
+  const path = folder === null ? '' : join(folder, name)
+  return existsSync(path) ? path : null
+}
