@@ -131,6 +131,8 @@ interface Index {
   readonly byName: ReadonlyMap<string, Addressed>
   readonly routers: readonly Addressed[]
   readonly waysOut: readonly Addressed[]
+  /** Results of {@link adjacentLans}, by vLAN and address family. */
+  readonly adjacent: Map<string, ReadonlyMap<string, string>>
 }
 
 const indexes = new WeakMap<readonly Addressed[], Index>()
@@ -140,7 +142,8 @@ function indexOf(addressed: readonly Addressed[]): Index {
   const index = indexes.get(addressed) ?? {
     byName: new Map(addressed.map((one) => [one.entity.name, one])),
     routers: addressed.filter(({ entity }) => entity.kind === 'router'),
-    waysOut: addressed.filter(({ entity }) => isWayOut(entity))
+    waysOut: addressed.filter(({ entity }) => isWayOut(entity)),
+    adjacent: new Map()
   }
   indexes.set(addressed, index)
   return index
@@ -161,14 +164,30 @@ function nextHops(self: string, addressed: readonly Addressed[], ipv6: boolean):
   const nextHop = ownLans(self, addressed, ipv6)
   // The iteration also visits the vLANs that it adds, which makes it a breadth-first search.
   for (const [lan, via] of nextHop)
-    for (const router of entitiesOn(indexOf(addressed).routers, lan)) {
-      const nics = router.nics.filter((nic) => addressOf(nic, ipv6) !== undefined)
-      const entry = nics.find((nic) => nic.lan === lan)
-      if (router.entity.name === self || entry === undefined) continue
-      for (const nic of nics)
-        if (!nextHop.has(nic.lan)) nextHop.set(nic.lan, via ?? (addressOf(entry, ipv6) as string))
-    }
+    for (const [next, router] of adjacentLans(lan, addressed, ipv6))
+      if (!nextHop.has(next)) nextHop.set(next, via ?? router)
   return nextHop
+}
+
+/** Returns the vLANs that are one router away, each with the address of the first such router. */
+function adjacentLans(
+  lan: string,
+  addressed: readonly Addressed[],
+  ipv6: boolean
+): ReadonlyMap<string, string> {
+  const { routers, adjacent } = indexOf(addressed)
+  const key = `${lan} ${ipv6}`
+  const known = adjacent.get(key)
+  if (known !== undefined) return known
+  const lans = new Map<string, string>()
+  for (const router of entitiesOn(routers, lan)) {
+    const nics = router.nics.filter((nic) => addressOf(nic, ipv6) !== undefined)
+    const entry = nics.find((nic) => nic.lan === lan)
+    if (entry === undefined) continue
+    for (const nic of nics) if (!lans.has(nic.lan)) lans.set(nic.lan, addressOf(entry, ipv6) as string)
+  }
+  adjacent.set(key, lans)
+  return lans
 }
 
 function lanRoutes(topology: Topology, nextHop: NextHops, ipv6: boolean): SpecRoute[] {

@@ -37,6 +37,8 @@ class BestPlaces {
   readonly #hosts: readonly HostId[]
   readonly #rooms: readonly Room[]
   readonly #roundTrips: readonly (readonly number[])[]
+  /** Entities in a pair of `near`. */
+  readonly #paired: ReadonlySet<string>
   readonly #names: readonly string[]
   /** For each vLAN: the number of ports on each host, and the delay of all ports if a host is its vSwitch. */
   readonly #lans = new Map<string, { readonly ports: number[]; readonly delays: number[] }>()
@@ -58,6 +60,7 @@ class BestPlaces {
       this.#lans.set(lan, { ports: this.#hosts.map(() => 0), delays: this.#hosts.map(() => 0) })
     const indexes = new Map(this.#hosts.map((host, index) => [host, index]))
     for (const [name, host] of places.hosts) this.#count(name, indexes.get(host) as number, 1)
+    this.#paired = new Set(places.near.flat())
     // Equal entities follow each other, so that only one order of their hosts is tried.
     this.#names = [...places.movable.keys()].toSorted((a, b) => {
       const [one, other] = [this.#kindOf(a), this.#kindOf(b)]
@@ -114,9 +117,9 @@ class BestPlaces {
 
   /** Returns a text that is equal for entities that can be exchanged. */
   #kindOf(name: string): string {
-    const { lans, near, movable } = this.#places
+    const { lans, movable } = this.#places
     const { memoryMiB, apart, runsOn } = movable.get(name) as Movable
-    const isRelated = apart.length > 0 || near.some((pair) => pair.includes(name))
+    const isRelated = apart.length > 0 || this.#paired.has(name)
     const hosts = this.#hosts.map((host) => (runsOn(host) ? 1 : 0)).join('')
     return JSON.stringify([lans.get(name)?.toSorted(), memoryMiB, hosts, isRelated ? name : ''])
   }

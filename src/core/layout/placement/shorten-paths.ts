@@ -38,13 +38,15 @@ export interface Room {
   load: number
 }
 
+type Pair = readonly [string, string]
+
 export interface Places {
   /** Host of each entity; changed by {@link shortenPaths}. */
   readonly hosts: Map<string, HostId>
   /** vLANs of each entity, once for each vNIC. */
   readonly lans: ReadonlyMap<string, readonly string[]>
   /** Pairs of entities that should run near each other. */
-  readonly near: readonly (readonly [string, string])[]
+  readonly near: readonly Pair[]
   /** Entities that may move. */
   readonly movable: ReadonlyMap<string, Movable>
   /** Free memory and load of each host; changed by {@link shortenPaths}. */
@@ -92,23 +94,31 @@ class Search {
   readonly #roundTrip: RoundTrip
   /** For each vLAN the number of ports on each host. */
   readonly #ports = new Map<string, Map<HostId, number>>()
+  /** The positions in `near` of each entity's pairs. A move changes the cost of no other pair. */
+  readonly #pairs = new Map<string, number[]>()
 
   constructor(places: Places, roundTrip: RoundTrip) {
     this.#places = places
     this.#roundTrip = roundTrip
     for (const [name, host] of places.hosts) this.#countPorts(name, host, 1)
+    for (const name of places.movable.keys()) this.#pairs.set(name, [])
+    for (const [index, pair] of places.near.entries())
+      for (const name of pair) this.#pairs.get(name)?.push(index)
   }
 
   /** Moves all entities of a group to the host that saves most; returns false if no host saves enough. */
   moveToBest(group: readonly string[]): boolean {
     const lans = new Set(group.flatMap((name) => this.#places.lans.get(name) ?? []))
     const before = group.map((name) => this.#places.hosts.get(name) as HostId)
-    let best = this.#costOf(lans) - minGainMs
+    const pairs = [...new Set(group.flatMap((name) => this.#pairs.get(name) ?? []))]
+      .toSorted((a, b) => a - b)
+      .map((index) => this.#places.near[index] as Pair)
+    let best = this.#costOf(lans, pairs) - minGainMs
     let bestHost: HostId | null = null
-    for (const host of this.#candidates(group, lans)) {
+    for (const host of this.#candidates(lans, pairs)) {
       if (!this.#fits(group, host)) continue
       for (const name of group) this.#move(name, host)
-      const cost = this.#costOf(lans)
+      const cost = this.#costOf(lans, pairs)
       for (const [i, name] of group.entries()) this.#move(name, before[i] as HostId)
       if (cost >= best) continue
       best = cost
@@ -120,11 +130,9 @@ class Search {
   }
 
   /** Returns the hosts of the vLANs and of entities that should be near, then the hosts with the lowest load. */
-  #candidates(group: readonly string[], lans: ReadonlySet<string>): Set<HostId> {
+  #candidates(lans: ReadonlySet<string>, pairs: readonly Pair[]): Set<HostId> {
     const near = [...lans].flatMap((lan) => [...(this.#ports.get(lan)?.keys() ?? [])])
-    for (const pair of this.#places.near)
-      if (pair.some((name) => group.includes(name)))
-        near.push(...pair.map((name) => this.#places.hosts.get(name) as HostId))
+    for (const pair of pairs) near.push(...pair.map((name) => this.#places.hosts.get(name) as HostId))
     const idle = [...this.#places.rooms].toSorted(([, a], [, b]) => a.load - b.load).slice(0, idleHosts)
     return new Set([...near, ...idle.map(([host]) => host)])
   }
@@ -148,11 +156,11 @@ class Search {
   }
 
   /** Returns the delay of the vLANs, and the costs of distant neighbours and unequal loads, in ms. */
-  #costOf(lans: ReadonlySet<string>): number {
+  #costOf(lans: ReadonlySet<string>, pairs: readonly Pair[]): number {
     let cost = 0
     for (const lan of lans)
       cost += bySwitchDelay(this.#ports.get(lan) ?? new Map(), this.#roundTrip)[0]?.ms ?? 0
-    for (const [one, other] of this.#places.near) {
+    for (const [one, other] of pairs) {
       const [a, b] = [this.#places.hosts.get(one), this.#places.hosts.get(other)] as [HostId, HostId]
       if (a !== b) cost += nearCostMs(this.#roundTrip(a, b))
     }
