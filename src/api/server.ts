@@ -9,6 +9,7 @@ import { createConnection } from 'node:net'
 import { lstat, rm } from 'node:fs/promises'
 import { Readable, type Duplex } from 'node:stream'
 import fastify, { type FastifyError, type FastifyInstance, type FastifyReply } from 'fastify'
+import type { ZodError } from 'zod'
 import { type ErrorData, ViolinError, errorCodes, errorData } from '#core/base/errors.ts'
 import { SessionDecoder, sessionFrameType } from '#core/base/session.ts'
 import { parseJson } from '#core/base/json.ts'
@@ -100,6 +101,14 @@ function usage(what: string): ErrorData {
   return { code: 'usage', message: what, remedy: 'use the same release of violin as the daemon' }
 }
 
+function invalidRequest(method: Method, { issues: [issue] }: ZodError): ErrorData {
+  const field = `${method}: ${issue?.path.join('.') ?? ''}`
+  if (issue?.code !== 'too_big') return usage(`${field} ${issue?.message ?? 'is not valid'}`)
+  const unit = issue.origin === 'array' ? ' entries' : issue.origin === 'string' ? ' characters' : ''
+  const message = `${field} exceeds the limit of ${issue.maximum}${unit}`
+  return { code: 'usage', message, remedy: 'reduce it (docs/reference/limits.md)' }
+}
+
 /** Answers requests that fastify rejects before a method is called: too large, or invalid JSON. */
 function refuseRequest(error: FastifyError, reply: FastifyReply): FastifyReply {
   const status = error.statusCode ?? 500
@@ -130,11 +139,7 @@ function route(app: FastifyInstance, method: Method, service: Service, { streams
   const stream = methods[method] === 'stream'
   app.post(methodPath(method), { bodyLimit: bodyLimitOf(method) }, async (request, reply) => {
     const parsed = requests[method].safeParse(request.body)
-    if (!parsed.success) {
-      const where = parsed.error.issues[0]
-      const what = `${method}: ${where?.path.join('.') ?? ''} ${where?.message ?? 'is not valid'}`
-      return reply.code(400).send({ error: usage(what) })
-    }
+    if (!parsed.success) return reply.code(400).send({ error: invalidRequest(method, parsed.error) })
     // The table ties each method to its own request type; TypeScript cannot follow that through a loop.
     const call = service[method].bind(service) as (
       request: unknown,

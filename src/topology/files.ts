@@ -25,8 +25,8 @@ export type LocalFile = Omit<EntityFile, 'path'>
 /** Returns the paths of all files below a folder, relative to it and sorted; null: it is no folder. Throws. */
 export type ListFolder = (path: string) => readonly string[] | null
 
-/** Reads a file by its path relative to the topology file. Throws ViolinError. */
-export type ReadFile = (path: string) => LocalFile
+/** Reads a file by its path relative to the topology file. A disk is not read above `maxBytes`. Throws. */
+export type ReadFile = (path: string, maxBytes?: number) => LocalFile
 
 /** A file of an entity, as the topology declares it. */
 export interface DeclaredFile {

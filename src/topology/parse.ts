@@ -3,6 +3,7 @@
  * daemon gets a request.
  */
 import { fromFields } from '#core/base/fields.ts'
+import { sizeProblem, sizeRemedy } from '#core/records/least-size.ts'
 import type { MachineDriver } from '#core/spec/drivers.ts'
 import { tinyImage } from '#core/spec/image.ts'
 import { imageNameOf } from '#core/spec/image-reference.ts'
@@ -53,7 +54,11 @@ export function parseTopology(text: string, options: ParseOptions): Topology {
   const lans = readLans(source, file, usedNames)
   const files = new LocalFiles(source, options)
   files.checkSizes(file)
-  const machines = readRelations(source, readEntities(source, file, usedNames, files))
+  // The copies of `count:` share their vNICs and settings. Only the later checks take time for each.
+  const copies = readEntities(source, file, usedNames, files)
+  const problem = sizeProblem({ lans, entities: copies.map(({ entity }) => entity) })
+  if (problem !== null) throw source.errorAt(['name'], problem, sizeRemedy)
+  const machines = readRelations(source, copies)
   const entities = [...machines, ...readJetways(source, file, usedNames)]
   if (options.images !== undefined) checkImages(source, entities, options.images)
   checkCables(source, lans, entities)

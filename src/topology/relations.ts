@@ -6,6 +6,8 @@ import type { Source } from './source.ts'
 
 /** The keys, each with its verb for messages. */
 const relations = { after: 'starts after', near: 'runs near', apart: 'runs apart from' } as const
+/** No request to the daemon has room for more names. */
+const maxRelations = 4_200_000
 
 /**
  * Replaces names that stand for the copies of `count`, and rejects unknown names and cycles of `after:`. Throws
@@ -14,8 +16,19 @@ const relations = { after: 'starts after', near: 'runs near', apart: 'runs apart
 export function readRelations(source: Source, entities: readonly PlacedEntity[]): readonly PlacedEntity[] {
   const copies = new Map<string, string[]>()
   for (const { entity, path } of entities)
-    for (const name of new Set([entity.name, String(path[1])]))
-      copies.set(name, [...(copies.get(name) ?? []), entity.name])
+    for (const name of new Set([entity.name, String(path[1])])) {
+      if (!copies.has(name)) copies.set(name, [])
+      copies.get(name)?.push(entity.name)
+    }
+  const count = entities
+    .flatMap(({ entity: { after = [], near = [], apart = [] } }) => [...after, ...near, ...apart])
+    .reduce((sum, name) => sum + (copies.get(name)?.length ?? 0), 0)
+  if (count > maxRelations)
+    throw source.errorAt(
+      ['name'],
+      `\`after:\`, \`near:\` and \`apart:\` name ${count} entities in total; the limit is ${maxRelations}`,
+      'name fewer; each copy of `count:` counts'
+    )
   const related = entities.map((placed): PlacedEntity => {
     let { entity } = placed
     for (const key of Object.keys(relations) as (keyof typeof relations)[])

@@ -335,6 +335,14 @@ describe('the socket', () => {
     assert.deepEqual(memory.requests, [])
   })
 
+  it('names the limit that a request exceeds', async () => {
+    const lans = Array.from({ length: 10_001 }, (_, i) => ({ name: `l${i}`, vswitch: [] }))
+    await assert.rejects(client.plan({ topology: { ...topology, lans } }), {
+      message: 'plan: topology.lans exceeds the limit of 10000 entries',
+      remedy: /limits\.md/
+    })
+  })
+
   it('rejects requests that are too large', async () => {
     const [entity] = topology.entities
     const large = { ...topology, entities: [{ ...entity, env: { LONG: 'x'.repeat(maxBodyBytes) } }] }

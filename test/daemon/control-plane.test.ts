@@ -123,6 +123,12 @@ test('plan and apply reject a topology with the same error', async () => {
   const tooLarge = await messageOf(owner.changes.plan(many))
   assert.match(tooLarge, /^many with 400 entities needs a record of \d+ bytes; the limit is 2097152; /)
   assert.equal(await messageOf(collect(owner.changes.apply(many, true, 20_000))), tooLarge)
+  // A topology that cannot fit is refused before its placement, which would fail for this host.
+  const huge = entities.map((one) => ({ ...one, on: 'unknown', env: { KEY: 'x'.repeat(30_000) } }))
+  assert.match(
+    await messageOf(owner.changes.plan({ ...many, entities: huge })),
+    /^400 entities with 400 vNICs exceed the limit of 8 MiB /
+  )
   // The kernel of a virtual machine mounts its own files there.
   const hidden = oneLan('hidden', ['purdue'])
   const file = { path: '/proc/motd', mode: 0o644, data: new Uint8Array(1) }

@@ -10,7 +10,7 @@ const patterns = [
     /no image has such a service|ended with status 127:|status 1: service \S+ start$|which the images of VIOLIN lack/
   ],
   ['names', / is renamed to |become one vLAN/],
-  ['size', /exceed the limit|larger than \d+ bytes|too large to run|at most \d+ files/],
+  ['size', /exceeds? the limit|larger than \d+ bytes|too large to run|at most \d+ files/],
   ['shared folder', /shared folder| is a copy of |its own copy of /],
   [
     'kernel',

@@ -81,7 +81,7 @@ export function isBelow(path: string, folder: string): boolean {
 
 function readChecked(file: string | number, info: Stats, maxBytes: number): LocalFile {
   if (!info.isFile()) throw new Error('not a regular file')
-  if (info.size > maxBytes) throw new Error(`larger than ${maxBytes} bytes`)
+  if (info.size > maxBytes) throw new RangeError(`it exceeds the limit of ${maxBytes / 2 ** 20} MiB`)
   return { data: readFileSync(file), mode: (info.mode & 0o111) === 0 ? 0o644 : 0o755 }
 }
 

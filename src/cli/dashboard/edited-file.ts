@@ -89,9 +89,9 @@ export class EditedFile {
   #access(before: (local: string) => void): FileAccess {
     const { readFile, listFolder, statFile } = readBeside(dirname(this.path))
     return {
-      readFile: (local) => {
+      readFile: (local, maxBytes) => {
         before(local)
-        return readFile(local)
+        return readFile(local, maxBytes)
       },
       listFolder: (local) => {
         before(local)

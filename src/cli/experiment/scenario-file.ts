@@ -111,8 +111,8 @@ function readScenario(path: string, data: Uint8Array, run: Run, settings: Settin
   const scenario = parseScenario(decodeText(data, path), {
     file: path,
     ...(variables === undefined ? {} : { variables }),
-    readFile: (local) => {
-      const file = readBeside(base).readFile(local)
+    readFile: (local, maxBytes) => {
+      const file = readBeside(base).readFile(local, maxBytes)
       addFile(local, file.data)
       return file
     },

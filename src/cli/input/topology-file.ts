@@ -292,12 +292,10 @@ export function readBeside(folder: string, onOutside?: OnOutside): FilesBeside {
   const files = new Map<string, LocalFile>()
   /** The folder in which each file was found. */
   const found = new Map<string, string>()
-  const read = (path: string): LocalFile => {
+  const read = (path: string, maxBytes: number): LocalFile => {
     const listed = found.get(path)
     const file =
-      listed === undefined
-        ? readLocal(path, maxFilesBytes)
-        : readInside(path, [listed, folder], maxFilesBytes)
+      listed === undefined ? readLocal(path, maxBytes) : readInside(path, [listed, folder], maxBytes)
     if (file === null)
       throw new ViolinError(
         'refused',
@@ -309,9 +307,9 @@ export function readBeside(folder: string, onOutside?: OnOutside): FilesBeside {
     return file
   }
   return {
-    readFile: (local) => {
+    readFile: (local, maxBytes = maxFilesBytes) => {
       const path = resolve(folder, local)
-      const file = files.get(path) ?? read(path)
+      const file = files.get(path) ?? read(path, maxBytes)
       files.set(path, file)
       return file
     },
@@ -344,8 +342,8 @@ export function readTopologyAndFiles(
   onTopology(data)
   const text = decodeText(data, path)
   const beside = readBeside(dirname(path))
-  const readFile: ReadFile = (local) => {
-    const file = beside.readFile(local)
+  const readFile: ReadFile = (local, maxBytes) => {
+    const file = beside.readFile(local, maxBytes)
     onFile(local, file.data)
     return file
   }

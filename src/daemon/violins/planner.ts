@@ -13,6 +13,7 @@ import { placeWhole } from '#core/layout/placement/whole.ts'
 import { type Change, planChanges, startedBy } from '#core/run/plan.ts'
 import { expectedKeeper, strandedMachines } from '#core/run/kept-files.ts'
 import { nameWarnings, planNotes } from '#core/run/plan-notes.ts'
+import { sizeProblem, sizeRemedy } from '#core/records/least-size.ts'
 import type { ViolinView } from '#core/records/view.ts'
 import { withoutWaiting } from '#core/layout/start-order.ts'
 import type { Quality } from '#core/layout/placement/best-places.ts'
@@ -114,6 +115,8 @@ export class Planner {
   /** Throws ViolinError if the topology cannot be placed. */
   async resolve(opened: OpenedTopology, existing: ViolinView | null, update: boolean): Promise<Planned> {
     const { topology } = opened
+    const tooLarge = sizeProblem(topology)
+    if (tooLarge !== null) throw new ViolinError('too-large', tooLarge, sizeRemedy)
     const optional = topology.entities.filter((one) => one.optional === true)
     if (optional.length === 0) return this.#resolve(opened, existing, update)
     const problems = new Map<string, string>()

@@ -3,7 +3,7 @@ import { errorData, reasonOf } from '#core/base/errors.ts'
 import { type LinkChange, linkDirections, parseLinkParameter } from '#core/spec/link.ts'
 import { type ConditionChange, type ConditionName, conditionWords } from '#core/spec/link/conditions.ts'
 import type { LinkTrace } from '#core/spec/link/trace.ts'
-import { parseTraceFile } from '#core/spec/link/trace-file.ts'
+import { maxTraceFileBytes, parseTraceFile } from '#core/spec/link/trace-file.ts'
 import type { ReadFile } from '../files.ts'
 import type { FileConditions, FileLink } from '../schema.ts'
 import type { Path, Source } from '../source.ts'
@@ -48,12 +48,12 @@ export class LinkReader {
 
   #content(local: string, at: Path): Uint8Array {
     try {
-      return this.#readFile(local).data
+      return this.#readFile(local, maxTraceFileBytes).data
     } catch (error: unknown) {
       throw this.#source.errorAt(
         at,
         `${local} cannot be read: ${reasonOf(error)}`,
-        'paths are relative to this file'
+        error instanceof RangeError ? 'use a part of it' : 'paths are relative to this file'
       )
     }
   }
